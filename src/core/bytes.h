@@ -2,6 +2,7 @@
 // Byte strings. Keys and values are bytes without an encoding. Both types are the standard ones, so
 // literals, maps and views work as usual.
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,6 +11,23 @@ namespace starling::core {
 
 using Bytes = std::string;
 using BytesView = std::string_view;
+
+// Sets `to` to these parts, one after the other, and reuses its memory. No part may lie in `to`.
+// It allocates at most once.
+template <typename... Views>
+void assign_concatenation(Bytes& to, const Views&... parts) {
+  to.clear();
+  to.resize_and_overwrite((parts.size() + ...), [&](char* out, std::size_t bytes) {
+    ((out += BytesView{parts.data(), parts.size()}.copy(out, parts.size())), ...);
+    return bytes;
+  });
+}
+template <typename... Views>
+Bytes concatenate(const Views&... parts) {
+  Bytes whole;
+  assign_concatenation(whole, parts...);
+  return whole;
+}
 
 // The smallest string above every string that starts with `prefix`. Empty if there is none (every
 // byte of `prefix` is 0xFF); as the end of a range, an empty string means "no upper end".

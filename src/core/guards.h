@@ -92,8 +92,17 @@ enum class Guard : std::uint8_t {
   undo_ttl_of_recreated,  // Undo also restores the TTL of a key that was created again.
   undo_takes_ended,       // It takes the shares of others if their generation has ended.
   undo_ttl_of_shares,     // It gives the restored TTL to the shares that are left.
-                          // ---- within one node
-  value_hash,             // A record whose value does not match its hash counts as missing.
+                          // ---- decisions by vote
+  voters_named,           // Only the keys of a list count, not other members.
+  persons_first,          // A voter signs by itself only what persons have approved.
+  one_vote_per_number,    // A voter signs rising numbers only.
+  under_signed_lists,     // A decision must be made under each undecided list that its signer has
+                          // signed.
+  ballot_durable,         // A voter remembers its ballot across a restart.
+  decision_durable,       // A node keeps the decision that it follows outside of the records.
+
+  // ---- within one node
+  value_hash,  // A record whose value does not match its hash counts as missing.
   last_of_them,
 };
 

@@ -35,8 +35,9 @@ void encode_begin(BytesView user_key, Space space, Bytes& encoded) {
   append_escaped(encoded, user_key);
 }
 
-// Takes an escaped text and its end mark from the front of `bytes`. None: there is no such text.
-std::optional<Bytes> take_text(BytesView& bytes) {
+// Takes an escaped text and its end mark from the front of `bytes`. It stays escaped. None: there
+// is no such text.
+std::optional<BytesView> take_text(BytesView& bytes) {
   const auto end = bytes.find(end_mark);
   if (end == BytesView::npos) return std::nullopt;
   const auto escaped = bytes.substr(0, end);
@@ -45,7 +46,11 @@ std::optional<Bytes> take_text(BytesView& bytes) {
     if (bytes[zero + 1] != zero_escaped) return std::nullopt;
   }
   bytes.remove_prefix(end + end_mark.size());
-  return unescape(escaped);
+  return escaped;
+}
+
+bool is_longer(BytesView escaped, std::size_t bytes) {
+  return escaped.size() > bytes && unescape(escaped).size() > bytes;
 }
 
 // The base record with which these bytes begin.
@@ -59,7 +64,7 @@ bool names_element(BytesView rest) {
   const Kind kind{rest.front()};
   rest.remove_prefix(1);
   const auto sub_key = take_text(rest);
-  if (!sub_key || sub_key->size() > limits::sub_key_bytes_max) return false;
+  if (!sub_key || is_longer(*sub_key, limits::sub_key_bytes_max)) return false;
   const auto takes_id = [&] {
     const auto generation = take_generation(rest);
     return generation && generation->deadline_ms == 0;
@@ -139,14 +144,20 @@ Bytes begin_of_elements(BytesView base, Kind kind) {
 }
 
 Bytes encode_element(BytesView base, Kind kind, BytesView sub_key) {
-  STARLING_ASSERT(sub_key.size() <= limits::sub_key_bytes_max);
   Bytes key;
-  key.reserve(base.size() + sub_key.size() + 4);
-  key.push_back(static_cast<char>(first_space + elements));
-  key.append(base).push_back(static_cast<char>(kind));
-  append_escaped(key, sub_key);
-  key.append(end_mark);
+  encode_element(base, kind, sub_key, key);
   return key;
+}
+
+void encode_element(BytesView base, Kind kind, BytesView sub_key, Bytes& key) {
+  STARLING_ASSERT(sub_key.size() <= limits::sub_key_bytes_max);
+  Bytes escaped;
+  if (sub_key.contains('\0')) {
+    append_escaped(escaped, sub_key);
+    sub_key = escaped;
+  }
+  assign_concatenation(key, std::array{static_cast<char>(first_space + elements)}, base,
+                       std::array{static_cast<char>(kind)}, sub_key, end_mark);
 }
 
 void append_generation(Bytes& to, const Generation& generation) {
@@ -190,12 +201,10 @@ Bytes encode_key_ttl(BytesView base, const Stamp& generation) {
 
 Bytes encode_share(BytesView begin, const Generation& generation, NodeId origin,
                    std::uint64_t series) {
-  Bytes key;
-  key.reserve(begin.size() + generation_bytes_max + share_bytes);
-  append_generation(key.append(begin), generation);
-  append_little_endian(key, origin.value, origin_bytes);
-  append_little_endian(key, series, share_bytes - origin_bytes);
-  return key;
+  Bytes encoded;
+  append_generation(encoded, generation);
+  return concatenate(begin, encoded, little_endian_array(origin.value),
+                     little_endian_array(series));
 }
 
 ElementKey split_element(BytesView encoded) {
@@ -242,19 +251,17 @@ Bytes unescape(BytesView escaped) {
   return text;
 }
 
-Bytes metadata_key(BytesView base) {
-  Bytes key;
-  key.reserve(metadata_prefix.size() + base.size());
-  key.append(metadata_prefix).append(base);
-  return key;
-}
+Bytes metadata_key(BytesView base) { return concatenate(metadata_prefix, base); }
+void metadata_key(BytesView base, Bytes& key) { assign_concatenation(key, metadata_prefix, base); }
 
 BytesView base_of_derived(BytesView derived) {
   STARLING_ASSERT(is_derived(derived));
   return base_at(derived.substr(metadata_prefix.size()));
 }
 
-Result<Bytes> decode_key(BytesView encoded) {
+namespace {
+
+Result<BytesView> escaped_user_key(BytesView encoded) {
   if (!is_in_a_space(encoded)) return fail(Errc::malformed, "the key is in no known key space");
   if (space_of(encoded) == siblings) {
     const bool is_whole = encoded.size() > 1 + origin_bytes;
@@ -262,7 +269,7 @@ Result<Bytes> decode_key(BytesView encoded) {
     if (!is_in_a_space(record) || space_of(record) >= siblings) {
       return fail(Errc::malformed, "a sibling without its record's key");
     }
-    return decode_key(record);
+    return escaped_user_key(record);
   }
   const bool has_element = is_element(encoded);
   auto rest = encoded.substr(has_element ? 1 : 0);
@@ -274,12 +281,20 @@ Result<Bytes> decode_key(BytesView encoded) {
   const bool is_whole = user_key && rest.starts_with(kind_string) &&
                         (has_element ? names_element(rest.substr(1)) : rest.size() == 1);
   if (!is_whole) return fail(Errc::malformed, "key without its terminator and kind");
-  if (user_key->size() > limits::key_bytes_max) {
+  if (is_longer(*user_key, limits::key_bytes_max)) {
     return fail(Errc::over_limit, "key longer than 4 KiB");
   }
-  return *std::move(user_key);
+  return *user_key;
 }
 
-bool is_encoded_key(BytesView bytes) { return decode_key(bytes).has_value(); }
+}
+
+Result<Bytes> decode_key(BytesView encoded) {
+  const auto escaped = escaped_user_key(encoded);
+  if (!escaped) return std::unexpected(escaped.error());
+  return unescape(*escaped);
+}
+
+bool is_encoded_key(BytesView bytes) { return escaped_user_key(bytes).has_value(); }
 
 }

@@ -70,6 +70,7 @@ Bytes begin_of_elements(BytesView base);
 Bytes begin_of_elements(BytesView base, Kind kind);
 // Requires: `sub_key` is at most limits::sub_key_bytes_max long.
 Bytes encode_element(BytesView base, Kind kind, BytesView sub_key);
+void encode_element(BytesView base, Kind kind, BytesView sub_key, Bytes& key);  // Reuses memory.
 inline constexpr std::size_t share_bytes = 16;  // Node and series, at the end of a share's key.
 // `begin`: the key of the element; for a field, that of the TTL record of the field's generation.
 Bytes encode_share(BytesView begin, const Generation& generation, NodeId origin,
@@ -131,6 +132,7 @@ constexpr bool is_derived(BytesView bytes) {
   return bytes.starts_with(metadata_prefix) || bytes.starts_with(index_prefix);
 }
 Bytes metadata_key(BytesView base);
+void metadata_key(BytesView base, Bytes& key);  // Reuses the memory of `key`.
 // The base record of the key that a derived entry belongs to.
 BytesView base_of_derived(BytesView derived);
 

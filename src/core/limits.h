@@ -77,6 +77,12 @@ inline constexpr std::size_t cells_per_message_max = 2048;
 inline constexpr std::size_t packet_bytes_max = 1200;
 // One record of the largest size.
 inline constexpr std::size_t frame_bytes_max = value_bytes_max + 64 * 1024;
+// The rate of a repair that a correction has slowed down, in bytes a second.
+inline constexpr std::uint64_t repair_rate_slow = 256 * 1024;
+// The limits of `repair_rate = "auto"`. The lower one takes about a quarter of a core. A lower rate
+// would not shorten the turns for which clients wait.
+inline constexpr std::uint64_t repair_rate_least = 4 * 1024 * 1024;
+inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
 // A batch of an exchange is one WriteBatch.
 inline constexpr std::size_t batch_bytes_max = 256 * 1024;
 // Records in one batch of an exchange.

@@ -2,6 +2,7 @@
 // Unsigned numbers in stored and sent formats: the lowest byte first.
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
@@ -22,6 +23,12 @@ inline char* put_little_endian(char* out, std::uint64_t number) {
   if constexpr (std::endian::native == std::endian::big) number = std::byteswap(number);
   std::memcpy(out, &number, sizeof number);
   return out + sizeof number;
+}
+
+inline std::array<char, 8> little_endian_array(std::uint64_t number) {
+  std::array<char, 8> bytes;
+  put_little_endian(bytes.data(), number);
+  return bytes;
 }
 
 // Reads the 8 bytes at `offset`. The caller has checked that they exist.

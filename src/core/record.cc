@@ -119,30 +119,33 @@ std::size_t encoded_size(const Context& context) {
   return context.empty() ? 0 : 1 + context.size() * stamp_bytes;
 }
 
+std::size_t encoded_size(const Record& record) {
+  const auto& head = record.head;
+  return fixed_bytes + (head.expiry_ms != 0 ? 8 : 0) + (head.is_amended() ? stamp_bytes : 0) +
+         encoded_size(record.context) + record.value.size();
+}
+
 Bytes encode_record(const Record& record) {
   Bytes encoded;
-  encode_record(record, encoded);
+  encoded.resize_and_overwrite(encoded_size(record), [&](char* out, std::size_t) {
+    return static_cast<std::size_t>(encode_record(record, out) - out);
+  });
   return encoded;
 }
 
-void encode_record(const Record& record, Bytes& out) {
+char* encode_record(const Record& record, char* const out) {
   const auto& head = record.head;
   const auto flags = (head.tombstone ? flag_tombstone : 0) | (head.expiry_ms ? flag_expiry : 0) |
                      (record.is_bare ? flag_bare : 0) | (head.is_amended() ? flag_amended : 0) |
                      (record.context.empty() ? 0 : flag_context);
-  const auto write = [&](char* const begin, std::size_t) {
-    begin[0] = static_cast<char>(format_version);
-    begin[1] = static_cast<char>(flags);
-    char* end = put_little_endian(put_stamp(begin + 2, head.stamp), head.value_hash);
-    if (head.expiry_ms != 0) end = put_little_endian(end, head.expiry_ms);
-    if (head.is_amended()) end = put_stamp(end, head.amended);
-    if (!record.context.empty()) *end++ = static_cast<char>(record.context.size());
-    for (const auto& seen : record.context) end = put_stamp(end, seen);
-    return static_cast<std::size_t>(std::ranges::copy(record.value, end).out - begin);
-  };
-  out.clear();
-  out.resize_and_overwrite(
-      record_header_bytes_max + encoded_size(record.context) + record.value.size(), write);
+  out[0] = static_cast<char>(format_version);
+  out[1] = static_cast<char>(flags);
+  char* end = put_little_endian(put_stamp(out + 2, head.stamp), head.value_hash);
+  if (head.expiry_ms != 0) end = put_little_endian(end, head.expiry_ms);
+  if (head.is_amended()) end = put_stamp(end, head.amended);
+  if (!record.context.empty()) *end++ = static_cast<char>(record.context.size());
+  for (const auto& seen : record.context) end = put_stamp(end, seen);
+  return std::ranges::copy(record.value, end).out;
 }
 
 Result<Record> decode_record(BytesView bytes) {

@@ -85,8 +85,9 @@ const Record& merge(const Record& a, const Record& b);
 inline constexpr std::size_t record_header_bytes_max = 50;
 std::size_t encoded_size(const Context& context);
 Bytes encode_record(const Record& record);
-// As above, but writes into `encoded` and reuses its memory.
-void encode_record(const Record& record, Bytes& encoded);
+std::size_t encoded_size(const Record& record);
+// Writes encoded_size(record) bytes at `out`, and returns their end.
+char* encode_record(const Record& record, char* out);
 // Fails with `malformed` for bytes that encode_record cannot have made, with `format_unknown` for
 // an unknown format version.
 Result<Record> decode_record(BytesView bytes);

@@ -208,7 +208,6 @@ void Index::on_change(BytesView key, const std::optional<RecordHead>& before,
   in.largest_hlc = std::max(in.largest_hlc, after.made().hlc);
   const auto* old = before && !has_passed(key, *before) ? &*before : nullptr;
   const bool is_gone = has_passed(key, after);
-  in.sketch.prefetch(key);
   if (is_gone) {
     if (old != nullptr) in.leave(key, *old);
   } else if (in.counting.is_left(key)) {

@@ -5,21 +5,12 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
-#include "merkle/sketch_mapping.h"
 
 namespace starling::merkle {
 
 KeptSketch::KeptSketch(const DigestKey& key, std::size_t cells) : key_{key} {
   STARLING_ASSERT(cells <= core::limits::sketch_cells_max);
   sketch_.cells.resize(cells);
-}
-
-void KeptSketch::prefetch(core::BytesView key) const {
-  const auto& cells = sketch_.cells;
-  for (SketchMapping at{Mod61::of(key_.key_hash(key))}; at.cell() < cells.size(); at.advance()) {
-    __builtin_prefetch(&cells[at.cell()].clocks);
-    __builtin_prefetch(&cells[at.cell()].by_square);
-  }
 }
 
 void KeptSketch::on_change(core::BytesView key, const core::RecordHead* before,

@@ -25,8 +25,6 @@ class KeptSketch {
   // nothing.
   KeptSketch(const DigestKey& key, std::size_t cells);
 
-  // Loads the cells of this key into the processor's cache. Waiting for them is most of a change.
-  void prefetch(core::BytesView key) const;
   // The newest version of `key` was `before` and is now `after` (null: absent, or passed by a
   // horizon).
   void on_change(core::BytesView key, const core::RecordHead* before,

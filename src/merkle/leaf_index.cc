@@ -20,7 +20,8 @@ struct LeafIndex::Node {
   std::vector<Child> children;
 
   // The child that holds `key`.
-  std::size_t index_of(core::BytesView key) const;
+  std::size_t index_of(core::BytesView key) const { return heads.empty() ? 0 : search(key); }
+  std::size_t search(core::BytesView key) const;
   void insert(std::size_t at, Child child);
   // Removes the children from `at` on.
   void cut_off(std::size_t at);
@@ -58,11 +59,14 @@ std::uint64_t head_of(core::BytesView bytes) {
 }
 
 // The first child holds every key below the second child.
-std::size_t LeafIndex::Node::index_of(core::BytesView key) const {
-  if (heads.empty()) return 0;
+std::size_t LeafIndex::Node::search(core::BytesView key) const {
   const auto order = key.substr(0, common.size()).compare(common);
   if (order != 0) return order < 0 ? 0 : heads.size();
-  const auto [first, last] = std::ranges::equal_range(heads, head_of(key.substr(common.size())));
+  const auto sought = head_of(key.substr(common.size()));
+  const auto last = std::ranges::upper_bound(heads, sought);
+  if (last == heads.begin() || last[-1] != sought)
+    return static_cast<std::size_t>(last - heads.begin());
+  const auto first = std::lower_bound(heads.begin(), last, sought);
   const auto begin_of = [this](const std::uint64_t& head) -> const core::Bytes& {
     return children[static_cast<std::size_t>(&head - heads.data()) + 1].begin;
   };

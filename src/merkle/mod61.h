@@ -37,7 +37,8 @@ struct Mod61 {
 
  private:
   static constexpr std::uint64_t subtract_once(std::uint64_t number) {
-    return number >= prime ? number - prime : number;
+    const auto less = number - prime;  // The number is below twice the prime.
+    return static_cast<std::int64_t>(less) < 0 ? number : less;
   }
 };
 

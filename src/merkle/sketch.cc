@@ -27,8 +27,11 @@ void Sketch::move(std::uint64_t key_hash, core::Hlc from, core::Hlc to) {
 void Sketch::add(Mod61 key, Mod61 x) {
   const auto part = SketchCell::of(key, x);
   const auto end = first + static_cast<std::uint32_t>(cells.size());
-  for (SketchMapping mapping{key}; mapping.cell() < end; mapping.advance()) {
-    if (mapping.cell() >= first) cells[mapping.cell() - first] += part;
+  SketchMapping mapping{key};
+  while (mapping.cell() < first) mapping.advance();
+  // Every write runs this loop, so it does without the checks of the vector.
+  for (auto* const cell = cells.data(); mapping.cell() < end; mapping.advance()) {
+    cell[mapping.cell() - first] += part;
   }
 }
 

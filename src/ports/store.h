@@ -15,10 +15,12 @@
 
 #include "core/by_space.h"
 #include "core/bytes.h"
+#include "core/function_ref.h"
 #include "core/purge_point.h"
 #include "core/range.h"
 #include "core/record.h"
 #include "core/result.h"
+#include "ports/change_list.h"
 #include "ports/history.h"
 
 namespace starling::ports {
@@ -39,6 +41,15 @@ struct ReadResult {
   // Length of a value that was not read because only the head was wanted; 0: the record is whole.
   std::size_t bytes_left_out = 0;
 
+  // Makes it absent, and keeps its memory.
+  void clear() {
+    presence = Presence::absent;
+    bytes_left_out = 0;
+    record.head = {};
+    record.value.clear();
+    record.is_bare = false;
+    record.context.clear();
+  }
   bool is_enough_for(Want want) const { return want == Want::heads || bytes_left_out == 0; }
   std::size_t value_bytes() const {
     return bytes_left_out > 0 ? bytes_left_out : record.value.size();
@@ -52,34 +63,11 @@ struct KeyedRecord {
   friend bool operator==(const KeyedRecord&, const KeyedRecord&) = default;
 };
 
-// The change of one key. `before` is the replaced head; the store needs it to find the old entry of
-// the purge index.
-struct RecordChange {
-  core::Bytes key;
-  std::optional<core::RecordHead> before;
-  core::Record after;
-  // Length of the replaced value; none: unknown. Saves the store a read.
-  std::optional<std::size_t> before_bytes = std::nullopt;
-  // The replaced record exists, but its head is unreadable. The store must then search the purge
-  // index for the old entry, which blocks.
-  bool is_before_unreadable = false;
-  bool is_ours = false;  // Written by this node, not received from a peer. The store ignores it.
-  // The record deletes a key that had key metadata. The store ignores this, too.
-  bool may_end_elements = false;
-};
-
 // Removes a stored record with its value and its entry of the purge index. `before` is its head.
 // Removing a key that is not stored does nothing.
 struct Removal {
   core::Bytes key;
   core::RecordHead before;
-};
-
-// Sets or removes an entry that the node has derived from its records (core/key.h). It is read and
-// listed like a record without a stamp.
-struct DerivedChange {
-  core::Bytes key;
-  std::optional<core::Bytes> value;
 };
 
 // Facts about the node itself, persisted beside the records.
@@ -114,7 +102,10 @@ enum class Meta : std::uint8_t {
   split_call,        // The call that runs in parts; empty: none. See node/calls/split_call.h.
   split_progress,    // How far that call has come.
   host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
-  history,           // What the local history lacks: history/ledger.h.
+  decision,          // The decision of the voters that this node follows, with its documents.
+  ballot,            // What this node has signed as a voter.
+  followed,  // The versions of specifications that this node follows: policy/member_report.h.
+  history,   // What the local history lacks: history/ledger.h.
 };
 
 // A saved leaf of the tree, as encoded by merkle/saved_leaf.h.
@@ -143,6 +134,18 @@ struct Kept {
   friend bool operator==(const Kept&, const Kept&) = default;
 };
 
+// Local tables of bytes. They are not replicated, and their users bound their sizes.
+enum class Table : std::uint8_t {
+  audit,     // policy/audit.h
+  anchored,  // The anchors that this node has signed, and their leaves.
+};
+
+struct TableChange {
+  Table table;
+  core::Bytes key;
+  std::optional<core::Bytes> value;  // None removes the entry.
+};
+
 // All changes of one turn of the event loop, applied completely or not at all. Removals are applied
 // before changes, so a batch may remove a key and write it again, but not write it and then remove
 // it.
@@ -151,8 +154,7 @@ struct Batch {
   // The removals take every stored record whose place in the purge order lies here. So the store
   // can remove this part of its purge index at once.
   std::optional<core::PurgeSpan> purged;
-  std::vector<RecordChange> records;
-  std::vector<DerivedChange> derived;  // Applied in order.
+  ChangeList records;  // With the derived entries. Applied in order.
   // The rescue list: records set aside, which are not replicated. One record for each key, the last
   // one written. Drops are applied first.
   std::vector<core::Bytes> rescues_dropped;
@@ -161,6 +163,7 @@ struct Batch {
   std::vector<Row> rows;        // For the history, which the store limits, too.
   std::vector<KeptValue> values_kept;
   std::vector<std::pair<Meta, core::Bytes>> meta;
+  std::vector<TableChange> tables;  // Applied in order.
   // Applied in this order: drop all saved leaves, save some, drop some.
   bool drops_all_leaves = false;
   std::vector<SavedLeaf> leaves;
@@ -168,15 +171,15 @@ struct Batch {
   std::size_t bytes = 0;  // Total size of keys and values, for accounting.
 
   bool is_empty() const {
-    return removals.empty() && records.empty() && derived.empty() && rescues_dropped.empty() &&
-           rescues.empty() && conflicts.empty() && rows.empty() && meta.empty() &&
+    return removals.empty() && !records.concerns_store() && rescues_dropped.empty() &&
+           rescues.empty() && conflicts.empty() && rows.empty() && tables.empty() && meta.empty() &&
            !drops_all_leaves && leaves.empty() && leaves_dropped.empty();
   }
   // The batch only saves leaves. If a power loss undoes it, the next start counts them again.
   bool may_be_lost() const {
-    return removals.empty() && records.empty() && derived.empty() && rescues_dropped.empty() &&
-           rescues.empty() && conflicts.empty() && rows.empty() && !drops_all_leaves &&
-           leaves_dropped.empty() &&
+    return removals.empty() && !records.concerns_store() && rescues_dropped.empty() &&
+           rescues.empty() && conflicts.empty() && rows.empty() && tables.empty() &&
+           !drops_all_leaves && leaves_dropped.empty() &&
            std::ranges::all_of(meta, [](const auto& fact) { return fact.first == Meta::tree; });
   }
 };
@@ -273,6 +276,10 @@ class Snapshot {
   // Damage is no error: see Row and RowListing.
   virtual core::Result<RowListing> list_rows(const core::Range& positions, core::Hlc ends_after,
                                              ListOptions options) const = 0;
+
+  // Blocks. Visits the entries from this key on, in key order, until `visit` returns false.
+  using Visit = core::FunctionRef<bool(core::BytesView key, core::BytesView value)>;
+  virtual core::Result<void> walk(Table table, core::BytesView from, Visit visit) const = 0;
 };
 
 // The part of the store that pure code may use.

@@ -93,7 +93,7 @@ Requests Replica::end_turn() {
 }
 
 void Replica::on(Written answer) {
-  written_ = std::move(answer);
+  written_ = answer;
   settle_written();
 }
 
@@ -103,18 +103,20 @@ void Replica::settle_written() {
   if (!storage.records.on_written(written_->batch, limits::index_changes_per_turn)) return;
   auto answer = *std::exchange(written_, std::nullopt);
   writer.on_written();
-  for (auto& change : answer.records) {
-    storage.stability.on_stored(change.after.head.made());
+  const auto changes = storage.records.take_written();
+  for (const auto& change : changes.writes()) {
+    storage.stability.on_stored(change.after.made());
     if (core::space_of(change.key) == core::documents) {
-      storage.max_ttl.on_document(change.key, change.after.head);
+      storage.max_ttl.on_document(change.key, change.after);
     }
     if (expiry_watch_.is_on()) {
-      expiry_watch_.on_changed(change.key, change.before, change.after.head, in_flight_since_ms_);
+      expiry_watch_.on_changed(core::Bytes{change.key}, change.before, change.after,
+                               in_flight_since_ms_);
       on_changed_(change);
     }
     if (!change.is_ours) continue;
-    const auto call_bytes = writer.take_call_bytes(change.after.head.made().hlc);
-    on_written_here_({std::move(change.key), std::move(change.after)}, call_bytes);
+    const auto call_bytes = writer.take_call_bytes(change.after.made().hlc);
+    on_written_here_(change, call_bytes);
   }
   storage.outbox.on_written(answer.batch, clock_.instant());
 }

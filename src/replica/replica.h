@@ -37,9 +37,9 @@ class Replica {
     Outbox::Emit emit;  // See outbox.h.
     // A record that this node wrote is in the store. Called in the order of stamps.
     // `call_bytes`: see LocalWriter::take_call_bytes.
-    std::move_only_function<void(ports::KeyedRecord&&, std::size_t call_bytes)> on_written_here;
+    std::move_only_function<void(const ports::Change&, std::size_t call_bytes)> on_written_here;
     // The store has a changed record, from any writer. Called only after set_observed(true).
-    std::move_only_function<void(const ports::RecordChange&)> on_changed;
+    std::move_only_function<void(const ports::Change&)> on_changed;
     // A record has expired. Called only after set_observed(true).
     ExpiryWatch::OnExpired on_expired;
   };

@@ -161,11 +161,11 @@ class Conversion {
   }
   void add(core::Bytes key, core::Record record) {
     if (!record.head.tombstone) ++live_[core::space_of(key)];
-    batch_.records.push_back({std::move(key), std::nullopt, std::move(record)});
+    batch_.records.add_write(key, std::nullopt, record);
   }
   // An empty entry has the key counted again.
   void reset_metadata(core::BytesView base) {
-    batch_.derived.push_back({core::metadata_key(base), core::Bytes{}});
+    batch_.records.add_derived(core::metadata_key(base), "");
   }
 
   // No peer could replace them at their former places.

@@ -131,6 +131,12 @@ core::BytesView name_of(ports::Meta meta) {
       return "split_progress";
     case ports::Meta::host_expected:
       return "host_expected";
+    case ports::Meta::decision:
+      return "decision";
+    case ports::Meta::followed:
+      return "followed";
+    case ports::Meta::ballot:
+      return "ballot";
     case ports::Meta::history:
       return "history";
   }

@@ -11,6 +11,7 @@ namespace starling::store {
 ListingBuilder::ListingBuilder(const core::Range& range, ports::ListOptions options)
     : options_{options}, searched_{range} {
   listing_.covered = range;
+  listing_.records.reserve(std::min<std::size_t>(options.records_max, 16));
   if (core::is_derived(range.begin) && range.end.starts_with(range.begin.substr(0, 2))) return;
   // The store's own keys are outside this range and never listed as records.
   searched_ = {std::max(range.begin, core::Bytes{core::keys_begin}),

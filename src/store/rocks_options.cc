@@ -2,14 +2,18 @@
 
 #include <rocksdb/cache.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/memtablerep.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 #include <rocksdb/write_buffer_manager.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 #include <limits>
+#include <memory>
 
+#include "core/little_endian.h"
 #include "store/limits.h"
 #include "store/rocks_history.h"
 #include "store/rocks_store.h"
@@ -77,6 +81,61 @@ rocksdb::DBOptions database_options(const Memory& memory, rocksdb::Env* env) {
 
 namespace {
 
+// The order of RocksDB's memtables, for its default comparator: by key, then by falling sequence
+// number. An entry begins with the length of both as a varint; the number is in the upper seven of
+// the eight bytes behind the key. An insert compares some 25 entries, and RocksDB needs three calls
+// for each.
+class EntryOrder final : public rocksdb::MemTableRep::KeyComparator {
+ public:
+  int operator()(const char* a, const char* b) const override { return (*this)(a, key_at(b)); }
+  int operator()(const char* entry, const rocksdb::Slice& b) const override {
+    const auto a = key_at(entry);
+    const auto shorter = std::min(a.size(), b.size()) - word_bytes;
+    // The last word may reach into the sequence number.
+    for (std::size_t at = 0; at < shorter; at += word_bytes) {
+      const auto ours = word_at(a, at);
+      const auto theirs = word_at(b, at);
+      if (ours == theirs) continue;
+      if (at + static_cast<std::size_t>(std::countr_zero(ours ^ theirs)) / 8 >= shorter) break;
+      return std::byteswap(ours) < std::byteswap(theirs) ? -1 : 1;
+    }
+    if (a.size() != b.size()) return a.size() < b.size() ? -1 : 1;
+    const auto ours = word_at(a, shorter) >> 8;
+    const auto theirs = word_at(b, shorter) >> 8;
+    return ours > theirs ? -1 : ours < theirs;
+  }
+
+ private:
+  static constexpr std::size_t word_bytes = 8;
+
+  static std::uint64_t word_at(const rocksdb::Slice& key, std::size_t at) {
+    return core::little_endian_at(view(key), at);
+  }
+  static rocksdb::Slice key_at(const char* entry) {
+    std::size_t length = static_cast<unsigned char>(*entry++);
+    // The high bit of a byte says that another follows. The XOR with 1 clears it.
+    for (int shift = 7; length >> shift != 0; shift += 7) {
+      length ^= (std::size_t{static_cast<unsigned char>(*entry++)} ^ 1) << shift;
+    }
+    return {entry, length};
+  }
+};
+
+// RocksDB's own skip list, with that order.
+class SkipLists final : public rocksdb::SkipListFactory {
+ public:
+  using SkipListFactory::CreateMemTableRep;
+  rocksdb::MemTableRep* CreateMemTableRep(const rocksdb::MemTableRep::KeyComparator&,
+                                          rocksdb::Allocator* allocator,
+                                          const rocksdb::SliceTransform* prefixes,
+                                          rocksdb::Logger* logger) override {
+    return SkipListFactory::CreateMemTableRep(order_, allocator, prefixes, logger);
+  }
+
+ private:
+  EntryOrder order_;
+};
+
 rocksdb::CacheEntryRoleOptions charged() {
   return {.charged = rocksdb::CacheEntryRoleOptions::Decision::kEnabled};
 }
@@ -121,6 +180,7 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
   options.compression = rocksdb::kLZ4Compression;
   options.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
                                    rocksdb::kLZ4Compression};
+  options.memtable_factory = std::make_shared<SkipLists>();
   options.force_consistency_checks = true;
   options.write_buffer_size = 4 * memory.memtable_bytes_max;  // Never reached.
   options.arena_block_size = 64 * 1024;                       // Each family has at least one.

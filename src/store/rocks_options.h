@@ -10,6 +10,7 @@
 
 #include "core/bytes.h"
 #include "core/result.h"
+#include "ports/store.h"
 
 namespace rocksdb {
 class Cache;
@@ -33,12 +34,17 @@ enum Family : std::size_t {
   history_seconds,
   history_hours,
   history_days,
+  audit,
+  anchored,
   unused
 };
 // `unused` is the default family, which every RocksDB database has.
 inline constexpr std::array family_names{
-    "records",   "values",          "meta",          "leaves",       "rescue",
-    "conflicts", "history_seconds", "history_hours", "history_days", "default"};
+    "records",         "values",        "meta",         "leaves", "rescue",   "conflicts",
+    "history_seconds", "history_hours", "history_days", "audit",  "anchored", "default"};
+constexpr Family family_of(ports::Table table) {
+  return table == ports::Table::audit ? audit : anchored;
+}
 
 // The size of one compaction and of one blob file, given the size of a table file.
 constexpr std::uint64_t compaction_bytes(std::uint64_t file_bytes) { return 12 * file_bytes; }

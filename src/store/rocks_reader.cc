@@ -47,6 +47,10 @@ class RocksSnapshot final : public ports::Snapshot {
     return reader_.list_rows(positions, ends_after, options, instant_);
   }
 
+  core::Result<void> walk(ports::Table table, core::BytesView from, Visit visit) const override {
+    return reader_.walk(table, from, visit, instant_);
+  }
+
  private:
   const RocksReader& reader_;
   rocksdb::ManagedSnapshot held_;
@@ -220,6 +224,20 @@ core::Result<void> RocksReader::walk(Family family, const core::Range& range,
   for (cursor->Seek(slice(range.begin)); cursor->Valid(); cursor->Next()) {
     visit(view(cursor->key()), view(cursor->value()));
   }
+  if (!cursor->status().ok()) return failure(cursor->status(), path_);
+  return {};
+}
+
+core::Result<void> RocksReader::walk(ports::Table table, core::BytesView from,
+                                     ports::Snapshot::Visit visit,
+                                     const rocksdb::Snapshot* instant) const {
+  rocksdb::ReadOptions options;
+  options.snapshot = instant;
+  options.fill_cache = false;
+  const std::unique_ptr<rocksdb::Iterator> cursor{
+      db_.NewIterator(options, families_[family_of(table)])};
+  cursor->Seek(slice(from));
+  while (cursor->Valid() && visit(view(cursor->key()), view(cursor->value()))) cursor->Next();
   if (!cursor->status().ok()) return failure(cursor->status(), path_);
   return {};
 }

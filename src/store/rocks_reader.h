@@ -52,6 +52,9 @@ class RocksReader {
   // Blocks. Visits every entry of the range without filling the cache.
   using Visit = std::function<void(core::BytesView key, core::BytesView value)>;
   core::Result<void> walk(Family family, const core::Range& range, const Visit& visit) const;
+  // See ports::Snapshot.
+  core::Result<void> walk(ports::Table table, core::BytesView from, ports::Snapshot::Visit visit,
+                          const rocksdb::Snapshot* instant) const;
   // This object must outlive the snapshot.
   std::unique_ptr<ports::Snapshot> snapshot() const;
 

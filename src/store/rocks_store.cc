@@ -45,7 +45,8 @@ namespace {
 
 constexpr std::string_view format_key = "format";
 constexpr std::string_view format_version = "10";
-// Of release 0.2. It lacks only the families of the history, which opening creates.
+// Of release 0.2. It lacks only the families of the history and the local tables, which opening
+// creates.
 constexpr std::string_view format_without_history = "9";
 constexpr auto room_interval = 200ms;  // Between two checks for free space.
 constexpr std::uint64_t room_to_resume = 1024 * 1024;
@@ -59,7 +60,7 @@ std::uint64_t short_below(std::uint64_t needed_bytes, std::uint64_t disk_bytes) 
 }
 
 bool replaces_unreadable(const ports::Batch& batch) {
-  return std::ranges::any_of(batch.records, &ports::RecordChange::is_before_unreadable);
+  return std::ranges::any_of(batch.records.writes(), &ports::Change::is_before_unreadable);
 }
 
 // Records whether a write failed because the disk is full. Turns off RocksDB's own recovery, which
@@ -144,7 +145,8 @@ struct RocksStore::Inside {
   void compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batch);
   rocksdb::WriteBatch compose(const ports::Batch& batch, const std::vector<core::Bytes>& outdated);
   core::Result<std::vector<core::Bytes>> find_outdated(const ports::Batch& batch) const;
-  void compose_value(rocksdb::WriteBatch& out, const ports::RecordChange& change);
+  void compose_write(rocksdb::WriteBatch& out, const ports::Change& change);
+  void compose_value(rocksdb::WriteBatch& out, const ports::Change& change);
   bool may_be_stored(core::BytesView place) const;
   void delete_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp);
   void retire_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp);
@@ -333,7 +335,7 @@ core::Result<std::vector<core::Bytes>> Inside::find_outdated(const ports::Batch&
   std::vector<core::Bytes> outdated;
   if (!replaces_unreadable(batch)) return outdated;
   std::set<core::BytesView> keys;
-  for (const auto& change : batch.records) {
+  for (const auto& change : batch.records.writes()) {
     if (change.is_before_unreadable) keys.insert(change.key);
   }
   const core::Range all{purge_keys_after({}), end_of_purge_keys()};
@@ -355,30 +357,15 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
   for (const auto& entry : outdated) out.Delete(families[records], entry);
   history->compose(out, batch);
   compose_removals(out, batch);
-  for (const auto& change : batch.records) {
-    const auto& key = change.key;
-    const auto& before = change.before;
-    const auto& after = change.after;
-    STARLING_ASSERT(core::is_in_a_space(key));
-    if (before) ++stale_records;
-    const auto old_entry = before ? purgeable_from(*before) : std::nullopt;
-    if (old_entry) out.Delete(families[records], purge_key(*old_entry, key));
-    const auto new_entry = purgeable_from(after.head);
-    if (new_entry) {
-      out.Put(families[records], purge_key(*new_entry, key), purge_value(after.head));
-    }
-    if (lies_apart(after)) {
-      out.Put(families[records], slice(key), encode_apart(after));
+  for (const auto& change : batch.records.writes()) compose_write(out, change);
+  for (const auto& change : batch.records.derived()) {
+    STARLING_ASSERT(core::is_derived(change.key));
+    if (change.kind == ports::Change::Kind::derived_write) {
+      encode_derived(change.value, encoded);
+      out.Put(families[records], slice(change.key), encoded);
     } else {
-      core::encode_record(after, encoded);
-      out.Put(families[records], slice(key), encoded);
+      out.Delete(families[records], slice(change.key));
     }
-    compose_value(out, change);
-  }
-  for (const auto& [key, value] : batch.derived) {
-    STARLING_ASSERT(core::is_derived(key));
-    value ? out.Put(families[records], slice(key), encode_derived(*value))
-          : out.Delete(families[records], slice(key));
     ++stale_records;
   }
   for (const auto& key : batch.rescues_dropped) out.Delete(families[rescue], slice(key));
@@ -391,6 +378,10 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
   for (const auto& [name, value] : batch.meta) {
     out.Put(families[meta], slice(name_of(name)), slice(value));
   }
+  for (const auto& [table, key, value] : batch.tables) {
+    auto* const family = families[family_of(table)];
+    value ? out.Put(family, slice(key), slice(*value)) : out.Delete(family, slice(key));
+  }
   if (batch.drops_all_leaves) {
     out.DeleteRange(families[leaves], slice(core::keys_begin), slice(core::keys_end));
   }
@@ -401,17 +392,35 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
   return out;
 }
 
+void Inside::compose_write(rocksdb::WriteBatch& out, const ports::Change& change) {
+  const auto key = change.key;
+  STARLING_ASSERT(core::is_in_a_space(key));
+  if (change.before) ++stale_records;
+  const auto old_entry = change.before ? purgeable_from(*change.before) : std::nullopt;
+  const auto new_entry = purgeable_from(change.after);
+  if (old_entry && old_entry != new_entry)
+    out.Delete(families[records], purge_key(*old_entry, key));
+  if (new_entry) out.Put(families[records], purge_key(*new_entry, key), purge_value(change.after));
+  if (lies_apart(change.value)) {
+    out.Put(families[records], slice(key), encode_apart(change));
+  } else if (!change.is_overwritten) {
+    out.Put(families[records], slice(key), slice(change.encoded));
+  }
+  compose_value(out, change);
+}
+
 // Retires the large value that the change replaces, and stores its own one.
-void Inside::compose_value(rocksdb::WriteBatch& out, const ports::RecordChange& change) {
-  const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours, may_end_elements] =
-      change;
-  const bool is_amendment = before && before_bytes == after.value.size() &&
-                            before->stamp == after.head.stamp &&
-                            before->value_hash == after.head.value_hash;
+void Inside::compose_value(rocksdb::WriteBatch& out, const ports::Change& change) {
+  const auto key = change.key;
+  const auto& before = change.before;
+  const auto before_bytes = change.before_bytes;
+  const bool is_amendment = before && before_bytes == change.value.size() &&
+                            before->stamp == change.after.stamp &&
+                            before->value_hash == change.after.value_hash;
   if (is_amendment) return;
   const bool may_leave_a_value =
       before && !before->tombstone && (!before_bytes || *before_bytes >= value_apart_bytes_min);
-  if (is_before_unreadable) {
+  if (change.is_before_unreadable) {
     const auto all = core::range_beginning(begin_of_values(key));
     out.DeleteRange(families[values], all.begin, all.end);
     if (has_values_without_stamp) out.Delete(families[values], slice(key));
@@ -419,8 +428,8 @@ void Inside::compose_value(rocksdb::WriteBatch& out, const ports::RecordChange& 
   } else if (may_leave_a_value) {
     retire_value(out, key, before->stamp);
   }
-  if (lies_apart(after)) {
-    out.Put(families[values], value_key(key, after.head.stamp), slice(after.value));
+  if (lies_apart(change.value)) {
+    out.Put(families[values], value_key(key, change.after.stamp), slice(change.value));
   }
 }
 
@@ -814,7 +823,7 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   inside->file_bytes = file_bytes_on(inside->ballast.measure().total_bytes);
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
   for (const auto family : {records, values, meta, leaves, rescue, conflicts, history_seconds,
-                            history_hours, history_days, unused}) {
+                            history_hours, history_days, audit, anchored, unused}) {
     wanted.emplace_back(family_names[family],
                         family_options(family, inside->memory, inside->file_bytes));
   }

@@ -21,6 +21,7 @@
 #include "store/durable_files.h"
 #include "store/key_layout.h"
 #include "store/log_files.h"
+#include "store/rocks_options.h"
 #include "store/stored_record.h"
 #include "store/takeover.h"
 
@@ -254,6 +255,11 @@ class Copy {
     if (auto done = walk("rescue", aside); !done) return std::unexpected(done.error());
     const auto conflict = [this](auto key, auto value) { return add_conflict(key, value); };
     if (auto done = walk("conflicts", conflict); !done) return std::unexpected(done.error());
+    for (const auto table : {ports::Table::audit, ports::Table::anchored}) {
+      const auto entry = [&](auto key, auto value) { return add_entry(table, key, value); };
+      if (auto done = walk(family_names[family_of(table)], entry); !done)
+        return std::unexpected(done.error());
+    }
     // The tree is recomputed; this only finds damaged files.
     const auto nothing = [](auto, auto) { return core::Result<void>{}; };
     if (auto done = walk("leaves", nothing); !done) return std::unexpected(done.error());
@@ -283,17 +289,16 @@ class Copy {
     if (core::is_element(key) && core::is_encoded_key(key)) {
       // An empty entry has the key counted again.
       auto entry = core::metadata_key(core::key_for_users(key));
-      if (batch_.derived.empty() || batch_.derived.back().key != entry) {
-        batch_.derived.push_back({std::move(entry), core::Bytes{}});
-      }
+      if (entry != last_entry_) batch_.records.add_derived(entry, "");
+      last_entry_ = std::move(entry);
     }
     auto record = read(key, bytes);
     if (!record) return {};
     batch_.bytes += key.size() + record->value.size();
-    batch_.records.push_back({core::Bytes{key}, std::nullopt, *std::move(record)});
+    batch_.records.add_write(key, std::nullopt, *record);
     ++found_.records;
     const auto space = core::space_of(key);
-    if (space != 0 && !batch_.records.back().after.head.tombstone) ++live_[space];
+    if (space != 0 && !record->head.tombstone) ++live_[space];
     return flush_when_full();
   }
 
@@ -313,6 +318,12 @@ class Copy {
     return flush_when_full();
   }
 
+  core::Result<void> add_entry(ports::Table table, core::BytesView key, core::BytesView value) {
+    batch_.bytes += key.size() + value.size();
+    batch_.tables.push_back({table, core::Bytes{key}, core::Bytes{value}});
+    return flush_when_full();
+  }
+
   // None, and counted, if the record fails its check. It is then missing, so that peers send their
   // copy.
   std::optional<core::Record> read(core::BytesView key, core::BytesView bytes) {
@@ -328,7 +339,8 @@ class Copy {
   }
 
   core::Result<void> flush_when_full() {
-    const auto count = batch_.records.size() + batch_.rescues.size() + batch_.conflicts.size();
+    const auto count =
+        batch_.records.write_count() + batch_.rescues.size() + batch_.conflicts.size();
     return count < batch_records && batch_.bytes < batch_bytes ? core::Result<void>{} : flush();
   }
 
@@ -342,7 +354,8 @@ class Copy {
   RocksStore& to_;
   const Progress& progress_;
   ports::Batch batch_;
-  core::BySpace live_{};  // As Meta::live_records.
+  core::Bytes last_entry_;  // The key of the last key metadata that was written.
+  core::BySpace live_{};    // As Meta::live_records.
   Salvage found_;
 };
 

@@ -79,7 +79,7 @@ class SetAside {
     const auto entry = store_.fetch(place, ports::Want::heads);
     if (!entry) return std::unexpected(entry.error());
     if (entry->presence != ports::Presence::absent) {
-      batch_.derived.push_back({std::move(place), core::Bytes{}});
+      batch_.records.add_derived(place, "");
     }
     return {};
   }

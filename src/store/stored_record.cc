@@ -1,5 +1,7 @@
 #include "store/stored_record.h"
 
+#include <array>
+
 #include "core/guards.h"
 #include "core/little_endian.h"
 #include "merkle/hash.h"
@@ -17,19 +19,26 @@ bool is_sound(const core::RecordHeader& header, core::BytesView value) {
 
 }
 
-bool lies_apart(const core::Record& record) { return record.value.size() >= value_apart_bytes_min; }
-
-core::Bytes encode_apart(const core::Record& record) {
+core::Bytes encode_apart(const ports::Change& write) {
   core::Bytes out;
   out.reserve(1 + length_bytes + core::record_header_bytes_max);
   out.push_back(mark_apart);
-  core::append_little_endian(out, record.value.size(), length_bytes);
-  out += core::encode_record({record.head, {}, false, record.context});
+  core::append_little_endian(out, write.value.size(), length_bytes);
+  out += write.encoded.substr(0, write.encoded.size() - write.value.size());
   return out;
 }
 
 core::Bytes encode_derived(core::BytesView value) {
-  return core::encode_record({{.value_hash = merkle::value_hash(value)}}).append(value);
+  core::Bytes encoded;
+  encode_derived(value, encoded);
+  return encoded;
+}
+
+void encode_derived(core::BytesView value, core::Bytes& encoded) {
+  const core::Record header{{.value_hash = merkle::value_hash(value)}};
+  std::array<char, core::record_header_bytes_max> bytes;
+  core::assign_concatenation(
+      encoded, core::BytesView{bytes.data(), core::encode_record(header, bytes.data())}, value);
 }
 
 core::Result<StoredRecord> decode_stored(core::BytesView bytes) {
@@ -43,12 +52,12 @@ core::Result<StoredRecord> decode_stored(core::BytesView bytes) {
     stored.value_bytes = core::from_little_endian(bytes.substr(1, length_bytes));
     bytes.remove_prefix(1 + length_bytes);
   }
-  const auto header = core::decode_record_header(bytes);
+  auto header = core::decode_record_header(bytes);
   if (!header) return std::unexpected(header.error());
   if (header->is_bare)
     return core::fail(core::Errc::malformed, "a stored record without its value");
-  stored.header = *header;
   stored.value = bytes.substr(header->bytes);
+  stored.header = *std::move(header);
   if (!stored.is_apart) {
     stored.value_bytes = stored.value.size();
   } else if (!stored.value.empty()) {

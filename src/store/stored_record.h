@@ -18,12 +18,14 @@ namespace starling::store {
 
 inline constexpr std::size_t value_apart_bytes_min = 4 * 1024;
 
-bool lies_apart(const core::Record& record);
+inline bool lies_apart(core::BytesView value) { return value.size() >= value_apart_bytes_min; }
 // For a record whose value is stored apart: everything but the value.
-core::Bytes encode_apart(const core::Record& record);
+core::Bytes encode_apart(const ports::Change& write);
 
 // A derived entry (core/key.h) is stored inline, as a record without a stamp.
 core::Bytes encode_derived(core::BytesView value);
+// As above, but reuses the memory of `encoded`.
+void encode_derived(core::BytesView value, core::Bytes& encoded);
 
 struct StoredRecord {
   core::RecordHeader header;

@@ -31,9 +31,7 @@ void append_long_name(core::Bytes& value, core::BytesView name) {
   value.append(name);
 }
 
-void append_big_endian(core::Bytes& out, std::uint64_t number) {
-  core::append_little_endian(out, std::byteswap(number), 8);
-}
+auto big_endian(std::uint64_t number) { return core::little_endian_array(std::byteswap(number)); }
 
 }
 
@@ -79,8 +77,7 @@ core::Bytes element_value(const core::Generation& generation, core::BytesView na
   core::Bytes value;
   core::append_generation(value, generation);
   append_long_name(value, name);
-  value.append(payload);
-  return value;
+  return core::concatenate(value, payload);
 }
 
 core::Bytes share_value(core::BytesView name, const Share& share) {
@@ -214,21 +211,12 @@ std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal g
 // ---- indexes ------------------------------------------------------------------------------------
 
 core::Bytes begin_of_index(core::BytesView base, std::uint64_t epoch, Kind kind) {
-  core::Bytes begin;
-  begin.reserve(core::index_prefix.size() + base.size() + 9);
-  begin.append(core::index_prefix).append(base);
-  append_big_endian(begin, epoch);
-  begin.push_back(static_cast<char>(kind));
-  return begin;
+  return core::concatenate(core::index_prefix, base, big_endian(epoch),
+                           std::array{static_cast<char>(kind)});
 }
 
 core::Bytes index_key(core::BytesView begin, std::uint64_t rank, core::BytesView sub_key) {
-  core::Bytes key;
-  key.reserve(begin.size() + 8 + sub_key.size());
-  key.append(begin);
-  append_big_endian(key, rank);
-  key.append(sub_key);
-  return key;
+  return core::concatenate(begin, big_endian(rank), sub_key);
 }
 
 IndexEntry split_index_entry(core::BytesView begin, const Row& row) {

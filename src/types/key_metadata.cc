@@ -32,7 +32,9 @@ void visit_flags(auto& entry, const auto& visit) {
 
 void visit_numbers(auto& entry, const auto& visit) {
   const auto all = [&](auto&... number) { (visit(number), ...); };
-  for (auto& [count, newest] : entry.types) all(count, newest.hlc.value, newest.origin.value);
+  std::apply(
+      [&](auto&... of) { (all(of.count, of.newest.hlc.value, of.newest.origin.value), ...); },
+      entry.types);
   all(entry.floor.hlc.value, entry.floor.origin.value, entry.newest_element.hlc.value,
       entry.newest_element.origin.value, entry.newest_share.value, entry.expiring,
       entry.first_expiry_ms, entry.last_expiry_ms, entry.weight, entry.epoch, entry.counted_epoch,
@@ -284,7 +286,7 @@ void KeyMetadata::begin_count() {
 
 // ---- the stored form ----------------------------------------------------------------------------
 
-core::Bytes KeyMetadata::encode() const {
+[[gnu::flatten]] core::Bytes KeyMetadata::encode() const {
   const auto write = [this](char* const begin, std::size_t) {
     std::uint64_t fixed = is_key() ? 1 : 0;
     int bit = 1;
@@ -293,8 +295,11 @@ core::Bytes KeyMetadata::encode() const {
     bit = 32;
     char* end = begin + sizeof fixed;
     visit_numbers(*this, [&](std::uint64_t number) {
-      fixed |= std::uint64_t{number != 0} << bit++;
-      if (number != 0) end = core::put_little_endian(end, number);
+      if (number != 0) {
+        fixed |= std::uint64_t{1} << bit;
+        end = core::put_little_endian(end, number);
+      }
+      ++bit;
     });
     for (const auto& one : generations) end = put_generation(end, one);
     end = std::fill_n(end, mask_bytes, '\0');
@@ -304,15 +309,24 @@ core::Bytes KeyMetadata::encode() const {
     core::put_little_endian(begin, fixed);
     return static_cast<std::size_t>(std::ranges::copy(counted_to, end).out - begin);
   };
+  const auto bytes_max = 8 * (1 + numbers_max + 2 * writers.size()) + mask_bytes +
+                         generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
+                         counted_to.size();
+  // Most entries need a quarter of that, and their memory stays in use until they are stored.
+  std::array<char, 512> usual;
+  if (bytes_max <= usual.size()) return {usual.data(), write(usual.data(), bytes_max)};
   core::Bytes out;
-  out.resize_and_overwrite(8 * (1 + numbers_max + 2 * writers.size()) + mask_bytes +
-                               generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
-                               counted_to.size(),
-                           write);
+  out.resize_and_overwrite(bytes_max, write);
   return out;
 }
 
 KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
+  KeyMetadata entry;
+  decode(bytes, entry);
+  return entry;
+}
+
+[[gnu::flatten]] void KeyMetadata::decode(core::BytesView bytes, KeyMetadata& entry) {
   bool is_whole = true;
   const auto take = [&](std::size_t width = 8) {
     is_whole &= bytes.size() >= width;
@@ -322,7 +336,6 @@ KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
     bytes.remove_prefix(width);
     return number;
   };
-  KeyMetadata entry;
   const auto fixed = take();
   int bit = 1;
   visit_flags(entry, [&](bool& flag) { flag = (fixed >> bit++ & 1) != 0; });
@@ -338,9 +351,8 @@ KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
   }
   entry.writers.resize(fixed >> 24 & 0xFF);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};
-  entry.counted_to = bytes;
+  if (!bytes.empty()) entry.counted_to = bytes;
   if (!is_whole) entry = unknown_entry();
-  return entry;
 }
 
 }

@@ -133,6 +133,8 @@ struct KeyMetadata {
   // Anything that encode() cannot have made, such as no bytes at all, gives an entry that knows
   // nothing: the key is counted again.
   static KeyMetadata decode(core::BytesView bytes);
+  // The same, into an entry that is as new. It uses the memory of its empty lists.
+  static void decode(core::BytesView bytes, KeyMetadata& entry);
   // is_key() of an encoded entry.
   static bool is_key(core::BytesView bytes) { return !bytes.empty() && (bytes[0] & 1) != 0; }
 

@@ -1,5 +1,6 @@
 #include "types/share.h"
 
+#include <array>
 #include <bit>
 #include <tuple>
 #include <utility>
@@ -15,10 +16,10 @@ double score_of(Decimal sum) {
   return std::bit_cast<double>(static_cast<std::uint64_t>(sum.bits()));
 }
 
-void put_sum(core::Bytes& out, Decimal sum, core::Hlc at) {
-  core::append_little_endian(out, static_cast<std::uint64_t>(sum.bits()), 8);
-  core::append_little_endian(out, static_cast<std::uint64_t>(sum.bits() >> 64), 8);
-  core::append_little_endian(out, at.value, 8);
+char* put_sum(char* out, Decimal sum, core::Hlc at) {
+  out = core::put_little_endian(out, static_cast<std::uint64_t>(sum.bits()));
+  out = core::put_little_endian(out, static_cast<std::uint64_t>(sum.bits() >> 64));
+  return core::put_little_endian(out, at.value);
 }
 
 }
@@ -50,20 +51,19 @@ void Share::note_heard(core::FunctionRef<bool(core::Hlc)> is_heard) {
 // The sum, then `taken`, `heard` and `sent` as far as they are set. If one of the last two is, a
 // byte at the end has a bit for each of the three.
 core::Bytes Share::encode() const {
-  core::Bytes out;
-  out.reserve(4 * sum_bytes + 1);
-  put_sum(out, sum, added_at);
+  std::array<char, 4 * sum_bytes + 1> out;
+  char* end = put_sum(out.data(), sum, added_at);
   int mask = 0;
   int bit = 1;
   for (const auto& part : {Earlier{taken, taken_at}, heard, sent}) {
     if (part.added_at != core::Hlc{}) {
-      put_sum(out, part.sum, part.added_at);
+      end = put_sum(end, part.sum, part.added_at);
       mask |= bit;
     }
     bit *= 2;
   }
-  if (mask > 1) out.push_back(static_cast<char>(mask));
-  return out;
+  if (mask > 1) *end++ = static_cast<char>(mask);
+  return {out.data(), end};
 }
 
 std::optional<Share> Share::decode(core::BytesView payload) {

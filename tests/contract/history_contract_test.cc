@@ -6,6 +6,7 @@
 #include "store/limits.h"
 #include "store/set_aside.h"
 #include "support/rows.h"
+#include "support/writes.h"
 
 namespace starling::history_contract_test {
 namespace {
@@ -73,9 +74,9 @@ TEST_CASE_TEMPLATE("a row shares a large value, also one of its own batch", Home
   Home home;
   const auto a = make_value(1, make_noise(5000, 1)), b = make_value(1, make_noise(6000, 2));
   ports::Batch batch;
-  batch.records = {make_change("a", a)};
+  batch.records = testing::change_list({make_change("a", a)});
   REQUIRE(home.store().write_patiently(batch).has_value());
-  batch.records = {make_change("b", b)};
+  batch.records = testing::change_list({make_change("b", b)});
   delete_sharing(batch, "a", a, 2);
   delete_sharing(batch, "b", b, 2);
   REQUIRE(home.store().write_patiently(batch).has_value());
@@ -85,6 +86,26 @@ TEST_CASE_TEMPLATE("a row shares a large value, also one of its own batch", Home
         Rows{make_row(encode_key("a"), a, 2), make_row(encode_key("b"), b, 2)});
   CHECK(snapshot->list_rows(core::all_keys(), {}, {ports::Want::values, 9, 4000})->rows.size() ==
         1);
+}
+
+TEST_CASE_TEMPLATE("local tables are apart, ordered, and outlast the history", Home, MemoryHome,
+                   RocksHome) {
+  using enum ports::Table;
+  Home home;
+  ports::Batch batch;
+  batch.tables = {{audit, "d", "4"}, {audit, "a", "1"},          {audit, "c", "3"},
+                  {audit, "b", "2"}, {audit, "c", std::nullopt}, {anchored, "e", "5"}};
+  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(store::set_aside_above(home.store(), core::Hlc::from_ms(5)).has_value());
+  home.restart();
+  core::Bytes seen;
+  const auto visit = [&](core::BytesView key, core::BytesView value) {
+    seen.append(key).append(value);
+    return key != "a";
+  };
+  for (const auto* from : {"b", ""})
+    REQUIRE(home.store().snapshot()->walk(audit, from, visit).has_value());
+  CHECK(seen == "b2d4a1");
 }
 
 TEST_CASE_TEMPLATE("setting records aside drops the history", Home, MemoryHome, RocksHome) {

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "support/records.h"
+#include "support/writes.h"
 
 namespace starling::store::memory_store_test {
 namespace {
@@ -20,8 +21,8 @@ using testing::make_value;
 void write(MemoryStore& store, int number) {
   const auto name = std::to_string(number);
   ports::Batch batch;
-  batch.records = {make_change("a" + name, make_value(1, name)),
-                   make_change("b" + name, make_value(1, name))};
+  batch.records = testing::change_list(
+      {make_change("a" + name, make_value(1, name)), make_change("b" + name, make_value(1, name))});
   batch.meta = {{ports::Meta::horizon, name}};
   REQUIRE(store.write(batch).has_value());
 }
@@ -125,7 +126,7 @@ TEST_CASE("a crash undoes a lost batch as a whole, its removals and its rescues"
     Disk disk{core::Prng{seed}};
     MemoryStore store{disk};
     ports::Batch first;
-    first.records = {make_change("k", tombstone)};
+    first.records = testing::change_list({make_change("k", tombstone)});
     REQUIRE(store.write(first).has_value());
     REQUIRE(store.sync().has_value());
     ports::Batch second;

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "contract/store_homes.h"
 #include "core/limits.h"
 #include "store/key_layout.h"
+#include "support/writes.h"
 
 namespace starling::store_contract_test {
 namespace {
@@ -30,9 +32,9 @@ constexpr ports::ListOptions all_heads{Want::heads, plenty, plenty};
 constexpr ports::ListOptions all_values{Want::values, plenty, plenty};
 constexpr core::Hlc at_last{~std::uint64_t{0}};
 
-void write(ports::Store& store, std::vector<ports::RecordChange> changes) {
+void write(ports::Store& store, std::vector<testing::Write> changes) {
   ports::Batch batch;
-  batch.records = std::move(changes);
+  batch.records = testing::change_list(changes);
   const auto outcome = store.write(batch);
   REQUIRE(outcome.has_value());
   REQUIRE(*outcome == ports::WriteOutcome::written);
@@ -178,7 +180,7 @@ TEST_CASE_TEMPLATE("keys may contain any bytes and keep their order", Home, Memo
                                      "aa"s,
                                      "\xFF\xFF"s,
                                      core::Bytes(4096, '\0')};
-  std::vector<ports::RecordChange> changes;
+  std::vector<testing::Write> changes;
   for (const auto& key : user_keys) changes.push_back(make_change(key, make_value(1, key)));
   write(home.store(), std::move(changes));
 
@@ -189,6 +191,28 @@ TEST_CASE_TEMPLATE("keys may contain any bytes and keep their order", Home, Memo
     CHECK(listing.records[i].key == encode_key(user_keys[i]));
     CHECK(listing.records[i].record.value == user_keys[i]);
     CHECK(read(home.store(), user_keys[i]).value == user_keys[i]);
+  }
+}
+
+TEST_CASE_TEMPLATE("entries that begin alike keep their order, and the last write of each counts",
+                   Home, MemoryHome, RocksHome) {
+  Home home;
+  core::Prng prng{1};
+  std::map<core::Bytes, core::Bytes> expected;
+  ports::Batch batch;
+  for (int number = 0; number < 3000; ++number) {
+    // One derived key may be the beginning of another. Lengths from 128 on take two bytes.
+    auto key = core::Bytes{core::index_prefix}.append(prng.below(2) * 110 + prng.below(12), '\0');
+    for (auto left = prng.below(4); left > 0; --left) key += "\x00\x01\x80\xFF"[prng.below(4)];
+    batch.records.add_derived(key, expected[key] = std::to_string(number));
+  }
+  REQUIRE(home.store().write_patiently(batch).has_value());
+  const core::Range all{"sz", "sz\xFF\xFF\xFF\xFF"};
+  for (int round = 0; round < 2; ++round, home.restart()) {
+    const auto listed = list(home.store(), all, all_values).records;
+    CHECK(std::ranges::equal(listed, expected, [](const auto& one, const auto& entry) {
+      return one.key == entry.first && one.record.value == entry.second;
+    }));
   }
 }
 
@@ -203,7 +227,7 @@ TEST_CASE_TEMPLATE("facts about the node are stored", Home, MemoryHome, RocksHom
                           Meta::invitation, Meta::places_met, Meta::max_ttl, Meta::host_expected}) {
     batch.meta.emplace_back(meta, "fact " + std::to_string(static_cast<int>(meta)));
   }
-  batch.records.push_back(make_change("beside them", make_value(1, "in one batch")));
+  testing::add_write(batch.records, make_change("beside them", make_value(1, "in one batch")));
   REQUIRE(home.store().write_patiently(batch).has_value());
   home.restart();
   for (const auto& [meta, value] : batch.meta) CHECK(*home.store().read_meta(meta) == value);
@@ -213,7 +237,7 @@ TEST_CASE_TEMPLATE("facts about the node are stored", Home, MemoryHome, RocksHom
 TEST_CASE_TEMPLATE("a listing ends at its limits and can be continued there", Home, MemoryHome,
                    RocksHome) {
   Home home;
-  std::vector<ports::RecordChange> changes;
+  std::vector<testing::Write> changes;
   for (int i = 100; i < 150; ++i) {
     changes.push_back(
         make_change(std::to_string(i), make_value(1, make_noise(i % 2 ? 50 : 5000, 1))));
@@ -327,8 +351,8 @@ TEST_CASE_TEMPLATE("a head alone leaves out a large value and tells its length",
   const auto small = make_value(10, "small");
   const auto large = make_value(10, core::Bytes(100'000, 'x'));
   ports::Batch batch;
-  batch.records.push_back(make_change("small", small));
-  batch.records.push_back(make_change("large", large));
+  testing::add_write(batch.records, make_change("small", small));
+  testing::add_write(batch.records, make_change("large", large));
   REQUIRE(home.store().write_patiently(batch).has_value());
   const auto head = home.store().fetch(encode_key("large"), ports::Want::heads).value();
   CHECK(head.presence == Presence::found);
@@ -361,8 +385,8 @@ TEST_CASE_TEMPLATE("a refused batch changes nothing, and a patient write accepts
   const auto before = make_value(1, "before");
   write(home.store(), {make_change("k", before)});
   ports::Batch batch;
-  batch.records = {make_change("k", make_tombstone(2), before),
-                   make_change("n", make_value(2, make_noise(9000, 2)))};
+  batch.records = testing::change_list({make_change("k", make_tombstone(2), before),
+                                        make_change("n", make_value(2, make_noise(9000, 2)))});
   batch.meta = {{Meta::horizon, "moved"}};
 
   home.stall();
@@ -507,7 +531,7 @@ TEST_CASE_TEMPLATE("a removed record is gone completely, and a record written af
   // One batch may remove a record and write its key again.
   ports::Batch batch;
   batch.removals = {make_removal("expired", expired)};
-  batch.records = {make_change("expired", make_value(6, "anew"))};
+  batch.records = testing::change_list({make_change("expired", make_value(6, "anew"))});
   REQUIRE(home.store().write_patiently(batch).has_value());
   home.restart();
   CHECK(fetch(home.store(), "expired").record.value == "anew");
@@ -527,7 +551,7 @@ TEST_CASE_TEMPLATE("a part of the purge index goes as a whole, and later entries
   batch.removals = {make_removal("a", first), make_removal("b", second)};
   batch.purged = core::PurgeSpan{{}, {core::Hlc::from_ms(20), encode_key("b")}};
   // The same batch may write into this part again.
-  batch.records = {make_change("d", make_tombstone(15))};
+  batch.records = testing::change_list({make_change("d", make_tombstone(15))});
   REQUIRE(home.store().write_patiently(batch).has_value());
   home.restart();
   CHECK(keys_of(list_purgeable(home.store(), {}, at_last)) ==
@@ -594,7 +618,8 @@ TEST_CASE_TEMPLATE("an unreadable record stays purgeable, until another record r
   auto back = make_change("rotten", make_value(4, "back"));
   back.is_before_unreadable = true;
   ports::Batch batch;
-  batch.records = {back, make_change("rotten", make_tombstone(5), back.after)};
+  batch.records =
+      testing::change_list({back, make_change("rotten", make_tombstone(5), back.after)});
   REQUIRE(home.store().write_patiently(batch).has_value());
   const auto later = list_purgeable(home.store(), {}, at_last);
   REQUIRE(keys_of(later) == std::vector{encode_key("there"), encode_key("rotten")});
@@ -610,7 +635,7 @@ TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryH
   batch.rescues = {{encode_key("large"), large},
                    {encode_key("small"), small},
                    {encode_key("deleted"), make_tombstone(3)}};
-  batch.records = {make_change("small", make_value(9, "another"))};
+  batch.records = testing::change_list({make_change("small", make_value(9, "another"))});
   REQUIRE(home.store().write_patiently(batch).has_value());
   home.restart();
 

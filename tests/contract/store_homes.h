@@ -18,6 +18,7 @@
 #include "support/memory_store.h"
 #include "support/records.h"
 #include "support/temporary_directory.h"
+#include "support/writes.h"
 
 namespace starling::testing {
 
@@ -148,7 +149,7 @@ class RocksHome {
     barrier_ = std::make_unique<FlushBarrier>();
     for (std::uint64_t i = 1;; ++i) {
       ports::Batch batch;
-      batch.records.push_back(make_change("~filler", make_value(i, make_noise(64 * 1024, i))));
+      add_write(batch.records, make_change("~filler", make_value(i, make_noise(64 * 1024, i))));
       const auto outcome = store_->write(batch);
       REQUIRE(outcome.has_value());
       if (*outcome == ports::WriteOutcome::refused) return;

@@ -61,11 +61,13 @@ resp::World Process::make_world() {
           .monitor = nothing,
           .history = nothing,
           .rules = nothing,
+          .anchors = refuse,
           .specify = refuse,
           .book = [this]() -> const policy::Documents& { return documents_; },
           .report = refuse,
           .prefetch = [this](auto... record) { node_.prefetch(record...); },
-          .run = [this](node::LocalCall& call) { return node_.run(call, now_); }};
+          .run = [this](node::LocalCall& call) { return node_.run(call, now_); },
+          .vote = refuse};
 }
 
 resp::Connection* Process::connection_of(node::ClientId client) {
@@ -99,7 +101,7 @@ template <typename Effect>
 void Process::perform(Effect& effect) {
   if constexpr (std::is_same_v<Effect, node::WriteBatch>) {
     store_.write_patiently(effect.changes).value();
-    from_store_.emplace_back(node::Written{effect.batch, std::move(effect.changes.records)});
+    from_store_.emplace_back(node::Written{effect.batch});
   } else if constexpr (std::is_same_v<Effect, node::SyncStore>) {
     store_.sync().value();
     from_store_.emplace_back(node::Synced{effect.sync});
@@ -121,7 +123,7 @@ void Process::perform(Effect& effect) {
   } else if constexpr (std::is_same_v<Effect, node::Reply>) {
     effect.answer(std::move(effect.reply));
   } else if constexpr (std::is_same_v<Effect, node::AnswersDue>) {
-    auto& reached = effect.ack == node::Ack::durable ? service_.due_durable : service_.due_fast;
+    auto& reached = service_.due(effect.ack);
     reached = std::max(reached, effect.turn);
   } else if constexpr (std::is_same_v<Effect, node::KeysChanged>) {
     service_.key_events.on_changed(effect);

@@ -47,12 +47,13 @@ void decode_as_everything(core::BytesView text) {
       merkle::encode_saved);
   round_trip("roster", bytes, membership::Roster::decode, by_itself);
   round_trip("share", bytes, types::Share::decode, by_itself);
-  round_trip("key metadata", bytes, always(types::KeyMetadata::decode), by_itself);
+  round_trip("key metadata", bytes,
+             always([](auto from) { return types::KeyMetadata::decode(from); }), by_itself);
   round_trip("counts", bytes, always(core::decode_by_space), core::encode_by_space);
   round_trip("trial", bytes, always(policy::decode_answer), by_policy);
   round_trip("member report", bytes, policy::decode_member_report, by_policy);
   round_trip("precedent", bytes, views::parse_precedent, views::precedent_text);
-  round_trip("decision", bytes, views::parse_decision, views::decision_text);
+  round_trip("decision", bytes, views::parse_verdict, views::verdict_text);
   round_trip(
       "manifest", bytes, [](auto from) { return app::parse_manifest(std::string{from}); },
       [](const auto& manifest) { return app::to_text(manifest); });
@@ -98,17 +99,17 @@ void damage_entry(Host& host, const Line& line, ports::Batch& batch) {
   const auto before = core::decode_record(bytes);
   const auto after = core::decode_record(patched(line, bytes));
   if (!before) return;
-  patched(line,
-          store::encode_apart({before->head, core::Bytes(store::value_apart_bytes_min, 'x')}));
+  patched(line, store::encode_apart(ports::ChangeList{}.add_write(
+                    key, {}, {before->head, core::Bytes(store::value_apart_bytes_min, 'x')})));
   patched(line, store::conflict_value({key, *before, *before}));
   const ports::Row row{.key = key, .record = *before, .successor = before->head};
   patched(line, store::row_value(row));
   if (core::is_encoded_key(key)) patched(line, ports::position_of(row));
   const auto value = patched(line, before->value);
   if (core::is_derived(key)) {
-    batch.derived.push_back({key, value});
+    batch.records.add_derived(key, value);
   } else if (core::is_in_a_space(key) && after && !after->is_bare) {
-    batch.records.push_back({key, before->head, *after});
+    batch.records.add_write(key, before->head, *after);
   }
 }
 

@@ -40,6 +40,9 @@ const std::set<Guard> not_told{
     Guard::successor_has_value, Guard::successor_before_base, Guard::held_after_successors,
     Guard::cover_without_refusal, Guard::cover_first_cut, Guard::cover_after_removal,
     Guard::frontier_successors,
+    // tests/sim/votes_test.cc has these.
+    Guard::voters_named, Guard::persons_first, Guard::one_vote_per_number,
+    Guard::under_signed_lists, Guard::ballot_durable, Guard::decision_durable,
     // See past_test.cc.
     Guard::row_of_delete, Guard::row_of_late_loser, Guard::row_of_dead_arrival, Guard::row_of_swept,
     Guard::row_of_ended, Guard::row_of_purged_ttl, Guard::trace_of_base, Guard::past_shares_joined,

@@ -4,6 +4,7 @@
 
 #include "merkle/hash.h"
 #include "support/rosters.h"
+#include "support/writes.h"
 
 namespace starling::model::one_key {
 
@@ -105,10 +106,10 @@ void Host::settle(std::size_t turns) {
 void Host::perform(replica::Request& request) {
   if (auto* write = std::get_if<replica::WriteBatch>(&request)) {
     store.write(write->changes);
-    for (const auto& change : write->changes.records) {
+    for (const auto& change : testing::writes_of(write->changes)) {
       if (change.is_ours) written_.push_back({change.key, change.after});
     }
-    replica().on(replica::Written{write->batch, std::move(write->changes.records)});
+    replica().on(replica::Written{write->batch});
   } else if (auto* sync = std::get_if<replica::SyncStore>(&request)) {
     replica().on(replica::Synced{sync->sync});
   } else if (auto* list = std::get_if<replica::ListRange>(&request)) {

@@ -462,6 +462,30 @@ TEST_CASE("past: a sliding TTL keeps the increments from before a mistake alive"
   }
 }
 
+TEST_CASE("past: a second undo knows a take that has arrived joined with an increment") {
+  Hosts hosts{1};
+  const auto count = [&](std::size_t host, const char* amount) {
+    hosts.pass(2);
+    hosts.run(host, {Act::add, Type::string, "", {amount}});
+  };
+  const auto repair = [&](std::size_t from, std::size_t to) {
+    REQUIRE(hosts.all[to].take(hosts.all[from].tree(), true));
+  };
+  count(0, "1");
+  const auto since = hosts.next_cut();
+  repair(0, 1);
+  count(1, "10");
+  const history::Selection selection{since, hosts.next_cut()};
+  hosts.pass(2000);
+  REQUIRE(undo(hosts, 1, selection));
+  count(0, "100");
+  repair(0, 1);
+  repair(1, 0);
+  hosts.pass(2000);
+  undo(hosts, 0, selection);
+  CHECK(contents_of(hosts.all[0]).values[""].text == "101");
+}
+
 TEST_CASE("past: each rule is needed") {
   for (auto number = std::to_underlying(Guard::row_of_delete);
        Guard{number} <= Guard::undo_ttl_of_shares; ++number) {

@@ -36,7 +36,7 @@ class BareReplica {
                 store,
                 clock,
                 {.emit = [this](replica::Request one) { left_.push_back(std::move(one)); },
-                 .on_written_here = [](ports::KeyedRecord, std::size_t) {},
+                 .on_written_here = [](const ports::Change&, std::size_t) {},
                  .on_changed = {},
                  .on_expired = {}}} {
     set_now(noon_now);

@@ -8,6 +8,7 @@
 #include "ports/store.h"
 #include "replica/state/options.h"
 #include "support/row_map.h"
+#include "support/writes.h"
 
 namespace starling::testing {
 
@@ -54,6 +55,7 @@ class FakeSnapshot final : public ports::Snapshot {
                                                    std::size_t entries_max) const override {
     return store_.list_purgeable(after, up_to, entries_max);
   }
+  core::Result<void> walk(ports::Table, core::BytesView, Visit) const override { return {}; }
   core::Result<ports::KeptListing> list_kept(ports::KeptList which, const core::Range& range,
                                              ports::ListOptions options) const override {
     if (which == ports::KeptList::conflicts) return ports::KeptListing{store_.conflicts, {}};
@@ -110,16 +112,17 @@ inline void FakeStore::write(const ports::Batch& batch) {
     for (const auto& [key, record] : records)
       STARLING_ASSERT(!batch.purged->contains(key, record.head));
   }
-  for (const auto& change : batch.records) {
+  for (const auto& change : writes_of(batch)) {
     records.insert_or_assign(change.key, change.after);
     corrupt.erase(change.key);
     evicted.erase(change.key);
   }
-  for (const auto& [key, value] : batch.derived) {
+  for (const auto& change : batch.records.derived()) {
+    const core::Bytes key{change.key};
     records.erase(key);
     corrupt.erase(key);
     evicted.erase(key);
-    if (value) records.emplace(key, core::Record{{}, *value});
+    if (change.kind == ports::Change::Kind::derived_write) records[key].value = change.value;
   }
   for (const auto& key : batch.rescues_dropped) rescued.erase(key);
   for (const auto& [key, record] : batch.rescues) rescued.insert_or_assign(key, record);

@@ -99,12 +99,21 @@ void drop_older_rows(VersionedMap& rows, ports::Dropped& dropped) {
 class MemorySnapshot final : public ports::Snapshot {
  public:
   MemorySnapshot(VersionedMap records, VersionedMap rescued, VersionedMap conflicts,
-                 VersionedMap rows, ports::Dropped dropped)
+                 VersionedMap rows, ports::Dropped dropped, VersionedMap tables)
       : records_{std::move(records)},
         rescued_{std::move(rescued)},
         conflicts_{std::move(conflicts)},
         rows_{std::move(rows)},
-        dropped_{dropped} {}
+        dropped_{dropped},
+        tables_{std::move(tables)} {}
+
+  core::Result<void> walk(ports::Table table, core::BytesView from, Visit visit) const override {
+    const auto tag = static_cast<char>(table);
+    tables_.walk(tag + core::Bytes{from}, [&](core::BytesView key, core::BytesView value) {
+      return key[0] == tag && visit(key.substr(1), value);
+    });
+    return {};
+  }
 
   core::Result<ports::Listing> list(const core::Range& range,
                                     ports::ListOptions options) const override {
@@ -157,6 +166,7 @@ class MemorySnapshot final : public ports::Snapshot {
   VersionedMap conflicts_;
   VersionedMap rows_;
   ports::Dropped dropped_;
+  VersionedMap tables_;
 };
 
 }
@@ -221,7 +231,7 @@ VersionedMap Disk::contents() const {
 
 std::uint64_t Disk::bytes() const {
   const std::scoped_lock lock{mutex_};
-  const auto& [records, rescued, conflicts, meta, leaves, rows, dropped] = versions_.back();
+  const auto& [records, rescued, conflicts, meta, leaves, rows, dropped, tables] = versions_.back();
   return records.bytes() + rescued.bytes() + meta.bytes() + leaves.bytes();
 }
 
@@ -256,20 +266,24 @@ void Disk::apply(const ports::Batch& batch) {
     next.records.erase(key);
   }
   if (batch.purged) drop_purge_entries(next.records, *batch.purged);
-  for (const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours,
-                    may_end_elements] : batch.records) {
+  for (const auto& change : batch.records.writes()) {
+    const core::Bytes key{change.key};
+    const auto& before = change.before;
     STARLING_ASSERT(core::is_in_a_space(key));
-    if (is_before_unreadable) drop_purge_entries(next.records, key);
+    if (change.is_before_unreadable) drop_purge_entries(next.records, key);
     const auto old_entry = before ? purgeable_from(*before) : std::nullopt;
     if (old_entry) next.records.erase(purge_key(*old_entry, key));
-    next.records.put(key, core::encode_record(after));
-    const auto new_entry = purgeable_from(after.head);
+    if (!change.is_overwritten) next.records.put(key, core::Bytes{change.encoded});
+    const auto new_entry = purgeable_from(change.after);
     if (new_entry) {
-      next.records.put(purge_key(*new_entry, key), purge_value(after.head));
+      next.records.put(purge_key(*new_entry, key), purge_value(change.after));
     }
   }
-  for (const auto& [key, value] : batch.derived) {
-    value ? next.records.put(key, encode_derived(*value)) : next.records.erase(key);
+  for (const auto& change : batch.records.derived()) {
+    const core::Bytes key{change.key};
+    change.kind == ports::Change::Kind::derived_write
+        ? next.records.put(key, encode_derived(change.value))
+        : next.records.erase(key);
   }
   for (const auto& key : batch.rescues_dropped) next.rescued.erase(key);
   for (const auto& [key, record] : batch.rescues) {
@@ -279,6 +293,10 @@ void Disk::apply(const ports::Batch& batch) {
     next.conflicts.put(conflict_key(conflict), conflict_value(conflict));
   }
   for (const auto& [meta, value] : batch.meta) next.meta.put(name_of(meta), value);
+  for (const auto& [table, key, value] : batch.tables) {
+    const auto place = static_cast<char>(table) + key;
+    value ? next.tables.put(place, *value) : next.tables.erase(place);
+  }
   if (drops_history(batch)) {
     next.rows = {};
     next.dropped = {};
@@ -331,7 +349,7 @@ std::unique_ptr<ports::Snapshot> MemoryStore::snapshot() const {
   const std::scoped_lock lock{disk_.mutex_};
   const auto& newest = disk_.versions_.back();
   return std::make_unique<MemorySnapshot>(newest.records, newest.rescued, newest.conflicts,
-                                          newest.rows, newest.dropped);
+                                          newest.rows, newest.dropped, newest.tables);
 }
 
 core::Result<std::optional<core::Bytes>> MemoryStore::read_meta(ports::Meta key) const {

@@ -75,6 +75,7 @@ class Disk {
     VersionedMap leaves;
     VersionedMap rows;  // By position and family. They hold copies of large values.
     ports::Dropped dropped{};
+    VersionedMap tables{};  // By table and key.
   };
 
   bool happens(std::uint64_t per_1000);  // Requires mutex_.

@@ -116,7 +116,8 @@ class Side {
     std::size_t bytes = 0;
     for (auto at = store.lower_bound(range.begin); at != store.end() && at->first < range.end;
          ++at) {
-      bytes += at->first.size() + 34;
+      const bool has_value = options.want == ports::Want::values;
+      bytes += at->first.size() + (has_value ? 50 + at->second.value.size() : 34);
       const bool is_full =
           !listing.records.empty() &&
           (listing.records.size() >= options.records_max || bytes > options.bytes_max);
@@ -124,9 +125,8 @@ class Side {
         listing.covered.end = at->first;
         break;
       }
-      core::Record head_only;
-      head_only.head = at->second.head;
-      listing.records.push_back({at->first, std::move(head_only), at->second.value.size()});
+      listing.records.push_back({at->first, has_value ? at->second : core::Record{at->second.head},
+                                 at->second.value.size()});
     }
     return listing;
   }

@@ -9,6 +9,7 @@
 #include "core/record.h"
 #include "merkle/hash.h"
 #include "ports/store.h"
+#include "support/writes.h"
 
 namespace starling::testing {
 
@@ -38,9 +39,9 @@ inline core::Bytes make_noise(std::size_t size, std::uint64_t seed) {
 }
 
 // A change of `user_key`; `before` is the previous record, if any.
-inline ports::RecordChange make_change(core::BytesView user_key, core::Record after,
-                                       std::optional<core::Record> before = std::nullopt) {
-  ports::RecordChange change{core::encode_key(user_key), std::nullopt, std::move(after)};
+inline Write make_change(core::BytesView user_key, core::Record after,
+                         std::optional<core::Record> before = std::nullopt) {
+  Write change{core::encode_key(user_key), std::nullopt, std::move(after)};
   if (before) change.before = before->head;
   return change;
 }

@@ -29,7 +29,7 @@ int rot(const std::string& directory, const std::string& user_key) {
   auto rotten = read->record;
   rotten.value.front() = static_cast<char>(rotten.value.front() ^ 1);
   starling::ports::Batch batch;
-  batch.records.push_back({key, read->record.head, rotten});
+  batch.records.add_write(key, read->record.head, rotten);
   const auto written = (*store)->write_patiently(batch);
   if (!written) return complain(user_key.c_str(), written.error());
   const auto synced = (*store)->sync();

@@ -2,6 +2,7 @@
 // The rows of the history, for stores that live in memory.
 
 #include <map>
+#include <optional>
 
 #include "ports/store.h"
 
@@ -14,11 +15,13 @@ inline void copy_shared_value(ports::Row& row, const core::Record* stored,
                               const ports::Batch& batch) {
   if (!row.record.is_bare || row.value_bytes == 0) return;
   const auto& stamp = row.record.head.stamp;
-  for (const auto& change : batch.records) {
-    if (change.key == row.key && change.after.head.stamp == stamp) stored = &change.after;
+  std::optional<core::BytesView> value;
+  if (stored != nullptr && stored->head.stamp == stamp) value = stored->value;
+  for (const auto& change : batch.records.writes()) {
+    if (change.key == row.key && change.after.stamp == stamp) value = change.value;
   }
-  if (stored == nullptr || stored->head.stamp != stamp) return;
-  row.record.value = stored->value;
+  if (!value) return;
+  row.record.value = *value;
   row.record.is_bare = false;
 }
 

@@ -2,6 +2,7 @@
 // Batches with rows of the history, for tests of stores.
 
 #include "support/records.h"
+#include "support/writes.h"
 
 namespace starling::testing {
 
@@ -21,7 +22,7 @@ inline ports::Row make_row(core::Bytes key, core::Record record, std::uint64_t e
 inline void delete_sharing(ports::Batch& batch, core::BytesView user_key,
                            const core::Record& record, std::uint64_t end_ms,
                            ports::Family family = ports::Family::seconds) {
-  batch.records.push_back(make_change(user_key, make_tombstone(end_ms), record));
+  add_write(batch.records, make_change(user_key, make_tombstone(end_ms), record));
   batch.rows.push_back(make_row(core::encode_key(user_key), record, end_ms, family));
   batch.rows.back().record = {record.head, {}, true};
 }

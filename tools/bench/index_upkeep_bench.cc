@@ -25,6 +25,7 @@
 #include "store/rocks_store.h"
 #include "support/records.h"
 #include "support/temporary_directory.h"
+#include "support/writes.h"
 
 namespace {
 
@@ -60,7 +61,7 @@ class Subject {
     for (std::size_t first = 0; first < records; first += load_batch) {
       ports::Batch batch;
       for (auto i = first; i < std::min(first + load_batch, records); ++i) {
-        batch.records.push_back({key_of(i), std::nullopt, next_record()});
+        batch.records.add_write(key_of(i), std::nullopt, next_record());
       }
       checked(store_->write_patiently(batch));
     }
@@ -117,17 +118,17 @@ class Subject {
     ports::Batch batch;
     if (mode_ == Mode::indexed) save_leaves(batch);
     for (const auto number : numbers) {
-      ports::RecordChange change{key_of(number), std::nullopt, next_record()};
+      testing::Write change{key_of(number), std::nullopt, next_record()};
       if (mode_ != Mode::blind) read_old(change);
       if (mode_ == Mode::indexed) index_->on_touch(change.key);
-      batch.records.push_back(std::move(change));
+      testing::add_write(batch.records, std::move(change));
     }
     if (mode_ == Mode::indexed) batch.leaves_dropped = index_->take_outdated();
     if (checked(store_->write(batch)) == ports::WriteOutcome::refused) {
       checked(store_->write_patiently(batch));
     }
     if (mode_ != Mode::indexed) return;
-    for (const auto& change : batch.records) {
+    for (const auto& change : testing::writes_of(batch)) {
       index_->on_change(change.key, change.before, change.after.head);
     }
     index_->advance(core::Hlc::from_ms(now_ms()));
@@ -136,7 +137,7 @@ class Subject {
     }
   }
 
-  void read_old(ports::RecordChange& change) const {
+  void read_old(testing::Write& change) const {
     auto old = store_->read(change.key, ports::Want::values);
     if (old.presence == ports::Presence::not_in_memory)
       old = checked(store_->fetch(change.key, ports::Want::values));

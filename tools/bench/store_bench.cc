@@ -12,6 +12,7 @@
 #include "support/memory_store.h"
 #include "support/records.h"
 #include "support/temporary_directory.h"
+#include "support/writes.h"
 
 namespace starling {
 namespace {
@@ -58,7 +59,8 @@ void put_all(ports::Store& store, const std::string& name, std::size_t batch_rec
   for (std::size_t first = 0; first < count; first += batch_records) {
     ports::Batch batch;
     for (std::size_t i = first; i < std::min(first + batch_records, count); ++i) {
-      batch.records.push_back(testing::make_change(user_key(i), testing::make_value(i + 1, value)));
+      testing::add_write(batch.records,
+                         testing::make_change(user_key(i), testing::make_value(i + 1, value)));
     }
     watch.start();
     if (checked(store.write(batch)) == ports::WriteOutcome::refused) {
@@ -105,7 +107,8 @@ void put_durably(ports::Store& store, const std::string& name) {
   watch.start();
   for (std::size_t i = 0; i < durable_puts; ++i) {
     ports::Batch batch;
-    batch.records = {testing::make_change(user_key(i), testing::make_value(i + 1, "v"))};
+    batch.records =
+        testing::change_list({testing::make_change(user_key(i), testing::make_value(i + 1, "v"))});
     checked(store.write(batch));
     if (!store.sync()) std::exit(1);
   }

@@ -11,6 +11,7 @@ namespace {
 constexpr std::size_t loaded_at_once = 8 * 1024;
 constexpr std::size_t unbounded = std::numeric_limits<std::size_t>::max();
 constexpr std::chrono::milliseconds slow_listing{50};
+constexpr std::chrono::milliseconds split_pause{10};
 
 }
 
@@ -37,13 +38,18 @@ void Loader::count_next() {
 void Loader::list_splits() {
   const bool is_cluttered = storage_.records.passed_records() > loaded_at_once;
   const auto begun = clock_.instant();
-  if (is_cluttered && (splits_listing_ > 1 || begun < splits_paused_until_)) return;
-  for (auto& request : storage_.index.take_split_requests()) {
+  const bool is_large = storage_.records.size() > loaded_at_once;
+  if ((is_cluttered && splits_listing_ > 1) || (is_large && begun < splits_paused_until_)) return;
+  const auto requests = storage_.index.take_split_requests();
+  // Keys that arrive in order all split the same leaf. One listing then serves several turns.
+  if (requests.size() == 1) splits_paused_until_ = begun + split_pause;
+  for (const auto& request : requests) {
     ++splits_listing_;
-    const auto on_listed = [this, begun, id = request.id](core::BytesView, const auto& records) {
+    const auto on_listed = [this, begun, is_cluttered, id = request.id](core::BytesView,
+                                                                        const auto& records) {
       --splits_listing_;
       const auto now = clock_.instant();
-      if (now - begun > slow_listing)
+      if (is_cluttered && now - begun > slow_listing)
         splits_paused_until_ = std::max(splits_paused_until_, now + 3 * (now - begun));
       storage_.index.on_split_listed(id, records);
     };

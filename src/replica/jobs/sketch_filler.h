@@ -1,6 +1,7 @@
 #pragma once
-// Fills the sketch in the background when the index is loaded. One listing runs at a time, and each
-// is short enough not to delay the event loop. Sessions do not use the sketch until it is complete.
+// Fills the sketch and the filter of stored keys in the background when the index is loaded. One
+// listing runs at a time, and each is short enough not to delay the event loop. Sessions do not use
+// the sketch until it is complete.
 
 #include "replica/state/storage.h"
 
@@ -15,6 +16,7 @@ class SketchFiller {
 
  private:
   Storage& storage_;
+  bool is_listing_ = false;
 };
 
 }

@@ -35,6 +35,19 @@ bool is_late(const core::RecordHead& head, const ports::ReadResult& stored) {
          head.stamp < stored.record.head.stamp && head.made() < stored.record.head.made();
 }
 
+// A change of the TTL has crossed a later write of the key. It would lose even with its value, so
+// nothing is missing here. A refusal would keep this node from confirming the sender's next writes.
+bool is_obsolete(const ports::KeyedRecord& incoming, const ports::ReadResult& stored,
+                 core::Hlc horizon) {
+  const auto& [key, record] = incoming;
+  // A rumour cannot bring a value from below the horizon.
+  const bool is_only_ttl =
+      record.is_bare || (record.head.stamp.hlc <= horizon && record.head.made().hlc > horizon);
+  return is_only_ttl && !core::is_share(key) && stored.presence == ports::Presence::found &&
+         record.head.stamp < stored.record.head.stamp &&
+         !core::stays_as_sibling(stored.record, record, {});
+}
+
 std::vector<const core::Record*> siblings_at(const RecordTable& records,
                                              const std::vector<core::Bytes>& places) {
   std::vector<const core::Record*> siblings;
@@ -106,6 +119,7 @@ void Merger::merge(std::vector<ports::KeyedRecord> records,
 
 void Merger::merge_slice(Work work) {
   const auto end = std::min(work.next + limits::merge_slice_records, work.later.size());
+  work.records.reserve(end - work.next);
   for (; work.next < end; ++work.next) {
     work.records.push_back(std::move(work.later[work.next]));
   }
@@ -139,8 +153,10 @@ void Merger::merge_when_readable(Work work, ports::Want want) {
   const auto& records = storage_.records;
   work.keys.insert(work.keys.end(), work.lacks.keys.begin(), work.lacks.keys.end());
   auto keys = work.keys;
+  keys.reserve(keys.size() + work.records.size());
   std::size_t bytes = 0;
   for (const auto& [key, record] : work.records) {
+    storage_.records.prefetch(key);
     keys.push_back(key);
     const auto of_users = core::key_for_users(key);
     std::ranges::move(records.siblings().of(of_users), std::back_inserter(keys));
@@ -178,7 +194,7 @@ void Merger::take_slice(Work work) {
   sliced_.push_back(std::move(work));
 }
 
-void Merger::take(Work& work, ports::KeyedRecord incoming) {
+void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
   const auto& records = storage_.records;
   const auto is_pinned = [&](const core::Bytes& key) { return records.is_pinned(key); };
   const auto of_users = core::key_for_users(incoming.key);
@@ -193,9 +209,15 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
   }
   storage_.origins.note(incoming.record.head);
   const auto& stored = records.pinned(incoming.key);
-  if (!work.terms && has_had(incoming, stored)) return;
+  if (!work.terms && has_had(incoming, stored)) {
+    // A node that was only declared complete may never have held it, and must not count as a
+    // holder.
+    if (incoming.record.head.made().hlc > storage_.stability.acknowledged()) ++work.merged.refused;
+    return;
+  }
   if (!may_take(work, incoming, stored)) {
-    ++work.merged.refused;
+    if (work.terms || !is_obsolete(incoming, stored, storage_.stability.horizon()))
+      ++work.merged.refused;
   } else if (core::space_of(incoming.key) == core::siblings) {
     take_sibling(work, std::move(incoming));
   } else if (!core::is_element(incoming.key) && !records.metadata_filter().may_have(incoming.key)) {
@@ -217,12 +239,12 @@ void Merger::take(Work& work, ports::KeyedRecord incoming) {
 
 // ---- keys with elements: each of these ends the transaction -------------------------------------
 
-void Merger::take_again(Work& work, ports::KeyedRecord incoming) {
+void Merger::take_again(Work& work, ports::KeyedRecord&& incoming) {
   transaction_.drop(&work.lacks);
   work.records.push_back(std::move(incoming));
 }
 
-void Merger::take_base(Work& work, ports::KeyedRecord incoming) {
+void Merger::take_base(Work& work, ports::KeyedRecord&& incoming) {
   auto& transaction = transaction_;
   auto& collection = transaction.collection(incoming.key);
   const auto& stored = storage_.records.pinned(incoming.key);
@@ -234,7 +256,7 @@ void Merger::take_base(Work& work, ports::KeyedRecord incoming) {
   take_record(work, std::move(incoming)) ? void(transaction.commit()) : transaction.drop();
 }
 
-void Merger::take_element(Work& work, ports::KeyedRecord incoming) {
+void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   auto& [key, record] = incoming;
   auto& transaction = transaction_;
   const auto split = core::split_element(key);
@@ -286,7 +308,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
       ours.record.head < incoming.record.head) {
     collection.remove_deleted(incoming.key);
   }
-  if (!transaction.finish()) return take_again(work, incoming);
+  if (!transaction.finish()) return take_again(work, ports::KeyedRecord{incoming});
   keep_row_of_dead(storage_.records.recorder(), incoming, ours, collection.entry().floor);
   transaction.commit();
   // A delete or TTL that the horizon has passed is hidden from the peer. If the current members
@@ -306,7 +328,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
 }
 
 // Versions of a share are no conflict: they join, or the later one has begun the share again.
-bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
+bool Merger::take_share(Work& work, ports::KeyedRecord&& incoming) {
   auto& [key, record] = incoming;
   // A share that has ended is part of a delete, which a full disk takes, too.
   const core::RecordHead change{.tombstone = record.head.is_expired(clock_.expiry_now().ms())};
@@ -328,7 +350,7 @@ bool Merger::take_share(Work& work, ports::KeyedRecord incoming) {
 
 // ---- single records -----------------------------------------------------------------------------
 
-bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_no_conflict) {
+bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict) {
   auto& [key, record] = incoming;
   auto& records = storage_.records;
   const auto& stored = records.pinned(key);
@@ -400,7 +422,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord incoming, bool is_no_con
 }
 
 // A sibling of a peer. This node may hold a write that has replaced it.
-void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
+void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
   auto& [key, record] = incoming;
   auto& records = storage_.records;
   const auto of_users = core::key_for_users(key);
@@ -440,7 +462,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord incoming) {
   merge_in(work, key, std::move(record));
 }
 
-void Merger::merge_in(Work& work, const core::Bytes& key, core::Record record) {
+void Merger::merge_in(Work& work, const core::Bytes& key, core::Record&& record) {
   const auto outcome = storage_.records.merge_in(key, std::move(record));
   if (outcome == MergeOutcome::taken) ++work.merged.taken;
   if (outcome != MergeOutcome::conflict) return;

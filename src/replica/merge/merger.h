@@ -85,18 +85,18 @@ class Merger {
   void merge_slice(Work work);
   // `want` says how much of the stored records is read. Records that need more are merged later.
   void merge_when_readable(Work work, ports::Want want);
-  void take(Work& work, ports::KeyedRecord incoming);
+  void take(Work& work, ports::KeyedRecord&& incoming);
   // False: nothing was stored. `is_no_conflict`: the loser does not go into the journal.
-  bool take_record(Work& work, ports::KeyedRecord incoming, bool is_no_conflict = false);
-  void take_base(Work& work, ports::KeyedRecord incoming);
-  void take_element(Work& work, ports::KeyedRecord incoming);
+  bool take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict = false);
+  void take_base(Work& work, ports::KeyedRecord&& incoming);
+  void take_element(Work& work, ports::KeyedRecord&& incoming);
   void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
                    const core::Bytes& ender);
-  bool take_share(Work& work, ports::KeyedRecord incoming);
-  void take_again(Work& work, ports::KeyedRecord incoming);
+  bool take_share(Work& work, ports::KeyedRecord&& incoming);
+  void take_again(Work& work, ports::KeyedRecord&& incoming);
   void take_slice(Work work);
-  void take_sibling(Work& work, ports::KeyedRecord incoming);
-  void merge_in(Work& work, const core::Bytes& key, core::Record record);
+  void take_sibling(Work& work, ports::KeyedRecord&& incoming);
+  void merge_in(Work& work, const core::Bytes& key, core::Record&& record);
   void keep_as_sibling(const core::Bytes& key, core::Record record);
   void remove_replaced(const core::Record& record, const std::vector<core::Bytes>& siblings);
   bool may_take(const Work& work, const ports::KeyedRecord& incoming,

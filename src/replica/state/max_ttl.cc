@@ -71,6 +71,11 @@ core::Bytes max_ttl_document(core::Space database, const TtlDocument& document) 
 
 core::Range max_ttl_documents() { return core::range_of_prefix(max_ttl_prefix, core::documents); }
 
+bool declares_max_ttl(core::BytesView key) {
+  const auto declared = declared_by(key);
+  return declared && declared->document.kind == TtlDocument::Kind::limit;
+}
+
 MaxTtl::MaxTtl(const core::BySpace& walked, bool has_documents)
     : is_stale_{has_documents || walked != core::BySpace{}} {
   for (core::Space space = 0; space < core::databases; ++space) {
@@ -96,7 +101,7 @@ bool MaxTtl::admits(core::BytesView key, const core::RecordHead& head) const {
 std::optional<stability::TtlLimit> MaxTtl::broken_by(core::BytesView key,
                                                      const core::RecordHead& head) const {
   const auto* const database = find(key);
-  if (database == nullptr) return std::nullopt;
+  if (database == nullptr || database->is_disputed) return std::nullopt;
   const auto ttl = database->schedule.certain_at(head.stamp.hlc);
   return ttl && ttl->allows(head) ? std::nullopt : ttl;
 }
@@ -120,8 +125,27 @@ core::BySpace MaxTtl::versions() const {
 bool MaxTtl::add(core::BytesView key, const core::RecordHead& head) {
   const auto declared = declared_by(key);
   if (!declared) return false;
-  databases_[declared->database].schedule.add({declared->document, mark_of(head)}, head.stamp.hlc);
+  const auto& [database, document] = *declared;
+  auto mark = mark_of(head);
+  if (approved_) {
+    const auto limit =
+        approved_->find(max_ttl_document(database, {document.seconds, document.number}));
+    if (limit == approved_->end()) return false;
+    if (limit->second != value_of(TtlMark::retiring)) {
+      const bool disputes = mark == TtlMark::retiring ||
+                            (document.kind == TtlDocument::Kind::end && mark != TtlMark::deleted);
+      if (disputes) databases_[database].is_disputed = true;
+      if (document.kind != TtlDocument::Kind::limit) return disputes;
+      mark = TtlMark::plain;
+    }
+  }
+  databases_[database].schedule.add({document, mark}, head.stamp.hlc);
   return true;
+}
+
+void MaxTtl::set_approved(Approved approved) {
+  is_stale_ |= approved != approved_;
+  approved_ = std::move(approved);
 }
 
 void MaxTtl::on_document(core::BytesView key, const core::RecordHead& head) {

@@ -24,6 +24,8 @@ constexpr core::BytesView value_of(stability::TtlMark mark) {
 }
 // The range that holds all such documents.
 core::Range max_ttl_documents();
+// Whether the document declares a limit, rather than confirms or ends one.
+bool declares_max_ttl(core::BytesView key);
 
 class MaxTtl {
  public:
@@ -31,6 +33,9 @@ class MaxTtl {
     stability::TtlSchedule schedule{};
     core::Hlc bound{};           // Records that are purgeable up to here have aged.
     core::PurgePoint removed{};  // The tree has none of its aged records up to here.
+    // The records retire a limit that is firm in the followed decision. Either a member lies, or
+    // this node lacks a decision. So stored values are not shortened.
+    bool is_disputed = false;
   };
   using Databases = std::map<core::Space, Database>;
 
@@ -60,6 +65,11 @@ class MaxTtl {
   // The caller may advance `bound` and `removed`.
   Databases& databases() { return databases_; }
 
+  // The values that voters have approved for the documents of limits, by encoded key. No other
+  // limit counts, and no other limit retires. None: all documents count.
+  using Approved = std::optional<std::map<core::Bytes, core::Bytes>>;
+  void set_approved(Approved approved);
+
   // The store has taken this record, which is in the space of documents.
   void on_document(core::BytesView key, const core::RecordHead& head);
   // The limits may differ from the stored documents, which must be listed again.
@@ -73,6 +83,7 @@ class MaxTtl {
   bool add(core::BytesView key, const core::RecordHead& head);
 
   Databases databases_;
+  Approved approved_;
   bool is_stale_;
   bool lacks_history_ = false;
 };

@@ -30,6 +30,7 @@ struct Options {
   std::uint64_t clock_ahead_ms_max = limits::clock_ahead_ms_default;
   std::size_t cut_sums_bytes_max = limits::cut_sums_bytes_max;
   std::size_t recent_records_bytes = 0;  // Size of the record cache; 0: no cache.
+  std::size_t stored_keys_bytes = 0;  // The filter of stored keys may take this much of the cache.
   std::size_t sketch_cells = 0;  // Size of the sketch that is kept beside the tree; 0: no sketch.
   // The horizon moves in steps of this much HLC time.
   std::uint64_t horizon_step_seconds = core::limits::horizon_step_seconds;

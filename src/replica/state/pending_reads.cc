@@ -13,7 +13,7 @@ namespace starling::replica {
 std::vector<core::Bytes> PendingReads::admit(std::vector<core::Bytes> keys, ports::Want want,
                                              std::size_t bytes, Operation operation) {
   // An operation stands only once in the queue of each key.
-  std::ranges::sort(keys);
+  if (!std::ranges::is_sorted(keys)) std::ranges::sort(keys);
   const auto repeated = std::ranges::unique(keys);
   keys.erase(repeated.begin(), repeated.end());
 

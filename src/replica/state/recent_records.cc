@@ -117,7 +117,8 @@ bool RecentRecords::find(const HashedKey& hashed, ports::Want want, ports::ReadR
   auto& record = result.record;
   record.head = {};
   if (header.has_head) std::memcpy(&record.head, block.get() + sizeof header, sizeof record.head);
-  record.value = want == ports::Want::values ? value_of(block, header) : core::BytesView{};
+  core::assign_concatenation(
+      record.value, want == ports::Want::values ? value_of(block, header) : core::BytesView{});
   read_context(block, header, record.context);
   return true;
 }
@@ -162,6 +163,12 @@ void RecentRecords::keep(const HashedKey& hashed, const ports::ReadResult& store
   std::ranges::copy(key, block.get() + key_at);
   std::ranges::copy(record.value, block.get() + key_at + key.size());
   make_room(set.bytes[place]);
+}
+
+bool RecentRecords::still_has(const HashedKey& key) {
+  const auto& set = set_of(key.hash);
+  const auto place = set.find(tag_of(key.hash));
+  return place != Set::places && bytes_ <= bytes_max_ && set.bytes[place] <= bytes_max_ / share_max;
 }
 
 void RecentRecords::forget(const HashedKey& key) {

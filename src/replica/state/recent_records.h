@@ -16,12 +16,10 @@
 namespace starling::replica {
 
 // A key with its hash. The hash is keyed, because clients choose the keys of records.
-template <typename Key>
-struct Hashed {
+struct HashedKey {
   std::uint64_t hash;
-  Key key;
+  core::BytesView key;
 };
-using HashedKey = Hashed<core::BytesView>;
 
 class RecentRecords {
  public:
@@ -42,6 +40,8 @@ class RecentRecords {
   // Replaces the cached copy of the key. Corrupt and large records are not cached. `stored` has its
   // value.
   void keep(const HashedKey& key, const ports::ReadResult& stored);
+  // For a record that find() has given and that has not changed: true if keep() would do nothing.
+  bool still_has(const HashedKey& key);
   void forget(const HashedKey& key);
 
   // Size of the cached records, without the table.

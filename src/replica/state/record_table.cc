@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <numeric>
+#include <ranges>
 #include <utility>
 
 #include "core/assert.h"
@@ -14,8 +15,11 @@
 namespace starling::replica {
 namespace {
 
+using Caching = OpenRecords::Caching;
+using ChangeKind = ports::Change::Kind;
+
 constexpr auto minus_one = ~std::uint64_t{0};  // Added to an unsigned number.
-constexpr std::size_t moves_ahead = 2;         // RecentRecords::prefetch takes two steps.
+constexpr std::size_t entries_ahead = 2;       // RecentRecords::prefetch takes two steps.
 constexpr std::uint64_t stamp_bytes = sizeof(core::Hlc) + sizeof(core::NodeId);
 
 bool holds_value(const ports::ReadResult& stored) {
@@ -27,6 +31,19 @@ std::optional<CachedRow> row_of(core::BytesView key, const ports::ReadResult& st
   return CachedRow{key, stored.record};
 }
 
+std::optional<core::BytesView> derived_value(const ports::ReadResult& entry) {
+  if (entry.presence == ports::Presence::absent) return std::nullopt;
+  return entry.record.value;
+}
+
+// Whether the change takes `before` out of the index; whether it puts `after` there.
+bool removes_from_index(const ports::Change& change) {
+  return change.before && !change.is_before_corrupt && change.kind != ChangeKind::loser;
+}
+bool adds_to_index(const ports::Change& change) {
+  return change.is_write() || change.kind == ChangeKind::withdrawn;
+}
+
 void add_live(core::BySpace& live, core::BytesView key, const core::RecordHead& head,
               std::uint64_t change) {
   if (!head.tombstone) live[core::space_of(key)] += change;
@@ -35,12 +52,12 @@ void add_live(core::BySpace& live, core::BytesView key, const core::RecordHead& 
 }
 
 RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
-                         const Persisted& persisted, std::size_t recent_bytes_max,
-                         const history::Options& history)
+                         const Persisted& persisted, const Options& options)
     : store_{store},
       index_{index},
-      recent_{recent_bytes_max},
-      recorder_{history, persisted.ledger},
+      stored_keys_{index.digest_key(), options.stored_keys_bytes},
+      recent_{options.recent_records_bytes},
+      recorder_{options.history, persisted.ledger},
       siblings_{persisted.siblings},
       metadata_filter_{persisted.metadata_filter},
       live_{persisted.live_records},
@@ -54,23 +71,37 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
 
 void RecordTable::prefetch(core::BytesView base, core::BytesView element) {
   prefetch(base);
-  recent_.prefetch(hashed(core::metadata_key(base)).hash, RecentRecords::Lane::metadata);
+  core::metadata_key(base, key_buffer_);
+  recent_.prefetch(hashed(key_buffer_).hash, RecentRecords::Lane::metadata);
   if (element.empty()) return;
   recent_.prefetch(hashed(element).hash, RecentRecords::Lane::element);
+}
+
+RecordTable::Entry* RecordTable::find(core::BytesView key) const {
+  auto* const last = open_.find_last(key);
+  return last != nullptr ? last : open_.find(hashed(key));
+}
+
+// The store certainly lacks the key.
+bool RecordTable::is_denied(const HashedKey& key) const {
+  return core::is_in_a_space(key.key) && !stored_keys_.may_have(key.hash);
 }
 
 bool RecordTable::read(core::BytesView key, ports::Want want, ports::ReadResult& result,
                        bool& is_unwritten) {
   const auto place = hashed(key);
-  if (const auto at = busy_.find(place); at != busy_.end()) {
-    const auto& busy = at->second;
-    const bool is_known =
-        busy.stored.is_enough_for(want) && busy.stored.presence != ports::Presence::corrupt;
-    if (is_known) result = busy.stored;
-    is_unwritten |= busy.batch > written_;
+  if (const auto* const entry = open_.find(place)) {
+    const auto& stored = entry->stored;
+    const bool is_known = stored.is_enough_for(want) && stored.presence != ports::Presence::corrupt;
+    if (is_known) result = stored;
+    is_unwritten |= entry->use.batch > written_;
     return is_known;
   }
   if (recent_.find(place, want, result)) return true;
+  if (is_denied(place)) {
+    result.clear();
+    return true;
+  }
   result = store_.read(key, want);
   const bool is_known =
       result.presence == ports::Presence::found || result.presence == ports::Presence::absent;
@@ -80,78 +111,96 @@ bool RecordTable::read(core::BytesView key, ports::Want want, ports::ReadResult&
 
 // A record that is known to be corrupt is so even if its head can be read: the index has no such
 // record.
-void RecordTable::mark_missing(core::BytesView key, ports::ReadResult& stored) const {
-  if (stored.presence == ports::Presence::found && is_missing(key)) {
-    stored = {ports::Presence::corrupt, {stored.record.head}};
+void RecordTable::mark_missing(Entry& entry) const {
+  if (entry.stored.presence != ports::Presence::found || !is_missing(entry.key)) return;
+  entry.stored = {ports::Presence::corrupt, {entry.stored.record.head}};
+  entry.use.caching = Caching::wanted;
+}
+
+// False, and the entry is unchanged, if that needs the disk.
+bool RecordTable::load(Entry& entry, ports::Want want) {
+  auto& stored = entry.stored;
+  // A row must copy a small value: the store keeps only large ones apart from their records.
+  if (recent_.find(entry.hashed(), recorder_.is_on() ? ports::Want::values : want, stored)) {
+    entry.use.caching = Caching::cached;
+    auto& value = stored.record.value;
+    if (want == ports::Want::heads && value.size() >= ports::shared_value_bytes_min) {
+      stored.bytes_left_out = value.size();
+      core::Bytes{}.swap(value);
+    }
+  } else if (is_denied(entry.hashed())) {
+    entry.use.caching = Caching::needless;
+  } else {
+    auto found = store_.read(entry.key, want);
+    if (found.presence == ports::Presence::not_in_memory) return false;
+    stored = std::move(found);
+    entry.use.caching = Caching::wanted;
   }
+  mark_missing(entry);
+  return true;
 }
 
 std::optional<RecordTable::Pin> RecordTable::pin(core::BytesView key, ports::Want want) {
   const auto place = hashed(key);
-  auto at = busy_.lower_bound(place);
-  const bool is_new = at == busy_.end() || at->first.hash != place.hash || at->first.key != key;
+  auto* const known = open_.find(place);
+  auto& entry = known != nullptr ? *known : open_.open(place);
   // If only the head was read so far, the record has not changed since.
-  if (is_new || !at->second.stored.is_enough_for(want)) {
-    ports::ReadResult stored;
-    // A row must copy a small value: the store keeps only large ones apart from their records.
-    if (!recent_.find(place, recorder_.is_on() ? ports::Want::values : want, stored)) {
-      stored = store_.read(key, want);
-    } else if (auto& value = stored.record.value;
-               want == ports::Want::heads && value.size() >= ports::shared_value_bytes_min) {
-      stored.bytes_left_out = value.size();
-      core::Bytes{}.swap(value);
-    }
-    if (stored.presence == ports::Presence::not_in_memory) return std::nullopt;
-    mark_missing(key, stored);
-    if (is_new) at = busy_.try_emplace(at, Hashed{place.hash, core::Bytes{key}});
-    at->second.stored = std::move(stored);
+  if ((known == nullptr || !entry.stored.is_enough_for(want)) && !load(entry, want)) {
+    if (known == nullptr) open_.close(entry);
+    return std::nullopt;
   }
-  ++at->second.pins;
-  return Pin{at};
+  ++entry.use.pins;
+  return Pin{entry};
 }
 
 RecordTable::Pin RecordTable::pin(core::BytesView key, ports::ReadResult fetched) {
   STARLING_ASSERT(fetched.presence != ports::Presence::not_in_memory);
-  const auto [at, is_new] = busy_.try_emplace(hashed(core::Bytes{key}));
-  auto& busy = at->second;
+  const auto place = hashed(key);
+  auto* const known = open_.find(place);
+  auto& entry = known != nullptr ? *known : open_.open(place);
   // An earlier read may have left out the value. A change made meanwhile has its value.
-  if (is_new || busy.stored.bytes_left_out > 0) {
-    mark_missing(key, fetched);
-    busy.stored = std::move(fetched);
+  if (known == nullptr || entry.stored.bytes_left_out > 0) {
+    entry.stored = std::move(fetched);
+    entry.use.caching = Caching::wanted;
+    mark_missing(entry);
   }
-  ++busy.pins;
-  return Pin{at};
+  ++entry.use.pins;
+  return Pin{entry};
 }
 
-RecordTable::Pin RecordTable::pin_of(core::BytesView key) {
-  const auto at = busy_.find(hashed(key));
-  STARLING_ASSERT(at != busy_.end() && at->second.pins > 0);
-  return Pin{at};
+RecordTable::Pin RecordTable::pin_of(core::BytesView key) const {
+  auto* const entry = find(key);
+  STARLING_ASSERT(entry != nullptr && entry->use.pins > 0);
+  return Pin{*entry};
 }
 
 void RecordTable::unpin(Pin pin) {
-  STARLING_ASSERT(pin.at_->second.pins > 0);
-  --pin.at_->second.pins;
-  release(pin.at_);
+  STARLING_ASSERT(pin.entry_->use.pins > 0);
+  --pin.entry_->use.pins;
+  release(*pin.entry_);
 }
 
-void RecordTable::release(BusyRecord at) {
-  const auto& [place, busy] = *at;
-  if (busy.pins > 0 || busy.moves > 0 || busy.batch > written_) return;
-  const bool is_removed = busy.batch > 0 && busy.stored.presence == ports::Presence::absent;
-  if (busy.is_in_ranges) changed_in_ranges_.erase(place.key);
-  if (is_removed || place.key.starts_with(core::index_prefix)) {
-    recent_.forget({place.hash, place.key});  // Probably nobody asks for it.
-  } else if (busy.stored.bytes_left_out == 0) {
+bool RecordTable::is_in_use(const Entry& entry) const {
+  return entry.use.pins > 0 || entry.use.changes > 0 || entry.use.batch > written_;
+}
+
+void RecordTable::release(Entry& entry) {
+  if (is_in_use(entry)) return;
+  const auto key = entry.hashed();
+  const auto caching = entry.use.caching;
+  const bool is_removed = entry.use.batch > 0 && entry.stored.presence == ports::Presence::absent;
+  if (is_removed || key.key.starts_with(core::index_prefix)) {
+    recent_.forget(key);  // Probably nobody asks for it.
+  } else if (entry.stored.bytes_left_out == 0 && caching != Caching::needless) {
     // If only the head was read, the cache may have the whole record.
-    recent_.keep({place.hash, place.key}, busy.stored);
+    if (caching == Caching::wanted || !recent_.still_has(key)) recent_.keep(key, entry.stored);
   }
-  busy_.erase(at);
+  open_.close(entry);
 }
 
 bool RecordTable::is_pinned(core::BytesView key) const {
-  const auto at = busy_.find(hashed(key));
-  return at != busy_.end() && at->second.pins > 0;
+  const auto* const entry = find(key);
+  return entry != nullptr && entry->use.pins > 0;
 }
 
 bool RecordTable::is_at_hand(core::BytesView key, ports::Want want) const {
@@ -159,14 +208,12 @@ bool RecordTable::is_at_hand(core::BytesView key, ports::Want want) const {
 }
 
 const ports::ReadResult& RecordTable::pinned(core::BytesView key) const {
-  const auto at = busy_.find(hashed(key));
-  STARLING_ASSERT(at != busy_.end() && at->second.pins > 0);
-  return at->second.stored;
+  return pin_of(key).entry_->stored;
 }
 
 bool RecordTable::is_unwritten(core::BytesView key) const {
-  const auto at = busy_.find(hashed(key));
-  return at != busy_.end() && at->second.batch > written_;
+  const auto* const entry = find(key);
+  return entry != nullptr && entry->use.batch > written_;
 }
 
 MergeOutcome RecordTable::merge_in(const core::Bytes& key, core::Record record) {
@@ -174,7 +221,7 @@ MergeOutcome RecordTable::merge_in(const core::Bytes& key, core::Record record) 
   const auto& stored = pin.stored();
   if (stored.presence == ports::Presence::corrupt) on_corrupt(key, stored.record.head);
   if (stored.presence != ports::Presence::found) {
-    change(pin, std::nullopt, std::move(record), false);
+    change(*pin.entry_, std::move(record), false);
     return MergeOutcome::taken;
   }
   const auto& holder = stored.record;
@@ -182,50 +229,47 @@ MergeOutcome RecordTable::merge_in(const core::Bytes& key, core::Record record) 
   if (record.head == holder.head) return MergeOutcome::known;
   const bool is_conflict = record.head.made() == holder.head.made();
   if (core::wins_over(record, holder)) {
-    change(pin, held, std::move(record), false);
+    change(*pin.entry_, std::move(record), false);
     return is_conflict ? MergeOutcome::conflict : MergeOutcome::taken;
   }
   // The loser may still be the newest version at a cut that lies between the two stamps.
-  add_move(pin.at_, held, record.head, true);
+  auto& loser = batch_.records.add(ChangeKind::loser, key);
+  loser.before = held;
+  loser.after = record.head;
+  note_change(*pin.entry_, loser);
   if (core::holds(core::Guard::row_of_late_loser)) {
     recorder_.on_replaced({key, record, record.value.size(), false}, held);
   }
   return is_conflict ? MergeOutcome::conflict : MergeOutcome::lost;
 }
 
-void RecordTable::write_local(Pin pin, core::Record record) {
+void RecordTable::write_local(Pin pin, core::Record&& record) {
   const auto& stored = pin.stored();
-  std::optional<core::RecordHead> before;
-  if (stored.presence == ports::Presence::found) before = stored.record.head;
-  STARLING_ASSERT(!before || before->made().hlc < record.head.made().hlc);
-  change(pin, before, std::move(record), true);
+  STARLING_ASSERT(stored.presence != ports::Presence::found ||
+                  stored.record.head.made().hlc < record.head.made().hlc);
+  change(*pin.entry_, std::move(record), true);
 }
 
 void RecordTable::write_joined(const core::Bytes& key, core::Record record) {
-  const auto pin = pin_of(key);
-  change(pin, core::RecordHead{pin.stored().record.head}, std::move(record), false);
+  change(*pin_of(key).entry_, std::move(record), false);
 }
 
-void RecordTable::write_derived(Pin pin, ports::ReadResult after) {
+void RecordTable::write_derived(Pin pin, ports::ReadResult&& after) {
   const auto& key = pin.key();
-  auto& busy = pin.at_->second;
-  const auto value_of = [](const ports::ReadResult& entry) -> std::optional<core::BytesView> {
-    if (entry.presence == ports::Presence::absent) return std::nullopt;
-    return entry.record.value;
-  };
+  auto& entry = *pin.entry_;
   const bool is_index_entry = key.starts_with(core::index_prefix);
   if (!is_index_entry) {
-    metadata_filter_.on_change(core::base_of_derived(key), value_of(busy.stored), value_of(after));
+    metadata_filter_.on_change(core::BytesView{key}.substr(core::metadata_prefix.size()),
+                               derived_value(entry.stored), derived_value(after));
   }
   if (!missing_.empty()) missing_.erase(key);
-  const bool was_there = holds_value(busy.stored);
-  busy.stored = std::move(after);
-  if (is_index_entry) note_in_ranges(pin.at_, was_there);
-  // However often it changes, the batch gets it once: see take_batch().
-  if (std::exchange(busy.batch, open_batch_) == open_batch_) return;
-  batch_.bytes += key.size() + busy.stored.record.value.size() + core::record_header_bytes_max;
-  derived_.push_back(pin.at_);
-  add_move(pin.at_, std::nullopt, std::nullopt, false);
+  const bool was_there = holds_value(entry.stored);
+  entry.stored = std::move(after);
+  if (is_index_entry) note_in_ranges(entry, was_there);
+  // However often it changes, the batch gets it once: take_batch() adds the value.
+  if (entry.use.batch == open_batch_) return;
+  batch_.bytes += key.size() + entry.stored.record.value.size() + core::record_header_bytes_max;
+  note_change(entry, batch_.records.add(ChangeKind::derived_removal, key));
 }
 
 void RecordTable::write_meta(ports::Meta meta, core::Bytes value) {
@@ -251,54 +295,60 @@ bool RecordTable::on_corrupt(const core::Bytes& key, const core::RecordHead& hea
 }
 
 bool RecordTable::remove(const core::Bytes& key, const core::RecordHead& head) {
-  const auto at = busy_.try_emplace(hashed(key)).first;
-  auto& busy = at->second;
-  if (busy.pins > 0 || busy.moves > 0 || busy.batch > written_) {
-    const auto& [presence, record, bytes_left_out] = busy.stored;
+  auto* const known = find(key);
+  if (known != nullptr) {
+    const auto& [presence, record, bytes_left_out] = known->stored;
     // The store applies the removals of a batch before its writes.
-    const bool is_changed_now = busy.batch == open_batch_;
+    const bool is_changed_now = known->use.batch == open_batch_;
     if (is_changed_now || presence == ports::Presence::absent || record.head != head) return false;
   }
   recorder_.on_purged(key, head, !core::is_element(key) && metadata_filter_.may_have(key));
-  take_out(at, head);
+  batch_.removals.push_back({key, head});
+  take_out(known != nullptr ? *known : open_.open(hashed(key)), head, {});
   return true;
 }
 
 bool RecordTable::is_any_on_its_way(const core::PurgeSpan& span) const {
-  return std::ranges::any_of(moves_, [&](const IndexMove& move) {
-    return move.batch < open_batch_ && move.after && !move.is_loser &&
-           span.contains(move.at->first.key, *move.after);
+  return std::ranges::any_of(in_flight_.all() | std::views::drop(settled_), [&](const auto& one) {
+    return adds_to_index(one) && span.contains(one.key, one.after);
   });
 }
 
-void RecordTable::take_out(BusyRecord at, const core::RecordHead& head) {
-  const auto& key = at->first.key;
-  auto& busy = at->second;
-  // An unreadable record has left the index already.
+void RecordTable::take_out(Entry& entry, const core::RecordHead& head,
+                           const core::Stamp& ended_by) {
+  const auto& key = entry.key;
   const bool is_missing = missing_.erase(key) > 0;
   if (core::space_of(key) == core::siblings) siblings_.remove(key);
-  add_move(at, is_missing ? std::nullopt : std::optional{head}, std::nullopt, false);
+  auto& removal = batch_.records.add(ChangeKind::removal, key);
+  removal.before = head;
+  removal.is_before_corrupt = is_missing;
+  removal.after.stamp = ended_by;
+  note_change(entry, removal);
   batch_.bytes += key.size();
-  batch_.removals.push_back({key, head});
-  busy.stored = {};
-  busy.batch = open_batch_;
-  if (core::is_element(key)) note_in_ranges(at, !is_missing && !head.tombstone);
+  entry.stored.clear();
+  if (core::is_element(key)) note_in_ranges(entry, !is_missing && !head.tombstone);
 }
 
-// The store applies the removals of a batch before its writes, so a write of this turn is taken
-// back.
+// The store applies the removals of a batch before its writes, so a removal must take the writes of
+// its turn back. Returns the head that the first of them has replaced.
+std::optional<core::RecordHead> RecordTable::withdraw_writes(const Entry& entry) {
+  std::optional<core::RecordHead> before;
+  for (auto at = changed_.size(); at-- > 0;) {
+    if (changed_[at] != &entry || !batch_.records.all()[at].is_write()) continue;
+    before = batch_.records.all()[at].before;
+    batch_.records.withdraw(at);
+  }
+  return before;
+}
+
 void RecordTable::remove_pinned(const core::Bytes& key, const core::Stamp& replaced_by) {
   const auto pin = pin_of(key);
   const auto head = pin.stored().record.head;
   // An unreadable head has an unknown place in the purge index.
   if (pin.stored().presence == ports::Presence::absent || !head.stamp.origin) return;
   if (pin.stored().presence == ports::Presence::corrupt) on_corrupt(key, head);
-  std::optional<core::RecordHead> before = head;
-  if (pin.at_->second.batch == open_batch_) {
-    const auto first = std::ranges::find(batch_.records, key, &ports::RecordChange::key);
-    before = first->before;
-    std::erase_if(batch_.records, [&](const auto& change) { return change.key == key; });
-  }
+  auto& entry = *pin.entry_;
+  const auto before = entry.use.batch == open_batch_ ? withdraw_writes(entry) : head;
   const auto& stored = pin.stored();
   const history::Recorder::Leaving leaving{key, stored.record, stored.value_bytes(),
                                            before && before->stamp == head.stamp};
@@ -310,13 +360,8 @@ void RecordTable::remove_pinned(const core::Bytes& key, const core::Stamp& repla
     recorder_.on_replaced(leaving, {.stamp = replaced_by, .tombstone = true},
                           ports::Ending::with_key);
   }
-  take_out(pin.at_, head);
-  if (core::is_element(key)) moves_.back().ended_at = replaced_by.hlc;
-  if (before) {
-    batch_.removals.back().before = *before;
-  } else {
-    batch_.removals.pop_back();
-  }
+  if (before) batch_.removals.push_back({key, *before});
+  take_out(entry, head, core::is_element(key) ? replaced_by : core::Stamp{});
 }
 
 void RecordTable::rescue(const core::Bytes& key, core::Record record) {
@@ -339,34 +384,42 @@ void RecordTable::journal(ports::Kept conflict) {
   batch_.conflicts.push_back(std::move(conflict));
 }
 
-void RecordTable::add_move(BusyRecord at, const std::optional<core::RecordHead>& before,
-                           const std::optional<core::RecordHead>& after, bool is_loser) {
-  ++at->second.moves;
-  if (!is_loser) {
-    if (before) add_live(live_moving_, at->first.key, *before, minus_one);
-    if (after) add_live(live_moving_, at->first.key, *after, 1);
-  }
-  moves_.push_back({open_batch_, at, before, after, is_loser});
+// Call it for each change that is added to the batch.
+void RecordTable::note_change(Entry& entry, const ports::Change& change) {
+  auto& use = entry.use;
+  ++use.changes;
+  changed_.push_back(&entry);
+  if (change.kind == ChangeKind::loser) return;
+  use.batch = open_batch_;
+  use.place = static_cast<std::uint32_t>(changed_.size() - 1);
+  // New records of peers stay out of the cache: a repair would evict all that clients use.
+  if (change.is_ours || use.caching == Caching::cached) use.caching = Caching::wanted;
+  if (removes_from_index(change)) add_live(live_moving_, change.key, *change.before, minus_one);
+  if (adds_to_index(change)) add_live(live_moving_, change.key, change.after, 1);
 }
 
-void RecordTable::change(Pin pin, const std::optional<core::RecordHead>& before, core::Record after,
-                         bool is_ours) {
-  const auto& key = pin.key();
-  const bool is_new = pin.stored().presence == ports::Presence::absent;
+void RecordTable::change(Entry& entry, core::Record&& after, bool is_ours) {
+  const auto& key = entry.key;
+  auto& [presence, record, bytes_left_out] = entry.stored;
+  const bool is_new = presence == ports::Presence::absent;
   if (is_new && core::space_of(key) == core::siblings) siblings_.add(key);
-  add_move(pin.at_, before, after.head, false);
   if (!missing_.empty()) missing_.erase(key);
+  if (entry.use.batch == open_batch_) {
+    STARLING_ASSERT(changed_[entry.use.place] == &entry);
+    batch_.records.set_overwritten(entry.use.place);
+  }
+
+  auto& write = batch_.records.add_write(key, std::nullopt, after);
+  write.is_ours = is_ours;
+  write.may_end_elements = after.head.tombstone && metadata_filter_.may_have(key);
+  write.is_before_corrupt = presence == ports::Presence::corrupt;
+  write.is_before_unreadable = write.is_before_corrupt && !record.head.stamp.origin;
+  if (!is_new && !write.is_before_unreadable) write.before = record.head;
+  if (!write.is_before_corrupt) write.before_bytes = entry.stored.value_bytes();
+  note_change(entry, write);
   batch_.bytes += key.size() + after.value.size() + core::record_header_bytes_max;
-  auto& busy = pin.at_->second;
-  const auto& [presence, record, bytes_left_out] = busy.stored;
-  const bool is_corrupt = presence == ports::Presence::corrupt;
-  auto replaced = before;
-  // A corrupt record has left the index, but not the store.
-  const bool is_unreadable = is_corrupt && !record.head.stamp.origin;
-  if (is_corrupt && !is_unreadable) replaced = record.head;
-  std::optional<std::size_t> replaced_bytes;
-  if (!is_corrupt) replaced_bytes = busy.stored.value_bytes();
-  recorder_.on_written(key, busy.stored, after.head);
+
+  recorder_.on_written(key, entry.stored, after.head);
   // A share that arrives when it is taken already will be purged without ever leaving a row.
   if (is_new && after.head.expiry_ms == types::Share::taken_expiry_ms && core::is_share(key))
     recorder_.on_removed({key, after, after.value.size(), false});
@@ -375,36 +428,31 @@ void RecordTable::change(Pin pin, const std::optional<core::RecordHead>& before,
       (core::is_element(key) || !metadata_filter_.may_have(key))) {
     recorder_.on_received(key, record.head.stamp, after);
   }
-  // The new value reuses the memory of the old one, unless it is much smaller.
-  if (record.value.capacity() > 2 * after.value.size() + sizeof after.value)
-    core::Bytes{}.swap(busy.stored.record.value);
-  busy.stored.presence = ports::Presence::found;
-  busy.stored.record = after;
-  busy.stored.bytes_left_out = 0;
-  busy.batch = open_batch_;
-  if (core::is_element(key)) note_in_ranges(pin.at_, before && !before->tombstone);
-  const bool may_end_elements = after.head.tombstone && metadata_filter_.may_have(key);
-  batch_.records.push_back(
-      {key, replaced, std::move(after), replaced_bytes, is_unreadable, is_ours, may_end_elements});
+
+  const bool was_there = holds_value(entry.stored);
+  presence = ports::Presence::found;
+  record = std::move(after);
+  bytes_left_out = 0;
+  if (core::is_element(key)) note_in_ranges(entry, was_there);
 }
 
 // ---- ranges of elements ------------------------------------------------------------------------
 
-void RecordTable::note_in_ranges(BusyRecord at, bool was_there) {
-  const auto& key = at->first.key;
-  auto& busy = at->second;
-  if (!std::exchange(busy.is_in_ranges, true)) changed_in_ranges_.emplace(key, at);
-  ranges_.on_change(key, was_there, holds_value(busy.stored) ? &busy.stored.record : nullptr);
+void RecordTable::note_in_ranges(Entry& entry, bool was_there) {
+  const auto& key = entry.key;
+  open_.list(entry);
+  ranges_.on_change(key, was_there, holds_value(entry.stored) ? &entry.stored.record : nullptr);
   for (auto& [range, changes] : range_watches_) {
-    if (range.contains(key)) changes.insert_or_assign(key, row_of(key, busy.stored));
+    if (range.contains(key)) changes.insert_or_assign(key, row_of(key, entry.stored));
   }
 }
 
-RangeCache::Changes RecordTable::unwritten_in(const core::Range& range) const {
+RangeCache::Changes RecordTable::unwritten_in(const core::Range& range) {
+  const auto& changed = open_.listed();
   RangeCache::Changes changes;
-  for (auto at = changed_in_ranges_.lower_bound(range.begin);
-       at != changed_in_ranges_.end() && at->first < range.end; ++at) {
-    changes.emplace_hint(changes.end(), at->first, row_of(at->first, at->second->second.stored));
+  for (auto at = changed.lower_bound(range.begin); at != changed.end() && at->first < range.end;
+       ++at) {
+    changes.emplace_hint(changes.end(), at->first, row_of(at->first, at->second->stored));
   }
   return changes;
 }
@@ -429,6 +477,7 @@ RangeCache::Runs RecordTable::fill_range(std::list<RangeWatch>::iterator watch,
 
 // Runs that calls hold cannot be evicted. The other cache makes room for them.
 void RecordTable::limit_cache(std::size_t bytes_max) {
+  bytes_max -= std::min(bytes_max, stored_keys_.bytes());
   ranges_bytes_max_ = bytes_max / 4 * 3;
   limit_ranges();
   recent_.limit(bytes_max - std::min(bytes_max, ranges_.bytes()));
@@ -448,24 +497,32 @@ bool RecordTable::is_missing_in(const core::Range& range) const {
 }
 
 ports::Batch RecordTable::take_batch(std::uint64_t batch) {
+  STARLING_ASSERT(settled_ == changed_in_flight_.size());
   for (const auto& removal : batch_.removals) index_.on_touch(removal.key);
-  for (const auto& change : batch_.records) index_.on_touch(change.key);
-  for (const auto at : derived_) {
-    const auto& stored = at->second.stored;
-    batch_.derived.push_back(
-        {at->first.key, holds_value(stored) ? std::optional{stored.record.value} : std::nullopt});
+  const auto changes = batch_.records.all();
+  for (std::size_t at = 0; at < changes.size(); ++at) {
+    const auto& change = changes[at];
+    if (change.is_derived()) batch_.records.set_derived(at, derived_value(changed_[at]->stored));
+    if (!change.is_write()) continue;
+    index_.on_touch(change.key);
+    if (!change.before) stored_keys_.add(changed_[at]->hash);
   }
-  derived_.clear();
   recorder_.end_batch(batch_);
   save_live_records();
   batch_.leaves_dropped = index_.take_outdated();
   auto taken = std::exchange(batch_, {});
-  batch_.records.reserve(taken.records.size());  // The next turn will probably be like this one.
+  // The next turn will probably be like this one.
+  batch_.records.expect(std::min(changes.size(), limits::index_changes_per_turn));
+  in_flight_ = taken.records;
+  changed_in_flight_.swap(changed_);
+  changed_.clear();
+  settled_ = 0;
   bytes_written_ += taken.bytes;
   if (taken.is_empty()) {
-    // A turn may have losers but no changes. These index moves then wait for the newest batch.
-    for (auto& move : moves_) move.batch = std::min(move.batch, open_batch_ - 1);
-    on_written(written_);
+    // The next batch takes this number, but has none of these changes.
+    for (auto* const entry : changed_in_flight_)
+      entry->use.batch = std::min(entry->use.batch, written_);
+    on_written(written_);  // A turn may have losers, but nothing for the store.
     return taken;
   }
   STARLING_ASSERT(batch == open_batch_);
@@ -475,49 +532,49 @@ ports::Batch RecordTable::take_batch(std::uint64_t batch) {
 
 bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
   written_ = batch;
-  for (; !moves_.empty() && moves_.front().batch <= batch; --changes_max) {
-    if (changes_max == 0) return false;
-    prefetch_next_moves();
-    const auto move = std::move(moves_.front());
-    moves_.pop_front();
-    move_index(move);
-    --move.at->second.moves;
-    release(move.at);
+  for (const auto changes = in_flight_.all(); settled_ < changes.size(); ++settled_) {
+    if (changes_max-- == 0) return false;
+    prefetch_next_entries();
+    move_index(changes[settled_]);
+    auto& entry = *changed_in_flight_[settled_];
+    --entry.use.changes;
+    release(entry);
   }
   return true;
 }
 
 // The processor has not seen these records, and their places in the cache, since the last turn.
-void RecordTable::prefetch_next_moves() {
-  if (moves_.size() <= 2 * moves_ahead) return;
-  const auto& [place, busy] = *moves_[2 * moves_ahead].at;
-  __builtin_prefetch(&place);
-  __builtin_prefetch(&busy.stored.record.value);
-  __builtin_prefetch(&busy.batch);
-  const auto& sooner = *moves_[moves_ahead].at;
-  __builtin_prefetch(sooner.first.key.data());
-  __builtin_prefetch(sooner.second.stored.record.value.data());
-  recent_.prefetch(sooner.first.hash);
+void RecordTable::prefetch_next_entries() {
+  if (settled_ + 2 * entries_ahead >= changed_in_flight_.size()) return;
+  const auto& later = *changed_in_flight_[settled_ + 2 * entries_ahead];
+  __builtin_prefetch(&later);
+  __builtin_prefetch(&later.stored);
+  __builtin_prefetch(&later.stored.record.value);
+  const auto& sooner = *changed_in_flight_[settled_ + entries_ahead];
+  if (sooner.use.caching == Caching::needless) return;
+  __builtin_prefetch(sooner.key.data());
+  __builtin_prefetch(sooner.stored.record.value.data());
+  recent_.prefetch(sooner.hash);
 }
 
-void RecordTable::move_index(const IndexMove& move) {
-  const auto& [batch, at, before, after, is_loser, ended_at] = move;
-  const auto& key = at->first.key;
-  if (core::is_derived(key)) return;
-  if (is_loser) {
-    index_.on_loser(key, *before, *after);
-    return;
+void RecordTable::move_index(const ports::Change& change) {
+  if (change.is_derived()) return;
+  const auto key = change.key;
+  const auto& after = change.after;
+  if (change.kind == ChangeKind::loser) return index_.on_loser(key, *change.before, after);
+  const auto before = removes_from_index(change) ? change.before : std::nullopt;
+  if (adds_to_index(change)) {
+    watch_.on_change(key, after);
+    index_.on_change(key, before, after);
+    add_live(live_moving_, key, after, minus_one);
+    count(key, after, true);
+  } else {
+    watch_.on_change(key, std::nullopt);
+    if (before) index_.on_removed(key, *before, after.stamp.hlc);
   }
-  watch_.on_change(key, after);
-  if (after) {
-    index_.on_change(key, before, *after);
-  } else if (before) {
-    index_.on_removed(key, *before, ended_at);
-  }
-  if (before) add_live(live_moving_, key, *before, 1);
-  if (after) add_live(live_moving_, key, *after, minus_one);
-  if (before) count(key, *before, false);
-  if (after) count(key, *after, true);
+  if (!before) return;
+  add_live(live_moving_, key, *before, 1);
+  count(key, *before, false);
 }
 
 // ---- the horizon --------------------------------------------------------------------------------
@@ -566,9 +623,9 @@ core::BySpace RecordTable::live_records() const {
 void RecordTable::save_live_records() {
   const auto before = live_saved_;
   for (const auto& [key, head] : batch_.removals) add_live(live_saved_, key, head, minus_one);
-  for (const auto& change : batch_.records) {
+  for (const auto& change : batch_.records.writes()) {
     // A replaced record with an unreadable head counts as one that was not deleted: most are not.
-    if (!change.is_before_unreadable) add_live(live_saved_, change.key, change.after.head, 1);
+    if (!change.is_before_unreadable) add_live(live_saved_, change.key, change.after, 1);
     if (change.before) add_live(live_saved_, change.key, *change.before, minus_one);
   }
   live_saved_[0] = 0;

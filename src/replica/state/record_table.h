@@ -4,10 +4,8 @@
 // taken the batch.
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <list>
-#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -17,10 +15,12 @@
 #include "merkle/index.h"
 #include "merkle/watch.h"
 #include "ports/store.h"
+#include "replica/state/open_records.h"
 #include "replica/state/options.h"
 #include "replica/state/range_cache.h"
 #include "replica/state/recent_records.h"
 #include "replica/state/sibling_places.h"
+#include "replica/state/stored_keys.h"
 
 namespace starling::replica {
 
@@ -29,42 +29,25 @@ namespace starling::replica {
 enum class MergeOutcome { taken, known, lost, conflict };
 
 class RecordTable {
-  // A record that is pinned, or whose newest change is not in the store yet.
-  struct Busy {
-    ports::ReadResult stored;  // Changes included.
-    std::uint64_t batch = 0;   // The newest batch that changes the record.
-    std::uint32_t pins = 0;
-    std::uint32_t moves = 0;    // Changes of the index that wait for their batch.
-    bool is_in_ranges = false;  // It is in `changed_in_ranges_`.
-  };
-  // In the order of their hashes: comparing keys that begin alike takes longer.
-  struct ByHash {
-    using is_transparent = void;
-    bool operator()(const auto& a, const auto& b) const {
-      return a.hash != b.hash ? a.hash < b.hash : a.key < b.key;
-    }
-  };
-  using BusyRecords = std::map<Hashed<core::Bytes>, Busy, ByHash>;
-  using BusyRecord = BusyRecords::iterator;
+  using Entry = OpenRecords::Entry;
 
  public:
   // Holds one record in memory, with its changes, until unpin(). So no eviction can remove a record
   // between its fetch and its use.
   class Pin {
    public:
-    const core::Bytes& key() const { return at_->first.key; }
+    const core::Bytes& key() const { return entry_->key; }
     // Shows later changes, too.
-    const ports::ReadResult& stored() const { return at_->second.stored; }
+    const ports::ReadResult& stored() const { return entry_->stored; }
 
    private:
     friend class RecordTable;
-    explicit Pin(BusyRecord at) : at_{at} {}
-    BusyRecord at_;
+    explicit Pin(Entry& entry) : entry_{&entry} {}
+    Entry* entry_;
   };
 
-  // `recent_bytes_max`: size of the record cache.
   RecordTable(const ports::StoreView& store, merkle::Index& index, const Persisted& persisted = {},
-              std::size_t recent_bytes_max = 0, const history::Options& history = {});
+              const Options& options = {});
 
   // Gets every record that leaves its place here, and adds its rows to the batch.
   history::Recorder& recorder() { return recorder_; }
@@ -86,7 +69,7 @@ class RecordTable {
   std::optional<Pin> pin(core::BytesView key, ports::Want want);
   Pin pin(core::BytesView key, ports::ReadResult fetched);
   // Requires that the key is pinned.
-  Pin pin_of(core::BytesView key);
+  Pin pin_of(core::BytesView key) const;
   void unpin(Pin pin);
   void unpin(core::BytesView key) { unpin(pin_of(key)); }
   bool is_pinned(core::BytesView key) const;
@@ -98,11 +81,11 @@ class RecordTable {
   // Merges a record from a peer. Requires that the key is pinned.
   MergeOutcome merge_in(const core::Bytes& key, core::Record record);
   // The record was written by this node, and is stamped above the stored one.
-  void write_local(Pin pin, core::Record record);
+  void write_local(Pin pin, core::Record&& record);
   // The record is the join of the stored version of a share and that of a peer.
   void write_joined(const core::Bytes& key, core::Record record);
   // Sets a derived entry (core/key.h), or removes it if `after` is absent.
-  void write_derived(Pin pin, ports::ReadResult after);
+  void write_derived(Pin pin, ports::ReadResult&& after);
   void write_meta(ports::Meta meta, core::Bytes value);
   // Removes the record from the store and from every cut, if it is still exactly `head`. The caller
   // knows this from the pinned copy, or from a listing whose watch shows no change of the key.
@@ -115,6 +98,7 @@ class RecordTable {
   void note_purged(core::PurgeSpan span) { batch_.purged = std::move(span); }
   const SiblingPlaces& siblings() const { return siblings_; }
   const MetadataFilter& metadata_filter() const { return metadata_filter_; }
+  StoredKeys& stored_keys() { return stored_keys_; }
   // Removes a sibling or an element that another write has replaced, even one that was written in
   // this turn. If a corrupt one is still needed, a peer will send its copy. Requires that the key
   // is pinned.
@@ -130,16 +114,19 @@ class RecordTable {
   bool on_corrupt(const core::Bytes& key, const core::RecordHead& head);
   // The newest change of this key is not in the store yet.
   bool is_unwritten(core::BytesView key) const;
-  bool is_unwritten(Pin pin) const { return pin.at_->second.batch > written_; }
+  bool is_unwritten(Pin pin) const { return pin.entry_->use.batch > written_; }
   // Drops the cached copy, so that the next read goes to the store.
   void forget(core::BytesView key) { recent_.forget(hashed(key)); }
-  std::size_t cached_bytes() const { return recent_.bytes() + ranges_.bytes(); }
-  // Limits the total size of the record cache and the range cache.
+  std::size_t cached_bytes() const {
+    return recent_.bytes() + ranges_.bytes() + stored_keys_.bytes();
+  }
+  // Limits the total size of the record cache, the range cache and the filter of stored keys.
   void limit_cache(std::size_t bytes_max);
   // Applies the last limit again, to the range cache alone.
   void limit_ranges() { ranges_.limit(ranges_bytes_max_); }
   // The stored record is unreadable and has not been replaced yet.
   bool is_missing(core::BytesView key) const { return missing_.contains(key); }
+  std::size_t missing_count() const { return missing_.size(); }
 
   // Cached ranges of elements and of score and expiry indexes, with all changes so far.
   RangeCache& ranges() { return ranges_; }
@@ -158,6 +145,8 @@ class RecordTable {
   ports::Batch take_batch(std::uint64_t batch);
   // Takes at most `changes_max` changes into the index. False: call it again for the others.
   bool on_written(std::uint64_t batch, std::size_t changes_max = SIZE_MAX);
+  // The changes of the last batch. Requires that on_written() has returned true.
+  ports::ChangeList take_written() { return std::exchange(in_flight_, {}); }
 
   // Records which keys change in the index from now on. Begins when a listing's snapshot is taken,
   // while the store has taken all batches. One watch runs at a time. end_watch() answers none if
@@ -179,7 +168,7 @@ class RecordTable {
   // Total size of all batches since the start.
   std::uint64_t bytes_written() const { return bytes_written_; }
   // The number of elements and of their index entries whose changes are still kept in memory.
-  std::size_t changed_elements() const { return changed_in_ranges_.size(); }
+  std::size_t changed_elements() const { return open_.listed_count(); }
   // The size of the open turn's batch.
   std::size_t batch_bytes() const { return batch_.bytes; }
 
@@ -210,30 +199,21 @@ class RecordTable {
   std::uint64_t set_aside_ever() const { return set_aside_ever_; }
 
  private:
-  struct IndexMove {
-    std::uint64_t batch;
-    BusyRecord at;
-    std::optional<core::RecordHead> before;
-    std::optional<core::RecordHead> after;  // None: removed.
-    bool is_loser;                          // `after` lost its merge against `before`.
-    core::Hlc ended_at{};
-  };
-
-  template <typename Key>
-  Hashed<Key> hashed(Key key) const {
-    return {index_.digest_key().key_hash(key), std::move(key)};
-  }
-  void take_out(BusyRecord at, const core::RecordHead& head);
-  void mark_missing(core::BytesView key, ports::ReadResult& stored) const;
-  void release(BusyRecord at);
-  void change(Pin pin, const std::optional<core::RecordHead>& before, core::Record after,
-              bool is_ours);
-  void add_move(BusyRecord at, const std::optional<core::RecordHead>& before,
-                const std::optional<core::RecordHead>& after, bool is_loser);
-  void note_in_ranges(BusyRecord at, bool was_there);
-  RangeCache::Changes unwritten_in(const core::Range& range) const;
-  void prefetch_next_moves();
-  void move_index(const IndexMove& move);
+  HashedKey hashed(core::BytesView key) const { return {index_.digest_key().key_hash(key), key}; }
+  Entry* find(core::BytesView key) const;
+  bool is_in_use(const Entry& entry) const;
+  bool is_denied(const HashedKey& key) const;
+  bool load(Entry& entry, ports::Want want);
+  void mark_missing(Entry& entry) const;
+  void release(Entry& entry);
+  void take_out(Entry& entry, const core::RecordHead& head, const core::Stamp& ended_by);
+  std::optional<core::RecordHead> withdraw_writes(const Entry& entry);
+  void change(Entry& entry, core::Record&& after, bool is_ours);
+  void note_change(Entry& entry, const ports::Change& change);
+  void note_in_ranges(Entry& entry, bool was_there);
+  RangeCache::Changes unwritten_in(const core::Range& range);
+  void prefetch_next_entries();
+  void move_index(const ports::Change& change);
   void count(core::BytesView key, const core::RecordHead& head, bool added);
   void save_live_records();
 
@@ -242,10 +222,15 @@ class RecordTable {
   std::uint64_t open_batch_ = 1;  // Number of the open turn's batch.
   std::uint64_t written_ = 0;
   ports::Batch batch_;
-  BusyRecords busy_;
+  std::vector<Entry*> changed_;  // The record of each change of `batch_`.
+  ports::ChangeList in_flight_;  // Of the batch before.
+  std::vector<Entry*> changed_in_flight_;
+  std::size_t settled_ = 0;  // The index has taken this many of these.
+  OpenRecords open_;
+  StoredKeys stored_keys_;
+  core::Bytes key_buffer_;
   RecentRecords recent_;
   history::Recorder recorder_;
-  std::deque<IndexMove> moves_;
   std::set<core::Bytes, std::less<>> missing_;  // Corrupt in the store, absent from the index.
   merkle::Watch watch_;
   SiblingPlaces siblings_;          // With all changes so far.
@@ -253,8 +238,6 @@ class RecordTable {
   RangeCache ranges_;
   std::size_t ranges_bytes_max_ = 0;
   std::list<RangeWatch> range_watches_;
-  std::map<core::BytesView, BusyRecord> changed_in_ranges_;  // A subset of `busy_`, in key order.
-  std::vector<BusyRecord> derived_;                          // Changed in the open batch.
   std::uint64_t bytes_written_ = 0;
   core::BySpace live_;           // Those of database 0 are not counted, see live_records().
   core::BySpace live_moving_{};  // The amounts that the waiting changes will add.

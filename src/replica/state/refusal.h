@@ -23,6 +23,8 @@ enum class Refusal : std::uint8_t {
   too_many_runs,      // The call has run again and again, and still lacks records.
   overloaded,         // Too many calls are waiting.
   not_running,        // The node is stopping.
+  alone,              // The write asks for a second host, and none can confirm it.
+  unconfirmed,        // Likewise, but that was found when the write had been made. It stays.
 };
 
 enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };

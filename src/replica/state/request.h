@@ -92,8 +92,6 @@ using Requests = std::vector<Request>;
 // Written and Synced carry the number of their request.
 struct Written {
   std::uint64_t batch;
-  // The records of the batch, handed back: peers get them next, without another copy.
-  std::vector<ports::RecordChange> records{};
 };
 struct Synced {
   std::uint64_t sync;

@@ -16,7 +16,7 @@ Storage::Storage(const Options& options_, const Persisted& persisted, const port
       index{merkle::DigestKey{options.cluster_secret},
             options.cut_sums_bytes_max,
             {.cells = options.sketch_cells}},
-      records{store, index, persisted, options.recent_records_bytes, options.history},
+      records{store, index, persisted, options},
       outbox{std::move(emit), options.sync_delay},
       stability{options.id, persisted.horizon, persisted.completeness,
                 options.horizon_step_seconds},
@@ -43,7 +43,9 @@ core::BySpace Storage::keys() const {
 
 void Storage::list(const core::Range& range, ports::ListOptions list_options, OnListed done,
                    core::Hlc passed_below) {
-  auto on_listed = [this, done = std::move(done)](ports::Listing listing) mutable {
+  auto on_listed = [this, passed_below, epoch = records.stored_keys().epoch(),
+                    done = std::move(done)](ports::Listing listing) mutable {
+    if (passed_below == core::Hlc{}) records.stored_keys().on_listed(listing, epoch);
     for (const auto& key : listing.corrupt) {
       // look_again() may answer after the caller has run. The caller must not combine the old key
       // metadata and indexes with rows that lack this element.
@@ -133,9 +135,10 @@ void Storage::read(std::vector<core::Bytes> keys, decltype(FetchRecords::done) d
 
 void Storage::prefetch(core::BytesView base, types::Type type, core::BytesView name) {
   // The place of a share depends on the key metadata.
-  const bool is_counter = type == types::Type::string;
-  records.prefetch(
-      base, is_counter ? core::Bytes{} : types::element_key(base, types::kind_of(type), name));
+  key_buffer_.clear();
+  if (type != types::Type::string && name.size() <= core::limits::short_name_bytes_max)
+    core::encode_element(base, types::kind_of(type), name, key_buffer_);
+  records.prefetch(base, key_buffer_);
 }
 
 void Storage::look_again(const core::Bytes& key) {

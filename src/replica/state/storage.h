@@ -156,6 +156,7 @@ class Storage {
   bool has_lost_ = false;
   bool has_dropped_ = false;
   core::Cut first_sendable_;
+  core::Bytes key_buffer_;
   std::size_t clients_bytes_ = 0;
   std::size_t large_call_bytes_ = 0;
   core::Instant large_call_at_;

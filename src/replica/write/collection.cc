@@ -29,21 +29,26 @@ ScoreRange ScoreRange::all() {
 }
 
 Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
-                       Transaction& transaction, core::BytesView base)
+                       Transaction& transaction, core::BytesView base, Buffers& spare)
     : storage_{storage},
       clock_{clock},
       writer_{writer},
       transaction_{transaction},
-      key_{base},
+      key_{std::move(spare.key)},
+      metadata_key_{std::move(spare.metadata_key)},
       now_ms_{transaction.now_ms()} {
+  core::assign_concatenation(key_, base);
+  core::metadata_key(key_, metadata_key_);
+  entry_.generations.swap(spare.generations);
+  entry_.writers.swap(spare.writers);
   const auto* stored = transaction.read(key_, ports::Want::heads);
   if (stored != nullptr && stored->presence == ports::Presence::found) base_ = stored->record.head;
   if (storage.records.metadata_filter().may_have(key_)) {
-    stored = transaction.read(core::metadata_key(key_), ports::Want::values);
+    stored = transaction.read(metadata_key_, ports::Want::values);
     is_stored_ = stored != nullptr && stored->presence != ports::Presence::absent;
   }
   if (is_stored_) {
-    entry_ = types::KeyMetadata::decode(stored->record.value);
+    types::KeyMetadata::decode(stored->record.value, entry_);
     was_key_ = entry_.is_key();
   }
   // It may be unknown which epochs of the indexes are stored.
@@ -54,6 +59,15 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
     field_weight_ = entry_.weight / std::max(entry_.expiring, entry_.elements());
   }
   if (entry_.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
+}
+
+void Collection::hand_over(Buffers& spare) {
+  spare.key = std::move(key_);
+  spare.metadata_key = std::move(metadata_key_);
+  entry_.generations.clear();
+  entry_.generations.swap(spare.generations);
+  entry_.writers.clear();
+  entry_.writers.swap(spare.writers);
 }
 
 void Collection::follow_base() { entry_.follow(base_, now_ms_, horizon()); }
@@ -71,7 +85,7 @@ void Collection::flush() {
     };
     if (entry_.expiring > 0) transaction_.each({begin, end}, Direction::backwards, 0, take_last);
   }
-  transaction_.set_derived(core::metadata_key(key_),
+  transaction_.set_derived(metadata_key_,
                            is_dropped_ ? std::nullopt : std::optional{entry_.encode()},
                            is_stored_ ? Transaction::Known::nothing : Transaction::Known::absent);
 }
@@ -310,7 +324,7 @@ std::optional<core::Bytes> Collection::place_in_index(const core::ElementKey& ke
   if (!reading.is_counted || (!is_scored && reading.expiry_ms == 0)) return std::nullopt;
   return types::index_key(begin_of_index(key.kind),
                           is_scored ? types::rank_of_score(reading.score) : reading.expiry_ms,
-                          core::unescape(key.escaped));
+                          key.escaped.contains('\0') ? core::unescape(key.escaped) : key.escaped);
 }
 
 // The record of an expired field is purged without the entry, and its place in the index is reaped

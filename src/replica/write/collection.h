@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "core/function_ref.h"
 #include "core/range.h"
@@ -65,9 +66,17 @@ class Collection {
   // Returns false to end the visit. It may read, but must not change any record.
   using Visit = core::FunctionRef<bool(const Element&)>;
 
-  // Transaction::collection() makes them. `base`: the encoded key.
+  // The memory of one collection, which the next one reuses.
+  struct Buffers {
+    core::Bytes key;
+    core::Bytes metadata_key;
+    std::vector<types::LiveGeneration> generations;
+    core::Context writers;
+  };
+
+  // Transaction::collection() makes them. `base`: the encoded key. Takes the memory of `spare`.
   Collection(Storage& storage, Clock& clock, LocalWriter& writer, Transaction& transaction,
-             core::BytesView base);
+             core::BytesView base, Buffers& spare);
 
   // A key whose only values are siblings (core/siblings.h) counts as absent here.
   KeyState state();
@@ -181,6 +190,8 @@ class Collection {
 
   // Gives the transaction the metadata entry, if that has changed.
   void flush();
+  // Gives its buffers to `spare`. The collection must not be used afterwards.
+  void hand_over(Buffers& spare);
   // By how much the changes so far raise the number of keys: -1, 0 or 1.
   int keys_added() const { return int{entry_.is_key()} - int{was_key_}; }
   void follow_base();
@@ -290,7 +301,8 @@ class Collection {
   Clock& clock_;
   LocalWriter& writer_;
   Transaction& transaction_;
-  const core::Bytes key_;
+  core::Bytes key_;
+  core::Bytes metadata_key_;
   const std::uint64_t now_ms_;
   std::optional<core::RecordHead> base_;
   types::KeyMetadata entry_;

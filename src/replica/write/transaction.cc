@@ -163,7 +163,10 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
 }
 
 const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
-  if (last_ != nullptr && find(key) != nullptr) return hold(key, want);
+  if (const auto* const slot = last_ != nullptr ? find(key) : nullptr) {
+    if (!slot->present().is_enough_for(want)) return hold(key, want);
+    return spend(work_to_find(key)) ? show(*slot) : nullptr;
+  }
   if (!spend(work_to_find(key))) return nullptr;
   if (role_ != Role::newcomer && records_.is_pinned(key)) {
     if (!records_.is_at_hand(key, want)) return hold(key, want);
@@ -184,9 +187,12 @@ const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
 
 const ports::ReadResult* Transaction::hold(core::BytesView key, Want want) {
   const auto* const slot = pin(key, want);
-  if (slot == nullptr) return nullptr;
-  has_read_unwritten_ |= records_.is_unwritten(slot->pin);
-  return &slot->present();
+  return slot == nullptr ? nullptr : show(*slot);
+}
+
+const ports::ReadResult* Transaction::show(const Slot& slot) {
+  has_read_unwritten_ |= records_.is_unwritten(slot.pin);
+  return &slot.present();
 }
 
 std::vector<std::pair<core::Bytes, const ports::ReadResult*>> Transaction::siblings_of(
@@ -206,9 +212,10 @@ std::vector<std::pair<core::Bytes, const ports::ReadResult*>> Transaction::sibli
 Collection& Transaction::collection(core::BytesView base) {
   if (const auto at = collections_.find(base); at != collections_.end()) return *at->second;
   if (collections_.size() >= core::limits::call_records_max) refuse_as_too_large();
-  auto opened = std::make_unique<Collection>(storage_, clock_, writer_, *this, base);
-  const core::BytesView key = opened->key_;
-  return *collections_.emplace(key, std::move(opened)).first->second;
+  auto node = std::move(spare_collection_);
+  if (node.empty()) node = collections_.extract(collections_.try_emplace(base).first);
+  node.key() = node.mapped().emplace(storage_, clock_, writer_, *this, base, spare_buffers_).key_;
+  return *collections_.insert(std::move(node)).position->second;
 }
 
 // ---- ranges -------------------------------------------------------------------------------------
@@ -482,7 +489,7 @@ std::uint64_t Transaction::keys_added(core::Space database) {
 // ---- ending -------------------------------------------------------------------------------------
 
 void Transaction::flush_collections() {
-  for (const auto& [base, collection] : collections_) collection->flush();
+  for (auto& [base, collection] : collections_) collection->flush();
   if (own_.size() > 1 && !has_lacks_) mark_replacements();
 }
 
@@ -589,6 +596,9 @@ void Transaction::clear() {
   if (!by_key_.empty()) by_key_.clear();
   if (!collections_.empty()) {
     conflicts_.clear();
+    spare_collection_ = collections_.extract(collections_.begin());
+    spare_collection_.mapped()->hand_over(spare_buffers_);
+    spare_collection_.mapped().reset();
     collections_.clear();
   }
   if (element_memory_ > limits::large_call_bytes) storage_.on_large_call(element_memory_);

@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <deque>
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 #include <vector>
@@ -160,6 +159,7 @@ class Transaction {
     }
   };
   using Slots = std::map<core::BytesView, Slot*>;
+  using Collections = std::map<core::BytesView, std::optional<Collection>>;  // By their own keys.
   struct Span {
     core::BytesView begin;
     core::BytesView end;
@@ -167,6 +167,7 @@ class Transaction {
   class Walk;
 
   Slot* find(core::BytesView key);
+  const ports::ReadResult* show(const Slot& slot);
   Slot* pin(core::BytesView key, ports::Want want, Known known = Known::nothing);
   const Slots& slots_by_key();
   // In a database with a max_ttl: shortens the TTL of the record.
@@ -213,7 +214,10 @@ class Transaction {
   std::vector<core::Bytes> being_cleared_;
   core::BySpace bases_added_{};
   std::vector<ports::Kept> conflicts_;
-  std::map<core::BytesView, std::unique_ptr<Collection>> collections_;  // By their own keys.
+  Collections collections_;
+  // Most runs use one collection, and need no allocation for it.
+  Collections::node_type spare_collection_;
+  Collection::Buffers spare_buffers_;
 };
 
 }

@@ -87,8 +87,8 @@ TEST_CASE_FIXTURE(Fixture,
   CHECK(table.merge_in(key, record) == MergeOutcome::known);
   table.write_local(table.pin_of(key), stamped(20, "newer"));
   const auto batch = table.take_batch(1);
-  REQUIRE(batch.records.size() == 1);
-  CHECK(batch.records[0].before_bytes == testing::large_value_bytes);
+  REQUIRE(batch.records.write_count() == 1);
+  CHECK(batch.records.all()[0].before_bytes == testing::large_value_bytes);
   table.on_written(1);
   table.unpin(key);
 }
@@ -129,9 +129,9 @@ TEST_CASE_FIXTURE(Fixture, "the store learns that it replaces a record with an u
   CHECK(table.merge_in(key, stamped(11, "b")) == MergeOutcome::taken);
   table.unpin(key);
   const auto batch = table.take_batch(1);
-  REQUIRE(batch.records.size() == 2);
-  CHECK(batch.records[0].is_before_unreadable);
-  CHECK_FALSE(batch.records[1].is_before_unreadable);
+  REQUIRE(batch.records.write_count() == 2);
+  CHECK(batch.records.all()[0].is_before_unreadable);
+  CHECK_FALSE(batch.records.all()[1].is_before_unreadable);
 }
 
 TEST_CASE_FIXTURE(Fixture,
@@ -179,6 +179,57 @@ TEST_CASE_FIXTURE(Fixture,
   REQUIRE(table.remove(key, stamped(10, "a").head));
   write(2);
   CHECK(table.end_watch()->at(key) == std::nullopt);
+}
+
+TEST_CASE_FIXTURE(Fixture, "the store may skip all but the last write of a key in a batch") {
+  merge_in(stamped(10, "a"));
+  merge_in(stamped(12, "b"));
+  merge_in(stamped(11, "a late loser"));
+  const auto changes = table.take_batch(1).records;
+  CHECK(changes.write_count() == 2);
+  CHECK(changes.all()[0].is_overwritten);
+  CHECK_FALSE(changes.all()[1].is_overwritten);
+  CHECK(changes.all()[1].record() == stamped(12, "b"));
+}
+
+TEST_CASE_FIXTURE(Fixture, "a removal withdraws the writes of its turn") {
+  merge_in(stamped(10, "a"));
+  write(1);
+  merge_in(stamped(11, "b"));
+  merge_in(stamped(12, "c"));
+  REQUIRE(table.pin(key, ports::Want::heads));
+  table.remove_pinned(key);
+  const auto batch = table.take_batch(2);
+  CHECK(batch.records.write_count() == 0);
+  CHECK(batch.removals.at(0).before == stamped(10, "a").head);
+  table.on_written(2);
+  CHECK(index.newest() == merkle::Summary{});
+}
+
+TEST_CASE_FIXTURE(Fixture, "a turn whose only write was withdrawn leaves no trace in the next") {
+  merge_in(stamped(10, "a"));
+  REQUIRE(table.pin(key, ports::Want::heads));
+  table.remove_pinned(key);
+  REQUIRE(table.take_batch(1).is_empty());
+  CHECK_FALSE(table.is_unwritten(key));
+  merge_in(stamped(11, "b"));
+  write(1);
+  CHECK(store.records.at(key).value == "b");
+}
+
+TEST_CASE_FIXTURE(Fixture, "with the filter, only keys that were written are sought in the store") {
+  Options options;
+  options.stored_keys_bytes = 64 * 1024;
+  RecordTable filtered{store, index, {}, options};
+  filtered.stored_keys().on_listed({{}, {}, core::all_keys()}, 0);
+  store.evicted.insert(key);
+  const auto pin = filtered.pin(key, ports::Want::values);
+  REQUIRE(pin);
+  filtered.merge_in(key, stamped(10, "a"));
+  filtered.unpin(*pin);
+  store.write(filtered.take_batch(1));
+  filtered.on_written(1);
+  CHECK(filtered.pin(key, ports::Want::values)->stored().record.value == "a");
 }
 
 TEST_CASE_FIXTURE(Fixture, "records enter and leave the rescue list with the turn's batch") {

@@ -136,7 +136,8 @@ TEST_CASE("a change of TTL without the value is taken where that very value is h
   CHECK(bare.store.records.at(the_key).head.expiry_ms == 77);
   CHECK(bare.merge_rumour(core::Hlc{1002}).taken == 1);  // A write that had not seen the change.
   CHECK(bare.store.records.at(the_key).head.expiry_ms == 0);
-  CHECK(bare.merge_rumour(bare_amendment(1001, 1009, 99)).refused == 1);
+  CHECK(bare.merge_rumour(bare_amendment(1001, 1009, 99)).refused == 0);  // Nothing is missing.
+  CHECK(bare.store.records.at(the_key).head.expiry_ms == 0);
   CHECK(bare.replica.storage.counters.same_stamp_conflicts == 0);
 }
 
@@ -265,6 +266,17 @@ TEST_CASE("the TTL of a value from below the horizon can still change") {
   CHECK(won == 1);
   CHECK(current.store.records.at(the_key).head.expiry_ms == 78);
   CHECK(current.replica.storage.counters.lost_below_horizon == 0);
+}
+
+TEST_CASE("a change of TTL of an old value that crosses a write is no refusal") {
+  Bare current{horizon};
+  auto amendment = bare_amendment(900, 1005, 77);
+  amendment.value = "v";
+  amendment.is_bare = false;
+  CHECK(current.merge_rumour(amendment).refused == 1);
+  CHECK(current.merge_rumour(core::Hlc{1002}).taken == 1);
+  CHECK(current.merge_rumour(amendment).refused == 0);
+  CHECK(current.store.records.at(the_key).head.expiry_ms == 0);
 }
 
 TEST_CASE("a late change of TTL counts at the cut before the write that replaced the value") {

@@ -12,6 +12,7 @@
 #include "store/rocks_store.h"
 #include "support/fault_disk.h"
 #include "support/records.h"
+#include "support/writes.h"
 
 namespace starling::store::rocks_faults_test {
 namespace {
@@ -37,8 +38,9 @@ class Faulty {
   }
   static ports::Batch batch(std::uint64_t number, std::size_t bytes = 100) {
     ports::Batch made;
-    made.records.push_back(testing::make_change(std::to_string(number),
-                                                make_value(number, make_noise(bytes, number))));
+    testing::add_write(made.records,
+                       testing::make_change(std::to_string(number),
+                                            make_value(number, make_noise(bytes, number))));
     return made;
   }
   bool has(std::uint64_t number) {
@@ -209,7 +211,9 @@ TEST_CASE("a flush on a full disk stops writes, which continue when there is spa
 TEST_CASE("after background work has found the disk full, the store goes on without a write") {
   Faulty faulty;
   auto replacing = Faulty::batch(1);
-  replacing.records.front().before = make_value(0, "old").head;
+  auto writes = testing::writes_of(replacing);
+  writes.front().before = make_value(0, "old").head;
+  replacing.records = testing::change_list(writes);
   REQUIRE(faulty.store->write(replacing).has_value());
   faulty.fill(".sst");
   REQUIRE(faulty.store->free_space(true).has_value());

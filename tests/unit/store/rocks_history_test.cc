@@ -14,6 +14,7 @@
 #include "store/takeover.h"
 #include "support/fault_disk.h"
 #include "support/rows.h"
+#include "support/writes.h"
 
 namespace starling::store::rocks_history_test {
 namespace {
@@ -56,7 +57,7 @@ struct History {
   }
   void add_value(const std::string& key, ports::Family family = seconds) {
     ports::Batch batch;
-    batch.records = {make_change(key, large)};
+    batch.records = testing::change_list({make_change(key, large)});
     delete_sharing(batch, key, large, ++now_ms, family);
     write(batch);
   }
@@ -177,7 +178,7 @@ TEST_CASE("a value whose record has returned outlives its first row") {
   history.add_value("live");
   history.add_value("twice");
   ports::Batch batch;
-  batch.records = {make_change("live", history.large, make_tombstone(1))};
+  batch.records = testing::change_list({make_change("live", history.large, make_tombstone(1))});
   history.write(batch);
   history.now_ms += 20 * day_ms;
   history.add_value("twice", days);
@@ -194,7 +195,7 @@ TEST_CASE("the purge of an amended record keeps its value for the earlier row") 
   const auto amended = make_amended(history.large, 2, 3);
   ports::Batch batch;
   delete_sharing(batch, "a", history.large, 2);
-  batch.records = {make_change("a", amended)};
+  batch.records = testing::change_list({make_change("a", amended)});
   history.write(batch);
   batch = {};
   batch.removals = {{encode_key("a"), amended.head}};

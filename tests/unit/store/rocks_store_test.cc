@@ -19,6 +19,7 @@
 #include <thread>
 
 #include "contract/store_homes.h"
+#include "support/writes.h"
 
 namespace starling::store::rocks_store_test {
 namespace {
@@ -52,13 +53,13 @@ core::Error error_of_opening(const std::string& path) {
   return opened.error();
 }
 
-ports::Batch batch_of(std::vector<ports::RecordChange> changes) {
+ports::Batch batch_of(std::vector<testing::Write> changes) {
   ports::Batch batch;
-  batch.records = std::move(changes);
+  batch.records = testing::change_list(changes);
   return batch;
 }
 
-void write(ports::Store& store, const ports::RecordChange& change) {
+void write(ports::Store& store, const testing::Write& change) {
   const auto outcome = store.write(batch_of({change}));
   REQUIRE(outcome.has_value());
   REQUIRE(*outcome == ports::WriteOutcome::written);
@@ -103,7 +104,7 @@ bool are_tables_in_page_cache(const std::string& path) {
 
 TEST_CASE("the loop reads small blocks from the page cache, as many as it is allowed") {
   RocksHome home;
-  std::vector<ports::RecordChange> changes;
+  std::vector<testing::Write> changes;
   for (std::size_t i = 1000; i < 2000; ++i) {
     changes.push_back(make_change(std::to_string(i), make_value(i, make_noise(1000, i))));
   }
@@ -135,7 +136,7 @@ TEST_CASE("deleted records give their space back, whatever their size") {
     RocksHome home;
     auto& store = home.rocks();
     const auto count = 20'000'000 / size / (size < 1'000 ? 10 : 1);
-    std::vector<ports::RecordChange> changes;
+    std::vector<testing::Write> changes;
     for (std::size_t i = 0; i < count; ++i) {
       changes.push_back(make_change(std::to_string(i), make_value(i + 1, make_noise(size, i))));
     }
@@ -185,7 +186,7 @@ TEST_CASE("new files are merged although there is no room to rewrite the level b
   auto& store = **opened;
   ports::Batch removal;
   for (const std::uint64_t first : {0, 1}) {
-    std::vector<ports::RecordChange> changes;
+    std::vector<testing::Write> changes;
     for (std::size_t i = 0; i < count; ++i) {
       changes.push_back(make_change(std::to_string(2 * i + first),
                                     make_value(i + 1, make_noise(bytes, 2 * i + first))));
@@ -244,11 +245,11 @@ TEST_CASE(
   home.open();
   auto amended = large;
   amended.head.amended = {core::Hlc::from_ms(2000), large.head.stamp.origin};
-  write(home.store(), ports::RecordChange{key, large.head, amended, large.value.size()});
+  write(home.store(), testing::Write{key, large.head, amended, large.value.size()});
   CHECK(home.store().fetch(key, ports::Want::values)->record == amended);
 
   const auto next = make_value(3, make_noise(6000, 2));
-  write(home.store(), ports::RecordChange{key, amended.head, next, large.value.size()});
+  write(home.store(), testing::Write{key, amended.head, next, large.value.size()});
   CHECK(home.store().fetch(key, ports::Want::values)->record == next);
   home.close();
   CHECK(RawStore{home.path()}.keys("values") == std::vector{value_key(key, next.head.stamp)});

@@ -12,6 +12,7 @@
 #include "support/fault_disk.h"
 #include "support/records.h"
 #include "support/temporary_directory.h"
+#include "support/writes.h"
 
 namespace starling::store::salvage_test {
 namespace {
@@ -39,7 +40,7 @@ class Damaged {
     auto store = open().store;
     for (std::uint64_t number = 0; number < count; ++number) {
       ports::Batch batch;
-      batch.records.push_back(testing::make_change(name_of(number), record_of(number)));
+      testing::add_write(batch.records, testing::make_change(name_of(number), record_of(number)));
       if (number == 0) {
         batch.meta.emplace_back(ports::Meta::origin, "12345678");
         batch.rescues.push_back({core::encode_key("aside"), record_of(1)});

@@ -7,6 +7,7 @@
 #include "core/range.h"
 #include "support/memory_store.h"
 #include "support/records.h"
+#include "support/writes.h"
 
 namespace starling::store::set_aside_test {
 namespace {
@@ -32,12 +33,13 @@ TEST_CASE("what was stamped above the bound goes to the rescue list, all else st
   Disk disk{core::Prng{1}};
   MemoryStore store{disk};
   ports::Batch batch;
-  batch.records = {make_change("amended ahead", make_amended(make_value(right, "x"), ahead, 0)),
-                   make_change("at the bound", make_value(right, "x")),
-                   make_change("deleted ahead", make_tombstone(ahead)),
-                   make_change("written ahead", make_value(ahead, "x", ahead + 5))};
-  batch.records.push_back({core::encode_key("elsewhere", 3), std::nullopt, make_value(ahead, "y")});
-  batch.records.push_back({core::encode_key("stays", 3), std::nullopt, make_value(right, "y")});
+  batch.records = testing::change_list(
+      {make_change("amended ahead", make_amended(make_value(right, "x"), ahead, 0)),
+       make_change("at the bound", make_value(right, "x")),
+       make_change("deleted ahead", make_tombstone(ahead)),
+       make_change("written ahead", make_value(ahead, "x", ahead + 5))});
+  batch.records.add_write(core::encode_key("elsewhere", 3), std::nullopt, make_value(ahead, "y"));
+  batch.records.add_write(core::encode_key("stays", 3), std::nullopt, make_value(right, "y"));
   core::BySpace live{};
   live[3] = 2;
   batch.meta.emplace_back(ports::Meta::live_records, core::encode_by_space(live));
@@ -67,7 +69,7 @@ TEST_CASE("large values are moved in several batches") {
   const core::Bytes value(core::limits::batch_bytes_max / 2, 'x');
   for (const auto* key : {"a", "b", "c", "d", "e"}) {
     ports::Batch batch;
-    batch.records = {make_change(key, make_value(ahead, value))};
+    batch.records = testing::change_list({make_change(key, make_value(ahead, value))});
     REQUIRE(store.write(batch).has_value());
   }
   const auto before = disk.written();

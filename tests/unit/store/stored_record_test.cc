@@ -27,12 +27,12 @@ TEST_CASE("an inline record decodes to its header and its value") {
 }
 
 TEST_CASE("values of 4 KiB and more are stored apart, and the header carries their length") {
-  CHECK_FALSE(lies_apart(make_value(1, make_noise(4095, 1))));
-  CHECK(lies_apart(make_value(1, make_noise(4096, 1))));
+  CHECK_FALSE(lies_apart(make_noise(4095, 1)));
+  CHECK(lies_apart(make_noise(4096, 1)));
   const auto record = make_amended(make_value(1, make_noise(0x01020304, 1)), 2, 9);
-  REQUIRE(lies_apart(record));
+  REQUIRE(lies_apart(record.value));
 
-  const auto bytes = encode_apart(record);
+  const auto bytes = encode_apart(ports::ChangeList{}.add_write("k", {}, record));
   CHECK(bytes.size() == 1 + 4 + core::record_header_bytes_max);
   const auto stored = decode_stored(bytes);
   REQUIRE(stored.has_value());
@@ -60,7 +60,8 @@ TEST_CASE("a bare record does not count as stored") {
 }
 
 TEST_CASE("bytes that no store has written do not decode") {
-  const auto apart = encode_apart(make_value(1, make_noise(5000, 1)));
+  const auto apart =
+      encode_apart(ports::ChangeList{}.add_write("k", {}, make_value(1, make_noise(5000, 1))));
   for (std::size_t length = 0; length < apart.size(); ++length) {
     CHECK_FALSE(decode_stored(core::BytesView{apart}.substr(0, length)).has_value());
   }
