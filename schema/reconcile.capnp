@@ -82,7 +82,8 @@ enum Verdict {
   foreign @8;
   # The responder has another digest version, roster or horizon.
   behind @9;
-  # The initiator is current and the responder is not: the responder will open a session itself.
+  # The initiator is current, and the responder is not or lacks very many records: the responder will
+  # open a session itself.
   stalled @10;
   # The responder backs off, because it could not take the records of the last repairs.
 }
@@ -229,6 +230,9 @@ struct Descend {
   request @3 :UInt32;
   divisions @4 :List(Division);
   toList @5 :List(Common.Range);
+  outlineRecords @6 :UInt16;
+  # If not 0, a current responder may outline a range that it would list, and in which it has at
+  # least twice this many records: it names adjacent parts of about this size, without items.
 }
 
 struct DescendReply {
@@ -241,13 +245,16 @@ struct DescendReply {
   lists @4 :List(ItemList);
   # Pieces that differ and are leaves at the responder, and the requested listings; about 64 KiB. At
   # most 1024 divisions and 1024 lists, at most 65,536 fingerprints and 65,536 items.
+  outlines @5 :UInt16;
+  # This many of the first lists are outlines. Each is smaller than the range that it is a part of.
 }
 
 struct Wanted {
   # The records of `range` whose key hash ends in one of `keys`.
   range @0 :Common.Range;
   keys @1 :List(UInt32);
-  # In key order.
+  # In key order. Empty: all records of the range, which lies in an outline of the responder. One Pull
+  # has ranges of only one kind. If the answer withholds, the initiator has these ranges listed.
 }
 
 struct Pull {

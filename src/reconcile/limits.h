@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 
 namespace starling::reconcile::limits {
 
@@ -20,6 +21,16 @@ inline constexpr std::size_t sketched_pieces_max = 16 * 1024;
 // On a slow link a batch has what the link carries in a second, but not less than this. So each
 // short contact brings some records.
 inline constexpr std::size_t batch_bytes_least = 4 * 1024;
+
+// A range that one side lacks is streamed in parts of about this many records. Several parts are
+// asked for at a time, so the stream does not wait for a round trip after each batch.
+inline constexpr std::uint16_t outline_records = 512;
+inline constexpr std::size_t outlines_per_answer_max = 128;
+// A part is streamed if this node has at most one record there for this many of the peer. These
+// few cross the link needlessly, which costs less than the items of all.
+inline constexpr std::size_t streamed_for_each_own = 16;
+// Only the initiator can stream. So a responder that lacks this many parts opens the repair itself.
+inline constexpr std::size_t outlines_to_take_over = 32;
 
 // The replacements that one session holds in memory: see initiator/held_replacements.h.
 inline constexpr std::size_t held_replacements_max = 10'000;

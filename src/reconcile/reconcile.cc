@@ -73,6 +73,12 @@ bool Reconcile::has_repair_with(core::NodeId peer) const {
          });
 }
 
+std::size_t Reconcile::batch_bytes() const {
+  std::size_t most = 0;
+  for (const auto& [id, session] : sessions_) most = std::max(most, session->batch_bytes());
+  return most;
+}
+
 std::size_t Reconcile::repairs_out() const {
   return static_cast<std::size_t>(
       std::ranges::count_if(sessions_, [](const auto& one) { return !one.second->is_paused(); }));
@@ -108,6 +114,7 @@ Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& eff
   const auto walks = walks_until_.extract(options.peer);
   options.offers_sketch &= walks.empty() || now >= walks.mapped();
   options.shares_link = full_links_.erase(options.peer) > 0;
+  options.outline_records = options_.outline_records;
   const SessionContext context{index_, local_state_, present_cut_, pace_ ? &*pace_ : nullptr};
   auto& session = sessions_[id];
   session = std::make_unique<Session>(std::move(options), context, prng_.fork("session"));
@@ -199,13 +206,25 @@ Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& pro
   // When only one side is behind, the session of that side continues.
   const bool is_its_turn = local_state_.is_current && !probe.is_current;
   if (has_own && options_.self < from && !is_its_turn) return Responder::Objection::crossed;
-  return objection_of_bulks(from, now);
+  const auto objection = objection_of_bulks(from, now);
+  const auto many = limits::outlines_to_take_over * options_.outline_records;
+  const bool would_stream = many > 0 && probe.root.count > index_.newest().count + many &&
+                            probe.is_current && local_state_.has_room;
+  // Broken streams leave scattered records, whose ranges must be listed. In a very short contact
+  // the lists may take all the time, but pushes get through. So every other session of the peer
+  // stays.
+  const bool may_refuse = index_.newest().count == 0 || probe.session.value % 2 == 0;
+  // If the probes have crossed, the peer refuses ours. So its session must continue, too.
+  const bool takes_over = would_stream && may_refuse && may_open(from, now);
+  return takes_over ? Responder::Objection::own_turn : objection;
 }
 
 void Reconcile::on_probe(core::NodeId from, const Probe& probe, core::Instant now,
                          Effects& effects) {
-  const auto verdict =
-      responder_.on_probe(from, probe, objection_to(from, probe, now), now, effects);
+  const auto objection = objection_to(from, probe, now);
+  const auto verdict = responder_.on_probe(from, probe, objection, now, effects);
+  if (verdict == Verdict::behind && objection == Responder::Objection::own_turn)
+    return repair_now(from, now, effects);
   if (verdict == Verdict::busy) end_turn_of_bulk(from, now, effects);
   if (verdict == Verdict::differ) spare_costly(from, now, effects);
   if (verdict == Verdict::behind) on_root_heard(from, probe.basis.cut, probe.root, now);

@@ -93,6 +93,8 @@ class Reconcile {
   }
 
   std::size_t sessions_open() const { return sessions_.size() + responder_.sessions(); }
+  // The largest batch size of the sessions that this node has opened; 0 without any.
+  std::size_t batch_bytes() const;
   // Whether this session is open, in either role.
   bool has_session(core::NodeId peer, SessionId session) const {
     return sessions_.contains(session) || responder_.has_session(peer, session);

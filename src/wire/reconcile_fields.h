@@ -172,6 +172,7 @@ void fields(auto& pass, Is<reconcile::Descend> auto& descend) {
   pass.limit(total(descend.divisions, &reconcile::Division::fingerprints),
              {entries_max, "fingerprints"});
   pass(FIELD(ToList), descend.to_list, AtMost{core::limits::ranges_per_message_max, "ranges"});
+  pass(FIELD(OutlineRecords), descend.outline_records);
 }
 
 void fields(auto& pass, Is<reconcile::DescendReply> auto& reply) {
@@ -183,6 +184,7 @@ void fields(auto& pass, Is<reconcile::DescendReply> auto& reply) {
              {entries_max, "fingerprints"});
   pass(FIELD(Lists), reply.lists, AtMost{core::limits::ranges_per_message_max, "listings"});
   pass.limit(total(reply.lists, &reconcile::ItemList::items), {entries_max, "items"});
+  pass(FIELD(Outlines), reply.outlines);
 }
 
 void fields(auto& pass, Is<reconcile::Pull> auto& pull) {

@@ -119,7 +119,7 @@ class Workload {
       if (held != records_.end()) before = held->second.head;
       auto record = draw(number * 100 + key_number);
       index_.on_change(key, before, record.head);
-      batch.records.push_back({key, before, record});
+      batch.records.add_write(key, before, record);
       records_[key] = std::move(record);
     }
     batch.leaves_dropped = index_.take_outdated();

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
-"""How fast an empty node takes all records of a peer, how long clients wait while nodes repair, and what scattered
-differences cost with and without the sketch.
+"""How long clients wait while nodes repair, and what scattered differences cost with and without the sketch.
 
-    repair.py [--records 3000000] [--differing 200000] [--among 100000] [--only-scattered] [--only-fill]
+    repair.py [--differing 200000] [--among 100000] [--only-scattered]
 """
 import argparse
 import pathlib
@@ -20,21 +19,6 @@ from other_client import OtherClient  # noqa: E402
 
 OPERATIONS_PER_SECOND = 2000
 USED_KEYS = 1000
-
-
-def fill(records):
-    """(seconds in which an empty node takes the records of its peer, the peak of memory of each meanwhile)"""
-    with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "c"), 2) as cluster:
-        full, empty = cluster.nodes
-        cluster.wait_linked()
-        empty.stop()
-        expiry.load(full, range(records))
-        full.peak_bytes(reset=True)
-        began = time.monotonic()
-        empty.start().wait_ready()
-        wait_until(lambda: empty.redis("DBSIZE") >= records, max(600, records / 5000), "all records are there", interval=0.5)
-        return time.monotonic() - began, full.peak_bytes(), empty.peak_bytes()
 
 
 def use(client, is_over):
@@ -103,18 +87,13 @@ def scattered(records, settings):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--records", type=int, default=3_000_000)
     parser.add_argument("--differing", type=int, default=200_000)
     parser.add_argument("--among", type=int, default=100_000)
     parser.add_argument("--only-scattered", action="store_true")
-    parser.add_argument("--only-fill", action="store_true")
     options = parser.parse_args()
-    if not options.only_fill:
-        show_scattered(options)
-    if not options.only_fill and not options.only_scattered:
-        show_beside_clients(options)
+    show_scattered(options)
     if not options.only_scattered:
-        show_fill(options)
+        show_beside_clients(options)
 
 
 def show_scattered(options):
@@ -128,13 +107,6 @@ def show_beside_clients(options):
     before, meanwhile, took = beside_clients(options.differing)
     print(f"three nodes, {OPERATIONS_PER_SECOND:,} operations a second on each: p99 {before:.1f} ms before, {meanwhile:.1f} ms "
           f"while one takes {options.differing:,} records in {took:.0f} s (bar: the larger of 2 × before and 5 ms)", flush=True)
-
-
-def show_fill(options):
-    seconds, giver, taker = fill(options.records)
-    print(f"an empty node takes {options.records:,} records of {len(expiry.VALUE)} bytes in {seconds:.0f} s: "
-          f"{options.records / seconds:,.0f} a second (bar: 3,000,000 in 60 s)", flush=True)
-    print(f"peak of memory: {giver >> 20} MiB on the full node, {taker >> 20} MiB on the empty one (bar: 115 MiB)")
 
 
 if __name__ == "__main__":

@@ -53,7 +53,8 @@ struct Send {
   Message message;
 };
 
-// Answered from a snapshot taken after the request.
+// Answered from a snapshot taken after the request. With values, the answer waits until all
+// records are durable.
 struct List {
   core::Range range;
   ports::ListOptions options;

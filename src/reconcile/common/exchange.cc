@@ -22,13 +22,13 @@ bool is_removable(core::BytesView key) {
 }
 
 void Pulls::want(Wish wish) {
-  if (wish.wanted.keys.empty()) return;
-  keys_waiting_ += wish.wanted.keys.size();
+  if (wish.records() == 0) return;
+  keys_waiting_ += wish.records();
   wishes_.push_back(std::move(wish));
 }
 
 void Pulls::wait_first(Wish wish) {
-  keys_waiting_ += wish.wanted.keys.size();
+  keys_waiting_ += wish.records();
   wishes_.push_front(std::move(wish));
 }
 
@@ -36,12 +36,16 @@ std::optional<Pull> Pulls::take_question(std::uint32_t request) {
   if (wishes_.empty()) return std::nullopt;
   Question question;
   auto room = keys_per_question();
+  const bool is_stream = wishes_.front().streamed > 0;
+  // Outlines are a little larger than asked for, and the rest of an answer would come out of order.
+  if (is_stream) room -= room / 4;
   std::size_t bytes = 0;
   while (room > 0 && !wishes_.empty() && bytes < core::limits::batch_bytes_max &&
          question.wishes.size() < core::limits::ranges_per_message_max) {
-    const auto count = wishes_.front().wanted.keys.size();
+    const auto count = wishes_.front().records();
     // A wish is never split: two parts of it in one question would overlap.
     if (count > room && !question.wishes.empty()) break;
+    if (is_stream != (wishes_.front().streamed > 0)) break;
     room -= std::min(room, count);
     keys_waiting_ -= count;
     auto part = std::move(wishes_.front());
@@ -83,6 +87,10 @@ core::Result<Pulls::Position> Pulls::check(const Question& question, const PullR
     }
     if (at.wish == question.wishes.size()) return fail(Errc::unexpected, "an unrequested record");
     const auto& keys = question.wishes[at.wish].wanted.keys;
+    if (keys.empty()) {
+      ++at.key;
+      continue;
+    }
     const auto hash = short_hash(key_.key_hash(key));
     const auto from = keys.begin() + static_cast<std::ptrdiff_t>(at.key);
     if (const auto found = std::find(from, keys.end(), hash); found != keys.end()) {
@@ -94,7 +102,7 @@ core::Result<Pulls::Position> Pulls::check(const Question& question, const PullR
   return at;
 }
 
-core::Result<void> Pulls::on_reply(const PullReply& reply) {
+core::Result<std::vector<core::Range>> Pulls::on_reply(const PullReply& reply) {
   const auto found = questions_.find(reply.request);
   if (found == questions_.end()) return fail(Errc::unexpected, "unrequested records");
   auto at = check(found->second, reply);
@@ -108,7 +116,10 @@ core::Result<void> Pulls::on_reply(const PullReply& reply) {
   for (const auto& record : reply.records) bytes += size_of(record);
   if (bytes > 0) record_bytes_ = bytes / reply.records.size();
   auto& wishes = question.wishes;
-  if (!reply.is_complete) {
+  std::vector<core::Range> to_list;
+  if (reply.withholds && wishes.front().streamed > 0) {
+    for (auto& wish : wishes) to_list.push_back(std::move(wish.wanted.range));
+  } else if (!reply.is_complete) {
     while (wishes.size() > at->wish + 1) {
       wishes.back().round = question.round;
       wait_first(std::move(wishes.back()));
@@ -117,11 +128,15 @@ core::Result<void> Pulls::on_reply(const PullReply& reply) {
     auto rest = std::move(wishes.back());
     rest.round = question.round;
     rest.wanted.range.begin = reply.records.back().key + '\0';
-    rest.wanted.keys.erase(rest.wanted.keys.begin(),
-                           rest.wanted.keys.begin() + static_cast<std::ptrdiff_t>(at->key));
-    if (!rest.wanted.keys.empty()) wait_first(std::move(rest));
+    auto& keys = rest.wanted.keys;
+    if (rest.streamed > 0) {
+      rest.streamed -= std::min(at->key, rest.streamed - 1);
+    } else {
+      keys.erase(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(at->key));
+    }
+    if (rest.records() > 0 && !rest.wanted.range.is_empty()) wait_first(std::move(rest));
   }
-  return {};
+  return to_list;
 }
 
 std::vector<Pushes::Offer> Pushes::take_batch() {

@@ -25,6 +25,9 @@ class Pulls {
   struct Wish {
     Wanted wanted;
     std::uint64_t round = 0;
+    std::size_t streamed = 0;  // Not 0: all records of the range are wanted, about this many.
+
+    std::size_t records() const { return streamed + wanted.keys.size(); }
   };
 
   explicit Pulls(const merkle::DigestKey& key) : key_{key} {}
@@ -32,8 +35,9 @@ class Pulls {
   void want(Wish wish);
   std::optional<Pull> take_question(std::uint32_t request);
 
-  // The rest of an incomplete answer is asked for again. An error changes nothing.
-  core::Result<void> on_reply(const PullReply& reply);
+  // The rest of an incomplete answer is asked for again. Returns the ranges that the peer does not
+  // stream; they must be listed. An error changes nothing.
+  core::Result<std::vector<core::Range>> on_reply(const PullReply& reply);
 
   bool has_full_batch() const { return keys_waiting_ >= keys_per_question(); }
   // The estimated size of the next answer, based on the last one.

@@ -11,12 +11,15 @@
 //   Offer ─▶ ◀─ OfferReply      heads of records that an initiator which is behind may not push
 //   Probe ─▶ ◀─ ProbeReply      compares the roots once more
 
+#include <algorithm>
 #include <compare>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <variant>
 #include <vector>
 
+#include "core/limits.h"
 #include "core/range.h"
 #include "core/record.h"
 #include "core/stamp.h"
@@ -64,7 +67,7 @@ enum class Verdict : std::uint8_t {
   frozen,    // The responder takes part in no repair.
   starting,  // The responder has no root to compare yet.
   foreign,   // Another digest version, roster or horizon.
-  behind,    // The responder is behind, the initiator is not: the responder will open a session.
+  behind,    // The responder will open a session: it alone is behind, or it lacks very much.
   stalled,   // The responder backs off, because it could not take the records of the last repairs.
 };
 
@@ -186,6 +189,9 @@ struct Descend {
   std::uint32_t request = 0;
   std::vector<Division> divisions{};   // To be compared with the responder's tree.
   std::vector<core::Range> to_list{};  // The responder lists its items of these.
+  // Lets the responder outline a large range instead of listing it: it names parts of about this
+  // many records, and no items. 0: it must not.
+  std::uint16_t outline_records = 0;
   friend bool operator==(const Descend&, const Descend&) = default;
 };
 
@@ -196,10 +202,12 @@ struct DescendReply {
   // Pieces that differ, one level deeper. Equal pieces are left out.
   std::vector<Division> divisions{};
   std::vector<ItemList> lists{};  // Pieces that differ and are leaves here, and `to_list`.
+  std::uint16_t outlines = 0;     // This many of the first `lists` are outlines.
   friend bool operator==(const DescendReply&, const DescendReply&) = default;
 };
 
 // Records to fetch: those in `range` whose key hash ends in one of `keys` (in key order).
+// Without keys: all its records. One Pull has ranges of only one kind.
 struct Wanted {
   core::Range range{};
   std::vector<std::uint32_t> keys{};
@@ -212,6 +220,12 @@ struct Pull {
   bool deletes_only = false;  // Leaves out all records but tombstones.
   std::vector<Wanted> wanted{};
   std::uint32_t bytes_max = 0;  // Limits the answer, unless one record is larger; 0: a full batch.
+
+  bool is_stream() const { return !wanted.empty() && wanted.front().keys.empty(); }
+  std::size_t answer_bytes() const {
+    constexpr auto most = core::limits::batch_bytes_max;
+    return bytes_max == 0 ? most : std::min<std::size_t>(bytes_max, most);
+  }
   friend bool operator==(const Pull&, const Pull&) = default;
 };
 

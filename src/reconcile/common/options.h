@@ -10,6 +10,7 @@
 
 #include "core/ids.h"
 #include "core/time.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 
@@ -38,6 +39,7 @@ struct ReconcileOptions {
   // Whether two peers have lately had equal roots; none: not known.
   std::function<std::optional<bool>(core::NodeId, core::NodeId)> are_alike =
       [](core::NodeId, core::NodeId) { return true; };
+  std::uint16_t outline_records = limits::outline_records;  // 0: this node asks for no streams.
 };
 
 }

@@ -85,6 +85,7 @@ std::size_t size_of(const merkle::KeyHead& head) {
   return 2 * list_overhead + head_bytes + head.key.size();
 }
 
+std::size_t size_of(const PullReply& reply) { return Weigh{}(reply); }
 std::size_t size_of(const Message& message) { return std::visit(Weigh{}, message); }
 
 }

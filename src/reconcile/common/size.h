@@ -10,6 +10,7 @@
 
 namespace starling::reconcile {
 
+std::size_t size_of(const PullReply& reply);
 std::size_t size_of(const Message& message);
 
 std::size_t size_of(const core::Range& range);

@@ -1,6 +1,7 @@
 #include "reconcile/initiator/descent.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "core/limits.h"
@@ -159,7 +160,9 @@ core::Result<std::vector<Leaf>> Descent::on_reply(const DescendReply& reply) {
   for (auto& range : harvest->unlisted) list_again(std::move(range), question.round);
   std::vector<Leaf> leaves;
   leaves.reserve(reply.lists.size());
-  for (const auto& list : reply.lists) leaves.push_back({list, question.basis.cut, question.round});
+  for (const auto& list : reply.lists) {
+    leaves.push_back({list, question.basis.cut, question.round, leaves.size() < reply.outlines});
+  }
   rounds_ = std::max(rounds_, question.round);
   ranges_compared_ += harvest->compared;
   questions_.erase(found);
@@ -169,6 +172,11 @@ core::Result<std::vector<Leaf>> Descent::on_reply(const DescendReply& reply) {
 core::Result<Descent::Harvest> Descent::check_reply(const Question& question,
                                                     const DescendReply& reply) const {
   if (!are_disjoint(reply)) return fail(Errc::malformed, "the ranges of an answer overlap");
+  for (const auto& outline : reply.lists | std::views::take(reply.outlines)) {
+    // It may be asked about again, so it must make progress.
+    if (std::ranges::contains(question.listed, outline.range))
+      return fail(Errc::malformed, "an outline of a whole range");
+  }
   Harvest harvest;
   for (const auto& division : reply.divisions) {
     auto pieces = pieces_of(question, division);
@@ -190,7 +198,10 @@ core::Result<std::vector<Piece>> Descent::pieces_of(const Question& question,
   if (asked == nullptr) return fail(Errc::unexpected, "an unrequested range");
   // A single piece means that the range differs but was not cut. Continue from our question.
   if (theirs.boundaries.empty()) {
-    return differing(index_, theirs, asked->level, question.basis, Width::whole);
+    auto pieces = differing(index_, theirs, asked->level, question.basis, Width::whole);
+    // Its fingerprint means nothing, but equals that of a range in which we have no record.
+    if (pieces.empty()) pieces.push_back({theirs.range, list_level});
+    return pieces;
   }
   // Without this check a peer could keep the walk going for ever.
   if (theirs.level >= asked->level) return fail(Errc::malformed, "an answer at no lower level");

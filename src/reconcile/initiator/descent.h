@@ -29,6 +29,7 @@ struct Leaf {
   ItemList theirs;
   core::Cut cut;
   std::uint64_t round = 0;  // The number of round trips that led here.
+  bool is_outline = false;  // The peer has left the items out.
 };
 
 class Descent {

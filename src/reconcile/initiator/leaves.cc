@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "reconcile/common/division.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 
@@ -12,7 +13,8 @@ void Leaves::add(Leaf leaf) {
   open_.push_back({.range = std::move(leaf.theirs.range),
                    .cut = leaf.cut,
                    .round = leaf.round,
-                   .pairing = Pairing{std::move(leaf.theirs.items)}});
+                   .pairing = Pairing{std::move(leaf.theirs.items)},
+                   .is_outline = leaf.is_outline});
 }
 
 // Our records as of the cut, with the value lengths that only the listing contains.
@@ -49,10 +51,44 @@ void Leaves::add_passed(const ports::Listing& listing, std::vector<OurRecord>& o
   }
 }
 
+// Each side gets all that the other one stores now. So it does not matter which cuts are kept.
+Leaves::ComparedChunk Leaves::take_outline(Listings::Chunk chunk) {
+  ComparedChunk step{.range = std::move(open_.front().range), .round = open_.front().round};
+  open_.pop_front();
+  if (!chunk.is_whole) listings_.drop_front();
+  auto& ours = chunk.listing.records;
+  const auto may_push = [this](const ports::Listed& one) {
+    return terms_.may_give(one.record.head) && !index_.has_passed(one.key, one.record.head);
+  };
+  // Our records cross the link again in each session, so they must leave room in the smallest
+  // batch.
+  std::size_t own_bytes = 0;
+  for (const auto& one : ours) own_bytes += one.key.size() + one.value_bytes;
+  step.is_lost = !chunk.is_whole || own_bytes > limits::batch_bytes_least / 2 ||
+                 ours.size() > 1 + outline_records_ / limits::streamed_for_each_own ||
+                 !std::ranges::all_of(ours, may_push);
+  if (step.is_lost) {
+    // An earlier stream may have broken here. Then it continues behind its last key.
+    const auto behind = chunk.is_whole ? ours.back().key + '\0' : step.range.end;
+    if (behind < step.range.end) {
+      const auto left = outline_records_ - std::min(ours.size(), outline_records_ - 1);
+      step.wish = {{{behind, std::exchange(step.range.end, behind)}}, step.round, left};
+    }
+    return step;
+  }
+  for (auto& [key, record, value_bytes] : ours) {
+    step.differing.push_back({{std::move(key), record.head, value_bytes}, Ahead::ambiguous});
+  }
+  step.has_difference = true;
+  step.wish = {{step.range}, step.round, outline_records_};
+  return step;
+}
+
 std::optional<Leaves::ComparedChunk> Leaves::take_step() {
   auto chunk = listings_.take();
   if (!chunk) return std::nullopt;
   auto& leaf = open_.front();
+  if (leaf.is_outline) return take_outline(*std::move(chunk));
   ComparedChunk step{.range = leaf.range, .round = leaf.round};
   if (!index_.is_kept(leaf.cut)) {
     step.is_lost = true;

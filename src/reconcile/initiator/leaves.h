@@ -1,6 +1,7 @@
 #pragma once
 // The last step of a descent: compares the ranges that the peer listed, one after the other, with
-// our own records of the same range as of the same cut.
+// our own records of the same range as of the same cut. A range that the peer has only outlined is
+// streamed if we have next to nothing there, and listed otherwise.
 
 #include <cstddef>
 #include <cstdint>
@@ -18,7 +19,8 @@ namespace starling::reconcile {
 
 class Leaves {
  public:
-  explicit Leaves(const merkle::Index& index) : index_{index} {}
+  Leaves(const merkle::Index& index, std::size_t outline_records)
+      : index_{index}, outline_records_{outline_records} {}
 
   // The terms of a repair, known once the peer has answered.
   void set_terms(const stability::RepairTerms& terms) { terms_ = terms; }
@@ -31,7 +33,7 @@ class Leaves {
     core::Range range;  // The leaf's range, or its remainder if `is_lost`.
     std::uint64_t round = 0;
     std::vector<Differing> differing{};  // Those of our records in this chunk that differ.
-    bool is_lost = false;                // The cut is no longer kept: list the range again.
+    bool is_lost = false;                // It could not be compared: list the range again.
     // Set in the last step of a leaf, lost or not: the records to fetch from the peer.
     std::optional<Pulls::Wish> wish{};
     std::size_t only_theirs = 0;
@@ -50,13 +52,16 @@ class Leaves {
     core::Cut cut;
     std::uint64_t round;
     Pairing pairing;
+    bool is_outline;
     bool has_difference = false;
   };
 
+  ComparedChunk take_outline(Listings::Chunk chunk);
   std::vector<OurRecord> ours_of(ports::Listing listing, core::Cut cut) const;
   void add_passed(const ports::Listing& listing, std::vector<OurRecord>& ours) const;
 
   const merkle::Index& index_;
+  std::size_t outline_records_;
   stability::RepairTerms terms_{.are_we_current = true, .is_peer_current = true};
   Listings listings_;
   std::deque<Open> open_;  // One for each range of listings_.

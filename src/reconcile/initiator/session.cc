@@ -52,7 +52,7 @@ Session::Session(SessionOptions options, SessionContext context, core::Prng prng
       context_{context},
       prng_{prng},
       descent_{context.index},
-      leaves_{context.index},
+      leaves_{context.index, options_.outline_records},
       pulls_{context.index.digest_key()} {}
 
 void Session::start(core::Instant now, Effects& effects) {

@@ -47,6 +47,7 @@ struct SessionOptions {
   bool offers_sketch = false;
   // Rumours fill the link. The session then keeps one short answer at a time in its queue.
   bool shares_link = false;
+  std::uint16_t outline_records = 0;  // See Descend.
 };
 
 // References that a session gets from Reconcile. All of them outlive the session.
@@ -86,6 +87,7 @@ class Session {
   // In a large cluster: this session is a bulk repair for the peer.
   bool gives_bulk() const { return gives_bulk_ && state_ != State::finished; }
 
+  std::size_t batch_bytes() const { return std::max(pull_size_.bytes(), push_size_.bytes()); }
   State state() const { return state_; }
   core::Instant started_at() const { return started_at_; }
   const SessionOptions& options() const { return options_; }
@@ -165,6 +167,9 @@ class Session {
   bool may_list() const;
   bool is_reading() const {
     return !leaves_.is_empty() || (key_lookup_ && key_lookup_->is_reading());
+  }
+  std::uint16_t outline_records() const {
+    return context_.local_state.has_room ? options_.outline_records : 0;
   }
   bool has_room_for_what_waits() const;
   std::size_t credit() const;

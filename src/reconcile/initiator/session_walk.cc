@@ -30,6 +30,8 @@ constexpr std::size_t records_without_room_max = 256;
 core::Result<void> Session::on(DescendReply reply, core::Instant now, Effects& effects) {
   const auto cut = descent_.cut_of(reply.request);
   if (!cut) return fail(Errc::unexpected, "an unrequested division");
+  if (reply.outlines > 0 && outline_records() == 0)
+    return fail(Errc::unexpected, "an unrequested outline");
   const auto& index = context_.index;
   list_size_.on_done(options_.shares_link ? size_of(Message{reply}) : 0, now);
   // On a slow link every answer may outlast its cut. At a later cut of ours some more keys differ,
@@ -97,11 +99,13 @@ void Session::take(Differing differing, std::uint64_t round) {
 // ---- the exchange -----------------------------------------------------------------------------
 
 core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effects) {
-  if (auto good = pulls_.on_reply(reply); !good) return good;
+  auto to_list = pulls_.on_reply(reply);
+  if (!to_list) return std::unexpected{to_list.error()};
   on_answer(now);
-  pull_size_.on_done(size_of(Message{reply}), now);
+  pull_size_.on_done(size_of(reply), now);
   pulls_.set_batch_bytes(pull_size_.bytes());
-  is_withheld_ |= reply.withholds;
+  is_withheld_ |= reply.withholds && to_list->empty();
+  for (auto& range : *to_list) descent_.list_again(std::move(range), pulls_.rounds());
   merge(std::move(reply.records), now, effects);
   pump(now, effects);
   return {};
@@ -279,6 +283,7 @@ void Session::ask_divisions(core::Instant now, Effects& effects) {
     list_size_.on_begun(now);
     ++requests_;
     question->session = options_.id;
+    question->outline_records = outline_records();
     say(std::move(*question), now, effects);
   }
 }

@@ -46,28 +46,37 @@ core::Result<void> ListJob::check(const Descend& descend) {
   return {};
 }
 
-ListJob::ListJob(const merkle::Index& index, const Descend& descend, core::Instant now)
+ListJob::ListJob(const merkle::Index& index, const Descend& descend,
+                 const stability::RepairTerms& terms, core::Instant now)
     : index_{index},
       basis_{descend.basis},
+      outline_records_{
+          terms.are_we_current ? std::min(descend.outline_records, limits::outline_records) : 0U},
       reply_{.session = descend.session, .request = descend.request},
       chunks_left_{descend.to_list.size() + limits::answer_spare_chunks},
       late_at_{now + limits::answer_time} {
-  auto still_to_come = descend.divisions.size() + descend.to_list.size();
-  for (const auto& division : descend.divisions) compare(division, --still_to_come);
-  for (const auto& range : descend.to_list) list(range, true);
+  still_to_come_ = descend.divisions.size() + descend.to_list.size();
+  for (const auto& division : descend.divisions) {
+    --still_to_come_;
+    compare(division);
+  }
+  for (const auto& range : descend.to_list) {
+    --still_to_come_;
+    list(range, true);
+  }
 }
 
 // Every range of the question needs at least one entry in the answer.
-bool ListJob::has_room(std::size_t still_to_come) const {
-  return reply_.divisions.size() + listings_.size() + still_to_come + 1 <
+bool ListJob::has_room() const {
+  return reply_.divisions.size() + reply_.lists.size() + listings_.size() + still_to_come_ + 1 <
              core::limits::ranges_per_message_max &&
          bytes_ < reply_bytes_max;
 }
 
-void ListJob::compare(const Division& theirs, std::size_t still_to_come) {
+void ListJob::compare(const Division& theirs) {
   const auto pieces = differing(index_, theirs, theirs.level, basis_, Width::whole);
   for (const auto& piece : pieces) {
-    if (!has_room(still_to_come)) {
+    if (!has_room()) {
       reply_.divisions.push_back(name_only({piece.range.begin, pieces.back().range.end}));
       return;
     }
@@ -81,7 +90,29 @@ void ListJob::compare(const Division& theirs, std::size_t still_to_come) {
   }
 }
 
+// False: the range is too small. The peer asks again for the rest that does not fit into the
+// answer.
+bool ListJob::outline(const core::Range& range, bool was_asked) {
+  if (outline_records_ == 0 ||
+      index_.boundary_behind(range.begin, 2 * outline_records_) >= range.end)
+    return false;
+  auto rest = range;
+  // One entry stays free for the name of the rest.
+  ++still_to_come_;
+  while (!rest.is_empty() && reply_.outlines < limits::outlines_per_answer_max &&
+         (has_room() || (was_asked && rest == range))) {
+    const auto end = std::min(index_.boundary_behind(rest.begin, outline_records_), rest.end);
+    reply_.lists.push_back({{std::exchange(rest.begin, end), end}});
+    bytes_ += size_of(reply_.lists.back());
+    ++reply_.outlines;
+  }
+  --still_to_come_;
+  if (!rest.is_empty() && !was_asked) reply_.divisions.push_back(name_only(std::move(rest)));
+  return true;
+}
+
 void ListJob::list(core::Range range, bool was_asked) {
+  if (outline(range, was_asked)) return;
   bytes_ += size_of(range);
   if (!was_asked) ++chunks_left_;
   listings_.add(std::move(range));

@@ -1,5 +1,6 @@
 #pragma once
-// Answers one Descend: compares its divisions at once, and lists ranges from the store.
+// Answers one Descend: compares its divisions at once, and lists ranges from the store. It
+// outlines a large range from the tree instead, if the peer allows that.
 
 #include <cstddef>
 #include <cstdint>
@@ -11,13 +12,15 @@
 #include "merkle/index.h"
 #include "reconcile/common/listings.h"
 #include "reconcile/common/messages.h"
+#include "stability/repair_terms.h"
 
 namespace starling::reconcile {
 
 class ListJob {
  public:
   // `descend` has passed check(), and the index keeps its cut.
-  ListJob(const merkle::Index& index, const Descend& descend, core::Instant now);
+  ListJob(const merkle::Index& index, const Descend& descend, const stability::RepairTerms& terms,
+          core::Instant now);
   static core::Result<void> check(const Descend& descend);
 
   void ask(Effects& effects, const Done<>& go_on) { listings_.ask(effects, go_on); }
@@ -26,14 +29,17 @@ class ListJob {
   DescendReply take_reply() { return std::move(reply_); }
 
  private:
-  void compare(const Division& theirs, std::size_t still_to_come);
-  bool has_room(std::size_t still_to_come) const;
+  void compare(const Division& theirs);
+  bool has_room() const;
   void list(core::Range range, bool was_asked);
+  bool outline(const core::Range& range, bool was_asked);
   void take_chunk(Listings::Chunk chunk, core::Instant now);
   void stop_listing();
 
   const merkle::Index& index_;
   Basis basis_;
+  std::uint64_t outline_records_;  // 0: nothing is outlined.
+  std::size_t still_to_come_ = 0;  // Ranges of the question that have no entry in the answer yet.
   DescendReply reply_;
   std::size_t bytes_ = 0;
   std::size_t items_ = 0;

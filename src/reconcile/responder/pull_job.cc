@@ -32,9 +32,7 @@ PullJob::PullJob(const merkle::Index& index, Pull pull, const stability::RepairT
       // A wanted range is one that was listed before, so it takes one chunk or slightly more.
       chunks_left_{2 * pull_.wanted.size() + limits::answer_spare_chunks},
       late_at_{now + limits::answer_time},
-      bytes_max_{pull_.bytes_max == 0
-                     ? core::limits::batch_bytes_max
-                     : std::min<std::size_t>(pull_.bytes_max, core::limits::batch_bytes_max)},
+      bytes_max_{pull_.answer_bytes()},
       is_listed_{pull_.wanted.empty()},
       is_done_{pull_.wanted.empty()},
       reply_{.session = pull_.session, .request = pull_.request} {

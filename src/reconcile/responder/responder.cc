@@ -97,6 +97,8 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
   if (reply.verdict == Verdict::differ && known == nullptr) {
     if (objection == Objection::crossed) {
       reply.verdict = Verdict::crossed;
+    } else if (objection == Objection::own_turn) {
+      reply.verdict = Verdict::behind;
     } else {
       const auto ours = index_.root(probe.basis.cut).count;
       const bool brings_few =
@@ -306,14 +308,18 @@ core::Result<void> Responder::on(const PeerSession& asker, const Descend& descen
              DescendReply{.session = descend.session, .request = descend.request, .gone = true}});
     return {};
   }
-  begin<ListJob>(asker, effects, index_, descend, now);
+  begin<ListJob>(asker, effects, index_, descend, asker.terms, now);
   return {};
 }
 
 core::Result<void> Responder::on(const PeerSession& asker, Pull pull, core::Instant now,
                                  Effects& effects) {
   if (auto good = PullJob::check(pull); !good) return good;
-  begin<PullJob>(asker, effects, index_, std::move(pull), asker.terms, now);
+  if (pull.is_stream()) {
+    begin<StreamJob>(asker, effects, index_, std::move(pull), asker.terms);
+  } else {
+    begin<PullJob>(asker, effects, index_, std::move(pull), asker.terms, now);
+  }
   return {};
 }
 

@@ -23,6 +23,7 @@
 #include "reconcile/responder/offer_job.h"
 #include "reconcile/responder/pull_job.h"
 #include "reconcile/responder/seek_job.h"
+#include "reconcile/responder/stream_job.h"
 
 namespace starling::reconcile {
 
@@ -35,9 +36,10 @@ class Responder {
   // A reason not to admit a peer's session even if the roots differ.
   enum class Objection {
     none,
-    crossed,  // Our own session with this peer continues instead.
-    busy,     // A bulk repair is bringing this node records, and the peer would bring the same.
-    if_bulk,  // As `busy`, unless the peer brings few records.
+    crossed,   // Our own session with this peer continues instead.
+    busy,      // A bulk repair is bringing this node records, and the peer would bring the same.
+    if_bulk,   // As `busy`, unless the peer brings few records.
+    own_turn,  // This node lacks so much that it opens the repair itself, to stream the records.
   };
 
   // Answers a probe, and admits the session when the roots differ.
@@ -101,7 +103,7 @@ class Responder {
 
     core::NodeId peer;
     SessionId session;
-    std::variant<PushJob, ListJob, PullJob, OfferJob, SeekJob> work;
+    std::variant<PushJob, ListJob, PullJob, StreamJob, OfferJob, SeekJob> work;
   };
 
   Verdict judge(const Probe& probe) const;

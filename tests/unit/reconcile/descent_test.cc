@@ -51,6 +51,18 @@ TEST_CASE("a descent asks about ranges that differ, and ends with a list") {
   CHECK(one.descent.rounds() == 2);
 }
 
+TEST_CASE("an outline of a whole range is refused, because the walk would not end") {
+  Filled ours{0};
+  Descent descent{ours.index()};
+  REQUIRE(descent.on_opening_division({}, ours.basis()));
+  REQUIRE(descent.take_question(ours.basis(), 1, true));
+  CHECK_FALSE(descent.on_reply({.request = 1, .lists = {{core::all_keys()}}, .outlines = 1}));
+  const auto leaves = descent.on_reply({.request = 1, .lists = {{{"u", "um"}}}, .outlines = 1});
+  REQUIRE(leaves);
+  CHECK(leaves->at(0).is_outline);
+  CHECK(descent.has_pieces());
+}
+
 TEST_CASE("an empty answer means that the ranges are equal") {
   Asked one;
   CHECK(one.descent.on_reply({.request = 1}).has_value());

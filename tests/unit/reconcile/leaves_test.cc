@@ -27,7 +27,7 @@ std::optional<Leaves::ComparedChunk> first_step(Leaves& leaves, const Filled& ou
 
 TEST_CASE("a leaf yields the records that the peer lacks and those that we want from it") {
   const Filled ours{3};
-  Leaves leaves{ours.index()};
+  Leaves leaves{ours.index(), 0};
   auto newer = ours.item(numbered_key(1));
   newer.hlc.value += 1;
   const Item unknown{12345, {1}, 0};
@@ -48,7 +48,7 @@ TEST_CASE("a leaf yields the records that the peer lacks and those that we want 
 
 TEST_CASE("a long leaf is compared chunk by chunk, and asks for records only at its end") {
   const Filled ours{3};
-  Leaves leaves{ours.index()};
+  Leaves leaves{ours.index(), 0};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
   const auto first = first_step(leaves, ours, 2);
   CHECK(first->differing.size() == 2);
@@ -60,7 +60,7 @@ TEST_CASE("a long leaf is compared chunk by chunk, and asks for records only at 
 
 TEST_CASE("a leaf whose cut was dropped must be listed again as a whole") {
   Filled ours{3};
-  Leaves leaves{ours.index()};
+  Leaves leaves{ours.index(), 0};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
   ours.age();
   const auto step = first_step(leaves, ours, 2);
@@ -71,7 +71,7 @@ TEST_CASE("a leaf whose cut was dropped must be listed again as a whole") {
 
 TEST_CASE("if the cut is dropped in the middle of a leaf, only the rest is listed again") {
   Filled ours{3};
-  Leaves leaves{ours.index()};
+  Leaves leaves{ours.index(), 0};
   leaves.add({{whole(), {{12345, {1}, 0}}}, ours.basis().cut, 2});
   CHECK(first_step(leaves, ours, 2)->differing.size() == 2);
   ours.age();
@@ -90,7 +90,7 @@ TEST_CASE("records newer than the cut are ignored") {
   Filled ours{3};
   ours.side.put(numbered_key(9), testing::value_record(
                                      core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
-  Leaves leaves{ours.index()};
+  Leaves leaves{ours.index(), 0};
   leaves.add({{whole(), {}}, ours.basis().cut, 2});
   CHECK(first_step(leaves, ours)->differing.size() == 3);
 }

@@ -40,7 +40,7 @@ TEST_CASE("a piece that differs is answered one level deeper, or with its items"
   for (std::size_t i = 0; i < pieces.size(); ++i) {
     whole.fingerprints[i] = merkle::fingerprint(pieces[i].summary, theirs.basis().salt);
   }
-  ListJob job{ours.index(), {.basis = ours.basis(), .request = 4, .divisions = {whole}}, noon};
+  ListJob job{ours.index(), {.basis = ours.basis(), .request = 4, .divisions = {whole}}, {}, noon};
   REQUIRE(job.is_done());
   const auto reply = job.take_reply();
   CHECK(reply.request == 4);
@@ -49,7 +49,7 @@ TEST_CASE("a piece that differs is answered one level deeper, or with its items"
   CHECK(reply.divisions[0].level < question.level);
   CHECK(reply.divisions[0].range.contains(numbered_key(500)));
 
-  ListJob deeper{theirs.index(), {.basis = theirs.basis(), .divisions = reply.divisions}, noon};
+  ListJob deeper{theirs.index(), {.basis = theirs.basis(), .divisions = reply.divisions}, {}, noon};
   serve(deeper, theirs.side, noon);
   REQUIRE(deeper.is_done());
   const auto leaf = deeper.take_reply();
@@ -63,7 +63,7 @@ TEST_CASE("a list contains the records as of the cut, in chunks without a gap") 
   Filled ours{5000};
   ours.side.put(numbered_key(1), testing::value_record(
                                      core::Hlc::from_ms(testing::loaded_until_ms).value, 1, "new"));
-  ListJob job{ours.index(), {.basis = ours.basis(), .to_list = {core::all_keys()}}, noon};
+  ListJob job{ours.index(), {.basis = ours.basis(), .to_list = {core::all_keys()}}, {}, noon};
   serve(job, ours.side, noon);
   const auto reply = job.take_reply();
   CHECK(reply.lists.size() > 1);
@@ -80,7 +80,7 @@ TEST_CASE("a list contains the records as of the cut, in chunks without a gap") 
 
 TEST_CASE("after a second the answer is sent, complete or not") {
   const Filled ours{5000};
-  ListJob job{ours.index(), {.basis = ours.basis(), .to_list = {core::all_keys()}}, noon};
+  ListJob job{ours.index(), {.basis = ours.basis(), .to_list = {core::all_keys()}}, {}, noon};
   serve(job, ours.side, noon + 1s);
   REQUIRE(job.is_done());
   const auto reply = job.take_reply();
@@ -95,7 +95,7 @@ TEST_CASE("ranges that were not requested and not listed in time are named in th
   const Filled ours{records};
   auto question = *opening_division(theirs.index(), theirs.basis());
   for (auto& fingerprint : question.fingerprints) fingerprint |= std::uint64_t{1} << 40;
-  ListJob job{ours.index(), {.basis = ours.basis(), .divisions = {question}}, noon};
+  ListJob job{ours.index(), {.basis = ours.basis(), .divisions = {question}}, {}, noon};
   serve(job, ours.side, noon + 1s);
   const auto reply = job.take_reply();
   CHECK(reply.lists.size() == 1);
@@ -106,7 +106,7 @@ TEST_CASE("ranges that were not requested and not listed in time are named in th
 TEST_CASE("the answer is `gone` if the cut is dropped while the store is read") {
   Filled ours{100};
   ListJob job{
-      ours.index(), {.basis = ours.basis(), .request = 3, .to_list = {core::all_keys()}}, noon};
+      ours.index(), {.basis = ours.basis(), .request = 3, .to_list = {core::all_keys()}}, {}, noon};
   Effects effects;
   job.ask(effects, testing::no_next_step);
   ours.age();

@@ -1,0 +1,42 @@
+#pragma once
+// Answers one Pull for whole ranges. It reads the records with their values in key order, as many
+// as fit into one batch. If it meets anything unusual, such as a corrupt record, it withholds the
+// batch. The peer then compares these ranges key by key.
+
+#include <cstddef>
+#include <deque>
+#include <utility>
+
+#include "core/time.h"
+#include "merkle/index.h"
+#include "reconcile/common/effects.h"
+#include "reconcile/common/messages.h"
+#include "stability/repair_terms.h"
+
+namespace starling::reconcile {
+
+class StreamJob {
+ public:
+  // `pull` has passed PullJob::check().
+  StreamJob(const merkle::Index& index, Pull pull, const stability::RepairTerms& terms);
+
+  void ask(Effects& effects, const Done<>& go_on);
+  void take_answers(core::Instant) {}
+  bool is_done() const { return ranges_.empty(); }
+  PullReply take_reply() { return std::move(reply_); }
+
+ private:
+  void take(ports::Listing listing);
+  void stop();
+  void withhold();
+
+  const merkle::Index& index_;
+  stability::RepairTerms terms_;
+  std::deque<core::Range> ranges_;  // Those that are still to be read.
+  std::size_t bytes_left_;
+  std::size_t chunks_left_;
+  PullReply reply_;
+  Lifetime lifetime_;
+};
+
+}
