@@ -209,6 +209,22 @@ struct MemberMetrics {
   lagP99Ms @5 :UInt32;
   # How long 99 % of the writes of others took to arrive; 0: none has arrived lately.
   uptimeSeconds @6 :UInt32;
+  pairing @7 :Pairing;
+  # Release 0.2 neither sends nor passes on this field and the following ones.
+  partnerPlace @8 :UInt32;
+  hasWrites @9 :Bool;
+  # This field and the following ones cover 24 hours.
+  coherencePerMillion @10 :UInt32;
+  timesAlone @11 :UInt32;
+  aloneSeconds @12 :UInt32;
+  answeredAlone @13 :UInt32;
+
+  enum Pairing {
+    unknown @0;
+    none @1;
+    sameSite @2;
+    otherSite @3;
+  }
 }
 
 struct PublicationAck {
@@ -330,4 +346,6 @@ struct Welcome {
   # The members whose keys the new node accepts, encoded as in a store (src/membership/roster.h).
   voucher @3 :Data;
   # The sender's signature under the receiver's key.
+  decision @4 :Data;
+  # The decision of the voters that the sender follows, if any (src/policy/decision.h). Since 0.3.0.
 }

@@ -54,13 +54,18 @@ void RumourLog::on_sync_begun() {
   if (!chunks_.empty() && !linked_.empty()) chunks_.back().close();
 }
 
+void RumourLog::add_write(const ports::Change& write, std::size_t call_bytes) {
+  if (!peers_.empty()) return add({core::Bytes{write.key}, write.record()}, call_bytes);
+  gone_ = write.after.made().hlc;
+}
+
 void RumourLog::add(ports::KeyedRecord record, std::size_t call_bytes) {
   if (peers_.empty()) {
     gone_ = record.record.head.made().hlc;
     return;
   }
   if (record.record.head.is_amended() && record.record.value.size() > limits::value_resent_max &&
-      !core::is_share(record.key)) {
+      !core::is_share(record.key) && !(needs_value_ && needs_value_(record))) {
     record.record.value = {};
     record.record.is_bare = true;
   }
@@ -361,6 +366,14 @@ std::size_t RumourLog::held_by(core::Hlc stamp) const {
 core::Hlc RumourLog::held_by_all() const {
   if (peers_.empty()) return {};
   return std::ranges::min(peers_ | std::views::values | std::views::transform(&Peer::held));
+}
+
+core::Hlc RumourLog::held_by_one(core::FunctionRef<bool(core::NodeId)> counts) const {
+  core::Hlc held;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.held > held && counts(id)) held = peer.held;
+  }
+  return held;
 }
 
 bool RumourLog::is_behind(core::NodeId id, core::Hlc bound) const {

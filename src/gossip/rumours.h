@@ -20,12 +20,14 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <ranges>
 #include <set>
 #include <span>
 
+#include "core/function_ref.h"
 #include "core/ids.h"
 #include "core/result.h"
 #include "core/stamp.h"
@@ -60,6 +62,11 @@ class RumourLog {
   // A record written by this node that is in the store. Stamps must increase. `call_bytes`: it is
   // the first record of a call of this size. A call that fits into one message stays in one.
   void add(ports::KeyedRecord record, std::size_t call_bytes = 0);
+  // The same. Copies the record only if there are peers.
+  void add_write(const ports::Change& write, std::size_t call_bytes);
+  // An amendment of a large value is sent bare, unless this returns true for it.
+  using NeedsValue = std::function<bool(const ports::KeyedRecord&)>;
+  void resend_values_if(NeedsValue needs_value) { needs_value_ = std::move(needs_value); }
   // A sync has begun that covers all records added so far. Later ones go into another message, so
   // that linked peers get these when the sync is done.
   void on_sync_begun();
@@ -95,6 +102,8 @@ class RumourLog {
   std::size_t held_by(core::Hlc stamp) const;
   // Every peer holds the records up to here; zero if there is no peer.
   core::Hlc held_by_all() const;
+  // One of the peers that count holds the records up to here; zero if there is none.
+  core::Hlc held_by_one(core::FunctionRef<bool(core::NodeId)> counts) const;
   // The peer has not acknowledged some record stamped at or below `bound`.
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
   // Such a record, or its successor, still waits to be sent to the peer.
@@ -184,6 +193,7 @@ class RumourLog {
   std::map<core::NodeId, Peer> peers_;
   std::set<core::NodeId> linked_;  // May contain nodes that are not peers yet.
   CompactionSchedule compaction_;
+  NeedsValue needs_value_;
   RumourCounts counts_;
 };
 

@@ -59,6 +59,8 @@ class Trees {
   // The peer has said that it gets the messages of this origin in another way.
   bool has_pruned(core::NodeId peer, core::NodeId origin) const;
 
+  std::size_t size() const { return trees_.size(); }
+
   // The updates to send now. The caller must keep them in order with the messages of each link.
   std::map<core::NodeId, TreeUpdate> take_updates();
 

@@ -234,7 +234,7 @@ void Recorder::end_batch(ports::Batch& batch) {
     batch.bytes += row.key.size() + row.record.value.size() + 2 * core::record_header_bytes_max;
   batch.rows = std::exchange(rows_, {});
   batch.values_kept = std::exchange(values_, {});
-  if (!batch.records.empty() && !ledger_.heard.empty() && now_.ms() >= heard_due_ms_) {
+  if (batch.records.write_count() > 0 && !ledger_.heard.empty() && now_.ms() >= heard_due_ms_) {
     heard_due_ms_ = now_.ms() + limits::heard_saved_ms;
     save_ledger();
   }

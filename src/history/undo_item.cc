@@ -355,6 +355,27 @@ class ItemPlanner {
                            now_.wall_ms);
   }
 
+  // The sum that the last staying write has replaced. If another member has joined that take with a
+  // concurrent increment, it arrives under the stamp of the increment.
+  Sum replaced_sum(const ShareVersions& share) const {
+    auto replaced = taken_of(share.joined(start_));
+    auto known = replaced;
+    for (const auto& one : share.versions | std::views::filter(&Version::has_value)) {
+      const auto version = share_in(share.place, one);
+      if (version.taken_at <= known.added_at) continue;
+      known = taken_of(version);
+      const auto made = one.head.made().hlc;
+      if (made != version.added_at || version.taken_at > reset_.hlc) continue;
+      const auto may_have_taken = [&](const Version& write) {
+        return write.head.stamp > reset_ &&
+               (was_thinned(made) || core::cut_of(write.head.stamp.hlc) <= core::cut_of(made));
+      };
+      if (!item_.value.last(may_have_taken) && !string_.value.last(may_have_taken))
+        replaced = known;
+    }
+    return replaced;
+  }
+
   // The increments of a share, in their order:   replaced │ go into the value │ are left
   //                                                      from              up_to
   void add(const ShareVersions& share) {
@@ -374,7 +395,10 @@ class ItemPlanner {
       if (is_live) plan_.restore.takes.push_back({share.place.key, share.stamp(), all});
       return;
     }
-    const auto from = later(taken_of(share.joined(start_)), share.sum_at(expired_at()));
+    // Only an undo, or a concurrent write, leaves older increments alive. A second undo keeps them.
+    const bool was_left = is_live && write_ != nullptr &&
+                          reset_.hlc > std::max(core::end_of(selection_.until), expired_at());
+    const auto from = later(replaced_sum(share), was_left ? Sum{} : share.sum_at(expired_at()));
     plan_.is_unknown |=
         share.place.is_abridged && share.stamp().hlc < expired_at() && expired_at() < all.added_at;
 

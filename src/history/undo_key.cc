@@ -125,6 +125,7 @@ class KeyPlanner {
   void add_elements() {
     const auto lifetime = lifetime_of_elements(part_, terms_, survey_);
     for (const auto& item : part_.elements) add(item, lifetime);
+    if (plan_.type == types::Type::none && has_later_write_) plan_.type = survey_.now.type();
     if (plan_.type <= types::Type::string) return;
     // Elements of another type must leave before the others come.
     std::ranges::stable_partition(plan_.restores, [](const Restore& one) { return !one.payload; });
@@ -167,6 +168,7 @@ class KeyPlanner {
                                 item.shares.empty() && now.newest.hlc > terms_.since() &&
                                 !terms_.selection.has(now.newest) &&
                                 !terms_.selects(item.value.versions.back()) && !is_kept_alive(item);
+    has_later_write_ |= is_later_write;
     if (found.must_stay || is_later_write ||
         (is_same && (!present || present->expiry_ms == wanted->expiry_ms))) {
       const auto then =
@@ -189,6 +191,7 @@ class KeyPlanner {
   const KeyPart& part_;
   const UndoTerms& terms_;
   KeySurvey& survey_;
+  bool has_later_write_ = false;
   KeyPlan plan_{part_.string.value.key, survey_.wanted.type(), part_.is_last};
 };
 

@@ -29,7 +29,7 @@ inline bool has_host(const Address& address) {
 enum class MemberState : std::uint8_t { alive, suspect, dead, left };
 
 // Flags for the problems that a member reports about itself. Only members of large clusters report
-// them. In a small cluster every node sees all others.
+// them all. In a small cluster every node sees all others, and reports only a full disk.
 using Condition = std::uint8_t;
 namespace condition {
 inline constexpr Condition refuses_writes = 1;

@@ -20,9 +20,17 @@ namespace {
 
 constexpr std::size_t read_buffer_bytes = 64 * 1024;  // The largest UDP datagram fits.
 
+constexpr auto reading_age_max = std::chrono::milliseconds{50};
+
+core::Instant read_instant() {
+  return core::Instant{core::Duration{static_cast<std::int64_t>(uv_hrtime())}};
+}
+
+// The instant comes first, so that its age also shows a stall between the two readings.
 core::Now read_clocks() {
+  const auto instant = read_instant();
   const auto wall = std::chrono::system_clock::now().time_since_epoch();
-  return {core::Instant{core::Duration{static_cast<std::int64_t>(uv_hrtime())}},
+  return {instant,
           core::WallTime{std::chrono::duration_cast<std::chrono::milliseconds>(wall).count()}};
 }
 
@@ -131,6 +139,12 @@ core::Now EventLoop::now() const {
   if (!inside_->in_turn) return read_clocks();
   if (!inside_->now) inside_->now = read_clocks();
   return *inside_->now;
+}
+
+core::Now EventLoop::recent_now() {
+  const auto known = now();
+  if (read_instant() - known.instant > reading_age_max) inside_->now.reset();
+  return now();
 }
 
 void EventLoop::on_turn_end(std::move_only_function<bool()> hook) {

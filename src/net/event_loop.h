@@ -33,6 +33,10 @@ class EventLoop {
 
   // Both clocks, read once per turn.
   core::Now now() const;
+  // As now(), but first reads the clocks again if this turn has lasted 50 ms since the last
+  // reading. Otherwise a message that arrives during a stall of the process would seem to come from
+  // the future.
+  core::Now recent_now();
 
   // At most one hook. It must not block. If it returns true, it is called again after the AtTurnEnd
   // requests, which then run again, too.

@@ -36,10 +36,8 @@ inline constexpr std::uint64_t host_expected_ms = std::uint64_t{24} * 3600 * 100
 inline constexpr auto horizon_held_logged_again = 1h;
 
 // ---- sessions ---------------------------------------------------------------------------------
-// The limits of `repair_rate = "auto"`, in bytes a second.
-inline constexpr std::uint64_t repair_rate_least = 256 * 1024;
+// The first value of `repair_rate = "auto"`, in bytes a second.
 inline constexpr std::uint64_t repair_rate_start = 4 * 1024 * 1024;
-inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
 
 // A proof of equality counts for this long. Idle links compare roots every 8 s; a link that lags
 // needs up to gossip::limits::proof_counts_cuts.
@@ -189,5 +187,23 @@ inline constexpr auto undo_pause_max = 3s;
 inline constexpr auto undo_pause_period = 10s;
 // After each page of an undo. A person can type an interrupted one again within this time.
 inline constexpr auto undo_holds_history_for = 5min;
+
+// After this time all neighbours are asked to sync a write, not only the partner.
+inline constexpr auto partner_late_after = 50ms;
+// A member replaces an equally fit partner if its round trip is this much below half of the
+// partner's. So jitter changes no partner.
+inline constexpr auto partner_nearer_by = 5ms;
+// A node whose every write is confirmed too late is not alone between them. So `doctor` reports a
+// timeout for this long.
+inline constexpr auto timeout_reported_for = 1min;
+// Where clients ask for a second host, a change of a TTL takes a value of up to this size along, if
+// a member may lack it. That covers sessions and carts.
+inline constexpr std::size_t awaited_value_resent_max = 64 * 1024;
+// A value of another member may not have reached all neighbours before this age.
+inline constexpr std::uint64_t value_spreads_within_ms = 10'000;
+// Writes within this time are judged together, by the deadline of the first.
+inline constexpr auto coherence_resolution = 2ms;
+// Twice the hours that count, so that a clock that was wrong for a while pushes none of them out.
+inline constexpr std::size_t coherence_hours_max = 50;
 
 }

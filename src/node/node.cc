@@ -45,7 +45,9 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       heartbeats_{prng.fork("heartbeats")},
       router_{shared_, members_, paths_},
       tracker_{shared_},
-      rumours_{shared_, neighbours_, forwarding_, heartbeats_},
+      second_holders_{shared_, members_, heartbeats_, persisted,
+                      std::bind_front(&Node::hindrance_of, this)},
+      rumours_{shared_, neighbours_, forwarding_, heartbeats_, second_holders_},
       proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
       joining_{shared_, tracker_, members_, neighbours_, persisted, prng.fork("joining")},
       sessions_{shared_,     neighbours_, heartbeats_,          rumours_,
@@ -58,7 +60,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       rescue_{shared_},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
-      local_calls_{shared_, persisted},
+      local_calls_{shared_, second_holders_, persisted},
       clock_guard_{shared_, joining_, tracker_},
       conflict_watch_{options.conflict_alarm} {}
 
@@ -162,6 +164,7 @@ void Node::watch() {
   perform(std::move(effects));
   send_condition();
   router_.try_datagrams();
+  second_holders_.on_members_changed();
   log_missing_links();
 }
 
@@ -244,6 +247,7 @@ void Node::on(LinkDown&& event) {
     link_news_.on_down(event.peer, event.reason, clock_.instant());
   }
   shared_.links.on_down(event.peer);
+  second_holders_.on_members_changed();
   paths_.on_link_down(event.peer);
   dial_tests_.on_link_down(event.peer);
   joining_.on_link_down(event.peer);
@@ -440,6 +444,7 @@ void Node::perform(membership::Effects effects) {
     } else if (auto* changed = std::get_if<membership::Changed>(&effect)) {
       joining_.on_changed(*changed);
       neighbours_.on_changed(*changed);
+      second_holders_.on_members_changed();
       if (changed->after != membership::MemberState::alive) {
         forwarding_.trees().on_peer_silent(changed->id);
       }
@@ -524,8 +529,13 @@ membership::Condition Node::condition() const {
 
 void Node::send_condition() {
   const auto now = clock_.instant();
-  if (condition_sent_at_ && now < *condition_sent_at_ + limits::condition_pause) return;
-  const auto present = neighbours_.is_large() ? condition() : membership::Condition{};
+  if (neighbours_.is_large() && condition_sent_at_ &&
+      now < *condition_sent_at_ + limits::condition_pause)
+    return;
+  // Even a small cluster must hear of a full disk: the node cannot take its last report back.
+  const auto present = neighbours_.is_large()    ? condition()
+                       : storage_.disk.is_full() ? membership::condition::disk_full
+                                                 : membership::Condition{};
   if (present == members_.self().condition) return;
   condition_sent_at_ = now;
   membership::Effects effects;

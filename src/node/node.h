@@ -67,7 +67,10 @@ class Node {
   bool is_repairing() const { return sessions_.open() > 0; }
   const replica::DiskWatch& disk() const { return storage_.disk; }
   bool is_clock_trusted() const { return clock_.is_trusted(); }
+  const CoherenceHours& coherence() const { return second_holders_.hours(); }
   bool is_undoing() const { return past_.is_undoing(); }
+  // For a reader of the history that has just taken its own snapshot.
+  history::Circumstances circumstances() const { return past_.circumstances(); }
   // See Joining::trust_of.
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const {
     return joining_.trust_of(id, key);
@@ -130,6 +133,7 @@ class Node {
   void on(LocalVerify&& event) { local_calls_.on_verify(std::move(event)); }
   void on(LocalPast&& event) { past_.on_local(std::move(event)); }
   void on(HistoryRules&& event) { past_.on_rules(std::move(event)); }
+  void on(ApprovedTtls&& event) { storage_.max_ttl.set_approved(std::move(event.documents)); }
   void on(LocalCancel&& event);
   void on(LocalAdmin&& event);
   void on(LocalForget&& event) { joining_.on_forget(event); }
@@ -232,6 +236,7 @@ class Node {
   bool is_uncompared() const;
   void add_age(MemberStatus& row, const membership::Member& member, bool trusts_reports) const;
   Obstacle obstacle_of(const MemberStatus& row) const;
+  PairHindrance hindrance_of(const membership::Member& member) const;
   std::string name_of(core::NodeId id) const;
 
   Shared shared_;
@@ -251,6 +256,7 @@ class Node {
   Router router_;
   LinkNews link_news_;
   HorizonTracker tracker_;
+  SecondHolders second_holders_;
   RumourTraffic rumours_;
   FrontierGossip frontier_gossip_;
   CoverageProofs proofs_;

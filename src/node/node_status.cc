@@ -34,6 +34,8 @@ const char* reason_of(Refusal refusal) {
     case Refusal::too_large:
     case Refusal::too_many_elements:
     case Refusal::too_many_runs:
+    case Refusal::alone:
+    case Refusal::unconfirmed:
     case Refusal::overloaded:
       break;  // These refuse single calls, not all writes.
   }
@@ -91,6 +93,8 @@ Status Node::status(core::Now now, Members members) {
   status.conflicts_last_hour = conflict_watch_.last_hour();
   status.conflict_alarm = options_.conflict_alarm;
   status.repair_rate = sessions_.rate();
+  status.repair_batch_bytes = sessions_.batch_bytes();
+  status.horizon_step_seconds = storage_.stability.step_seconds();
   status.unsynced_bytes = storage_.outbox.unsynced_bytes();
   status.roster_hash = storage_.stability.roster_hash();
   status.roster_members = replica_.has_begun() ? joining_.roster().size() : 0;
@@ -102,6 +106,7 @@ Status Node::status(core::Now now, Members members) {
   static_cast<replica::Counters&>(status.counters) = storage_.counters;
   rumours_.fill_status(status);
   status.history = past_.status();
+  status.pairs = second_holders_.status();
   add_stability(status);
   status.is_large = neighbours_.is_large();
   if (members == Members::all) add_members(status);
@@ -116,12 +121,22 @@ MemberMetrics Node::own_metrics() {
   const auto ms_of = [](core::Duration time) {
     return static_cast<std::uint64_t>(time / std::chrono::milliseconds{1});
   };
+  const auto roster = storage_.stability.membership_history().members();
+  const auto partner = std::ranges::find(roster, own.pairs.partner);
+  const auto& day = own.pairs.day;
   return {.keys = cut(std::reduce(own.keys.begin(), own.keys.begin() + core::databases)),
           .tombstones = cut(own.tombstones),
           .conflicts_last_hour = cut(own.conflicts_last_hour),
           .disk_used_percent = cut(storage_.disk.used_percent()),
           .lag_p99_ms = own.record_lag_p99 ? std::max(cut(ms_of(*own.record_lag_p99)), 1U) : 0,
-          .uptime_seconds = cut(ms_of(own.uptime) / 1000)};
+          .uptime_seconds = cut(ms_of(own.uptime) / 1000),
+          .pairing = partner == roster.end() ? Pairing::none : own.pairs.pairing,
+          .partner_place = static_cast<std::uint32_t>(partner - roster.begin()),
+          .has_writes = day.writes > 0,
+          .coherence_per_million = cut(day.per_million().value_or(0)),
+          .times_alone = cut(day.times_alone),
+          .alone_seconds = cut((day.alone_ms + 999) / 1000),
+          .answered_alone = cut(day.answered_alone)};
 }
 
 std::size_t Node::place_of(core::BytesView key, std::size_t parts) const {
@@ -328,6 +343,19 @@ void Node::watch_horizon() {
               "held back by " + name_of(held.by) + " for " + std::to_string(minutes) +
                   " min: " + std::to_string(storage_.records.tombstones()) +
                   " tombstones cannot be purged; what helps: starling doctor");
+}
+
+PairHindrance Node::hindrance_of(const membership::Member& member) const {
+  // Members of a small cluster announce no tight disk, but repairs show it.
+  if ((member.condition & (membership::condition::disk_tight | membership::condition::disk_full)) !=
+          0 ||
+      sessions_.obstacle_of(member.id) == Obstacle::no_room_there) {
+    return PairHindrance::no_room;
+  }
+  const auto offset =
+      clock_guard_.watch().wall_offset_ms(member.id, clock_.expiry_now(), clock_.instant());
+  const bool is_ahead = offset && std::cmp_greater(-*offset, options_.clock_ahead_ms_max);
+  return is_ahead ? PairHindrance::clock : PairHindrance::none;
 }
 
 }

@@ -29,7 +29,8 @@ class RecentFrames {
   LinkBuffer::Message encode(const node::Frame& frame, core::ClusterId cluster,
                              std::uint16_t version) {
     const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
-    if (rumours == nullptr) return make(frame, cluster, version);
+    // An empty message has the sequence of the next one, whose list may get the same address.
+    if (rumours == nullptr || rumours->records->empty()) return make(frame, cluster, version);
     std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
     for (const auto& [route, first, is_awaited, thinned, records, spoken, message] : recent_) {
       if (route == rumours->route && first == rumours->first_sequence &&

@@ -51,10 +51,11 @@ struct Hello {
 
 // The answer to a host that has shown an invitation.
 struct Welcome {
-  std::string refusal{};  // Not empty: why the invitation is not accepted.
-  core::Bytes secret{};   // The cluster's secret.
-  core::Bytes roster{};   // As encoded by membership/roster.h.
-  core::Bytes voucher{};  // The inviting member's signature under the new member's key.
+  std::string refusal{};   // Not empty: why the invitation is not accepted.
+  core::Bytes secret{};    // The cluster's secret.
+  core::Bytes roster{};    // As encoded by membership/roster.h.
+  core::Bytes voucher{};   // The inviting member's signature under the new member's key.
+  core::Bytes decision{};  // The decision of the voters that the inviting member follows, if any.
 
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };

@@ -164,6 +164,14 @@ void fields(auto& pass, Is<node::MemberMetrics> auto& metrics) {
   pass(FIELD(DiskUsedPercent), metrics.disk_used_percent);
   pass(FIELD(LagP99Ms), metrics.lag_p99_ms);
   pass(FIELD(UptimeSeconds), metrics.uptime_seconds);
+  pass(FIELD(Pairing), metrics.pairing, UpTo{node::Pairing::other_site});
+  pass(FIELD(PartnerPlace), metrics.partner_place);
+  pass(FIELD(HasWrites), metrics.has_writes);
+  pass(FIELD(CoherencePerMillion), metrics.coherence_per_million);
+  pass.require(metrics.coherence_per_million <= 1'000'000, "a share above the whole");
+  pass(FIELD(TimesAlone), metrics.times_alone);
+  pass(FIELD(AloneSeconds), metrics.alone_seconds);
+  pass(FIELD(AnsweredAlone), metrics.answered_alone);
 }
 
 // ---- the first messages on a stream -------------------------------------------------------------
@@ -193,6 +201,7 @@ void fields(auto& pass, Is<Welcome> auto& welcome) {
   pass(FIELD(Secret), welcome.secret, Blob{bytes_max, "secret"});
   pass(FIELD(Roster), welcome.roster, Blob{bytes_max, "roster"});
   pass(FIELD(Voucher), welcome.voucher, Blob{bytes_max, "voucher"});
+  pass(FIELD(Decision), welcome.decision, Blob{bytes_max, "decision"});
 }
 
 }

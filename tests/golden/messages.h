@@ -224,7 +224,8 @@ inline std::vector<NamedFrame> frames() {
       node::SurveyReply{.requester = {103},
                         .number = 104,
                         .versions = {{{.is_frozen = true, .elements = 105}, {"\x05"}}},
-                        .metrics = {{106, 107, 108, 109, 110, 111, 112}}});
+                        .metrics = {{106, 107, 108, 109, 110, 111, 112, node::Pairing::other_site,
+                                     113, true, 114, 115, 116, 117}}});
   add("node/forwarded_publication",
       node::Publication{"news", "text", false, 99, gossip::Route::tree, {100}});
   add("gossip/rumour_ack", gossip::RumourAck{19, 20});

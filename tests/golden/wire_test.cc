@@ -90,6 +90,15 @@ TEST_CASE("frames encode to their frozen bytes, and the frozen bytes decode") {
   }
 }
 
+TEST_CASE("the metrics of release 0.2 say nothing of a partner") {
+  std::ifstream in{path_of("node/survey_reply_of_0_2")};
+  const auto frame =
+      wire::decode_frame(from_lines({std::istreambuf_iterator<char>{in}, {}}), cluster);
+  REQUIRE(frame);
+  CHECK(std::get<node::SurveyReply>(frame->body).metrics.at(0) ==
+        node::MemberMetrics{106, 107, 108, 109, 110, 111, 112});
+}
+
 TEST_CASE("a hello encodes to its frozen bytes, and the frozen bytes decode") {
   const auto encoded = wire::encode_hello(hello(), cluster);
   const auto bytes = frozen("node/hello", encoded);
@@ -100,10 +109,19 @@ TEST_CASE("a hello encodes to its frozen bytes, and the frozen bytes decode") {
 }
 
 TEST_CASE("a welcome encodes to its frozen bytes, and the frozen bytes decode") {
-  const auto encoded = wire::encode_welcome(welcome());
-  const auto bytes = frozen("node/welcome", encoded);
+  auto message = welcome();
+  message.decision = "decision";
+  const auto encoded = wire::encode_welcome(message);
+  const auto bytes = frozen("node/welcome_with_decision", encoded);
   CHECK(to_lines(encoded) == bytes);
   const auto decoded = wire::decode_welcome(from_lines(bytes));
+  REQUIRE(decoded);
+  CHECK(*decoded == message);
+}
+
+TEST_CASE("the welcome of release 0.2 decodes, without a decision") {
+  std::ifstream in{path_of("node/welcome")};
+  const auto decoded = wire::decode_welcome(from_lines({std::istreambuf_iterator<char>{in}, {}}));
   REQUIRE(decoded);
   CHECK(*decoded == welcome());
 }

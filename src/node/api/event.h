@@ -3,6 +3,7 @@
 // (src/app/) or in the simulator (tests/sim/), delivers events and performs effects.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <variant>
@@ -79,6 +80,11 @@ struct Combine {
 struct HistoryRules {
   std::vector<core::Cut> points;
   std::vector<history::Erasure> erasures;
+};
+
+// The maximum TTLs that voters have approved: see replica::MaxTtl::Approved.
+struct ApprovedTtls {
+  std::optional<std::map<core::Bytes, core::Bytes>> documents;
 };
 
 // The handshake with the node at this address has ended in a refusal.
@@ -179,6 +185,6 @@ using Event =
                  LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalRescue,
                  LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalMeet, Welcomed, KeyRotated,
                  LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish,
-                 Listen, LocalPast, HistoryRules>;
+                 Listen, LocalPast, HistoryRules, ApprovedTtls>;
 
 }

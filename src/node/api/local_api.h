@@ -24,6 +24,7 @@
 #include "merkle/index.h"
 #include "node/api/key_report.h"
 #include "node/api/member_metrics.h"
+#include "node/api/pairing.h"
 #include "ports/store.h"
 #include "replica/jobs/scrub.h"
 #include "replica/state/range_loader.h"
@@ -37,23 +38,21 @@ struct ClientId {
   friend auto operator<=>(const ClientId&, const ClientId&) = default;
 };
 
-// When the reply to a write may be sent.
-enum class Ack : std::uint8_t {
-  fast,     // When it is in the write-ahead log; a sync starts within 10 ms.
-  durable,  // When it is synced.
-};
-
 using replica::Refusal;
 struct Refused {
   Refusal why;
   // For clock_off: how many milliseconds; for disk_full: how many percent of the disk are used.
   std::uint64_t amount = 0;
+  core::Hlc written{};        // For unconfirmed: as in Answer.
+  PairHindrance hindrance{};  // For alone and unconfirmed.
 };
 
 // ---- answers; those of a comparison are in diff/result.h ----------------------------------------
 struct Answer {
-  core::Bytes bytes;    // The result of the body.
-  core::Hlc written{};  // The newest stamp of the call; zero: it wrote nothing.
+  core::Bytes bytes;  // The result of the body.
+  // The newest stamp of the call; zero: it wrote nothing. A write that waits for a second host
+  // and has changed nothing has the newest stamp of this process.
+  core::Hlc written{};
 };
 // The body of a call has run, and the caller holds the answer. The caller may send it only when the
 // records that the body read or wrote are safe: see AnswersDue.
@@ -230,6 +229,8 @@ struct CallTerms {
   bool is_write = false;
   // The call may add data. Calls that only delete are also accepted when the disk is full.
   bool needs_room = true;
+  // It deletes what it names, so the client loses nothing with the answer, and may repeat it.
+  bool is_plain_delete = false;
   // The body asks before each change whether it would be refused. So the call runs in any case.
   bool asks_first = false;
   // The body never consumes its input, and its answer may be larger than its keys' values.
@@ -272,6 +273,9 @@ struct LocalCall : CallTerms {
 struct AnswersDue {
   Ack ack;
   std::uint64_t turn;
+  // No second host has confirmed the writes of this very turn. An error replaces each answer.
+  bool is_unconfirmed = false;
+  PairHindrance hindrance{};
 };
 
 // Lists the live records of a range in key order: about `records` of them, up to the end of a leaf

@@ -5,10 +5,11 @@
 #include <vector>
 
 #include "core/ids.h"
+#include "node/api/pairing.h"
 
 namespace starling::node {
 
-// Each member takes 32 bytes of a message. Values saturate at the maximum of their type.
+// Each member takes 56 bytes of a message. Values saturate at the maximum of their type.
 struct MemberMetrics {
   std::uint32_t place = 0;  // The member's position in the roster.
   std::uint32_t keys = 0;
@@ -17,6 +18,13 @@ struct MemberMetrics {
   std::uint32_t disk_used_percent = 0;
   std::uint32_t lag_p99_ms = 0;  // As Status::record_lag_p99; 0: no write has arrived lately.
   std::uint32_t uptime_seconds = 0;
+  Pairing pairing = Pairing::unknown;  // If it is unknown, so is all that follows.
+  std::uint32_t partner_place = 0;
+  bool has_writes = false;  // The rest is from PairStatus::day.
+  std::uint32_t coherence_per_million = 0;
+  std::uint32_t times_alone = 0;
+  std::uint32_t alone_seconds = 0;
+  std::uint32_t answered_alone = 0;
   friend bool operator==(const MemberMetrics&, const MemberMetrics&) = default;
 };
 

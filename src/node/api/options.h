@@ -11,12 +11,15 @@
 
 #include "core/bytes.h"
 #include "core/ids.h"
+#include "core/limits.h"
 #include "core/stamp.h"
 #include "core/time.h"
 #include "membership/messages.h"
 #include "membership/roster.h"
+#include "node/api/pairing.h"
 #include "node/limits.h"
 #include "ports/store.h"
+#include "reconcile/limits.h"
 #include "replica/state/options.h"
 
 namespace starling::node {
@@ -29,6 +32,7 @@ struct NodeOptions : replica::Options {
   std::uint64_t invitation = 0;  // See membership::Contact.
   std::uint64_t repair_bytes_per_second = limits::repair_rate_start;
   bool is_repair_rate_auto = false;  // The repair rate adapts to LoadMeasured.
+  std::uint16_t outline_records = reconcile::limits::outline_records;
   // The node warns at this many conflicts in an hour; 0: never.
   std::uint64_t conflict_alarm = limits::conflict_alarm_default;
   // The number of links that a node chooses in a large cluster. Even; 0: all members.
@@ -39,6 +43,7 @@ struct NodeOptions : replica::Options {
   // A node with a new id waits this long for a member that it knows, then starts a roster of its
   // own.
   core::Duration first_start_timeout = std::chrono::seconds{10};
+  PairOptions pairs{};
 };
 
 // The contents of the store's meta column family, written by the previous run of this node.
@@ -55,6 +60,7 @@ struct Persisted : replica::Persisted {
   core::Bytes dialled{};
   core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
+  CoherenceHours coherence{};  // From the audit log.
 };
 
 // Numbers are stored as 8 little-endian bytes. Any other length reads as zero.

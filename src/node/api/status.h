@@ -15,6 +15,7 @@
 #include "history/query.h"
 #include "membership/messages.h"
 #include "merkle/summary.h"
+#include "node/api/pairing.h"
 #include "replica/state/counters.h"
 #include "stability/ttl_schedule.h"
 
@@ -217,6 +218,10 @@ struct Status {
   std::uint64_t conflict_alarm = 0;  // As in NodeOptions.
   std::uint64_t sessions_open = 0;
   std::uint64_t repair_rate = 0;  // Limit for the repairs that this node opens, in bytes a second.
+  std::uint64_t repair_batch_bytes =
+      0;                           // The largest batch size among these repairs; 0: none runs.
+  std::uint64_t rumour_trees = 0;  // Writers whose rumours this node routes.
+  std::uint64_t horizon_step_seconds = 0;
   std::uint64_t unsynced_bytes = 0;
   std::uint64_t roster_hash = 0;
   std::size_t roster_members = 0;
@@ -233,6 +238,7 @@ struct Status {
   std::vector<membership::Address> rejoin_addresses;
   core::NodeId former_origin{};  // The previous id of this store, while it is a member; else zero.
   HistoryStatus history{};
+  PairStatus pairs{};
   std::vector<RefusedPeer> refused_peers;
   std::vector<MemberStatus> members;  // This node, then by name: other members, and nodes alive.
   Counters counters;

@@ -203,8 +203,10 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
 }
 
 std::optional<Refused> CallAccess::refusal(bool needs_room) const {
-  const auto why =
-      call_->asks_first ? replica_.writer.refusal({.needs_room = needs_room}) : std::nullopt;
+  if (!call_->asks_first) return std::nullopt;
+  const auto why = replica_.writer.refusal({.needs_room = needs_room});
+  if (!why && needs_second_host(call_->ack) && second_holders_.turns_away(*call_))
+    return second_holders_.refusal(call_->ack);
   if (!why) return std::nullopt;
   return Refused{*why, replica_.writer.amount_of(*why)};
 }

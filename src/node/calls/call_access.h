@@ -9,6 +9,7 @@
 
 #include "node/api/local_api.h"
 #include "node/calls/split_call.h"
+#include "node/context/second_holders.h"
 #include "replica/replica.h"
 
 namespace starling::node {
@@ -18,11 +19,12 @@ inline constexpr std::size_t unasked_bytes_max = 64 * 1024;
 
 class CallAccess final : public RecordAccess {
  public:
-  CallAccess(replica::Replica& replica, const SplitCall& split_call)
+  CallAccess(replica::Replica& replica, const SplitCall& split_call, SecondHolders& second_holders)
       : replica_{replica},
         storage_{replica.storage},
         transaction_{replica.transaction},
-        split_call_{split_call} {}
+        split_call_{split_call},
+        second_holders_{second_holders} {}
 
   // Prepares the next run of `call`. Its transaction must have begun. `added_bytes_max` limits the
   // size of the values that add_key() keeps in memory.
@@ -83,6 +85,7 @@ class CallAccess final : public RecordAccess {
   replica::Storage& storage_;
   replica::Transaction& transaction_;
   const SplitCall& split_call_;
+  SecondHolders& second_holders_;
   const LocalCall* call_ = nullptr;
   bool is_dropped_ = false;
   bool is_postponed_ = false;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include "core/key.h"
@@ -26,6 +27,20 @@ std::optional<Refusal> objection_to(const replica::Clock& clock, core::BytesView
   return std::nullopt;
 }
 
+// A call writes either rules or users' keys.
+bool writes_rules(const LocalCall& call) {
+  const auto& keys = call.keys;
+  return !keys.empty() && core::is_in_a_space(keys.front()) &&
+         core::space_of(keys.front()) == core::documents;
+}
+
+bool awaits_second_host(Ack ack, const Answer& answer) {
+  return needs_second_host(ack) && answer.written != core::Hlc{};
+}
+
+// The call has had its turn in the queue of throttled calls, and is not throttled again.
+bool is_released(const LocalCall& call) { return needs_second_host(call.ack) && !call.must_wait; }
+
 // Callers name only base records.
 bool is_added(const core::Bytes& key) { return core::is_element(key) || core::is_derived(key); }
 
@@ -48,14 +63,15 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
       return std::nullopt;
     }
   }
+  call.must_wait = true;
   admit(std::move(call));
   return std::nullopt;
 }
 
 LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
-  if (call.must_wait) return Outcome::must_wait;
-  if (call.is_write && (!paused_.empty() || replica_.must_pause() ||
-                        (!call.asks_first && refusal_now(true, call.needs_room, call.keys)))) {
+  if (call.must_wait || must_be_throttled(call)) return Outcome::must_wait;
+  if (call.is_write &&
+      (!paused_.empty() || replica_.must_pause() || (!call.asks_first && refusal_now(call)))) {
     return Outcome::must_wait;
   }
   auto& transaction = replica_.transaction;
@@ -66,12 +82,13 @@ LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
   }
   const auto outcome = run_body(call, 0, ran, nullptr);
   if (outcome == Outcome::has_run && (call.is_write || transaction.has_read_unwritten())) {
-    ran.turn = notify_when_due(call);
+    ran.turn = notify_when_due(call, ran);
   }
   return outcome;
 }
 
-std::uint64_t LocalCalls::notify_when_due(const LocalCall& call) {
+std::uint64_t LocalCalls::notify_when_due(const LocalCall& call, const Answer& answer) {
+  if (awaits_second_host(call.ack, answer)) second_holders_.hold_turn(call.ack);
   has_run_ = true;
   has_run_durable_ |= call.is_write && call.ack == Ack::durable;
   return turn_;
@@ -121,13 +138,29 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, std::size_t value_byte
   if (must_wait || access_.is_dropped()) {
     transaction.drop();
   } else {
-    answer.written = transaction.commit();
+    answer.written = commit(call);
   }
   return must_wait ? Outcome::must_wait : Outcome::has_run;
 }
 
+// Returns Answer::written.
+core::Hlc LocalCalls::commit(const LocalCall& call) {
+  const auto bytes_before = storage_.records.batch_bytes();
+  const auto written = replica_.transaction.commit();
+  if (written != core::Hlc{}) {
+    const auto bytes = std::max(storage_.records.batch_bytes(), bytes_before) - bytes_before;
+    if (!writes_rules(call)) second_holders_.count_write(call.ack, bytes);
+    return written;
+  }
+  // A repeated SADD changes nothing, but its answer confirms the first one. While writes are
+  // refused, a script comes here only if it reads or has failed.
+  const bool confirms = call.is_write && needs_second_host(call.ack) &&
+                        !(call.asks_first && second_holders_.is_refusing(call.ack));
+  return confirms ? replica_.writer.last_stamp() : written;
+}
+
 void LocalCalls::admit(LocalCall call) {
-  const auto why = refusal_now(call.is_write, call.needs_room, call.keys);
+  const auto why = refusal_now(call);
   if (why && !call.asks_first) return refuse(call, *why);
   // Only writes pause. The API layer keeps the order of the replies of one connection.
   if (call.is_write && !why && (replica_.must_pause() || !paused_.empty())) {
@@ -142,8 +175,10 @@ void LocalCalls::admit(LocalCall call) {
 }
 
 void LocalCalls::refuse(const LocalCall& call, Refusal why) {
+  if (why == Refusal::alone)
+    return shared_.refuse(call.reply_to, second_holders_.refusal(call.ack));
   if (!call.is_part) return shared_.refuse(call.reply_to, why);
-  const bool refuses_writes = why == refusal_now(true, call.needs_room, {});
+  const bool refuses_writes = why == replica_.writer.refusal({.needs_room = call.needs_room});
   split_call_.on_refused(why, refuses_writes || why == Refusal::overloaded);
   if (!refuses_writes) return;
   // That may last, so the clients that wait learn the reason.
@@ -166,6 +201,7 @@ void LocalCalls::wait_for_split_call(LocalCall call) {
     return refuse(call, Refusal::overloaded);
   }
   call.held.reset();  // The parts may need that memory.
+  call.must_wait = true;
   std::erase_if(call.keys, is_added);
   call.keys.shrink_to_fit();
   locked_out_.push_back(std::move(call));
@@ -212,7 +248,10 @@ void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
     std::erase_if(call.keys, is_added);
     call.keys.shrink_to_fit();
   }
-  if (lacks.count) call.held.reset();
+  if (lacks.count) {
+    call.held.reset();
+    call.must_wait = true;  // Counting takes too long to hold up the throttled calls.
+  }
   auto again = [this, number = suspend(std::move(call))] {
     if (auto woken = wake(number)) run_when_readable(*std::move(woken));
   };
@@ -271,8 +310,12 @@ bool LocalCalls::may_read(const LocalCall& call, std::size_t bytes) const {
 }
 
 void LocalCalls::read_values(LocalCall call, std::size_t bytes) {
-  if (for_values_.empty() && may_read(call, bytes))
-    return run_when_readable(std::move(call), bytes);
+  // A released call may still hold the memory that the others wait for.
+  const bool is_next = for_values_.empty() || value_bytes_ == 0;  // See on_time().
+  const bool may_go_on =
+      is_released(call) ? !call.may_hold || call.may_hold(bytes) : is_next && may_read(call, bytes);
+  if (may_go_on) return run_when_readable(std::move(call), bytes);
+  call.must_wait = true;
   call.held.reset();  // Other calls may need that memory first.
   for_values_.emplace_back(std::move(call), bytes);
 }
@@ -291,12 +334,18 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
                          std::size_t value_bytes) {
   // Checked again, because the state may have changed while the call waited: a node that gives up
   // its id, or whose disk is full, must not stamp another record.
-  const auto why = refusal_now(call.is_write, call.needs_room, call.keys);
+  const auto why = refusal_now(call);
   if (why && !call.asks_first) return refuse(call, *why);
   // Many writes may have waited for one record.
   if (call.is_write && !why && replica_.must_pause()) {
     paused_.push_back(std::move(call));
     return;
+  }
+  if (!why && !is_released(call) && must_be_throttled(call)) {
+    if (throttled_.size() >= core::limits::pending_operations_max)
+      return refuse(call, Refusal::overloaded);
+    call.held.reset();  // Other calls may need that memory first.
+    return throttled_.push_back(std::move(call));
   }
   auto& records = storage_.records;
   // A sibling may have appeared while the call waited.
@@ -335,6 +384,7 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
   if (outcome == Outcome::split) return split_call_.begin(call, access_.take_plan());
   if (outcome == Outcome::must_wait) {
     call.held.reset();
+    call.must_wait = true;
     for_values_.emplace_back(std::move(call), answer.bytes.size());
     return;
   }
@@ -342,8 +392,8 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
   if (call.is_write) {
     const auto& being_cleared = replica_.transaction.being_cleared();
     if (call.takes_ran && being_cleared.empty()) {
-      return out_.at_once(
-          Reply{call.reply_to.answer, Ran{std::move(answer), notify_when_due(call)}});
+      const auto turn = notify_when_due(call, answer);
+      return out_.at_once(Reply{call.reply_to.answer, Ran{std::move(answer), turn}});
     }
     return answer_write(call.reply_to, call.ack, std::move(answer), being_cleared);
   }
@@ -356,9 +406,12 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
 void LocalCalls::answer_write(ReplyTo reply_to, Ack ack, Answer answer,
                               std::vector<core::Bytes> being_cleared) {
   if (being_cleared.empty()) {
+    if (awaits_second_host(ack, answer)) {
+      return second_holders_.hold_reply(ack, {reply_to.answer, std::move(answer)});
+    }
     Effect reply = Reply{reply_to.answer, std::move(answer)};
-    return ack == Ack::durable ? out_.after_synced(std::move(reply))
-                               : out_.after_written(std::move(reply));
+    return ack != Ack::fast ? out_.after_synced(std::move(reply))
+                            : out_.after_written(std::move(reply));
   }
   const auto base = std::move(being_cleared.back());
   being_cleared.pop_back();
@@ -372,8 +425,10 @@ void LocalCalls::answer_write(ReplyTo reply_to, Ack ack, Answer answer,
 
 void LocalCalls::end_turn() {
   resume();
+  resume_throttled();
   if (std::exchange(has_run_, false)) out_.after_written(AnswersDue{Ack::fast, turn_});
   if (std::exchange(has_run_durable_, false)) out_.after_synced(AnswersDue{Ack::durable, turn_});
+  second_holders_.end_calls(turn_);
   ++turn_;
 }
 
@@ -388,9 +443,15 @@ void LocalCalls::on_time() {
   }
   prepare_more();
   value_bytes_ -= std::exchange(values_used_, 0);
-  while (!for_values_.empty() && may_read(for_values_.front().first, for_values_.front().second)) {
-    auto [call, bytes] = std::move(for_values_.front());
-    for_values_.pop_front();
+  for (std::size_t passed = 0; passed < for_values_.size();) {
+    const auto next = for_values_.begin() + static_cast<std::ptrdiff_t>(passed);
+    if (!may_read(next->first, next->second)) {
+      if (value_bytes_ > 0) break;
+      ++passed;  // No read is under way. Later calls may hold the memory that this one lacks.
+      continue;
+    }
+    auto [call, bytes] = std::move(*next);
+    for_values_.erase(next);
     run_when_readable(std::move(call), bytes);
   }
 }
@@ -437,6 +498,7 @@ void LocalCalls::on_cancel(ClientId client) {
   }
   const auto is_theirs = [client](const LocalCall& call) { return call.reply_to.client == client; };
   std::erase_if(paused_, is_theirs);
+  std::erase_if(throttled_, is_theirs);
   std::erase_if(locked_out_, is_theirs);
   std::erase_if(suspended_, [&](const auto& one) { return is_theirs(one.second); });
   if (!preparing_.empty() && is_theirs(preparing_.front())) keys_prepared_ = 0;
@@ -447,10 +509,37 @@ void LocalCalls::on_cancel(ClientId client) {
       scans_paused_, [client](const LocalScan& scan) { return scan.reply_to.client == client; });
 }
 
+bool LocalCalls::must_be_throttled(const LocalCall& call) const {
+  return needs_second_host(call.ack) && call.is_write && second_holders_.is_congested(call.ack);
+}
+
+// Confirmations were counted earlier in this turn, so no new call can get ahead of the first one.
+// A released call may take several turns to find its records. The next one waits for that, because
+// only then it is known how much the call has written.
+void LocalCalls::resume_throttled() {
+  const auto has_released = [this] {
+    return std::ranges::any_of(suspended_ | std::views::values, is_released) ||
+           std::ranges::any_of(preparing_, is_released) ||
+           std::ranges::any_of(paused_, is_released);
+  };
+  bool is_held_up = !throttled_.empty() && has_released();
+  for (auto left = throttled_.size(); left > 0 && !throttled_.empty(); --left) {
+    auto call = std::move(throttled_.front());
+    throttled_.pop_front();
+    if ((is_held_up || must_be_throttled(call)) && !refusal_now(call)) {
+      throttled_.push_back(std::move(call));
+      continue;
+    }
+    call.must_wait = false;
+    admit(std::move(call));
+    is_held_up = has_released();
+  }
+}
+
 void LocalCalls::resume() {
   while (!paused_.empty()) {
     const auto& first = paused_.front();
-    const auto why = refusal_now(first.is_write, first.needs_room, first.keys);
+    const auto why = refusal_now(first);
     if (!why && replica_.must_pause()) return;
     auto call = std::move(paused_.front());
     paused_.pop_front();
@@ -462,13 +551,13 @@ void LocalCalls::resume() {
   }
 }
 
-std::optional<Refusal> LocalCalls::refusal_now(bool is_write, bool needs_room,
-                                               std::span<const core::Bytes> keys) const {
-  if (!is_write) return std::nullopt;
-  // A call writes either rules or users' keys.
-  const bool is_of_rules = !keys.empty() && core::is_in_a_space(keys.front()) &&
-                           core::space_of(keys.front()) == core::documents;
-  return replica_.writer.refusal({.needs_room = needs_room, .is_of_rules = is_of_rules});
+std::optional<Refusal> LocalCalls::refusal_now(const LocalCall& call) {
+  if (!call.is_write) return std::nullopt;
+  const auto why =
+      replica_.writer.refusal({.needs_room = call.needs_room, .is_of_rules = writes_rules(call)});
+  // A body that asks first may only read.
+  if (why || !needs_second_host(call.ack) || call.asks_first) return why;
+  return second_holders_.turns_away(call) ? std::optional{Refusal::alone} : std::nullopt;
 }
 
 }

@@ -23,14 +23,15 @@ namespace starling::node {
 
 class LocalCalls {
  public:
-  LocalCalls(Shared& shared, const Persisted& persisted)
+  LocalCalls(Shared& shared, SecondHolders& second_holders, const Persisted& persisted)
       : shared_{shared},
         replica_{shared.replica},
         storage_{shared.replica.storage},
         clock_{shared.clock},
         out_{shared.out},
+        second_holders_{second_holders},
         split_call_{storage_, clock_, persisted},
-        access_{replica_, split_call_} {}
+        access_{replica_, split_call_, second_holders} {}
 
   // See Node::run.
   std::optional<Ran> run(LocalCall& call);
@@ -76,7 +77,8 @@ class LocalCalls {
 
   Outcome run_at_once(LocalCall& call, Ran& ran);
   // Schedules AnswersDue for a call that has run in this turn. Returns the number for Ran::turn.
-  std::uint64_t notify_when_due(const LocalCall& call);
+  std::uint64_t notify_when_due(const LocalCall& call, const Answer& answer);
+  core::Hlc commit(const LocalCall& call);
   bool hold_keys(const LocalCall& call);
   // Requires that the transaction has begun, and ends it. If the run does not count, `lacks` says
   // why. `value_bytes`: as below.
@@ -84,6 +86,8 @@ class LocalCalls {
   // `being_cleared`: see replica::Transaction.
   void answer_write(ReplyTo reply_to, Ack ack, Answer answer,
                     std::vector<core::Bytes> being_cleared);
+  bool must_be_throttled(const LocalCall& call) const;
+  void resume_throttled();
   void admit(LocalCall call);
   // Keeps a call while it waits for another part of the node. Returns its number for wake().
   std::uint64_t suspend(LocalCall call);
@@ -106,8 +110,7 @@ class LocalCalls {
   std::vector<core::Bytes> siblings_of(std::span<const core::Bytes> keys) const;
   void resume();
   // Why a call must be refused now; none: it may run or pause.
-  std::optional<Refusal> refusal_now(bool is_write, bool needs_room,
-                                     std::span<const core::Bytes> keys) const;
+  std::optional<Refusal> refusal_now(const LocalCall& call);
   void refuse(const LocalCall& call, Refusal why);
 
   Shared& shared_;
@@ -115,6 +118,7 @@ class LocalCalls {
   replica::Storage& storage_;
   replica::Clock& clock_;
   Outgoing& out_;
+  SecondHolders& second_holders_;
   SplitCall split_call_;
   CallAccess access_;
   std::deque<LocalCall> locked_out_;  // They wait for the end of the split call, in order.
@@ -124,7 +128,8 @@ class LocalCalls {
   std::size_t scans_running_ = 0;       // Scans of records only.
   std::deque<LocalScan> scans_paused_;  // Their results would take too much memory together.
   std::optional<ClientId> verifying_;
-  std::deque<LocalCall> paused_;  // Writes, in order of arrival.
+  std::deque<LocalCall> throttled_;  // Writes that wait until a second host has confirmed others.
+  std::deque<LocalCall> paused_;     // Writes, in order of arrival.
   // Calls with many keys, in order, and how many keys of the first are done. Their records come
   // into memory in parts, one in each turn, so that finding them does not hold up other clients.
   std::deque<LocalCall> preparing_;

@@ -79,7 +79,12 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   for (const auto& one : *message.records) oldest = std::min(oldest, one.record.head.made().hlc);
   const Span news{std::max(writer.heard, {oldest.value - 1}), newest};
   writer.heard = std::max(writer.heard, newest);
-  if (!writer.hole.is_empty()) note(id, {writer.hole.after, newest});
+  // A document cannot replace a missed write. Members write one after each start.
+  const auto is_document = [](const auto& one) {
+    return core::space_of(one.key) == core::documents;
+  };
+  if (!writer.hole.is_empty() && !std::ranges::all_of(*message.records, is_document))
+    note(id, {writer.hole.after, newest});
   return news;
 }
 
@@ -87,7 +92,9 @@ void GapTracker::on_refused(core::NodeId id, const Span& span) {
   if (span.is_empty()) return;
   auto& writer = writer_of(id);
   writer.hole.add(span);
-  note(id, {span.after, writer.heard});
+  // The last refused write may lose before repair can bring it, so its own cut is in the gap, too.
+  note(id,
+       {span.after, std::max(writer.heard, core::end_of({core::cut_of(span.up_to).second + 1}))});
 }
 
 void GapTracker::on_repaired(std::span<const ports::KeyedRecord> records) {

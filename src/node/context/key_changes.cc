@@ -8,10 +8,10 @@
 
 namespace starling::node {
 
-void KeyChanges::on_changed(const ports::RecordChange& change) {
-  const auto& key = change.key;
+void KeyChanges::on_changed(const ports::Change& change) {
+  const core::Bytes key{change.key};
   const auto& before = change.before;
-  const auto& after = change.after.head;
+  const auto& after = change.after;
   if (core::is_element(key)) return on_element(core::split_element(key), before, after);
   // A record that has expired already is reported as expired.
   if (after.is_expired(replica_.written_since_ms())) return;
@@ -43,10 +43,10 @@ void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::Rec
   changed_.changes.push_back({key, how, after.expiry_ms});
 }
 
-void KeyChanges::on_base_tombstone(const ports::RecordChange& change) {
-  const auto& key = change.key;
+void KeyChanges::on_base_tombstone(const ports::Change& change) {
+  const core::Bytes key{change.key};
   const auto& before = change.before;
-  const auto& after = change.after.head;
+  const auto& after = change.after;
   const bool is_delete = !before || before->stamp != after.stamp;
   const bool had_value = before && !before->tombstone;
   if (is_delete && (had_value || is_ruled(key) || change.may_end_elements)) {

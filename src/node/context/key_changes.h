@@ -20,7 +20,7 @@ class KeyChanges {
       : replica_{replica}, storage_{replica.storage}, clock_{clock} {}
 
   // The store has this change of a record.
-  void on_changed(const ports::RecordChange& change);
+  void on_changed(const ports::Change& change);
   void on_expired(const core::Bytes& key);
   // Any key may read differently now.
   void on_rules_changed() { changed_.has_more = true; }
@@ -33,7 +33,7 @@ class KeyChanges {
 
   void on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                  const core::RecordHead& after);
-  void on_base_tombstone(const ports::RecordChange& change);
+  void on_base_tombstone(const ports::Change& change);
   void on_replacement(const core::Bytes& key);
   void on_element(const core::ElementKey& key, const std::optional<core::RecordHead>& before,
                   const core::RecordHead& after);

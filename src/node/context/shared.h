@@ -33,8 +33,8 @@ struct Shared {
                        out.at_once(Outgoing::effect_of(std::move(one)));
                      },
                  .on_written_here =
-                     [this](ports::KeyedRecord&& one, std::size_t call_bytes) {
-                       rumours.add(std::move(one), call_bytes);
+                     [this](const ports::Change& write, std::size_t call_bytes) {
+                       rumours.add_write(write, call_bytes);
                      },
                  .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
                  .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},
@@ -59,9 +59,12 @@ struct Shared {
   }
 
   // Answers a call of a client with the reason why it is refused.
-  void refuse(const ReplyTo& reply_to, Refusal why) {
+  void refuse(const ReplyTo& reply_to, const Refused& refused) {
     ++counters.refused_calls;
-    out.at_once(Reply{reply_to.answer, Refused{why, replica.writer.amount_of(why)}});
+    out.at_once(Reply{reply_to.answer, refused});
+  }
+  void refuse(const ReplyTo& reply_to, Refusal why) {
+    refuse(reply_to, Refused{why, replica.writer.amount_of(why)});
   }
 
   // The node's only reader of the rescue list and the conflict journal. It waits until the batch is

@@ -209,6 +209,9 @@ HistoryStatus Past::status() const {
       .reach = recorder.ledger().reach(usage_.dropped, core::cut_of(shared_.clock.hlc())),
       .step_seconds = recorder.step_seconds(),
       .bytes = usage_.bytes};
+  // The store knows an erasure of all keys only by the last row that it has dropped for it.
+  const auto erased = core::cut_of(history::erased_at(shared_.erasures, ""));
+  for (auto& first : status.reach) first = std::max(first, erased);
   for (const auto& gap : recorder.ledger().gaps) status.gaps += gap.cuts.end > status.reach.back();
   if (points_.empty()) return status;
   auto node = circumstances();

@@ -33,6 +33,7 @@ class Past {
   void take_snapshots();
 
   HistoryStatus status() const;
+  history::Circumstances circumstances() const;
   // An undo is writing, or was a short while ago and may go on.
   bool is_undoing() const { return shared_.clock.instant() < undoing_until_; }
 
@@ -51,7 +52,6 @@ class Past {
   PastPage::Hindrance hindrance_to(const LocalPast& call) const;
   bool must_wait_for_peers();
   void await_batch(std::uint64_t number);
-  history::Circumstances circumstances() const;
   void on_listed(std::uint64_t number, history::Page page);
   void write(std::uint64_t number);
   void on_written(std::uint64_t number, const LocalReply& result);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <ranges>
+#include <tuple>
 #include <utility>
 
 #include "core/hex.h"
@@ -276,6 +277,7 @@ std::set<core::NodeId> Neighbours::wanted_links() const {
   }
   for (const auto id : std::views::keys(visited_)) wanted.insert(id);
   if (giver_) wanted.insert(giver_);
+  if (bridge_) wanted.insert(bridge_);
   return wanted;
 }
 
@@ -390,6 +392,7 @@ void Neighbours::poll(membership::Effects& effects) {
   close_unwanted();
   try_dead_member();
   look_for_current_member();
+  look_for_other_site();
 }
 
 // A hub cannot probe hundreds of spokes in time, and no other node may be watching them. A member
@@ -487,6 +490,55 @@ void Neighbours::look_for_current_member() {
   if (current.empty()) return;
   giver_ = current[prng_.below(current.size())];
   visited_.insert_or_assign(giver_, instant() + limits::neighbour_timeout);
+  must_update_ = true;
+}
+
+// Writes that ask for two sites need a link that leaves the site, and the rings may give none.
+void Neighbours::look_for_other_site() {
+  if (shared_.options.site.empty() || is_isolated_ || instant() < bridge_due_at_) return;
+  // The links of the rings are still coming up.
+  if (shared_.clock.uptime() < limits::neighbour_timeout) return;
+  const auto is_elsewhere = [this](core::NodeId id) {
+    const auto* const member = members_.members().find(id);
+    return member != nullptr && !member->is_gone() && !member->site.empty() && !is_of_site(id);
+  };
+  const auto takes_writes = [&](core::NodeId id) {
+    namespace condition = membership::condition;
+    constexpr auto refusing = condition::frozen | condition::disk_tight | condition::disk_full;
+    return is_elsewhere(id) && (members_.members().find(id)->condition & refusing) == 0;
+  };
+  // A link with a gap confirms nothing yet, so it cannot replace the bridge.
+  const bool has_other_link = std::ranges::any_of(peers_, [&](const auto& one) {
+    const auto& [id, peer] = one;
+    return id != bridge_ && links_.is_up(id) && (peer.ours.is_wanted || peer.theirs.is_wanted) &&
+           takes_writes(id) && !shared_.rumours.has_gap(id);
+  });
+  if (bridge_) {
+    const bool works = links_.is_up(bridge_) && takes_writes(bridge_);
+    if (works && !has_other_link) return;
+    if (!works) failed_bridges_[bridge_] = instant() + limits::neighbour_skipped_for;
+    bridge_ = {};
+    must_update_ = true;
+  }
+  if (has_other_link) return;
+
+  bridge_due_at_ = instant() + limits::neighbour_timeout;
+  std::erase_if(failed_bridges_, [this](const auto& one) { return instant() >= one.second; });
+  auto candidates = roster_->ids();
+  std::erase_if(candidates, [&](core::NodeId id) {
+    return !is_elsewhere(id) || (!links_.is_up(id) && role_of(id) == Role::spoke);
+  });
+  if (candidates.empty()) return;
+  // The last term spreads the hosts of a site over the candidates.
+  bridge_ = std::ranges::max(candidates, {}, [&](core::NodeId id) {
+    const bool is_promising = links_.is_up(id) || !failed_bridges_.contains(id);
+    return std::tuple{is_promising && takes_writes(id),
+                      links_.is_up(id),
+                      !failed_bridges_.contains(id),
+                      std::ranges::contains(reached_, id),
+                      hubs_.contains(id),
+                      id.value ^ shared_.options.id.value};
+  });
   must_update_ = true;
 }
 

@@ -124,6 +124,7 @@ class Neighbours {
   void close_unwanted();
   void try_dead_member();
   void look_for_current_member();
+  void look_for_other_site();
   void send(core::NodeId peer, StreamBody body);
 
   // neighbours_hubs.cc
@@ -153,11 +154,14 @@ class Neighbours {
   core::Instant
       linked_at_;  // When this node was last seen with a link that leads out, or the start.
   std::set<core::NodeId> dialled_;
-  Deadlines skipped_;   // Unreachable: not chosen.
-  Deadlines lost_;      // Their link was lost: dialled.
-  Deadlines watched_;   // Probed without a link.
-  Deadlines visited_;   // Dialled for a command, or for a try.
-  core::NodeId giver_;  // A current member, while this node and all its neighbours are behind.
+  Deadlines skipped_;    // Unreachable: not chosen.
+  Deadlines lost_;       // Their link was lost: dialled.
+  Deadlines watched_;    // Probed without a link.
+  Deadlines visited_;    // Dialled for a command, or for a try.
+  core::NodeId giver_;   // A current member, while this node and all its neighbours are behind.
+  core::NodeId bridge_;  // A member at another site, while no other link leaves this site.
+  Deadlines failed_bridges_;
+  core::Instant bridge_due_at_{};
   std::optional<core::Instant> next_try_;  // When this node dials a dead member next.
   core::Instant claims_sent_at_{};
   std::map<core::NodeId, core::NodeId> claim_sources_;  // By member: the hub that brought its news.

@@ -97,6 +97,7 @@ void HeartbeatExchange::collect_roots() {
     compare_root(peer, heartbeat);
   if (rumours_.take_has_late()) compare_again();
   neighbours_.is_large() ? send_frontiers(sent_cut_) : ask_for_roots(sent_cut_);
+  if (rumours_.needs_holders() && !shared_.is_frozen()) ask_for_roots_after_gaps(sent_cut_);
   if (frontier_gossip_.is_surveyed(sent_cut_) && sent_cut_.second % 2 == 0) send_frontiers_to_all();
 }
 
@@ -190,6 +191,21 @@ void HeartbeatExchange::ask_for_roots(core::Cut newest) {
   if (newest.second % full_heartbeat_interval == 0 && tracker_.wants_frontiers()) {
     const std::vector<core::NodeId> linked{shared_.links.up().begin(), shared_.links.up().end()};
     if (!linked.empty()) send_full_heartbeat(heartbeats_.pick(linked), cut_reached_by_all(), true);
+  }
+}
+
+// A neighbour that has missed rumours confirms no write until roots were compared. Its datagrams
+// may not arrive here, and a hub sends them to its spokes in turn.
+void HeartbeatExchange::ask_for_roots_after_gaps(core::Cut newest) {
+  const core::Cut since{newest.second - 1};
+  std::size_t asked = 0;
+  for (const auto peer : shared_.links.up()) {
+    if (!shared_.rumours.has_gap(peer) || sessions_.is_stalled(peer)) continue;
+    const auto* const known = heartbeats_.peer(peer);
+    if (known != nullptr && (known->is_frozen || (known->heard && known->heard->cut >= since)))
+      continue;
+    router_.send_frame(peer, gossip::HeartbeatRequest{{peer}, since});
+    if (++asked == core::limits::small_cluster_peers_max) return;
   }
 }
 

@@ -102,6 +102,7 @@ class HeartbeatExchange {
   void send_root(core::Cut cut);
   void send_root_to(core::NodeId peer);
   void ask_for_roots(core::Cut newest);
+  void ask_for_roots_after_gaps(core::Cut newest);
   void ask(HeartbeatRelay::Requests requests);
 
   void with_full_heartbeat(core::Cut cut, std::function<void(gossip::FullHeartbeat)> use);

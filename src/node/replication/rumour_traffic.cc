@@ -198,9 +198,13 @@ void RumourTraffic::on_merged(std::uint64_t arrival) {
 
 void RumourTraffic::on_wait(const LocalWait& wait) {
   waits_.on_wait(wait);
-  if (waits_.size() == 0) return;
+  if (waits_.size() > 0) hurry();
+}
+
+void RumourTraffic::hurry() {
   may_push_ = true;
   for (const auto peer : log_.peers()) {
+    if (!is_awaited(peer)) continue;
     if (auto rumours = log_.hurry(peer)) {
       out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
     }
@@ -311,6 +315,7 @@ void RumourTraffic::warn_of_backlog(core::NodeId peer, Link& link) {
 std::optional<core::Instant> RumourTraffic::next_deadline() const {
   auto earliest = waits_.next_deadline();
   core::take_earlier(earliest, next_run_at_);
+  core::take_earlier(earliest, second_holders_.next_deadline());
   return earliest;
 }
 
@@ -337,6 +342,9 @@ void RumourTraffic::end_turn() {
     next_run_at_.reset();
     may_push_ = true;
   }
+  second_holders_.review(has_news_);
+  // Rumours that have not been sent yet carry the request themselves.
+  if (const auto urgent = second_holders_.take_urgent(); urgent && *urgent < pushed_below_) hurry();
   if (!shared_.is_frozen()) push();
   acknowledge();
   if (!std::exchange(has_news_, false)) return;
@@ -348,6 +356,7 @@ void RumourTraffic::end_turn() {
 
 void RumourTraffic::fill_status(Status& status) const {
   status.rumour_log_bytes = log_.bytes() + forwarding_.bytes();
+  status.rumour_trees = forwarding_.trees().size();
   status.waits = waits_.size();
   if (const auto oldest = log_.oldest_not_held()) {
     const auto age = status.hlc.ms() - std::min(status.hlc.ms(), oldest->ms());
@@ -368,6 +377,7 @@ void RumourTraffic::update_peers() {
   if (peers_version_ == neighbours_.version()) return;
   peers_version_ = neighbours_.version();
   log_.set_peers(neighbours_.receivers());
+  second_holders_.on_members_changed();
   const auto& members = storage_.stability.membership_history();
   std::erase_if(chains_, [&](const auto& one) { return !members.contains(one.first); });
   has_news_ = may_push_ = true;
@@ -424,7 +434,7 @@ std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& 
   }
   // The log does not know what earlier processes have written.
   if (own->follows == core::Hlc{}) own->follows = clock_.first_reading();
-  own->is_awaited = has_waits();
+  own->is_awaited = is_awaited(peer);
   return own;
 }
 

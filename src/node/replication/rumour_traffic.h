@@ -18,6 +18,7 @@
 #include "gossip/rumour_chain.h"
 #include "gossip/rumour_intake.h"
 #include "gossip/send_window.h"
+#include "node/context/second_holders.h"
 #include "node/context/shared.h"
 #include "node/replication/forwarding.h"
 #include "node/replication/lag_meter.h"
@@ -29,11 +30,12 @@ class RumourTraffic {
  public:
   // All outlive this.
   RumourTraffic(Shared& shared, const Neighbours& neighbours, Forwarding& forwarding,
-                const gossip::Heartbeats& heartbeats)
+                const gossip::Heartbeats& heartbeats, SecondHolders& second_holders)
       : shared_{shared},
         neighbours_{neighbours},
         forwarding_{forwarding},
         heartbeats_{heartbeats},
+        second_holders_{second_holders},
         replica_{shared.replica},
         storage_{shared.replica.storage},
         clock_{shared.clock},
@@ -75,7 +77,9 @@ class RumourTraffic {
   bool take_has_late() { return std::exchange(has_late_, false); }
 
   void on_wait(const LocalWait& wait);
-  bool has_waits() const { return waits_.size() > 0; }
+  bool has_waits() const { return waits_.size() > 0 || second_holders_.is_waiting(); }
+  // A client waits for other hosts, or may do so at any moment.
+  bool needs_holders() const { return has_waits() || second_holders_.is_in_use(); }
   void on_cancel(ClientId client) { waits_.on_cancel(client); }
   // Drops a link whose peer has stopped acknowledging. Call it at least once a second.
   void poll();
@@ -115,6 +119,11 @@ class RumourTraffic {
   gossip::RumourChain* chain_of(core::NodeId writer);
   void on_merged(std::uint64_t arrival);
   void update_peers();
+  bool is_awaited(core::NodeId peer) const {
+    return waits_.size() > 0 || second_holders_.awaits(peer);
+  }
+  // Asks the peers for which a client waits to sync the rumours in flight.
+  void hurry();
   void review_gaps();
   void push();
   void push_to(core::NodeId peer, Link& link);
@@ -127,6 +136,7 @@ class RumourTraffic {
   const Neighbours& neighbours_;
   Forwarding& forwarding_;
   const gossip::Heartbeats& heartbeats_;
+  SecondHolders& second_holders_;
   replica::Replica& replica_;
   replica::Storage& storage_;
   replica::Clock& clock_;

@@ -38,13 +38,14 @@ Sessions::Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbe
       rumours_{rumours},
       forwarding_{forwarding},
       proofs_{proofs},
-      reconcile_{{options_.id, options_.repair_bytes_per_second,
-                  std::bind_front(&Neighbours::is_remote_spoke, &neighbours),
-                  std::bind_front(&gossip::Heartbeats::are_alike, &heartbeats)},
-                 storage_.index,
-                 prng},
-      rate_{limits::repair_rate_least, options_.repair_bytes_per_second, limits::repair_rate_most} {
-}
+      reconcile_{
+          {options_.id, options_.repair_bytes_per_second,
+           std::bind_front(&Neighbours::is_remote_spoke, &neighbours),
+           std::bind_front(&gossip::Heartbeats::are_alike, &heartbeats), options_.outline_records},
+          storage_.index,
+          prng},
+      rate_{core::limits::repair_rate_least, options_.repair_bytes_per_second,
+            core::limits::repair_rate_most} {}
 
 void Sessions::on_load(const LoadMeasured& load) {
   if (!options_.is_repair_rate_auto) return;
@@ -286,10 +287,18 @@ void Sessions::perform(reconcile::Send&& send) {
 }
 
 void Sessions::perform(reconcile::List&& list) {
-  storage_.list(list.range, list.options,
-                [this, done = std::move(list.done)](ports::Listing listing) {
-                  answer(done, std::move(listing));
-                });
+  storage_.list(
+      list.range, list.options,
+      [this, want = list.options.want, done = std::move(list.done)](ports::Listing listing) {
+        const auto may_send = [this](const auto& one) {
+          return replica_.writer.may_send(one.record);
+        };
+        if (want == ports::Want::heads || std::ranges::all_of(listing.records, may_send))
+          return answer(done, std::move(listing));
+        storage_.outbox.after_next_sync([this, done, listing = std::move(listing)]() mutable {
+          answer(done, std::move(listing));
+        });
+      });
 }
 
 void Sessions::perform(reconcile::Fetch&& fetch) {
@@ -328,7 +337,11 @@ void Sessions::perform(reconcile::Merge&& merge) {
                           proofs_.on_merged(peer, session, merged);
                           const auto in_vain =
                               static_cast<std::int64_t>(merged.refused - merged.taken);
-                          backoff_.on_spent(peer, in_vain * bytes_of_each, clock_.instant());
+                          // Large values are not sent to a tight disk again, so they must not delay
+                          // the repair that brings their deletes.
+                          constexpr std::int64_t delete_bytes_max = 2 * core::limits::key_bytes_max;
+                          if (!storage_.disk.is_tight() || bytes_of_each <= delete_bytes_max)
+                            backoff_.on_spent(peer, in_vain * bytes_of_each, clock_.instant());
                           if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
                           const auto linked = incomplete_.find(peer);
                           if (linked != incomplete_.end())

@@ -45,7 +45,9 @@ class Sessions {
   std::optional<core::Instant> next_deadline() const { return reconcile_.next_deadline(); }
 
   // The rate limit of the repairs that this node has opened, in bytes a second.
-  std::uint64_t rate() const { return is_slow_ ? limits::repair_rate_least : rate_.per_second(); }
+  std::uint64_t rate() const {
+    return is_slow_ ? core::limits::repair_rate_slow : rate_.per_second();
+  }
   void on_load(const LoadMeasured& load);
   // Holds repairs at the lowest rate, to leave the link and the disk to applications.
   void slow_down(bool is_slow);
@@ -53,6 +55,7 @@ class Sessions {
   void repair_now(core::NodeId peer);
 
   std::size_t open() const { return reconcile_.sessions_open(); }
+  std::size_t batch_bytes() const { return reconcile_.batch_bytes(); }
   // The two nodes have been found equal.
   void on_equal(core::NodeId peer) { backoff_.reset(peer); }
   Obstacle obstacle_of(core::NodeId peer) const { return backoff_.obstacle_of(peer); }

@@ -41,7 +41,7 @@ struct Strings {
     recorder.on_written(key, before, after.head);
     recorder.on_received(key, before.record.head.stamp, after);
     ports::Batch batch;
-    batch.records.push_back({key, {}, after});
+    batch.records.add_write(key, {}, after);
     recorder.end_batch(batch);
     store.write(batch);
   }

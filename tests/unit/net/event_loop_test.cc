@@ -110,6 +110,18 @@ TEST_CASE("the clocks are read once per turn") {
   CHECK(first.wall.ms > 1'600'000'000'000);
 }
 
+TEST_CASE("after a stall, the rest of the turn can have the present time") {
+  EventLoop loop;
+  loop.post([&] {
+    const auto first = loop.now();
+    std::this_thread::sleep_for(60ms);
+    const auto later = loop.recent_now();
+    CHECK(later.instant >= first.instant + 60ms);
+    CHECK(loop.now().instant == later.instant);
+  });
+  loop.run_turn();
+}
+
 TEST_CASE("the longest turn includes work but not waiting") {
   EventLoop loop;
   // A busy machine may stop the process within a turn, but not in each of many.

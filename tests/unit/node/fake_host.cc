@@ -131,7 +131,7 @@ void FakeHost::list_rescued_now(ListKept& effect) {
 
 void FakeHost::write_now(const WriteBatch& batch) {
   store.write(batch.changes);
-  node.handle(Written{batch.batch, batch.changes.records}, now);
+  node.handle(Written{batch.batch}, now);
 }
 
 void FakeHost::perform(Dial& effect) {

@@ -12,6 +12,7 @@
 #include "replica/limits.h"
 #include "support/at_once.h"
 #include "support/records.h"
+#include "support/writes.h"
 
 namespace starling::node::local_calls_test {
 namespace {
@@ -83,7 +84,7 @@ TEST_CASE("a body sees its own changes, and each key is written once, with the l
     return core::Bytes{};
   });
   REQUIRE(host.stalled.size() == 1);
-  const auto& written = host.stalled[0].changes.records;
+  const auto written = starling::testing::writes_of(host.stalled[0].changes);
   REQUIRE(written.size() == 3);
   CHECK(written[0].after.head.expiry_ms == later + 99);
   CHECK(written[0].after.head.is_amended());
@@ -312,7 +313,7 @@ TEST_CASE("while the store takes a batch, further writes share the next one, up 
   host.write_now(host.stalled[0]);
   host.settle();
   REQUIRE(host.stalled.size() == 2);
-  CHECK(host.stalled[1].changes.records.size() == 2);
+  CHECK(host.stalled[1].changes.records.write_count() == 2);
 }
 
 TEST_CASE("writes pause while the store takes much longer than usual, and continue in order") {

@@ -173,7 +173,7 @@ TEST_CASE("power loss leaves a record either on the list or in the store") {
   CHECK_FALSE(place.ask(Act::apply));
   REQUIRE(place.host.stalled.size() == 1);
   const auto& changes = place.host.stalled.front().changes;
-  CHECK(changes.records.size() == 1);
+  CHECK(changes.records.write_count() == 1);
   CHECK(changes.rescues_dropped.size() == 1);
 }
 

@@ -154,6 +154,8 @@ class Draw {
   // Changes fields that do not match others of their message.
   static void mend(auto& message) {
     if constexpr (requires { message.finding; }) mend(message.finding);
+    if constexpr (requires { message.coherence_per_million; })
+      message.coherence_per_million %= 1'000'001;
     if constexpr (requires { message.place %= 2; }) {
       message.place %= std::uint32_t{core::limits::roster_members_max};
     }
