@@ -15,6 +15,7 @@ layer(node)
 layer(policy)
 layer(wire store net views)
 layer(identity)
+layer(anchors)
 layer(transport resp admin config observe)
 layer(app)
 
@@ -22,7 +23,7 @@ layer(app)
 sub_layers(src/reconcile common "initiator responder")
 sub_layers(src/node api context "overlay calls horizon" roster replication "inspect clock")
 sub_layers(src/resp protocol lua dispatch "data server operator")
-sub_layers(tools/starling format copy client commands)
+sub_layers(tools/starling format copy client commands assurance)
 sub_layers(src/replica state write "jobs merge")
 
 # Each foreign library is linked to one folder, and only that folder's sources include it.
@@ -57,6 +58,7 @@ daemon(starlingd src/app/starlingd_main.cc)
 client(starling tools/starling PkgConfig::hiredis PkgConfig::hiredis_ssl PkgConfig::openssl PkgConfig::nlohmann_json
   CLI11::CLI11
   ftxui::component ftxui::dom ftxui::screen)
+samples(starling_cli tools/starling/assurance/samples.h deploy/specs)
 simulator(starling_sim tests/sim)
 suite(property)
 suite(contract)

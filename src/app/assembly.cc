@@ -13,7 +13,12 @@
 
 #include "admin/admin_pages.h"
 #include "admin/http_server.h"
+#include "anchors/tally.h"
+#include "app/anchor_service.h"
+#include "app/audit_log.h"
+#include "app/auditor.h"
 #include "app/backup.h"
+#include "app/coherence_log.h"
 #include "app/driver.h"
 #include "app/fleet_policy.h"
 #include "app/identity.h"
@@ -41,6 +46,7 @@
 #include "transport/datagrams.h"
 #include "transport/link_pool.h"
 #include "views/findings.h"
+#include "views/pairs.h"
 #include "views/report_json.h"
 #include "views/rules_json.h"
 
@@ -54,6 +60,10 @@ using namespace std::chrono_literals;
 constexpr std::size_t worker_threads = 4;
 constexpr std::size_t worker_jobs_max = 2 * core::limits::pending_operations_max;
 constexpr std::size_t handshake_jobs_max = 256;
+// Of anchors. A report must fit into one reply, and each anchor vouches for the earlier ones.
+constexpr std::size_t reported_signature_bytes_max = 1024 * 1024;
+// Room for all entries that the audit log keeps in memory.
+constexpr std::uint64_t last_audit_bytes_max = 1024 * 1024;
 constexpr core::Duration housekeeping_interval = 1s;
 constexpr core::Duration load_interval = 100ms;
 constexpr core::Duration tight_disk_interval = 100ms;
@@ -111,6 +121,10 @@ struct Assembly::Inside {
   core::Result<void> open_clients();
   core::Result<void> open_admin();
   void make_node();
+  core::Result<void> begin_rules();
+  // These answer a guarded command that lacks its permit, and then return true.
+  bool lacks_permit(const std::string& command, const node::OnReply& answer) const;
+  bool lacks_permit(const node::Event& event) const;
   Outlets outlets();
   void introduce();
 
@@ -138,11 +152,22 @@ struct Assembly::Inside {
   core::WallTime time_of_history() const {
     return node->is_clock_trusted() ? loop.now().wall : core::WallTime{};
   }
+  void write_audit() {
+    coherence_log.save(node->coherence(), loop.now().instant, is_draining, *audit);
+    if (!is_backup_reader)
+      audit->on_time(loop.now().instant, time_of_history(), !has_room_for_audit());
+  }
+  // The reserve of a full disk is for deletes. The log takes from it only before a stop.
+  bool has_room_for_audit() const {
+    return !node->disk().is_full() ||
+           (is_draining && out_of_room_at < probed_at &&
+            node->status(loop.now()).disk_free_bytes >= last_audit_bytes_max);
+  }
   void continue_stop();
   void notice(const core::Notice& what);
   views::Measurements measure() const;
   std::string look();  // At the monitor.
-  void report(const node::OnReply& answer, std::size_t minutes);
+  void report(const node::OnReply& answer, std::size_t minutes, bool is_full);
   // Where peers reach this node, the best address first; empty: this host has none yet.
   struct PeerAddress {
     std::string text;
@@ -162,7 +187,7 @@ struct Assembly::Inside {
   wire::Hello hello() const;
   void invite(const node::OnReply& answer, const resp::InvitationRequest& request);
   void follow_roster();
-  void end_restore_with(node::LocalAdmin& request);
+  void end_restore(node::LocalAdmin request);
   void join_unless_member(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
                           resp::JoinOptions options);
   void join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
@@ -204,20 +229,25 @@ struct Assembly::Inside {
   Supervisor supervisor;
   std::vector<std::unique_ptr<net::SignalWatch>> signals;
   std::unique_ptr<net::Timer> housekeeping;
-  std::unique_ptr<net::Timer> load_meter;  // Runs while the node repairs.
+  std::unique_ptr<net::Timer> load_meter;  // Runs during repairs and passes for anchors.
   std::unique_ptr<net::Timer> disk_meter;  // Runs while the disk is nearly full.
   core::Instant space_rests_until{};
   std::uint64_t stale_seen = 0;  // See DiskUse::stale.
   std::uint64_t times_freed = 0;
   core::Duration longest_turn{};  // Since the last scrape, up to the last look.
   std::uint64_t commands_seen = 0;
+  std::optional<core::Duration> turn_in_repair;
 
   Monitor monitor{
       {[this](node::Event event) { driver->deliver(std::move(event)); },
        [this](core::BytesView key, std::size_t parts) { return node->place_of(key, parts); },
        [this] { return loop.now(); }}};
+  std::unique_ptr<AuditLog> audit;
+  CoherenceLog coherence_log;
   std::unique_ptr<FleetPolicy> rules;
+  std::unique_ptr<AnchorService> anchoring;
   std::vector<PeerAddress> addresses = peer_addresses();  // As at the last look.
+  std::unique_ptr<Auditor> auditor;
   PeerAddress told = best_address();
   core::Instant probed_at;
   std::pair<std::uint64_t, std::uint32_t> roster_seen;  // Its two hashes, at the last copy.
@@ -231,6 +261,7 @@ struct Assembly::Inside {
   bool is_mended = false;  // This start has repaired the store.
   std::size_t files_in_quarantine = 0;
   bool is_backing_up = false;
+  bool is_reporting = false;
   bool has_left = false;  // The node has told its peers that it leaves, and has synced.
   core::Instant stop_deadline;
 };
@@ -281,6 +312,9 @@ core::Result<void> Assembly::Inside::open_and_recall() {
   auto recalled = recall_identity(*store);
   if (!recalled) return std::unexpected(recalled.error());
   identity = std::move(*recalled);
+  auto coherence = coherence_log.load(*store->snapshot());
+  if (!coherence) return std::unexpected(coherence.error());
+  identity.persisted.coherence = *std::move(coherence);
   return {};
 }
 
@@ -415,6 +449,7 @@ void Assembly::Inside::invite(const node::OnReply& answer, const resp::Invitatio
   auto& invitations = secure_peers->invitations();
   if (request.act == Act::list) return invitations.list(done);
   if (request.act == Act::revoke) return invitations.revoke(request.id, done);
+  if (lacks_permit("invite", answer)) return;
   std::vector<std::string> texts;
   for (const auto& address : addresses) texts.push_back(address.text);
   invitations.make(request.uses, request.valid_for, std::move(texts), done);
@@ -435,16 +470,19 @@ void Assembly::Inside::follow_roster() {
 }
 
 // On a restored node, `starling adopt` declares all other members lost.
-void Assembly::Inside::end_restore_with(node::LocalAdmin& request) {
-  if (request.act != node::LocalAdmin::Act::adopt || !secure_peers->credentials().restored_from)
-    return;
+void Assembly::Inside::end_restore(node::LocalAdmin request) {
+  const auto answer = request.reply_to.answer;
   request.is_restored = true;
-  request.reply_to.answer = [this, answer = request.reply_to.answer](const node::LocalReply&) {
+  request.reply_to.answer = [this, answer](const node::LocalReply&) {
     if (auto begun = secure_peers->begin_new_cluster(); !begun) return give_up(begun.error());
     notice({core::Severity::warning, "adopt",
             "the operator has declared all other members lost: this node begins a new cluster"});
     answer(node::Adopted{true});
   };
+  rules->remove_unapproved(true, [this, request, answer](const node::AdminResult& said) {
+    if (!said.is_done) return answer(said);
+    driver->deliver(request);
+  });
 }
 
 // A script may repeat its join. Only the inviting member knows whether it has forgotten this node:
@@ -491,10 +529,20 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
   }
   secure_peers->join(
       invitation, hello(), prng.fork("join"), inviter_wait,
-      [this, reply_to, refuse, is_return, options,
+      [this, reply_to, refuse, is_return, options, cluster = invitation.cluster,
        inviter_key = invitation.key](core::Result<SecurePeers::Joined> joined) {
         if (!joined) return refuse(joined.error().detail);
         auto& [key, welcome, address] = *joined;
+        const auto hash = rules->votes().hash_after_join(cluster, welcome.decision);
+        if (!hash.starts_with(options.decision)) {
+          secure_peers->abandon_join();
+          return refuse("this node has not joined, because it would follow " +
+                        (hash.empty() ? "no decision" : "the decision " + hash) +
+                        (is_return && rules->votes().followed()
+                             ? ", which it has kept: join without --voters, then type starling "
+                               "voters trust HASH"
+                             : ": compare starling voters on a member that you trust"));
+        }
         auto watched = reply_to;
         watched.answer = [this, answer = reply_to.answer](node::LocalReply reply) {
           const auto& [is_done, text] = std::get<node::AdminResult>(reply);
@@ -534,6 +582,7 @@ void Assembly::Inside::make_node() {
   options.cluster_secret = secret;
   options.cut_sums_bytes_max = std::min(options.cut_sums_bytes_max, memory.settling);
   options.recent_records_bytes = memory.records;
+  options.stored_keys_bytes = memory.records / 6;
   // The commands of a longer script need more work, too.
   options.call_work_max = std::max(options.call_work_max, settings.resp.script_steps / 2);
   options.is_repair_rate_auto = settings.peers.repair_bytes_per_second == 0;
@@ -543,6 +592,8 @@ void Assembly::Inside::make_node() {
   options.sketch_cells = settings.peers.sketch_cells;
   options.links = settings.peers.links;
   options.site = settings.peers.site;
+  options.pairs = {settings.resp.ack, std::chrono::milliseconds{settings.resp.ack_timeout_ms},
+                   settings.resp.answers_alone};
   options.role = settings.peers.role;
   options.release = version;
   options.conflict_alarm = settings.conflict_alarm;
@@ -556,13 +607,52 @@ void Assembly::Inside::make_node() {
   identity.persisted = {};  // The node has copied it; free the memory.
   secure_peers->follow(*node, [this](const core::Notice& what) { notice(what); });
   driver = std::make_unique<Driver>(loop, *workers, *store, *node, outlets());
+  audit = std::make_unique<AuditLog>(*workers, *store,
+                                     [this](const core::Error& error) { give_up(error); });
   rules = std::make_unique<FleetPolicy>(
-      *workers, *store, version,
-      FleetPolicy::Callbacks{[this](node::Event event) { driver->deliver(std::move(event)); },
-                             secure_peers->credentials().key,
-                             [this](const core::Notice& what) { notice(what); },
-                             [this] { return store->drop_history_and_journal(); }});
+      *workers, *store, *audit, version,
+      FleetPolicy::Callbacks{
+          [this](node::Event event) { driver->deliver(std::move(event)); },
+          secure_peers->credentials().key, [this](const core::Notice& what) { notice(what); },
+          [this] { return store->drop_history_and_journal(); }, [this] { return measure(); },
+          [this] { return loop.now(); }, [this] { return secure_peers->cluster_of_data(); },
+          [this] { return !is_backup_reader && !node->disk().is_full(); },
+          [this](const core::Error& error) { give_up(error); }});
   monitor.show_rules(rules->enforcer());
+  auditor = std::make_unique<Auditor>(*audit, rules->enforcer());
+  anchoring = std::make_unique<AnchorService>(
+      AnchorService::Parts{loop, *store, *node, *secure_peers, settings, *audit,
+                           [this](node::Event event) { driver->deliver(std::move(event)); },
+                           [this](const core::Error& error) { give_up(error); }});
+}
+
+core::Result<void> Assembly::Inside::begin_rules() {
+  const auto welcomed = next_decision(settings.data_dir);
+  if (!welcomed) return std::unexpected(welcomed.error());
+  if (auto begun = rules->begin(loop.now(), identity.id, *welcomed); !begun) return begun;
+  secure_peers->offer([this] {
+    const auto& decision = rules->votes().followed();
+    return decision ? decision->record() : core::Bytes{};
+  });
+  return set_next_decision(settings.data_dir, "");
+}
+
+bool Assembly::Inside::lacks_permit(const std::string& command, const node::OnReply& answer) const {
+  // A restored node has no link over which a permit could come.
+  if (secure_peers->credentials().restored_from) return false;
+  const auto why = rules->votes().refusal_of(command, identity.id, loop.now().wall);
+  if (why) answer(node::AdminResult{false, *why});
+  return why.has_value();
+}
+
+bool Assembly::Inside::lacks_permit(const node::Event& event) const {
+  if (const auto* forget = std::get_if<node::LocalForget>(&event))
+    return lacks_permit("forget " + forget->member, forget->reply_to.answer);
+  if (const auto* meet = std::get_if<node::LocalMeet>(&event))
+    return lacks_permit("meet " + meet->address, meet->reply_to.answer);
+  const auto* order = std::get_if<node::LocalAdmin>(&event);
+  return order != nullptr && order->act == node::LocalAdmin::Act::adopt &&
+         lacks_permit("adopt", order->reply_to.answer);
 }
 
 core::Result<void> Assembly::Inside::open_peers() {
@@ -600,6 +690,7 @@ resp::RespSettings Assembly::Inside::resp_settings() const {
   options.clients_max = std::min(settings.resp.clients_max, descriptors.clients_served());
   options.sockets_max = descriptors.clients;
   options.ack = settings.resp.ack;
+  options.has_site = !settings.peers.site.empty();
   options.password = settings.resp.password;
   options.allow_flush = settings.resp.allow_flush;
   options.trusts_clients = settings.resp.insecure_clients;
@@ -637,9 +728,12 @@ core::Result<void> Assembly::Inside::open_clients() {
       loop, resp_settings(),
       resp::World{
           [this](node::Event event) {
+            if (lacks_permit(event)) return;
             const bool makes_room = std::holds_alternative<node::ClientsHold>(event);
-            if (auto* const request = std::get_if<node::LocalAdmin>(&event))
-              end_restore_with(*request);
+            const auto* const request = std::get_if<node::LocalAdmin>(&event);
+            if (request != nullptr && request->act == node::LocalAdmin::Act::adopt &&
+                secure_peers->credentials().restored_from)
+              return end_restore(*request);
             driver->deliver(std::move(event));
             // Large buffers do not fit into the gaps that small records leave.
             if (makes_room) return_memory_now();
@@ -660,13 +754,21 @@ core::Result<void> Assembly::Inside::open_clients() {
             return views::rules_json(rules->documents(), rules->enforcer(),
                                      node->status(loop.now()), loop.now());
           },
+          [this](const node::OnReply& answer, const policy::AnchorRequest& request) {
+            anchoring->answer(answer, request);
+          },
           [this](const node::OnReply& answer, policy::Action order, const std::string& text) {
             rules->carry_out(order, text, loop.now(), answer);
           },
           [this]() -> const policy::Documents& { return rules->documents(); },
-          [this](const node::OnReply& answer, std::size_t minutes) { report(answer, minutes); },
+          [this](const node::OnReply& answer, std::size_t minutes, bool is_full) {
+            report(answer, minutes, is_full);
+          },
           [this](auto... record) { node->prefetch(record...); },
-          [this](node::LocalCall& call) { return node->run(call, loop.now()); }});
+          [this](node::LocalCall& call) { return node->run(call, loop.now()); },
+          [this](const node::OnReply& answer, policy::VoteOrder order) {
+            rules->vote(std::move(order), answer);
+          }});
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
   if (auto made = open_client_tls(); !made) return made;
   for (const auto& address : settings.resp.listen) {
@@ -827,7 +929,12 @@ void Assembly::Inside::introduce() {
   if (secure_peers->credentials().restored_from) {
     notice({core::Severity::warning, "start",
             std::string{"this node was restored from a backup: "} + views::restored_advice});
+    audit->add({policy::AuditKind::event, loop.now().wall, "restore",
+                "this node was restored from a backup: the entries up to that backup are those of "
+                "the node that made it"});
   }
+  if (auto begun = auditor->begin(*store->snapshot(), loop.now().wall); !begun)
+    give_up(begun.error());
   driver->start();
   // Without a measurement, the node would take values for which a full disk has no room.
   if (!is_backup_reader) report_disk(store->measure_disk());
@@ -890,6 +997,7 @@ void Assembly::Inside::on_signal() {
   is_draining = true;
   stop_deadline = loop.now().instant + stop_timeout;
   supervisor.stopping();
+  auditor->note_hour();
   notice({core::Severity::info, "stop",
           "stopping after the running commands; a second signal stops at once"});
   clients->drain();
@@ -958,7 +1066,8 @@ void Assembly::Inside::continue_stop() {
     driver->deliver(node::LocalAdmin{{{}, leave}, node::LocalAdmin::Act::stop});
     return housekeeping->arm(loop.now().instant + 10ms);
   }
-  const bool is_sent = links->queued_bytes() == 0;
+  write_audit();
+  const bool is_sent = links->queued_bytes() == 0 && !audit->is_writing();
   if (is_sent || is_late) return loop.stop();
   housekeeping->arm(loop.now().instant + 10ms);
 }
@@ -973,12 +1082,15 @@ void Assembly::Inside::housekeep() {
   const auto& status = measured.node;
   monitor.on_time(measured, loop.now());
   rules->on_time(measured, loop.now());
+  auditor->on_time(measured, loop.now());
+  write_audit();
   if (status.is_ready && !std::exchange(was_ready, true)) {
     supervisor.ready();
     notice({core::Severity::info, "start", "ready to serve clients"});
   }
   const auto equal = std::ranges::count_if(status.members, &node::MemberStatus::is_equal);
-  if (node->is_repairing()) measure_load();
+  if (!is_backup_reader) anchoring->on_time(rules->enforcer(), status);
+  if (node->is_repairing() || anchoring->is_passing()) measure_load();
   supervisor.status("equal with " + std::to_string(equal) + " of " +
                     std::to_string(status.members.size() - 1) + " peers");
   if (is_alive()) {
@@ -989,10 +1101,16 @@ void Assembly::Inside::housekeep() {
 
 void Assembly::Inside::measure_load() {
   const auto commands = clients->statistics().commands;
-  driver->deliver(node::LoadMeasured{
+  const node::LoadMeasured load{
       .longest_turn = look_at_turns(),
-      .has_clients = commands - std::exchange(commands_seen, commands) >= commands_of_clients_min});
-  if (node->is_repairing()) load_meter->arm(loop.now().instant + load_interval);
+      .has_clients = commands - std::exchange(commands_seen, commands) >= commands_of_clients_min};
+  anchoring->on_load(load);
+  if (node->is_repairing()) {
+    turn_in_repair = load.longest_turn;
+    driver->deliver(load);
+  }
+  if (node->is_repairing() || anchoring->is_passing())
+    load_meter->arm(loop.now().instant + load_interval);
 }
 
 // The longest turn of the loop since the last call.
@@ -1099,7 +1217,10 @@ views::Measurements Assembly::Inside::measure() const {
   if (admin) daemon.http_refused = admin->refused();
   daemon.certificate_ends = certificate_ends;
   daemon.uncertified_address = uncertified_address;
-  if (rules) daemon.rules_score = rules->score();
+  daemon.checks[policy::Check::pairs] = views::coherence_check(measured.node.pairs);
+  daemon.pairs = monitor.pairs();
+  if (rules) daemon.rules_score = rules->score(measured.node.uptime);
+  rules->votes().fill(measured, rules->documents());
   const auto counted = links->counters();
   const auto sent = datagrams ? datagrams->counters() : transport::DatagramCounters{};
   daemon.peer_bytes = {counted.bytes_in + sent.bytes_in, counted.bytes_out + sent.bytes_out};
@@ -1124,22 +1245,53 @@ views::Measurements Assembly::Inside::measure() const {
   daemon.memory_bytes = settings.memory_bytes;
   daemon.memory_parts = memory.parts();
   daemon.log_lines_dropped = log.dropped();
+  anchoring->measure(daemon);
+  daemon.is_repair_rate_set = settings.peers.repair_bytes_per_second > 0;
+  daemon.is_repair_slowed = rules->enforcer().must_slow_repair();
+  daemon.turn_in_repair = turn_in_repair;
+  auditor->fill(measured);
   return measured;
 }
 
-void Assembly::Inside::report(const node::OnReply& answer, std::size_t minutes) {
+void Assembly::Inside::report(const node::OnReply& answer, std::size_t minutes, bool is_full) {
+  if (std::exchange(is_reporting, true))
+    return answer(node::AdminResult{false, "another report is being made, try again"});
+  const auto on_made = [this, answer](node::LocalReply reply) {
+    is_reporting = false;
+    answer(std::move(reply));
+  };
   const auto measured = measure();
-  auto text = views::report_json({.measured = measured,
-                                  .history = monitor.history(),
-                                  .documents = rules->documents(),
-                                  .enforcer = rules->enforcer()},
-                                 minutes, loop.now());
-  answer_from_worker(answer, [text = std::move(text), key = secure_peers->credentials().key] {
-    const auto signature = key.sign(text, views::report_use);
-    if (!signature) return node::AdminResult{false, signature.error().detail};
-    return node::AdminResult{true,
-                             text + "\n" + views::signature_json(key.public_key(), *signature)};
-  });
+  const auto begun = views::begin_report({.measured = measured,
+                                          .history = monitor.history(),
+                                          .documents = rules->documents(),
+                                          .enforcer = rules->enforcer()},
+                                         minutes, loop.now());
+  const core::WallTime since{loop.now().wall.ms - static_cast<std::int64_t>(minutes) * 60'000};
+  auditor->note_hour();
+  std::map<std::string, std::string> annexes;
+  if (is_full) annexes["decisions"] = rules->votes().decisions_json(measured.node);
+  answer_from_worker(
+      on_made, [=, source = store.get(), snapshot = store->snapshot(),
+                unwritten = audit->unwritten(), key = secure_peers->credentials().key]() mutable {
+        using enum policy::AuditKind;
+        policy::Observations observed;
+        for (const auto kind : {violation, correction, figures, event}) {
+          if (auto read = observed.read(*snapshot, kind, since); !read)
+            return node::AdminResult{false, read.error().detail};
+        }
+        for (const auto& entry : unwritten) observed.add(entry.second);
+        observed.drop_before(since);
+        if (is_full) {
+          auto hours = anchors::signed_hours_since(*source, since, reported_signature_bytes_max);
+          if (!hours) return node::AdminResult{false, hours.error().detail};
+          annexes["anchors"] = *std::move(hours);
+        }
+        const auto text = views::finish_report(begun, observed, annexes);
+        const auto signature = key.sign(text, views::report_use);
+        if (!signature) return node::AdminResult{false, signature.error().detail};
+        return node::AdminResult{true,
+                                 text + "\n" + views::signature_json(key.public_key(), *signature)};
+      });
 }
 
 std::string Assembly::Inside::look() {
@@ -1160,7 +1312,7 @@ core::Result<std::unique_ptr<Assembly>> Assembly::build(config::Surroundings sur
   if (auto opened = inside->open_store(); !opened) return std::unexpected(opened.error());
   inside->make_node();
   if (auto opened = inside->open_peers(); !opened) return std::unexpected(opened.error());
-  inside->rules->begin(inside->loop.now());
+  if (auto begun = inside->begin_rules(); !begun) return std::unexpected(begun.error());
   if (auto opened = inside->open_clients(); !opened) return std::unexpected(opened.error());
   if (auto opened = inside->open_admin(); !opened) return std::unexpected(opened.error());
   return std::make_unique<Assembly>(std::move(inside));

@@ -31,6 +31,7 @@ constexpr auto next_secret_name = "cluster.secret.next";
 constexpr auto joined_name = "joined-with";
 constexpr auto next_joined_name = "joined-with.next";
 constexpr auto restored_name = "restored-from";
+constexpr auto next_decision_name = "decision.next";
 constexpr auto certificate_name = "clients.crt";
 constexpr auto certificate_key_name = "clients.key";
 constexpr std::size_t file_bytes_max = 3 * core::limits::welcome_bytes_max;  // Two rosters fit.
@@ -292,6 +293,22 @@ core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView
   auto noted = write_private(fs::path{data_dir} / next_joined_name, core::to_hex(invitation));
   if (!noted) return noted;
   return write_private(fs::path{data_dir} / next_secret_name, secret);
+}
+
+core::Result<void> set_next_decision(const std::string& data_dir, core::BytesView decision) {
+  const auto path = fs::path{data_dir} / next_decision_name;
+  if (!decision.empty()) return write_private(path, decision);
+  std::error_code error;
+  if (fs::exists(path, error)) fs::remove(path, error);
+  if (error) return core::fail(core::Errc::io, path.string() + ": " + error.message());
+  return {};
+}
+
+core::Result<core::Bytes> next_decision(const std::string& data_dir) {
+  const auto path = fs::path{data_dir} / next_decision_name;
+  if (std::error_code error; !fs::exists(path, error) && !error) return "";
+  return config::read_file(path, core::limits::welcome_bytes_max,
+                           config::Privacy::closed_to_others);
 }
 
 core::Result<void> join_as(ports::Store& store, core::BytesView key, const wire::Welcome& welcome,

@@ -7,6 +7,7 @@
 //   node.key.next, …    what the node changes to; renamed when the store has the hash of that key
 //   invitations         those that this node has made: invitations.h
 //   joined-with         the id of the invitation that this host has used last
+//   decision.next       the decision of the inviter, until the store has it
 //   restored-from       the id of the cluster that a restored store has yet to join
 //   identity.copy       see identity_copy.h
 //   clients.crt, .key   the certificate for applications, if the operator names no other
@@ -57,6 +58,10 @@ using KeyMaker = std::function<core::Result<identity::NodeKey>()>;
 // `make_key` draws the key of a store that has had an id before.
 core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir,
                                              const KeyMaker& make_key = identity::NodeKey::make);
+
+// The decision that the inviter has sent, for the start as a member. Empty: there is none.
+core::Result<void> set_next_decision(const std::string& data_dir, core::BytesView decision);
+core::Result<core::Bytes> next_decision(const std::string& data_dir);
 
 // Removes the secret of a cluster that this node does not join after all.
 void discard_next_secret(const std::string& data_dir);

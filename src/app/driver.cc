@@ -14,7 +14,7 @@ constexpr std::size_t records_written_here_max = 128;
 constexpr std::size_t bytes_written_here_max = 64 * 1024;
 
 bool is_large(const ports::Batch& batch) {
-  return batch.records.size() + batch.removals.size() > records_written_here_max ||
+  return batch.records.write_count() + batch.removals.size() > records_written_here_max ||
          batch.bytes > bytes_written_here_max;
 }
 
@@ -39,7 +39,7 @@ void Driver::start() {
 
 void Driver::report_written() {
   if (auto written = std::exchange(written_, std::nullopt)) {
-    node_.handle(*std::move(written), loop_.now());
+    node_.handle(*written, loop_.now());
   }
 }
 
@@ -66,14 +66,14 @@ void Driver::perform(node::WriteBatch&& effect) {
     const auto outcome = store_.write(effect.changes);
     if (!outcome) return outlets_.give_up(outcome.error());
     if (*outcome == ports::WriteOutcome::written) {
-      return on_written({effect.batch, std::move(effect.changes.records)});
+      return on_written({effect.batch});
     }
   }
   run_on(writer_, [this, effect = std::move(effect)]() mutable -> core::Result<node::Event> {
     if (auto written = write_on_worker(effect.changes); !written) {
       return std::unexpected(written.error());
     }
-    return node::Written{effect.batch, std::move(effect.changes.records)};
+    return node::Written{effect.batch};
   });
 }
 
@@ -86,7 +86,7 @@ core::Result<void> Driver::write_on_worker(const ports::Batch& changes) {
 }
 
 void Driver::on_written(node::Written written) {
-  written_ = std::move(written);
+  written_ = written;
   are_answers_due_ = true;
   outlets_.answers_due({node::Ack::fast, batch_turn_});
 }
@@ -120,7 +120,7 @@ void Driver::run_on(net::WorkerPool& workers, Job job) {
                        jobs_.erase(job_started);
                        if (!*answer) return outlets_.give_up(answer->error());
                        if (auto* const written = std::get_if<node::Written>(&**answer)) {
-                         on_written(std::move(*written));
+                         on_written(*written);
                        } else {
                          deliver(std::move(**answer));
                        }

@@ -54,7 +54,7 @@ class Driver {
   // turn.
   void deliver(node::Event event) {
     report_written();
-    node_.handle(std::move(event), loop_.now());
+    node_.handle(std::move(event), loop_.recent_now());
   }
 
   // The number of batches that the store has delayed.

@@ -5,6 +5,9 @@
 #include <utility>
 #include <variant>
 
+#include "policy/enforcer.h"
+#include "views/pairs.h"
+
 namespace starling::app {
 namespace {
 
@@ -17,6 +20,7 @@ constexpr core::Duration pause_max = 60s;
 // What all comparisons together may transfer.
 constexpr std::uint64_t bytes_per_second = 64 * 1024;
 constexpr core::Duration comparison_timeout = 30s;
+constexpr core::Duration survey_interval = 60s;
 // More keys say nothing more on a strip of 64 cells.
 constexpr std::uint64_t keys_max = 20'000;
 constexpr std::size_t sample_max = 5;
@@ -43,7 +47,9 @@ void Monitor::on_time(const views::Measurements& measured, core::Now now) {
     callbacks_.submit(node::LocalCancel{own_id});
     comparison_.reset();
   }
+  if (pairs_ && now.instant - *surveyed_at_ > 2 * survey_interval) pairs_.reset();
   if (!looked_at_ || now.instant - *looked_at_ > attention || !status.is_ready) return;
+  if (uses_pairs(status)) survey_pairs(now.instant);
   if (!comparison_ && now.instant >= next_comparison_at_) compare_next(status, now);
   const auto conflicts = status.counters.conflicts;
   // An erasure may have hidden those that are shown.
@@ -56,6 +62,26 @@ void Monitor::on_time(const views::Measurements& measured, core::Now now) {
     };
     callbacks_.submit(node::LocalConflicts{{{}, show}, {}, conflicts_max});
   }
+}
+
+bool Monitor::uses_pairs(const node::Status& status) const {
+  const auto checks_pairs = [](const auto& one) {
+    return std::ranges::contains(one.second.specification.rules, policy::Check::pairs,
+                                 &policy::Rule::check);
+  };
+  return status.pairs.is_in_use() ||
+         (sights_.rules != nullptr &&
+          std::ranges::any_of(sights_.rules->standings(), checks_pairs));
+}
+
+void Monitor::survey_pairs(core::Instant now) {
+  if (surveyed_at_ && now - *surveyed_at_ < survey_interval) return;
+  surveyed_at_ = now;
+  const auto show = [this](const node::LocalReply& reply) {
+    const auto* const report = std::get_if<node::MetricsReport>(&reply);
+    pairs_ = report != nullptr ? std::optional{views::fleet_pairs_of(*report)} : std::nullopt;
+  };
+  callbacks_.submit(node::LocalSurvey{{{}, show}});
 }
 
 // The member whose last comparison is the oldest.

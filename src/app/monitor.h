@@ -34,6 +34,9 @@ class Monitor {
   std::string json(const views::Measurements& measured, core::Now now);
   const views::History& history() const { return history_; }
 
+  // None unless there was a survey lately.
+  const std::optional<views::FleetPairs>& pairs() const { return pairs_; }
+
  private:
   struct Comparison {
     core::NodeId peer;
@@ -41,6 +44,8 @@ class Monitor {
     views::Difference found{};
   };
 
+  bool uses_pairs(const node::Status& status) const;
+  void survey_pairs(core::Instant now);
   void compare_next(const node::Status& status, core::Now now);
   void on_compared(const node::LocalReply& reply);
   void take(const diff::Entry& entry);
@@ -54,6 +59,8 @@ class Monitor {
   core::Instant next_comparison_at_{};
   std::uint64_t conflicts_listed_ = 0;  // The number of conflicts when they were last listed.
   bool has_listed_ = false;
+  std::optional<views::FleetPairs> pairs_;
+  std::optional<core::Instant> surveyed_at_;
 };
 
 }

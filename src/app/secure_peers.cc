@@ -90,7 +90,8 @@ void SecurePeers::welcome(core::Bytes pass, core::Bytes joiner_key,
     answer({.refusal = {},
             .secret = credentials_.secret,
             .roster = node_->encoded_roster(),
-            .voucher = *std::move(voucher)});
+            .voucher = *std::move(voucher),
+            .decision = decision_()});
   };
   invitations_->admit(std::move(pass), std::move(joiner_key), std::move(on_voucher));
 }
@@ -146,11 +147,14 @@ void SecurePeers::join(const identity::Invitation& invitation, const wire::Hello
 void SecurePeers::on_welcome(core::Result<wire::Welcome> welcome) {
   if (!welcome) return end_attempt(std::unexpected(welcome.error()));
   auto kept = std::make_shared<core::Result<void>>();  // Filled by the worker.
+  // Copied first: the argument that moves `welcome` may be evaluated before the other.
   auto secret = welcome->secret;
+  auto decision = welcome->decision;
   const bool is_taken = workers_.submit(
-      [this, kept, secret = std::move(secret),
+      [this, kept, secret = std::move(secret), decision = std::move(decision),
        id = identity::id_of_pass(attempt_->invitation.pass)] {
-        *kept = keep_next_secret(data_dir_, secret, id);
+        *kept = set_next_decision(data_dir_, decision);
+        if (*kept) *kept = keep_next_secret(data_dir_, secret, id);
       },
       [this, kept, welcome = *std::move(welcome)]() mutable {
         if (!*kept) return end_attempt(std::unexpected(kept->error()));
@@ -163,6 +167,7 @@ void SecurePeers::on_welcome(core::Result<wire::Welcome> welcome) {
 void SecurePeers::abandon_join() {
   has_joined_ = false;
   discard_next_secret(data_dir_);
+  static_cast<void>(set_next_decision(data_dir_, ""));
 }
 
 void SecurePeers::end_attempt(core::Result<Joined> outcome) {

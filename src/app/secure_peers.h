@@ -38,6 +38,8 @@ class SecurePeers {
   // From now on the roster of `node` decides who may link. Called before links are made; the node
   // outlives them.
   void follow(const node::Node& node, Invitations::OnNotice on_notice);
+  // Hosts that join get the record that `decision` returns.
+  void offer(std::function<core::Bytes()> decision) { decision_ = std::move(decision); }
   const transport::Security& security() const { return security_; }
   transport::SealedChannels& channels() { return channels_; }
 
@@ -94,6 +96,7 @@ class SecurePeers {
   transport::SealedChannels channels_;
   transport::Security security_;
   const node::Node* node_ = nullptr;
+  std::function<core::Bytes()> decision_ = [] { return core::Bytes{}; };
   std::unique_ptr<Invitations> invitations_;
   std::unique_ptr<Attempt> attempt_;  // The running attempt to join another cluster.
   bool has_joined_ = false;           // The process is about to restart as a member of it.

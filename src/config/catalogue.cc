@@ -133,6 +133,12 @@ constexpr std::array table{
           return value.text == "0" ||
                  put_between(parse_size(value.text), MiB, TiB, to.history_bytes);
         }},
+    Setting{"", "anchor_seconds", Shape::number, "3600", "a whole number (2 to 3600)",
+            "For tests and demonstrations: the length of the hour between two anchors. It must be "
+            "equal on all members",
+            [](const Written& value, Settings& to) {
+              return put_between(parse_number(value.text), 2, 3600, to.anchor_seconds);
+            }},
     Setting{"", "conflict_alarm", Shape::number, "100",
             "a whole number (1 to 1000000), or 0 for never",
             "Warn when an hour has this many conflicts; 0 turns the warning off",
@@ -155,11 +161,28 @@ constexpr std::array table{
         "a list of addresses with ports, such as [\"127.0.0.1:7379\"]",
         "TCP addresses for Redis clients",
         [](const Written& value, Settings& to) { return put_addresses(value, to.resp.listen); }},
-    Setting{"resp", "ack", Shape::text, "fast", "\"fast\" or \"durable\"",
-            "When a write is acknowledged: written to the log (fast) or synced to disk (durable)",
+    Setting{"resp", "ack", Shape::text, "fast", "\"fast\", \"durable\", \"2\" or \"2 sites\"",
+            "When a write is acknowledged: written to the log (fast), synced to disk (durable), or "
+            "synced on two hosts (2) or at two sites (2 sites)",
             [](const Written& value, Settings& to) {
-              return put_choice(value, {{"fast", node::Ack::fast}, {"durable", node::Ack::durable}},
-                                to.resp.ack);
+              using enum node::Ack;
+              return put_choice(
+                  value,
+                  {{"fast", fast}, {"durable", durable}, {"2", two_hosts}, {"2 sites", two_sites}},
+                  to.resp.ack);
+            }},
+    Setting{"resp", "ack_timeout", Shape::text, "1s", "a time from 100ms to 10s, such as \"1s\"",
+            "How long a write waits for a second host",
+            [](const Written& value, Settings& to) {
+              return put_between(parse_milliseconds(value.text), 100, 10'000,
+                                 to.resp.ack_timeout_ms);
+            }},
+    Setting{"resp", "ack_alone", Shape::text, "refuse", "\"refuse\" or \"answer\"",
+            "While no second host confirms writes that ask for one: refuse them, or answer as with "
+            "durable and raise an alarm",
+            [](const Written& value, Settings& to) {
+              return put_choice(value, {{"refuse", false}, {"answer", true}},
+                                to.resp.answers_alone);
             }},
     Setting{"resp", "value_max", Shape::text, "1MiB", "a size from 1KiB to 16MiB, such as \"1MiB\"",
             "Largest value that a client may write",

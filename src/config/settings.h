@@ -23,6 +23,8 @@ struct RespOptions {
   unsigned socket_mode = 0;
   std::vector<net::SocketAddress> listen;
   node::Ack ack = node::Ack::fast;
+  std::size_t ack_timeout_ms = 0;
+  bool answers_alone = false;
   std::size_t value_bytes_max = 0;
   std::size_t clients_max = 0;
   std::uint64_t script_steps = 0;
@@ -69,6 +71,7 @@ struct Settings {
   std::size_t disk_full_bytes = 0;  // This and the next: free space; 0: what the store needs.
   std::size_t disk_tight_bytes = 0;
   std::size_t history_bytes = 0;  // 0: off.
+  std::size_t anchor_seconds = 0;
   RespOptions resp;
   AdminOptions admin;
   PeerOptions peers;

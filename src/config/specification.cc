@@ -4,11 +4,13 @@
 #include <cmath>
 #include <cstdlib>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "config/file_parser.h"
 #include "config/nearest.h"
 #include "config/values.h"
+#include "policy/anchors.h"
 
 namespace starling::config {
 namespace {
@@ -64,6 +66,14 @@ class Reader {
     if (made_.rules.empty()) {
       return core::fail(core::Errc::bad_setting, file + ": it has no check, such as [check.clock]");
     }
+    if (const auto& anchors = made_.anchors;
+        anchors &&
+        (anchors->prefixes.empty() || anchors->witnesses.empty() || anchors->since == 0)) {
+      return core::fail(core::Errc::bad_setting,
+                        file +
+                            ": [anchors] needs prefixes, witnesses and since; starling anchors "
+                            "start --dry-run writes them");
+    }
     return std::move(made_);
   }
 
@@ -81,8 +91,9 @@ class Reader {
   core::Result<void> take(const Assignment& at) {
     if (at.section.empty()) return take_head(at);
     if (at.section == "correct") return take_correct(at);
+    if (at.section == "anchors") return take_anchors(at);
     if (at.section.starts_with(check_section)) return take_check(at);
-    return wrong(at, "no such section; there are [check.NAME] and [correct]");
+    return wrong(at, "no such section; there are [check.NAME], [correct] and [anchors]");
   }
 
   core::Result<void> take_head(const Assignment& at) {
@@ -110,8 +121,9 @@ class Reader {
       }
       made_.threshold = static_cast<std::uint64_t>(std::lround(share * 1000));
     } else if (at.key == "approval") {
-      if (text == "vote") return wrong(at, "votes are not available yet; write \"operator\"");
-      if (text != "operator") return wrong(at, "it must be \"operator\"");
+      made_.needs_vote = text == "vote";
+      if (!made_.needs_vote && text != "operator")
+        return wrong(at, R"(it must be "operator" or "vote")");
     } else {
       return unknown(at, {"id", "version", "threshold", "approval"});
     }
@@ -122,6 +134,39 @@ class Reader {
     if (at.key != "dry_run") return unknown(at, {"dry_run"});
     if (at.value.shape != Shape::boolean) return wrong(at, "it must be true or false");
     made_.is_dry_run = at.value.text == "true";
+    return {};
+  }
+
+  core::Result<void> take_anchors(const Assignment& at) {
+    const auto& [shape, text, items] = at.value;
+    auto& anchors = made_.anchors ? *made_.anchors : made_.anchors.emplace();
+    if (at.key == "prefixes") {
+      const auto is_long = [](const std::string& one) {
+        return one.size() > policy::anchored_prefix_bytes_max;
+      };
+      if (items.empty() || items.size() > policy::anchored_prefixes_max ||
+          std::ranges::any_of(items, is_long))
+        return wrong(at, "it must be a list of 1 to 16 texts of at most 64 bytes");
+      anchors.prefixes = items;
+    } else if (at.key == "witnesses") {
+      if (items.size() < policy::witnesses_min || items.size() > policy::witnesses_max ||
+          !std::ranges::all_of(items, policy::is_hash_text) ||
+          std::set(items.begin(), items.end()).size() < items.size())
+        return wrong(at,
+                     "it must be a list of the keys of 2 to 5 different members; starling anchors "
+                     "start --dry-run writes them");
+      anchors.witnesses = items;
+    } else if (at.key == "since") {
+      anchors.since = shape == Shape::number ? parse_number(text).value_or(0) : 0;
+      if (anchors.since == 0 || anchors.since >= core::Hlc::ms_max / 1000)
+        return wrong(at, "it must be a time in seconds, as date +%s prints it");
+    } else if (at.key == "verification") {
+      if (text != "witnesses" && text != "maximum")
+        return wrong(at, "it must be \"witnesses\" or \"maximum\"");
+      anchors.is_verified_by_all = text == "maximum";
+    } else if (!at.key.empty()) {
+      return unknown(at, {"prefixes", "witnesses", "since", "verification"});
+    }
     return {};
   }
 
@@ -144,6 +189,9 @@ class Reader {
   }
 
   static core::Result<void> take_rule(const Assignment& at, const CheckKind& kind, Rule& rule) {
+    // Release 0.2 had this bound, but never made the check. Its documents get the default.
+    if (kind.check == policy::Check::pairs && at.key == "max" && at.value.shape == Shape::number)
+      return {};
     const std::string bound = kind.has_least ? "min" : "max";
     if (at.key == bound) {
       const auto value = parse_bound(at.value, kind.unit);

@@ -53,6 +53,10 @@ class Validation {
                         std::to_string(value_bytes_max >> 10) +
                         " KiB: a value is in memory several times while it is written or read");
     }
+    if (resp.ack == node::Ack::two_sites && settings_.peers.site.empty()) {
+      return broken("resp", "ack",
+                    "\"2 sites\" needs the site of this host: set [peers] site, or ack = \"2\"");
+    }
     if (!resp.password_file.empty()) {
       auto password = read_password(resp.password_file);
       if (!password) return broken("resp", "password_file", password.error().detail);

@@ -13,13 +13,6 @@ namespace {
 using membership::MemberState;
 using node::MemberStatus;
 
-// A measured value; none: not known.
-struct Measured {
-  std::optional<std::int64_t> value;
-  std::string about{};  // "to edge-d"
-  core::NodeId member{};
-};
-
 std::int64_t ms_of(core::Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
@@ -60,6 +53,7 @@ Measured worst(const node::Status& node, Measure measure) {
 }
 
 Measured measure(Check check, const Facts& facts) {
+  if (const auto given = facts.given.find(check); given != facts.given.end()) return given->second;
   const auto& node = facts.node;
   switch (check) {
     case Check::staleness:
@@ -77,7 +71,7 @@ Measured measure(Check check, const Facts& facts) {
       if (!facts.damage_last_hour) return {};
       return {static_cast<std::int64_t>(*facts.damage_last_hour)};
     case Check::scrub:
-      if (!node.scrubbed_ago) return {};
+      if (!node.scrubbed_ago) return {std::nullopt, "no pass has ended since the start"};
       return {ms_of(*node.scrubbed_ago)};
     case Check::horizon:
       if (!node.held_by) return {0};
@@ -96,6 +90,8 @@ Measured measure(Check check, const Facts& facts) {
       return {static_cast<std::int64_t>(node.conflicts_last_hour)};
     case Check::history:
     case Check::pairs:
+    case Check::voters:
+    case Check::anchors:
       return {};
   }
   return {};
@@ -118,13 +114,11 @@ Measured measure_member(Check check, const Facts& facts, const MemberStatus& mem
 CheckFinding finding_of(const Rule& rule, const Measured& measured) {
   const auto& kind = kind_of(rule.check);
   if (!measured.value) {
-    return {rule.check,
-            Result::unknown,
-            is_available(rule.check) ? "not known" : "not available in this version",
-            {}};
+    return {rule.check, Result::unknown, measured.about.empty() ? "not known" : measured.about, {}};
   }
   const auto value = *measured.value;
-  const bool is_good = kind.has_least ? value >= rule.bound : value <= rule.bound;
+  const bool is_good =
+      measured.is_enough || (kind.has_least ? value >= rule.bound : value <= rule.bound);
   return {rule.check, is_good ? Result::pass : Result::fail,
           text_of(value, kind.unit) + (measured.about.empty() ? "" : " " + measured.about) +
               (kind.has_least ? "; at least " : "; at most ") + text_of(rule.bound, kind.unit),
@@ -147,15 +141,26 @@ Compliance judge_by(const Specification& specification, Measure measure_check) {
   std::uint64_t passed = 0;
   for (const auto& rule : specification.rules) {
     auto finding = finding_of(rule, measure_check(rule.check));
-    if (is_available(rule.check)) all += rule.weight;
+    all += rule.weight;
     if (finding.result != Result::unknown) known += rule.weight;
     if (finding.result == Result::pass) passed += rule.weight;
     compliance.findings.push_back(std::move(finding));
   }
-  if (known > 0 && known * 2 >= all) compliance.score = passed * 1000 / known;
+  if (known == 0 || known * 2 < all) return compliance;
+  compliance.score = passed * 1000 / known;
+  compliance.proven = passed * 1000 / all;
   return compliance;
 }
 
+}
+
+bool Compliance::is_incomplete() const {
+  return !score || std::ranges::contains(findings, Result::unknown, &CheckFinding::result);
+}
+
+Result Compliance::result(std::uint64_t threshold) const {
+  if (score && *score < threshold) return Result::fail;
+  return is_incomplete() ? Result::unknown : Result::pass;
 }
 
 CheckFinding judge(Check check, const Facts& facts) {

@@ -3,6 +3,7 @@
 // also evaluates other members, as far as this node has the facts.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -15,6 +16,13 @@ namespace starling::policy {
 
 enum class Result : std::uint8_t { pass, fail, unknown };
 
+struct Measured {
+  std::optional<std::int64_t> value;  // In the unit of its check. None: not known.
+  std::string about{};                // "to edge-d". Without a value: why it is not known.
+  core::NodeId member{};
+  bool is_enough = false;  // The check passes, whatever its bound.
+};
+
 // The inputs of the checks. Counters are those of the last hour.
 struct Facts {
   const node::Status& node;
@@ -24,6 +32,7 @@ struct Facts {
   std::uint64_t memory_bytes = 0;  // The budget.
   std::uint64_t members_of_other_version = 0;
   std::uint64_t members_of_known_version = 0;  // Other than this node.
+  std::map<Check, Measured> given{};           // Measured outside of the node, or forecast.
 };
 
 struct CheckFinding {
@@ -37,10 +46,16 @@ struct CheckFinding {
 struct Compliance {
   std::vector<CheckFinding> findings;  // In the order of the rules.
   // The weight of the passed checks divided by the weight of all known checks, in thousandths. None
-  // if less than half of the weight is known.
+  // if less than half of the weight is known. Trials and corrections go by this, so that a node
+  // never stops its writes because it cannot make a check.
   std::optional<std::uint64_t> score;
+  // The score that people see: unknown checks count as not passed.
+  std::optional<std::uint64_t> proven{};
 
   bool is_at_least(std::uint64_t threshold) const { return score && *score >= threshold; }
+  bool is_incomplete() const;
+  // `unknown`: it is incomplete, and the known checks do not fail it.
+  Result result(std::uint64_t threshold) const;
 };
 
 // Evaluates one check against the bound at which the node itself warns. `doctor`, `top` and the web

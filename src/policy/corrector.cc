@@ -2,15 +2,14 @@
 
 namespace starling::policy {
 
-void Corrector::set_documents(const Documents& documents, core::NodeId self) {
+void Corrector::set_documents(const Documents& documents, const MemberReport& before) {
   std::vector<Specification> newest;
   for (const auto& [id, versions] : documents.specifications) {
     newest.push_back(versions.rbegin()->second.specification);
   }
   // After a restart: this node has followed a version already, and need not try it again.
-  const auto own = documents.members.find(self);
-  if (own != documents.members.end() && enforcer_.standings().empty()) {
-    for (const auto& followed : own->second.followed) {
+  if (enforcer_.standings().empty()) {
+    for (const auto& followed : before.followed) {
       const auto versions = documents.specifications.find(followed.id);
       if (versions == documents.specifications.end()) continue;
       const auto version = versions->second.find(followed.version);

@@ -20,8 +20,9 @@ class Corrector {
   Corrector(const Corrector&) = delete;
 
   // The node tries the newest version of each document at the next on_time(). After a restart it
-  // goes on with the versions that its own report in the documents names.
-  void set_documents(const Documents& documents, core::NodeId self);
+  // goes on with the versions in `before`. These must not come from a record: any member can write
+  // that.
+  void set_documents(const Documents& documents, const MemberReport& before);
   // Call at least once per cycle. Adds the damage of the last hour to `facts`. Returns the
   // corrections that it has begun, or none if the next evaluation is not due yet.
   std::optional<std::vector<CorrectionEntry>> on_time(Facts& facts, core::Instant now);

@@ -14,16 +14,15 @@ std::string key_of_document(const std::string& id, std::uint64_t version) {
   return "spec/" + id + "/" + std::string(version_digits - number.size(), '0') + number;
 }
 std::string key_of_state(core::NodeId node) { return "state/" + core::to_text(node); }
-std::string key_of_trial(const std::string& hash) { return "trial/" + hash; }
-std::string key_of_answer(const std::string& hash, core::NodeId node) {
-  return "answer/" + hash + "/" + core::to_text(node);
+std::string key_of_trial(const std::string& id) { return "trial/" + id; }
+std::string key_of_answer(const std::string& id, core::NodeId node) {
+  return "answer/" + id + "/" + core::to_text(node);
 }
 std::string key_of_precedent(const std::string& id) { return "precedent/" + id; }
-std::string key_of_decision(const std::string& id) { return "verdict/" + id; }
+std::string key_of_verdict(const std::string& id) { return "verdict/" + id; }
 
 std::string key_of_point(const std::string& name) { return "point/" + name; }
 std::string key_of_erasure(const std::string& id) { return "erase/" + id; }
-std::string key_of_erased(core::NodeId node) { return "erased/" + core::to_text(node); }
 
 bool is_point_name(core::BytesView name) {
   const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
@@ -50,7 +49,7 @@ std::optional<RestorePoint> decode_point(core::BytesView bytes) {
 }
 
 TrialResult answer_of(const Compliance& compliance, bool is_followed) {
-  TrialResult answer{.score = compliance.score.value_or(0),
+  TrialResult answer{.score = compliance.proven.value_or(0),
                      .is_known = compliance.score.has_value(),
                      .complies = is_followed,
                      .failing = {}};

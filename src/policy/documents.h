@@ -4,17 +4,20 @@
 //
 //   spec/ID/VERSION       a specification, signed by the member on which it was applied
 //   state/NODE            what a member says about itself; expires after a day
-//   trial/HASH            a specification that every member tries on itself; expires after a minute
-//   answer/HASH/NODE      the result of such a trial; expires likewise
+//   trial/ID              a specification that every member tries on itself; expires after a minute
+//   answer/ID/NODE        the result of such a trial; expires likewise
 //   precedent/ID          a conflict rule
 //   life/DATABASE/SECONDS the max_ttl of a database; replica/jobs/max_ttl_job.h reads it. If the
 //                         database has had that limit before, /NUMBER follows
 //   life/ok/DATABASE/SECONDS/NUMBER/NODE       a member no longer purges by that limit
 //   life/end/DATABASE/SECONDS/NUMBER/READING   later writes are free of that limit
 //   verdict/ID            how an operator has decided a conflict; expires after half a year
+//   anchor/HOUR/KEY       what a witness has signed, read by anchors/; expires after 1,000 hours
+//   ballot/KEY            the newest vote of a voter, with the decision that it is for
+//   objection/KEY         why a voter does not sign by itself; unsigned, and only shown
+//   decision/NUMBER       a decision with the signatures of its quorum
 //   point/NAME            a restore point; expires at its end
 //   erase/ID              an erasure: its prefix, up to the record's stamp; expires after 30 days
-//   erased/NODE           the last erasure of all keys for which a member has dropped its files
 
 #include <cstdint>
 #include <map>
@@ -70,10 +73,11 @@ struct Documents {
   std::map<std::string, Document> trials;  // By hash.
   std::map<std::string, std::map<core::NodeId, TrialResult>> answers;
   Precedents precedents;
-  std::vector<Decision> decisions;
+  std::vector<Verdict> verdicts;
   std::vector<RestorePoint> points{};  // By name.
   std::vector<Erasure> erasures{};
-  std::map<core::NodeId, core::Hlc> erased{};
+  // Specifications, precedents and erasures are those of a decision, not those of the records.
+  bool is_governed = false;
 };
 
 // An operator's action on the documents.
@@ -91,13 +95,12 @@ enum class Action : std::uint8_t {
 
 std::string key_of_document(const std::string& id, std::uint64_t version);
 std::string key_of_state(core::NodeId node);
-std::string key_of_trial(const std::string& hash);
-std::string key_of_answer(const std::string& hash, core::NodeId node);
+std::string key_of_trial(const std::string& id);
+std::string key_of_answer(const std::string& id, core::NodeId node);
 std::string key_of_precedent(const std::string& id);
-std::string key_of_decision(const std::string& id);
+std::string key_of_verdict(const std::string& id);
 std::string key_of_point(const std::string& name);
 std::string key_of_erasure(const std::string& id);
-std::string key_of_erased(core::NodeId node);
 
 // Such a name cannot be mistaken for a time.
 bool is_point_name(core::BytesView name);

@@ -8,7 +8,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::size_t cycles_an_hour = 1h / cycle;
 constexpr std::size_t journal_max = 256;
 // The same correction for the same cause is carried out at most once in this time.
 constexpr core::Duration correction_pause = 1min;
@@ -66,16 +65,19 @@ bool Enforcer::would_follow(const Specification& document, const Compliance& tri
                             const Facts& facts) const {
   if (trial.is_at_least(document.threshold)) return true;
   const auto followed = standings_.find(document.id);
-  if (followed == standings_.end()) return false;
-  const bool can_correct = std::ranges::any_of(document.rules, [](const Rule& rule) {
-    return rule.correction != Correction::none && is_available(rule.check);
-  });
+
+  const bool can_correct = std::ranges::any_of(
+      document.rules, [](const Rule& rule) { return rule.correction != Correction::none; });
+  // A witness signs only under a document that it follows, and must not wait until it complies.
+  if (followed == standings_.end()) return document.anchors && !can_correct;
   if (!can_correct) return true;
-  // Right after a start, a node cannot say how it stands.
-  if (!trial.score) return false;
   const auto& present = followed->second.specification;
+  const auto in_force =
+      worst_correction(present, judge(present, facts), [](Check) { return true; });
+  // Right after a start, a node cannot say how it stands. But no correction is worse than this one.
+  if (!trial.score) return in_force == Correction::refuse_writes;
   return worst_correction(document, trial, [&](Check check) { return !is_hampered(check); }) <=
-         worst_correction(present, judge(present, facts), [](Check) { return true; });
+         in_force;
 }
 
 std::vector<CorrectionEntry> Enforcer::on_cycle(const Facts& facts, core::Instant now) {
@@ -86,13 +88,14 @@ std::vector<CorrectionEntry> Enforcer::on_cycle(const Facts& facts, core::Instan
     note(id, standing, judge(standing.specification, facts), now);
     correct(standing, facts, now, acts);
   }
-  note_violations(facts.now);
+  note_violations(facts.now, acts);
   for (const auto& act : acts) journal_.push_back(act);
   while (journal_.size() > journal_max) journal_.pop_front();
   return acts;
 }
 
 void Enforcer::try_documents(const Facts& facts) {
+  refusals_.clear();
   for (const auto& [id, newest] : documents_) {
     const auto standing = standings_.find(id);
     if (standing != standings_.end() && newest == standing->second.specification) continue;
@@ -100,12 +103,10 @@ void Enforcer::try_documents(const Facts& facts) {
     if (would_follow(newest, trial, facts)) {
       standings_.insert_or_assign(id, FollowedDocument{.specification = newest});
       scores_.erase(id);
-      refusals_.erase(id);
     } else {
       refusals_.insert_or_assign(id, RefusedDocument{newest, std::move(trial)});
     }
   }
-  std::erase_if(refusals_, [&](const auto& entry) { return !documents_.contains(entry.first); });
 }
 
 void Enforcer::note(const std::string& id, FollowedDocument& standing, Compliance compliance,
@@ -124,39 +125,57 @@ void Enforcer::note(const std::string& id, FollowedDocument& standing, Complianc
   }
   standing.since = std::move(since);
   standing.compliance = std::move(compliance);
-  if (!standing.compliance.score) return;
-  auto& [sum, last] = scores_[id];
-  sum += *standing.compliance.score;
-  last.push_back(*standing.compliance.score);
-  if (last.size() > cycles_an_hour) {
-    sum -= last.front();
-    last.pop_front();
-  }
-  standing.hour = sum / last.size();
+  auto& scores = scores_[id];
+  // Only the first seconds after a start may go without a score.
+  if (!standing.compliance.proven && scores.empty()) return;
+  const auto score = standing.compliance.proven.value_or(0);
+  if (scores.empty() || now - scores.back().first >= cycle) scores.emplace_back(now, score);
+  scores.back().second = std::min(scores.back().second, score);
+  while (now - scores.front().first >= 1h) scores.pop_front();
+  std::uint64_t sum = 0;
+  for (const auto& one : scores) sum += one.second;
+  standing.hour = sum / scores.size();
 }
 
-void Enforcer::note_violations(core::WallTime now) {
-  std::map<std::pair<std::string, Check>, std::string> failing;
+core::Duration Enforcer::judged_for(const std::string& id) const {
+  const auto scores = scores_.find(id);
+  if (scores == scores_.end() || scores->second.empty()) return {};
+  return scores->second.back().first - scores->second.front().first;
+}
+
+void Enforcer::note_violations(core::WallTime now, const std::vector<CorrectionEntry>& acts) {
+  std::map<std::pair<std::string, Check>, const CheckFinding*> unmet;
   for (const auto& [id, standing] : standings_) {
     for (const auto& finding : standing.compliance.findings) {
-      if (finding.result == Result::fail)
-        failing.emplace(std::pair{id, finding.check}, finding.evidence);
+      // A check that has become unknown does not end its violation.
+      if (finding.result != Result::pass) unmet.emplace(std::pair{id, finding.check}, &finding);
     }
   }
   for (auto& violation : violations_) {
     if (violation.until) continue;
-    const bool goes_on = failing.erase({violation.specification, violation.check}) > 0;
+    const bool goes_on = unmet.erase({violation.specification, violation.check}) > 0;
     if (!goes_on) violation.until = now;
   }
-  for (const auto& [what, evidence] : failing) {
-    violations_.push_back({what.first, what.second, now, {}, evidence});
+  for (const auto& [what, finding] : unmet) {
+    if (finding->result == Result::unknown) continue;
+    violations_.push_back({what.first, what.second, now, {}, finding->evidence, finding->value});
   }
-  while (violations_.size() > journal_max) violations_.pop_front();
+  for (auto& violation : violations_) {
+    violation.was_corrected |= !violation.until && std::ranges::any_of(acts, [&](const auto& act) {
+      return !act.is_dry_run && act.check == violation.check &&
+             act.specification == violation.specification;
+    });
+  }
+  // The audit log gets a violation in the cycle in which it ends.
+  for (auto one = violations_.begin();
+       violations_.size() > journal_max && one != violations_.end();)
+    one = one->until && one->until->ms != now.ms ? violations_.erase(one) : one + 1;
 }
 
 void Enforcer::correct(const FollowedDocument& standing, const Facts& facts, core::Instant now,
                        std::vector<CorrectionEntry>& acts) {
-  const auto& [id, version, threshold, is_dry_run, rules] = standing.specification;
+  const auto& [id, version, threshold, is_dry_run, rules, needs_vote, anchors] =
+      standing.specification;
   if (!standing.compliance.score || *standing.compliance.score >= threshold) return;
   for (std::size_t at = 0; at < rules.size(); ++at) {
     const auto& finding = standing.compliance.findings[at];

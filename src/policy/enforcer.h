@@ -46,6 +46,8 @@ struct Violation {
   core::WallTime from{};
   std::optional<core::WallTime> until{};  // None: it still fails.
   std::string evidence;                   // The evidence of the first cycle.
+  std::int64_t value = 0;                 // As measured then.
+  bool was_corrected = false;             // A correction was made meanwhile.
 };
 
 class Enforcer {
@@ -75,6 +77,8 @@ class Enforcer {
 
   const std::map<std::string, FollowedDocument>& standings() const { return standings_; }
   const std::map<std::string, RefusedDocument>& refusals() const { return refusals_; }
+  // The part of the last hour that the mean score covers.
+  core::Duration judged_for(const std::string& id) const;
   // Both lists have the newest entry last. They are bounded, and empty when the process starts.
   const std::deque<CorrectionEntry>& journal() const { return journal_; }
   const std::deque<Violation>& violations() const { return violations_; }
@@ -83,15 +87,12 @@ class Enforcer {
   bool must_slow_repair() const { return must_slow_repair_; }
 
  private:
-  struct Scores {
-    std::uint64_t sum = 0;
-    std::deque<std::uint64_t> last;
-  };
+  using Scores = std::deque<std::pair<core::Instant, std::uint64_t>>;  // At most one in a cycle.
 
   void try_documents(const Facts& facts);
   void note(const std::string& id, FollowedDocument& standing, Compliance compliance,
             core::Instant now);
-  void note_violations(core::WallTime now);
+  void note_violations(core::WallTime now, const std::vector<CorrectionEntry>& acts);
   bool is_hampered(Check check) const;
   void correct(const FollowedDocument& standing, const Facts& facts, core::Instant now,
                std::vector<CorrectionEntry>& acts);

@@ -35,9 +35,7 @@ MemberReport state_of(const Enforcer& enforcer, std::string program) {
   MemberReport state{.program = std::move(program), .followed = {}, .refused = {}};
   for (const auto& [id, standing] : enforcer.standings()) {
     const auto& [specification, compliance, since, hour] = standing;
-    const auto result = !compliance.score                                 ? Result::unknown
-                        : compliance.is_at_least(specification.threshold) ? Result::pass
-                                                                          : Result::fail;
+    const auto result = compliance.result(specification.threshold);
     state.followed.push_back({id, specification.version, result, failing_of(compliance)});
   }
   for (const auto& [id, refusal] : enforcer.refusals()) {
@@ -50,6 +48,7 @@ MemberReport state_of(const Enforcer& enforcer, std::string program) {
 
 core::Bytes encode(const MemberReport& state) {
   core::Bytes text = "program " + state.program + "\n";
+  if (state.trusts_decision) text += "trusts decision\n";
   for (const auto& one : state.followed) text += line_of("follows", one);
   for (const auto& one : state.refused) text += line_of("refuses", one);
   return text;
@@ -66,6 +65,7 @@ core::Result<MemberReport> decode_member_report(core::BytesView bytes) {
     std::erase(words, "");
     bytes.remove_prefix(end + 1);
     if (words.size() == 2 && words[0] == "program") state.program = words[1];
+    if (words.size() == 2 && words[0] == "trusts") state.trusts_decision = true;
     if (words.size() < 4 || (words[0] != "follows" && words[0] != "refuses")) continue;
     MemberReport::Followed one{.id = std::string{words[1]},
                                .failing = {words.begin() + 4, words.end()}};

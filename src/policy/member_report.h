@@ -25,6 +25,7 @@ struct MemberReport {
   };
   std::vector<Followed> followed;
   std::vector<Followed> refused;  // Documents that it would not meet.
+  bool trusts_decision = false;
 
   friend bool operator==(const MemberReport&, const MemberReport&) = default;
 };

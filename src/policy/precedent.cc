@@ -55,19 +55,19 @@ std::optional<std::string> first_ended(const Precedents& precedents, std::uint64
   return first ? std::optional{first->second} : std::nullopt;
 }
 
-std::vector<Advice> advise(const std::vector<Decision>& decisions, const Precedents& precedents,
+std::vector<Advice> advise(const std::vector<Verdict>& decisions, const Precedents& precedents,
                            std::uint64_t now_ms) {
   struct Count {
     std::size_t decisions = 0;
     std::map<std::string, std::size_t> hits{};
   };
   std::map<std::pair<core::Space, core::Bytes>, Count> counts;
-  for (const auto& decision : decisions) {
-    const auto end = decision.key.find_last_of(":/.");
+  for (const auto& verdict : decisions) {
+    const auto end = verdict.key.find_last_of(":/.");
     if (end == core::Bytes::npos) continue;
-    auto& count = counts[{decision.database, decision.key.substr(0, end + 1)}];
+    auto& count = counts[{verdict.database, verdict.key.substr(0, end + 1)}];
     ++count.decisions;
-    for (const auto& rule : decision.rules) ++count.hits[rule];
+    for (const auto& rule : verdict.rules) ++count.hits[rule];
   }
   std::vector<Advice> advice;
   for (const auto& [place, count] : counts) {

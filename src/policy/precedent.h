@@ -46,7 +46,7 @@ std::optional<std::string> same_in_force(const Precedents& precedents, const Pre
 std::optional<std::string> first_ended(const Precedents& precedents, std::uint64_t now_ms);
 
 // How an operator has decided one conflict.
-struct Decision {
+struct Verdict {
   core::Space database = 0;
   core::Bytes key;
   // The rules that would have given the same result, written as for `precedents add`.
@@ -64,7 +64,7 @@ struct Advice {
 };
 // Returns, for each prefix with enough decisions, the rule that matches most of them. A prefix ends
 // after the last ":", "/" or "." of a key. Prefixes that have a rule are left out.
-std::vector<Advice> advise(const std::vector<Decision>& decisions, const Precedents& precedents,
+std::vector<Advice> advise(const std::vector<Verdict>& decisions, const Precedents& precedents,
                            std::uint64_t now_ms);
 
 }

@@ -33,9 +33,14 @@ constexpr std::array kinds{
     CheckKind{Check::conflicts, "conflicts", false, Unit::count, 100,
               "writes that were lost to concurrent writes in the last hour"},
     CheckKind{Check::history, "history", true, Unit::milliseconds, 7 * day,
-              "how far back this node can prove what it held (not available yet)"},
-    CheckKind{Check::pairs, "pairs", false, Unit::count, 0,
-              "members whose partner lacks writes of theirs (not available yet)"}};
+              "how far back the history of this node reaches, unless that is to its first start"},
+    CheckKind{Check::pairs, "pairs", true, Unit::percent, 99,
+              "share of this node's writes of 24 hours that a second host has held in time"},
+    CheckKind{Check::voters, "voters", false, Unit::count, 0,
+              "members that trust no decision, and one more if no quorum of voters is alive"},
+    CheckKind{
+        Check::anchors, "anchors", false, Unit::count, 2,
+        "hours in a row without a confirmed root, or in which this node has had another one"}};
 
 constexpr std::array corrections{CorrectionKind{Correction::none, "none"},
                                  CorrectionKind{Correction::exchange, "exchange"},

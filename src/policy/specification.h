@@ -4,6 +4,7 @@
 // (config/specification) and replicated as a document (identity/signed_text).
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -22,9 +23,10 @@ enum class Check : std::uint8_t {
   versions,    // Members that run another version of the program.
   memory,      // Resident memory, as a share of the budget.
   conflicts,   // Writes that were lost to concurrent writes in the last hour.
-  // Not built yet. Documents may name them: they are unknown, and have no weight.
-  history,  // How far back this node can prove what it held.
-  pairs,    // Members whose partner lacks writes of theirs.
+  history,     // How far back the history of this node reaches.
+  pairs,       // The share of this node's writes that a second host has held in time.
+  voters,      // Obstacles to decisions by vote.
+  anchors,     // Hours in a row in which this node has not had a confirmed root.
 };
 
 // A node's automatic response to a failed check. In order of severity.
@@ -49,9 +51,6 @@ struct CheckKind {
 // In the order of the enumeration.
 std::span<const CheckKind> check_kinds();
 const CheckKind& kind_of(Check check);
-constexpr bool is_available(Check check) {
-  return check != Check::history && check != Check::pairs;
-}
 
 struct CorrectionKind {
   Correction correction;
@@ -69,6 +68,17 @@ struct Rule {
   friend bool operator==(const Rule&, const Rule&) = default;
 };
 
+// The keys that witnesses sign each hour.
+struct Anchoring {
+  std::vector<std::string> prefixes;
+  std::vector<std::string>
+      witnesses;            // The hashes of their keys, because any member can take any name.
+  std::uint64_t since = 0;  // The second of the first anchor.
+  bool is_verified_by_all = false;
+
+  friend bool operator==(const Anchoring&, const Anchoring&) = default;
+};
+
 inline constexpr std::uint64_t version_max = 1'000'000'000;
 
 // Shares are given per thousand, because pure code has no fractions.
@@ -78,6 +88,8 @@ struct Specification {
   std::uint64_t threshold = 950;  // A node that scores less corrects itself.
   bool is_dry_run = false;        // Corrections are written to the journal only.
   std::vector<Rule> rules;        // At most one for each check.
+  bool needs_vote = false;        // Only a decision of the voters can put it in force.
+  std::optional<Anchoring> anchors{};
 
   friend bool operator==(const Specification&, const Specification&) = default;
 };

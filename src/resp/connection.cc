@@ -88,10 +88,9 @@ std::size_t keys_or_one(const Request& request) {
   return std::max<std::size_t>(1, count_keys(request));
 }
 
-// For Slot::due_fast and Slot::due_durable.
-std::pair<std::uint64_t, std::uint64_t> turns_awaited(const node::Ran& ran, node::Ack ack) {
-  const bool is_durable = ran.written != core::Hlc{} && ack == node::Ack::durable;
-  return {is_durable ? 0 : ran.turn, is_durable ? ran.turn : 0};
+// An answer that only shows the writes of others waits until these are in the store.
+node::Ack ack_awaited(const node::Ran& ran, node::Ack ack) {
+  return ran.written == core::Hlc{} ? node::Ack::fast : ack;
 }
 
 template <typename... Visitors>
@@ -220,7 +219,11 @@ bool Connection::is_held_up() const {
          (output_bytes() > limits::client_free_bytes && !service_.has_room());
 }
 
-std::size_t Connection::output_bytes() const { return output_.size() + filled_ + undelivered_; }
+// Behind a write that waits for a second host, each short or muted reply takes a whole slot.
+std::size_t Connection::output_bytes() const {
+  const auto queued = slots_.empty() ? 0 : (slots_.size() - 1) * sizeof(Slot);
+  return output_.size() + filled_ + queued + undelivered_;
+}
 
 ParserLimits Connection::parser_limits() const {
   const auto memory_bytes_max = service_.settings.buffer_bytes_max / 4 * 3;
@@ -240,7 +243,7 @@ void Connection::finish() {
   backlog_.clear();
   consumed_ = 0;
   if (operation_ && operation_->waits_for_peers()) {
-    return on_reply(slots_.back().ticket, node::Refused{node::Refusal::not_running});
+    return on_reply(blocked_by_, node::Refused{node::Refusal::not_running});
   }
   update_account();
 }
@@ -488,15 +491,28 @@ void Connection::run_call(node::LocalCall call, const Caller& caller) {
 void Connection::answer_when_due(const node::Ran& ran, node::Ack ack, core::Bytes bytes) {
   session_.written = std::max(session_.written, ran.written);
   if (ran.turn == 0) return answer(std::move(bytes));
-  const auto [due_fast, due_durable] = turns_awaited(ran, ack);
+  const auto awaited = ack_awaited(ran, ack);
   // Answers that are due together share a slot.
-  const bool needs_slot = slots_.empty() || slots_.back().due_fast != due_fast ||
-                          slots_.back().due_durable != due_durable ||
-                          slots_.back().is_muted != is_muted();
+  const bool needs_slot = slots_.empty() || slots_.back().turn != ran.turn ||
+                          slots_.back().ack != awaited || slots_.back().is_muted != is_muted();
   auto& slot = needs_slot ? open_slot(service_.next_ticket()) : slots_.back();
-  slot.due_fast = due_fast;
-  slot.due_durable = due_durable;
+  slot.ack = awaited;
+  slot.turn = ran.turn;
+  ++slot.answers;
   fill(slot, std::move(bytes), false);
+}
+
+void Connection::on_unconfirmed(const node::AnswersDue& due) {
+  for (auto& slot : slots_) {
+    if (slot.turn > due.turn) break;
+    if (slot.turn != due.turn || slot.ack != due.ack || slot.is_muted) continue;
+    const auto error = encoded_error(
+        text_of(node::Refused{.why = node::Refusal::unconfirmed, .hindrance = due.hindrance}));
+    filled_ -= std::exchange(slot.bytes, {}).size();
+    for (auto left = slot.answers; left > 0; --left) slot.bytes += error;
+    filled_ += slot.bytes.size();
+    service_.clients.errors["UNCONFIRMED"] += slot.answers;
+  }
 }
 
 // A pipeline over records that are on disk would wait for each of them in turn.
@@ -559,18 +575,23 @@ void Connection::on_reply(std::uint64_t ticket, node::LocalReply answered) {
   service_.turn_shares.charge(used_, take_work_cost());
   if (const auto* answer = std::get_if<node::Answer>(&answered)) {
     session_.written = std::max(session_.written, answer->written);
+  } else if (const auto* refused = std::get_if<node::Refused>(&answered)) {
+    session_.written = std::max(session_.written, refused->written);
   }
-  if (operation_ && ticket == slots_.back().ticket) {
+  // Messages for a subscriber may have slots behind that of the operation.
+  if (operation_ && ticket == blocked_by_) {
     Reply reply{session_.protocol};
     const auto step = operation_->on_reply(std::move(answered), reply);
     must_ask_ = step == Operation::Step::ask;
     if (step == Operation::Step::done) operation_.reset();
-    fill(slots_.back(), reply.take(), step == Operation::Step::done);
+    fill(*slot, reply.take(), step == Operation::Step::done);
   } else if (auto* answer = std::get_if<node::Answer>(&answered)) {
     fill(*slot, std::move(answer->bytes), true);
   } else if (auto* ran = std::get_if<node::Ran>(&answered)) {
     session_.written = std::max(session_.written, ran->written);
-    std::tie(slot->due_fast, slot->due_durable) = turns_awaited(*ran, slot->ack);
+    slot->ack = ack_awaited(*ran, slot->ack);
+    slot->turn = ran->turn;
+    slot->answers = 1;
     fill(*slot, std::move(ran->bytes), true);
   } else {
     const auto* refused = std::get_if<node::Refused>(&answered);
@@ -622,16 +643,14 @@ void Connection::fill(Slot& slot, core::Bytes bytes, bool is_done) {
 }
 
 bool Connection::is_answered(const Slot& slot) const {
-  if (slot.due_fast != 0) return slot.due_fast <= service_.due_fast;
-  if (slot.due_durable != 0) return slot.due_durable <= service_.due_durable;
-  return slot.is_done;
+  return slot.turn != 0 ? slot.turn <= service_.due(slot.ack) : slot.is_done;
 }
 
 void Connection::deliver() {
   while (!slots_.empty()) {
     auto& front = slots_.front();
     const bool is_answered = this->is_answered(front);
-    const bool is_partial = front.due_fast == 0 && front.due_durable == 0;
+    const bool is_partial = front.turn == 0;
     if (!is_answered && !is_partial) return;
     filled_ -= front.bytes.size();
     output_.empty() ? output_ = std::move(front.bytes) : output_ += front.bytes;
@@ -687,7 +706,7 @@ void Connection::on_tick() {
   reservation_.on_tick(blocked_by_ != 0);
 }
 
-void Connection::update_account() {
+void Connection::update_account(bool is_last_resort) {
   auto held = output_bytes() + backlog_.capacity() + parser_.held_bytes();
   if (session_.transaction) held += session_.transaction->bytes;
   if (session_.watched) held += session_.watched->bytes;
@@ -700,8 +719,12 @@ void Connection::update_account() {
   held = std::max(held, reservation_.bytes());
   if (lacks_room_for_argument() && !lacks_reservation()) {
     const auto to_come = parser_.bytes_to_come();
-    const auto with_all = service_.buffered_bytes - session_.held_bytes + held + to_come;
-    if (with_all <= service_.settings.buffer_bytes_max) {
+    const auto of_others = service_.buffered_bytes - session_.held_bytes;
+    const auto bytes_max = service_.settings.buffer_bytes_max;
+    // Commands that have been read may need memory for their answers before they free any. So the
+    // last third is for them, and for clients that hold much already.
+    const bool may_grow = of_others <= bytes_max / 3 * 2 || held > limits::output_soft_bytes;
+    if ((may_grow || is_last_resort) && of_others + held + to_come <= bytes_max) {
       parser_.reserve_argument();
       held += to_come;
     }

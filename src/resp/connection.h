@@ -58,9 +58,9 @@ class Connection {
   core::Bytes take_output();
   // Answers are complete and wait for their writes to be safe: take_output() gives them after the
   // next node::AnswersDue.
-  bool awaits_safety() const {
-    return !slots_.empty() && slots_.front().due_fast + slots_.front().due_durable > 0;
-  }
+  bool awaits_safety() const { return !slots_.empty() && slots_.front().turn != 0; }
+  // Replaces the answers that have waited for this turn by errors.
+  void on_unconfirmed(const node::AnswersDue& due);
   // How much of the output taken so far still waits in the socket's queue. It counts as output of
   // this connection.
   void set_undelivered(std::size_t bytes);
@@ -75,7 +75,8 @@ class Connection {
   }
   // Counts the memory that this connection holds. Call again when there is more room: a large
   // argument may then get its share.
-  void update_account();
+  // `is_last_resort`: it may also take the memory that is kept for answers.
+  void update_account(bool is_last_resort = false);
   // Every command is answered, and the socket is to be closed once the output is delivered.
   bool is_finished() const {
     return slots_.empty() && (session_.is_closing || (has_input_ended_ && backlog_.empty()));
@@ -104,16 +105,16 @@ class Connection {
     bool is_done = false;
     bool is_muted = false;
     node::Ack ack = node::Ack::fast;  // The mode of the call that this slot waits for.
-    // If one of these turns is not 0, `bytes` has whole answers of one or more commands. They may
-    // leave when the answers of that turn are due (node::AnswersDue).
-    std::uint64_t due_fast = 0;
-    std::uint64_t due_durable = 0;
+    // If `turn` is not 0, `bytes` has this many whole answers. They may leave when the answers of
+    // that turn and `ack` are due (node::AnswersDue).
+    std::uint32_t answers = 0;
+    std::uint64_t turn = 0;
   };
   bool can_execute() const;
   // Whether the operation's next call can be submitted now (see waits_for_peers).
   bool may_ask() const {
     return must_ask_ && !lacks_room_to_ask() &&
-           (slots_.size() == 1 || !operation_->waits_for_peers());
+           (slots_.front().ticket == blocked_by_ || !operation_->waits_for_peers());
   }
   // The operation has not begun, and there is no memory for what it will gather. Once it has begun,
   // it goes on: only its end frees memory.
@@ -180,7 +181,7 @@ class Connection {
   std::size_t commands_ahead_ = 0;
   std::deque<Slot> slots_;  // Commands not answered yet, in order, by rising ticket.
   core::Bytes output_;
-  std::unique_ptr<Operation> operation_;  // Belongs to the last slot.
+  std::unique_ptr<Operation> operation_;  // Belongs to the slot of `blocked_by_`.
   bool must_ask_ = false;                 // The operation's next call waits for resume().
   bool has_asked_ = false;
   std::uint64_t blocked_by_ = 0;  // Ticket of the command that blocks; 0: none.

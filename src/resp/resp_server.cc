@@ -27,6 +27,8 @@ constexpr auto farewell_timeout = 5s;
 // Refused clients that are still being sent the error. Further ones are closed without it.
 constexpr std::size_t refusals_max = 64;
 constexpr auto tick = 1s;
+// Commands stand still if they have waited this long, and then free no memory for as long again.
+constexpr auto standstill_timeout = 5s;
 constexpr net::StreamLimits stream_limits{.queue_bytes_max = limits::output_soft_bytes};
 
 struct Client {
@@ -65,6 +67,8 @@ struct RespServer::Inside {
   // May still be running a handler: freed at the end of the turn.
   std::vector<std::unique_ptr<identity::SecureStream>> closed;
   identity::StreamTraffic traffic;  // On the wire; ClientStatistics counts what is inside of TLS.
+  std::size_t held_by_waiting = 0;  // By commands that have waited for long, at the last tick.
+  core::Instant progress_at{};      // The last tick without a standstill.
   std::vector<std::uint64_t> touched;     // Clients to handle at the end of this turn.
   std::vector<std::uint64_t> resumable;   // Clients that continue in the next turn.
   std::deque<std::uint64_t> held_up;      // Clients that wait for memory, in order.
@@ -245,7 +249,13 @@ struct RespServer::Inside {
     const auto will_free = [](const auto& entry) {
       return entry.second->connection.will_free_memory();
     };
-    if (!held_up.empty() && std::ranges::none_of(clients, will_free)) close_the_largest();
+    if (held_up.empty() || std::ranges::any_of(clients, will_free)) return;
+    for (const auto id : held_up) {
+      auto& client = *find(id);
+      client.connection.update_account(true);
+      if (!client.connection.is_held_up()) return touch(client);
+    }
+    close_the_largest();
   }
 
   // Clients that do not read go first, so that others need not suffer for them.
@@ -265,6 +275,27 @@ struct RespServer::Inside {
     const bool is_short = !held_up.empty() || service.awaited_bytes > 0;
     const auto is_hoarding = [this](const auto& entry) { return is_silent(*entry.second); };
     if (is_short && std::ranges::any_of(clients, is_hoarding)) close_the_largest();
+  }
+
+  // Commands that each wait for memory for their answer could hold all of it for ever.
+  void end_standstill() {
+    std::vector<std::pair<std::size_t, std::uint64_t>> waiting;  // Held bytes, and the client.
+    std::size_t held_together = 0;
+    for (const auto& [id, client] : clients) {
+      const auto held = client->connection.session().held_bytes;
+      if (client->blocked_by == 0 || client->connection.may_block_for_long() ||
+          loop.now().instant - client->blocked_at < standstill_timeout)
+        continue;
+      waiting.emplace_back(held, id);
+      held_together += held;
+    }
+    const bool has_shrunk = held_together < std::exchange(held_by_waiting, held_together);
+    if (service.awaited_bytes == 0 || has_shrunk || held_together < service.buffered_bytes / 2)
+      progress_at = loop.now().instant;
+    if (loop.now().instant - progress_at < standstill_timeout) return;
+    std::ranges::sort(waiting);
+    for (; !waiting.empty() && !can_read_values(); waiting.pop_back())
+      close(*find(waiting.back().second), "memory");
   }
 
   void close(Client& client, std::string_view why) {
@@ -411,6 +442,7 @@ struct RespServer::Inside {
     }
     for (auto* const client : stuck) close(*client, "patience");
     end_hoarding();
+    end_standstill();
     at_turn_end.request();  // Clients may have read what they held.
     for (const auto id : left) remove(id);
   }
@@ -465,9 +497,12 @@ node::PartBody RespServer::body_of_parts(core::BytesView description) {
 
 void RespServer::on_due(const node::AnswersDue& due) {
   auto& service = inside_->service;
-  auto& reached = due.ack == node::Ack::durable ? service.due_durable : service.due_fast;
+  auto& reached = service.due(due.ack);
   if (due.turn <= reached) return;
   reached = due.turn;
+  if (due.is_unconfirmed) {
+    for (auto& [id, client] : inside_->clients) client->connection.on_unconfirmed(due);
+  }
   for (const auto id : std::exchange(inside_->awaiting, {})) {
     auto* const client = inside_->find(id);
     if (client == nullptr) continue;

@@ -7,6 +7,8 @@
 #include <numeric>
 #include <type_traits>
 
+#include "core/assert.h"
+#include "policy/outlook.h"
 #include "views/findings.h"
 
 namespace starling::views {
@@ -43,6 +45,10 @@ template <auto member>
 Number daemon(const Measurements& from) {
   return number(from.daemon.*member);
 }
+template <auto member>
+Number anchor_figure(const Measurements& from) {
+  return from.daemon.anchors ? number(*from.daemon.anchors.*member) : std::nullopt;
+}
 template <auto both, auto direction>
 Number traffic(const Measurements& from) {
   return number((from.daemon.*both).*direction);
@@ -68,6 +74,55 @@ Number history_reach(const Measurements& from) {
   const auto now = from.node.hlc.ms() / 1000;
   return number(kept.is_on ? now - std::min(now, kept.reach[std::to_underlying(family)].second)
                            : 0);
+}
+
+template <std::uint64_t policy::Outlook::* field>
+Number of_outlook(const Measurements& from) {
+  return from.daemon.outlook ? number(from.daemon.outlook->*field) : Number{};
+}
+template <policy::Forecast policy::Outlook::* field>
+Number in_an_hour(const Measurements& from) {
+  return from.daemon.outlook ? number((from.daemon.outlook->*field).in_an_hour) : Number{};
+}
+template <policy::Result result>
+Number rules_with(const Measurements& from) {
+  if (!from.daemon.outlook) return {};
+  return number(std::ranges::count(from.daemon.outlook->standings, result, [](const auto& one) {
+    return one.compliance.result(one.specification.threshold);
+  }));
+}
+Number score_in_an_hour(const Measurements& from) {
+  if (!from.daemon.outlook || from.daemon.outlook->standings.empty()) return {};
+  std::uint64_t least = 1000;
+  for (const auto& one : from.daemon.outlook->standings)
+    least = std::min(least, one.in_an_hour.proven.value_or(0));
+  return static_cast<double>(least) / 1000;
+}
+Number disk_full_in(const Measurements& from) {
+  const auto* const outlook = from.daemon.outlook;
+  return outlook && outlook->disk_full_in ? number(outlook->disk_full_in->least * 3600) : Number{};
+}
+
+template <std::uint64_t VoterMetrics::* field>
+Number of_voters(const Measurements& from) {
+  return from.daemon.voters ? number(*from.daemon.voters.*field) : Number{};
+}
+
+template <auto member>
+Number of_own_pair(const Measurements& from) {
+  return from.node.pairs.is_in_use() ? number(from.node.pairs.day.*member) : std::nullopt;
+}
+Number own_coherence(const Measurements& from) {
+  const auto share = from.node.pairs.day.per_million();
+  return share ? Number{static_cast<double>(*share) / 1e6} : std::nullopt;
+}
+template <auto member>
+Number of_fleet_pairs(const Measurements& from) {
+  return from.daemon.pairs ? number(*from.daemon.pairs.*member) : std::nullopt;
+}
+template <auto member>
+Number fleet_coherence(const Measurements& from) {
+  return from.daemon.pairs ? *from.daemon.pairs.*member : std::nullopt;
 }
 Number points_lost(const Measurements& from) {
   return number(lost_points(from.node.history).size());
@@ -193,6 +248,28 @@ constexpr Metric rows[] = {
           of_history<&node::HistoryStatus::gaps>),
     gauge("restore_points_lost", Unit::count,
           "Restore points that have fallen out of the history of this node.", points_lost),
+
+    // Writes on two hosts. The figures of the fleet exist while a live view is open.
+    gauge("coherence", Unit::ratio,
+          "Share of this node's writes of 24 hours that a second host has held in time.",
+          own_coherence),
+    gauge("times_alone", Unit::count,
+          "Periods in 24 hours in which no second host held this node's writes in time.",
+          of_own_pair<&node::CoherenceTally::times_alone>),
+    gauge("answered_alone", Unit::count,
+          "Writes of 24 hours that asked for a second host, and were answered without one.",
+          of_own_pair<&node::CoherenceTally::answered_alone>),
+    gauge("fleet_with_partner", Unit::count, "Members that had a partner in the last survey.",
+          of_fleet_pairs<&FleetPairs::with_partner>),
+    gauge("fleet_pairs_answered", Unit::count,
+          "Members whose partner and coherence the last survey has found.",
+          of_fleet_pairs<&FleetPairs::answered>),
+    gauge("fleet_times_alone", Unit::count, "Sum of times_alone in the last survey.",
+          of_fleet_pairs<&FleetPairs::times_alone>),
+    gauge("fleet_coherence_least", Unit::ratio, "Least coherence in the last survey.",
+          fleet_coherence<&FleetPairs::coherence_least>),
+    gauge("fleet_coherence_median", Unit::ratio, "Median coherence in the last survey.",
+          fleet_coherence<&FleetPairs::coherence_median>),
 
     // What waits.
     gauge("settling_bytes", Unit::bytes, {"queue_bytes", "queue=settling"},
@@ -405,15 +482,64 @@ constexpr Metric rows[] = {
           counter<&Counters::rumours_dropped>),
 
     // Rules of the fleet.
+    gauge("rules_violated", Unit::count, "Specifications under whose threshold this node is.",
+          rules_with<policy::Result::fail>),
+    gauge("rules_incomplete", Unit::count,
+          "Other specifications, of which this node cannot make some check.",
+          rules_with<policy::Result::unknown>),
+    gauge("violations_last_day", Unit::count, "Times that a check has failed in 24 hours.",
+          of_outlook<&policy::Outlook::violations>),
+    gauge("violations_corrected_last_day", Unit::count,
+          "Violations of 24 hours that have ended after a correction.",
+          of_outlook<&policy::Outlook::violations_corrected>),
+    gauge("forecast_rules_score", Unit::ratio, "Lowest score that is expected in an hour.",
+          score_in_an_hour),
+    gauge("forecast_keys", Unit::count, "Keys that are expected in an hour.",
+          in_an_hour<&policy::Outlook::keys>),
+    gauge("forecast_tombstone_bytes", Unit::bytes,
+          "Bytes of tombstones that are expected in an hour.",
+          in_an_hour<&policy::Outlook::deletes>),
+    gauge("forecast_disk_used_bytes", Unit::bytes, "Use of the disk that is expected in an hour.",
+          in_an_hour<&policy::Outlook::disk_used>),
+    gauge("forecast_disk_full_in", Unit::duration,
+          "Time until the disk is full, by the steeper of its slopes of 3 and 7 days.",
+          disk_full_in),
     gauge("rules_score", Unit::ratio,
           "Lowest score of this node under any specification: the weighted share of passed checks.",
           [](const Measurements& from) { return from.daemon.rules_score; }),
+    gauge("voters_decision", Unit::count, "Number of the decision that this node follows.",
+          of_voters<&VoterMetrics::decision>),
+    gauge("voters_weight", Unit::count, "Weight of all voters.", of_voters<&VoterMetrics::total>),
+    gauge("voters_weight_alive", Unit::count, "Weight of the voters that are alive.",
+          of_voters<&VoterMetrics::alive>),
+    gauge("voters_weight_needed", Unit::count, "Weight that a decision needs.",
+          of_voters<&VoterMetrics::needed>),
+    gauge("voters_untrusting_members", Unit::count,
+          "Members that are not known to trust a decision.", of_voters<&VoterMetrics::untrusting>),
+    gauge("voters_records_ignored", Unit::count,
+          "Invalid ballots and decisions that this process has read.",
+          of_voters<&VoterMetrics::records_ignored>),
+
+    // Anchors.
+    gauge("anchor_hours", Unit::count, "Hours for which an anchor was due, at most the last 1,000.",
+          anchor_figure<&policy::AnchorFigures::hours>),
+    gauge("anchor_hours_confirmed", Unit::count,
+          "Of these, the hours for which two witnesses have signed equal data.",
+          anchor_figure<&policy::AnchorFigures::confirmed>),
+    gauge("anchor_hours_disputed", Unit::count,
+          "Hours for which witnesses have signed different data.",
+          anchor_figure<&policy::AnchorFigures::disputed>),
 
     // Disk, memory and time.
     gauge("disk_free_ratio", Unit::ratio, "Fraction of the store's disk that is free.",
           disk_free_ratio),
     gauge("disk_free_bytes", Unit::bytes, "Free bytes on the store's disk.",
           status<&Status::disk_free_bytes>),
+    gauge("disk_used_bytes", Unit::bytes, "Bytes of the store's disk that are not free.",
+          [](const Measurements& from) {
+            return number(from.node.disk_total_bytes -
+                          std::min(from.node.disk_total_bytes, from.node.disk_free_bytes));
+          }),
     gauge("disk_full", Unit::flag, "1 while writes are refused because the disk is nearly full.",
           status<&Status::is_disk_full>),
     gauge("disk_tight", Unit::flag,
@@ -461,6 +587,12 @@ std::string Metric::text(const Measurements& from) const {
   if (!value) return "";
   if (unit == Unit::ratio) return std::to_string(*value);
   return std::to_string(std::llround(unit == Unit::duration ? *value * 1000 : *value));
+}
+
+const Metric& metric_called(std::string_view name) {
+  const auto found = std::ranges::find(catalogue(), name, &Metric::name);
+  STARLING_ASSERT(found != catalogue().end());
+  return *found;
 }
 
 std::span<const Metric> catalogue() { return rows; }

@@ -46,5 +46,7 @@ struct Metric {
 
 // Metrics of one family are adjacent.
 std::span<const Metric> catalogue();
+// The metric must exist.
+const Metric& metric_called(std::string_view name);
 
 }

@@ -7,6 +7,7 @@
 #include <ranges>
 
 #include "node/api/options.h"
+#include "views/pairs.h"
 
 namespace starling::views {
 namespace {
@@ -176,7 +177,7 @@ std::string names_of_those(const Status& status, Predicate is_meant) {
   return names;
 }
 
-// What the members of a large cluster say about themselves. data() has those that differ.
+// What the members say about themselves. data() has those that differ.
 void conditions(const Status& status, Findings& findings) {
   for (const auto& [flag, words] : problem_names) {
     if (flag == membership::condition::differs || flag == membership::condition::uncompared)
@@ -435,6 +436,30 @@ HealthFinding integrity(const Measurements& from) {
   return {"integrity", Level::ok, "no damage was found"};
 }
 
+HealthFinding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
+  const auto alive = "voters with weight " + std::to_string(metrics.alive) + " of " +
+                     std::to_string(metrics.total) + " are alive, and a decision needs " +
+                     std::to_string(metrics.needed);
+  const auto lost = metrics.lost_keys == 0
+                        ? ""
+                        : "; " + plural(metrics.lost_keys, "voter has", "voters have") +
+                              " lost the vote by a new key, a new id or a removal";
+  if (metrics.alive < metrics.needed) {
+    return {"voters", Level::warning, alive + lost,
+            "start the voters that starling voters lists; if they are lost: starling voters "
+            "propose --anew"};
+  }
+  if (metrics.lost_keys > 0)
+    return {"voters", Level::warning, alive + lost,
+            "on a voter, with the names of all who shall vote: starling voters propose NAME..."};
+  if (metrics.untrusting == 0) return {"voters", Level::ok, alive};
+  return {
+      "voters", Level::warning,
+      "members that votes do not protect: " + policy::judge(policy::Check::voters, facts).evidence,
+      "compare starling voters here and there; where the decision is missing or outdated: starling "
+      "voters trust HASH"};
+}
+
 HealthFinding identity(const Measurements& from) {
   const auto& status = from.node;
   if (from.daemon.is_restored) {
@@ -512,6 +537,18 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
                         integrity(from), identity(from)}) {
     findings.push_back(finding);
   }
+  if (from.daemon.outlook != nullptr) add_findings(*from.daemon.outlook, findings);
+  if (sights.rules != nullptr) {
+    for (const auto& [id, refusal] : sights.rules->refusals())
+      findings.push_back({"rules", Level::warning,
+                          "this node keeps version " +
+                              std::to_string(refusal.specification.version) + " of " + id + " out",
+                          "starling health --spec " + id});
+  }
+  if (const auto& anchors = from.daemon.anchors; anchors && !anchors->problem.empty())
+    findings.push_back({"anchors", Level::warning, anchors->problem, anchors->advice});
+  if (from.daemon.voters) findings.push_back(voters(*from.daemon.voters, facts));
+  if (auto pairs = pairs_finding(status)) findings.push_back(*std::move(pairs));
   if (const auto lost = lost_points(status.history).size(); lost > 0) {
     findings.push_back({"history", Level::warning,
                         plural(lost, "restore point has", "restore points have") +

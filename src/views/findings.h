@@ -51,6 +51,9 @@ std::string advice_about_holder(const node::Status& status);
 // The restore points that this node has kept, and that have fallen out of its history.
 std::vector<core::Cut> lost_points(const node::HistoryStatus& status);
 
+// One finding "rules" for each specification, and "forecast" if the disk may soon be full.
+void add_findings(const policy::Outlook& outlook, std::vector<HealthFinding>& findings);
+
 // One finding for each topic, always in the same order; for "refused", "member", "network" and
 // "data" one for each member or peer that is concerned, up to a limit. "history" comes only while a
 // restore point is lost.

@@ -39,12 +39,6 @@ const std::vector<Kept>& kept() {
   return all;
 }
 
-const Metric& metric_called(std::string_view name) {
-  const auto found = std::ranges::find(catalogue(), name, &Metric::name);
-  STARLING_ASSERT(found != catalogue().end());
-  return *found;
-}
-
 std::size_t place_of(std::int64_t minute) {
   return static_cast<std::size_t>(minute) % History::minutes;
 }

@@ -291,6 +291,16 @@ std::string survey_json(const node::MetricsReport& report, const MemberNames& na
          {"disk_used_percent", one.disk_used_percent},
          {"record_lag_p99_ms", one.lag_p99_ms == 0 ? Json() : Json(one.lag_p99_ms)},
          {"uptime_ms", std::uint64_t{one.uptime_seconds} * 1000}});
+    if (one.pairing == node::Pairing::unknown) continue;
+    const bool has_partner =
+        one.pairing != node::Pairing::none && one.partner_place < members.size();
+    members[one.place]["pairs"] = {
+        {"partner", has_partner ? Json(name_in(names, report.members[one.partner_place])) : Json()},
+        {"other_site", one.pairing == node::Pairing::other_site},
+        {"coherence", one.has_writes ? Json(one.coherence_per_million / 1e6) : Json()},
+        {"times_alone", one.times_alone},
+        {"alone_ms", std::uint64_t{one.alone_seconds} * 1000},
+        {"answered_alone", one.answered_alone}};
   }
   return dump({{"type", "survey"}, {"members", std::move(members)}});
 }

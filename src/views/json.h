@@ -59,7 +59,7 @@ struct ConflictSummary {
   bool has_more = false;     // The journal has more entries.
   bool is_restored = false;  // The last loser shown was written again.
   std::string trouble{};     // Why it was not restored; empty: no error.
-  // Rules that would have given the same result: see decision_on().
+  // Rules that would have given the same result: see verdict_on().
   std::vector<std::string> rules{};
   // For the test of a precedent: conflicts that were replayed, and those of which a value is not
   // known any more.

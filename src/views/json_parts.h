@@ -52,6 +52,12 @@ Json holder_json(const node::Status& status);
 Json gauges(const Measurements& from);
 // Every counter, by its name.
 Json counters(const Measurements& from);
+// Labels and texts about specifications, voters, pairs and anchors. A part that is not in use has
+// no line.
+Json assurance_lines(const Measurements& from);
+Json compliance_json(const policy::Specification& specification,
+                     const policy::Compliance& compliance);
+Json correction_json(const policy::CorrectionEntry& act);
 // The specification under which this node has the lowest score; null: it follows none.
 Json rules_summary(const policy::Enforcer& enforcer, core::Instant now);
 // All specifications, with their documents and the compliance of every member.

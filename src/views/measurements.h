@@ -12,7 +12,12 @@
 #include "core/ids.h"
 #include "core/time.h"
 #include "node/api/status.h"
+#include "policy/anchors.h"
 #include "policy/compliance.h"
+
+namespace starling::policy {
+struct Outlook;
+}
 
 namespace starling::views {
 
@@ -23,6 +28,27 @@ struct Traffic {
 
 // Numbers by name, where the names are known only at run time: settings, or reasons of errors.
 using Named = std::vector<std::pair<std::string, std::uint64_t>>;
+
+// The decision that this node follows, and the weights of its voters.
+struct VoterMetrics {
+  std::uint64_t decision = 0;
+  std::uint64_t alive = 0;
+  std::uint64_t total = 0;
+  std::uint64_t needed = 0;
+  std::uint64_t lost_keys = 0;   // Voters whose key no member has any more.
+  std::uint64_t untrusting = 0;  // Members that are not known to trust a decision.
+  std::uint64_t records_ignored = 0;
+};
+
+// The partners and the coherence of all members, from a survey.
+struct FleetPairs {
+  std::uint64_t members = 0;
+  std::uint64_t answered = 0;  // The figures below cover only these members.
+  std::uint64_t with_partner = 0;
+  std::uint64_t times_alone = 0;            // In 24 hours.
+  std::optional<double> coherence_least{};  // 0 to 1. None: no client has written.
+  std::optional<double> coherence_median{};
+};
 
 // Measurements outside of the node. Numbers not marked as gauges count since the start.
 struct Daemon {
@@ -58,6 +84,11 @@ struct Daemon {
 
   // The lowest score of this node under any specification, 0 to 1. None: it follows none.
   std::optional<double> rules_score;
+  std::optional<policy::AnchorFigures> anchors;      // None: this node follows no [anchors].
+  std::optional<VoterMetrics> voters;                // None: this node trusts no decision.
+  std::map<policy::Check, policy::Measured> checks;  // Those that the node cannot measure itself.
+
+  std::optional<FleetPairs> pairs;  // None: pairs are not in use, or nobody has looked lately.
 
   std::uint64_t store_stalls = 0;
   std::uint64_t store_cache_bytes = 0;    // Gauge; includes the memtables.
@@ -69,6 +100,11 @@ struct Daemon {
   Named memory_parts;                          // Gauge: the budget of each part, in bytes.
   std::optional<core::Duration> longest_turn;  // Of the event loop, since the previous scrape.
   std::uint64_t log_lines_dropped = 0;
+
+  const policy::Outlook* outlook = nullptr;  // Valid until the next turn of the loop.
+  bool is_repair_rate_set = false;
+  bool is_repair_slowed = false;                 // By a correction.
+  std::optional<core::Duration> turn_in_repair;  // The last measurement for the repair rate.
 };
 
 struct Measurements {
@@ -80,7 +116,8 @@ struct Measurements {
     return {.node = node,
             .now = now,
             .resident_bytes = daemon.resident_bytes,
-            .memory_bytes = daemon.memory_bytes};
+            .memory_bytes = daemon.memory_bytes,
+            .given = daemon.checks};
   }
 };
 

@@ -197,6 +197,7 @@ std::string monitor_json(const Measurements& from, const Sights& sights, core::N
   json["rejoin_addresses"] = node.rejoin_addresses;
   json["refused_peers"] = refused_peers_json(node);
   json["conflicts"] = conflicts_array(sights, names_of(node));
+  json["assurance"] = assurance_lines(from);
   json["rules"] = sights.rules == nullptr ? Json() : rules_summary(*sights.rules, now.instant);
   return dump(json);
 }

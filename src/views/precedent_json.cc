@@ -76,27 +76,26 @@ std::optional<policy::Precedent> parse_precedent(std::string_view text) {
   return precedent;
 }
 
-std::string decision_text(const policy::Decision& decision) {
-  return dump({{"database", decision.database},
-               {"key", core::to_hex(decision.key)},
-               {"rules", decision.rules}});
+std::string verdict_text(const policy::Verdict& verdict) {
+  return dump({{"database", verdict.database},
+               {"key", core::to_hex(verdict.key)},
+               {"rules", verdict.rules}});
 }
 
-std::optional<policy::Decision> parse_decision(std::string_view text) {
+std::optional<policy::Verdict> parse_verdict(std::string_view text) {
   const auto json = object_of(text);
   if (!json) return std::nullopt;
-  policy::Decision decision{database_in(*json), bytes_in(*json, "key"), {}};
+  policy::Verdict verdict{database_in(*json), bytes_in(*json, "key"), {}};
   if (const auto rules = json->find("rules"); rules != json->end()) {
     for (const auto& rule : *rules) {
-      if (rule.is_string()) decision.rules.push_back(rule.get<std::string>());
+      if (rule.is_string()) verdict.rules.push_back(rule.get<std::string>());
     }
   }
-  return decision;
+  return verdict;
 }
 
-policy::Decision decision_on(const ports::Kept& conflict,
-                             const std::optional<core::Bytes>& chosen) {
-  policy::Decision decision{
+policy::Verdict verdict_on(const ports::Kept& conflict, const std::optional<core::Bytes>& chosen) {
+  policy::Verdict verdict{
       core::space_of(conflict.key), core::decode_key(conflict.key).value_or(core::Bytes{}), {}};
   const core::Record* const writes[] = {&conflict.winner, &conflict.record};
   const core::ConflictRules rules{{}, combine};
@@ -106,14 +105,14 @@ policy::Decision decision_on(const ports::Kept& conflict,
     return read.has_value() == chosen.has_value() && (!read || read->value == *chosen);
   };
   for (const auto kind : {Kind::together, Kind::merge_json, Kind::max, Kind::min}) {
-    if (has_both && gives({kind, {}})) decision.rules.emplace_back(core::name_of(kind));
+    if (has_both && gives({kind, {}})) verdict.rules.emplace_back(core::name_of(kind));
   }
   for (const auto* write : writes) {
     const auto origin = write->head.stamp.origin;
     const bool is_known = !write->is_bare && gives({Kind::prefer, {origin}});
-    if (is_known) decision.rules.push_back("prefer " + core::to_text(origin));
+    if (is_known) verdict.rules.push_back("prefer " + core::to_text(origin));
   }
-  return decision;
+  return verdict;
 }
 
 std::string precedents_json(const policy::Documents& documents, const node::Status& status,
@@ -135,7 +134,7 @@ std::string precedents_json(const policy::Documents& documents, const node::Stat
     precedents.push_back(std::move(one));
   }
   auto advice = Json::array();
-  for (const auto& one : policy::advise(documents.decisions, documents.precedents, now_ms)) {
+  for (const auto& one : policy::advise(documents.verdicts, documents.precedents, now_ms)) {
     Json row{{"rule", one.rule}, {"hits", one.hits}, {"decisions", one.decisions}};
     put_bytes(row, "prefix", one.prefix);
     row["database"] = one.database;

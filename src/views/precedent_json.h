@@ -16,11 +16,11 @@ namespace starling::views {
 std::optional<policy::Precedent> parse_precedent(std::string_view text);
 std::string precedent_text(const policy::Precedent& precedent);
 
-std::optional<policy::Decision> parse_decision(std::string_view text);
-std::string decision_text(const policy::Decision& decision);
+std::optional<policy::Verdict> parse_verdict(std::string_view text);
+std::string verdict_text(const policy::Verdict& verdict);
 // The rules that would have given `chosen`, or a delete, in this conflict, the most specific first:
 // "union", "merge-json", "max", "min", or "prefer" with the id of a node.
-policy::Decision decision_on(const ports::Kept& conflict, const std::optional<core::Bytes>& chosen);
+policy::Verdict verdict_on(const ports::Kept& conflict, const std::optional<core::Bytes>& chosen);
 
 // All precedents, and advice derived from the decisions of operators.
 std::string precedents_json(const policy::Documents& documents, const node::Status& status,

@@ -1,6 +1,7 @@
 #include "views/report_json.h"
 
 #include <cstdint>
+#include <ranges>
 #include <utility>
 
 #include "views/json_parts.h"
@@ -24,22 +25,22 @@ Json members_of(const Evidence& evidence) {
   return members;
 }
 
-Json violations_of(const policy::Enforcer& enforcer, std::int64_t since_ms) {
-  auto violations = Json::array();
-  for (const auto& [specification, check, from, until, evidence] : enforcer.violations()) {
-    if (until && until->ms < since_ms) continue;
-    violations.push_back({{"specification", specification},
-                          {"check", policy::kind_of(check).name},
-                          {"from_ms", from.ms},
-                          {"until_ms", until ? Json(until->ms) : Json()},
-                          {"evidence", evidence}});
-  }
-  return violations;
+// Of each list, so that a report fits into one reply.
+constexpr std::size_t report_rows_max = 2000;
+
+// The newest entries. The report counts the others.
+void put_rows(Json& report, const char* name, const auto& entries, const auto& row_of) {
+  const auto omitted = entries.size() - std::min(entries.size(), report_rows_max);
+  auto rows = Json::array();
+  for (const auto& [key, one] : entries | std::views::drop(omitted))
+    rows.push_back(row_of(std::get<0>(key), one));
+  report[name] = std::move(rows);
+  if (omitted > 0) report["omitted"][name] = omitted;
 }
 
 }
 
-std::string report_json(const Evidence& evidence, std::size_t minutes, core::Now now) {
+std::string begin_report(const Evidence& evidence, std::size_t minutes, core::Now now) {
   const auto& [measured, history, documents, enforcer] = evidence;
   const auto& node = measured.node;
   const auto begin_ms = now.wall.ms - static_cast<std::int64_t>(minutes) * 60'000;
@@ -50,10 +51,36 @@ std::string report_json(const Evidence& evidence, std::size_t minutes, core::Now
                   {"started_ms", now.wall.ms - ms_of(node.uptime)}};
   json["members"] = members_of(evidence);
   json["specifications"] = specifications_json(documents, enforcer, node, now);
-  json["violations"] = violations_of(enforcer, begin_ms);
+  json["assurance"] = assurance_lines(measured);
   json["figures"] = gauges(measured);
   json["counters"] = counters(measured);
-  json["history"] = Json::parse(history.json(minutes));
+  json["history"] = Json::parse(history.json(std::min(minutes, History::minutes)));
+  return dump(json);
+}
+
+std::string finish_report(const std::string& begun, const policy::Observations& observed,
+                          const std::map<std::string, std::string>& annexes) {
+  auto json = Json::parse(begun);
+  const auto started_ms = json["node"]["started_ms"].get<std::int64_t>();
+  put_rows(json, "violations", observed.violations, [&](std::int64_t ms, const auto& one) {
+    return Json{{"specification", one.specification},
+                {"check", policy::kind_of(one.check).name},
+                {"from_ms", ms},
+                {"until_ms", one.until ? Json(one.until->ms) : Json()},
+                {"interrupted", !one.until && ms < started_ms},
+                {"evidence", one.evidence}};
+  });
+  put_rows(json, "corrections", observed.corrections,
+           [](std::int64_t, const auto& act) { return correction_json(act); });
+  put_rows(json, "events", observed.events, [](std::int64_t ms, const std::string& what) {
+    return Json{{"at_ms", ms}, {"text", what}};
+  });
+  put_rows(json, "hours", observed.hours, [](std::int64_t ms, const policy::HourFigures& one) {
+    Json row{{"from_ms", ms}, {"until_ms", one.until.ms}};
+    for (const auto& [name, value] : one.values) row[name] = value;
+    return row;
+  });
+  for (const auto& [name, annex] : annexes) json[name] = Json::parse(annex);
   auto text = dump(json);
   // In JSON, this character stands in strings only.
   for (std::size_t at = 0; (at = text.find('<', at)) != std::string::npos;) {

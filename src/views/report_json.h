@@ -1,5 +1,5 @@
 #pragma once
-// A node's observations of the last minutes or hours, as evidence that can be kept: for `starling
+// A node's observations of the last minutes or days, as evidence that can be kept: for `starling
 // report`. Field names are interface.
 
 #include <cstddef>
@@ -9,6 +9,7 @@
 #include "core/time.h"
 #include "policy/documents.h"
 #include "policy/enforcer.h"
+#include "policy/observations.h"
 #include "views/history.h"
 #include "views/measurements.h"
 
@@ -24,9 +25,12 @@ struct Evidence {
   const policy::Enforcer& enforcer;
 };
 
-// One line, without "<", so that it can stand in a web page as it is. `minutes`: how far it looks
-// back.
-std::string report_json(const Evidence& evidence, std::size_t minutes, core::Now now);
+// The part of a report that describes the present. `minutes`: how far it looks back.
+std::string begin_report(const Evidence& evidence, std::size_t minutes, core::Now now);
+// The whole report: one line, without "<", so that it can stand in a web page as it is. `annexes`:
+// further fields, as JSON.
+std::string finish_report(const std::string& begun, const policy::Observations& observed,
+                          const std::map<std::string, std::string>& annexes);
 // The line that follows the report.
 std::string signature_json(core::BytesView public_key, core::BytesView signature);
 

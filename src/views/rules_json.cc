@@ -57,12 +57,7 @@ Json journal_of(const Enforcer& enforcer, std::string_view id) {
   const auto& journal = enforcer.journal();
   for (auto act = journal.rbegin(); act != journal.rend(); ++act) {
     if (act->specification != id) continue;
-    array.push_back({{"at_ms", act->at.ms},
-                     {"check", policy::kind_of(act->check).name},
-                     {"action", policy::name_of(act->correction)},
-                     {"dry_run", act->is_dry_run},
-                     {"before", act->before},
-                     {"after", act->after}});
+    array.push_back(correction_json(*act));
   }
   return array;
 }
@@ -71,12 +66,9 @@ Json standing_object(const Enforcer& enforcer, const std::string& id, core::Inst
   const auto found = enforcer.standings().find(id);
   if (found == enforcer.standings().end()) return {};
   const auto& [specification, compliance, since, hour] = found->second;
-  Json json{{"id", id},
-            {"version", specification.version},
-            {"threshold", static_cast<double>(specification.threshold) / 1000},
-            {"dry_run", specification.is_dry_run}};
-  json["score"] = share(compliance.score);
+  auto json = compliance_json(specification, compliance);
   json["hour"] = share(hour);
+  json["hour_covers_ms"] = ms_of(enforcer.judged_for(id));
   json["checks"] = checks_of(compliance, since, now);
   json["corrections"] = journal_of(enforcer, id);
   return json;
@@ -96,9 +88,17 @@ Json seen_of(const node::MemberStatus& member, const Enforcer& enforcer, const s
   return failing;
 }
 
+// Otherwise its last report may be old.
+bool can_report(const node::MemberStatus& member) {
+  namespace flag = membership::condition;
+  return member.state == membership::MemberState::alive && !member.is_frozen &&
+         (member.condition & (flag::disk_full | flag::clock_off)) == 0;
+}
+
 // What the members say about this specification, and what this node sees of them.
 Json members_under(const policy::Documents& documents, const Enforcer& enforcer,
                    const std::string& id, const node::Status& status, core::WallTime now) {
+  const auto own = policy::state_of(enforcer, "");  // Any member can write the record of this node.
   auto array = Json::array();
   for (const auto& member : status.members) {
     if (!member.is_in_roster) continue;
@@ -107,15 +107,18 @@ Json members_under(const policy::Documents& documents, const Enforcer& enforcer,
     row["result"] = "unknown";
     row["failing"] = Json::array();
     row["seen_failing"] = seen_of(member, enforcer, id, status, now);
-    const auto state = documents.members.find(member.id);
-    if (state != documents.members.end()) {
-      for (const auto& one : state->second.followed) {
+    const auto told = documents.members.find(member.id);
+    const auto* state = member.is_self                    ? &own
+                        : told != documents.members.end() ? &told->second
+                                                          : nullptr;
+    if (state != nullptr) {
+      for (const auto& one : state->followed) {
         if (one.id != id) continue;
         row["version"] = one.version;
-        row["result"] = name_of(one.result);
+        if (one.result == Result::fail || can_report(member)) row["result"] = name_of(one.result);
         row["failing"] = one.failing;
       }
-      for (const auto& one : state->second.refused) {
+      for (const auto& one : state->refused) {
         if (one.id != id) continue;
         row["refuses"] = one.version;
         row["failing"] = one.failing;
@@ -128,8 +131,29 @@ Json members_under(const policy::Documents& documents, const Enforcer& enforcer,
 
 }
 
+Json compliance_json(const policy::Specification& specification, const Compliance& compliance) {
+  return {{"id", specification.id},
+          {"version", specification.version},
+          {"threshold", share(specification.threshold)},
+          {"dry_run", specification.is_dry_run},
+          {"score", share(compliance.proven)},
+          {"result", name_of(compliance.result(specification.threshold))},
+          {"incomplete", compliance.is_incomplete()},
+          {"checks", checks_of(compliance, {}, {})}};
+}
+
+Json correction_json(const policy::CorrectionEntry& act) {
+  return {{"at_ms", act.at.ms},
+          {"specification", act.specification},
+          {"check", policy::kind_of(act.check).name},
+          {"action", policy::name_of(act.correction)},
+          {"dry_run", act.is_dry_run},
+          {"before", act.before},
+          {"after", act.after}};
+}
+
 Json rules_summary(const Enforcer& enforcer, core::Instant now) {
-  const auto score = [](const auto& entry) { return entry.second.compliance.score.value_or(0); };
+  const auto score = [](const auto& entry) { return entry.second.compliance.proven.value_or(0); };
   const auto worst = std::ranges::min_element(enforcer.standings(), {}, score);
   return worst == enforcer.standings().end() ? Json()
                                              : standing_object(enforcer, worst->first, now);
@@ -151,9 +175,7 @@ Json specifications_json(const policy::Documents& documents, const Enforcer& enf
     one["here"] = standing_object(enforcer, id, now.instant);
     one["refused"] = {};
     if (const auto refusal = enforcer.refusals().find(id); refusal != enforcer.refusals().end()) {
-      one["refused"] = {{"version", refusal->second.specification.version},
-                        {"score", share(refusal->second.compliance.score)},
-                        {"checks", checks_of(refusal->second.compliance, {}, now.instant)}};
+      one["refused"] = compliance_json(refusal->second.specification, refusal->second.compliance);
     }
     one["members"] = members_under(documents, enforcer, id, status, now.wall);
     one["versions"] = std::move(history);

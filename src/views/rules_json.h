@@ -8,12 +8,16 @@
 #include "node/api/status.h"
 #include "policy/documents.h"
 #include "policy/enforcer.h"
+#include "views/measurements.h"
 
 namespace starling::views {
 
 // For `starling spec` and `starling health --spec`.
 std::string rules_json(const policy::Documents& documents, const policy::Enforcer& enforcer,
                        const node::Status& status, core::Now now);
+// For `starling forecast` and `starling health --spec --in 1h`.
+std::string forecast_json(const Measurements& from, core::WallTime now);
+std::string tuning_json(const Measurements& from);
 // All checks and corrections that a document may name.
 std::string checks_json();
 // Each member's result from trying a document on itself.

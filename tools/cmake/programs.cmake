@@ -26,6 +26,27 @@ function(web_page folder)
   target_sources(starling_${folder} PRIVATE ${output})
 endfunction()
 
+# samples(LIBRARY HEADER FOLDER): compiles the specifications of the folder into the library.
+function(samples library header folder)
+  file(GLOB files CONFIGURE_DEPENDS ${folder}/*.toml)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${files})
+  set(rows "")
+  foreach(file IN LISTS files)
+    file(READ ${file} text)
+    string(REGEX MATCH "\nid = (\"[^\"]+\")" line "${text}")
+    string(APPEND rows "{${CMAKE_MATCH_1}, R\"toml(${text})toml\"},\n")
+  endforeach()
+  set(output ${CMAKE_BINARY_DIR}/generated/samples.cc)
+  file(CONFIGURE OUTPUT ${output} @ONLY CONTENT [[
+#include "@header@"
+std::span<const starling::cli::Sample> starling::cli::samples() {
+  static constexpr Sample all[] = {@rows@};
+  return all;
+}
+]])
+  target_sources(${library} PRIVATE ${output})
+endfunction()
+
 function(use_jemalloc program)
   if(STARLING_JEMALLOC)
     target_link_libraries(${program} PRIVATE PkgConfig::jemalloc)
@@ -113,11 +134,13 @@ endfunction()
 
 # real_processes(FOLDER [BUSY TEST...]): adds tests that start real nodes, each test in its own network. Most of them wait
 # for events and use little of a core. BUSY tests put load on their nodes. All run beside others, and therefore untimed
-# (tools/harness/timing.py). The program rot_value lets a test corrupt a stopped store.
+# (tools/harness/timing.py). The programs rot_value and forge_documents let a test change a stopped store.
 function(real_processes folder)
   cmake_parse_arguments(PARSE_ARGV 1 these "" "" BUSY)
-  add_executable(rot_value tests/support/rot_value.cc)
-  target_link_libraries(rot_value PRIVATE ${LOWER_LAYERS})
+  foreach(program rot_value forge_documents)
+    add_executable(${program} tests/support/${program}.cc)
+    target_link_libraries(${program} PRIVATE ${LOWER_LAYERS})
+  endforeach()
   file(GLOB tests CONFIGURE_DEPENDS ${folder}/test_*.py)
   foreach(test IN LISTS tests)
     get_filename_component(short ${test} NAME_WE)

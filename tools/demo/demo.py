@@ -3,6 +3,7 @@
 
     demo.py fetch    downloads the package indexes that are used as data, if there is a network
     demo.py up       runs the demonstration, and leaves the five nodes running
+    demo.py assurance    likewise, with a vote, an anchor, evidence and an undo
 """
 import argparse
 import pathlib
@@ -13,6 +14,7 @@ sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/demo")]
 
 import compose_cluster  # noqa: E402
 import indexes  # noqa: E402
+from assurance import AssuranceStory  # noqa: E402
 from cluster import Cluster, HarnessError  # noqa: E402
 from engine import EngineError  # noqa: E402
 from story import Mismatch, Story  # noqa: E402
@@ -31,26 +33,38 @@ def fetch():
         print(f"no package indexes ({reason}): the demonstration will use generated data", file=sys.stderr)
 
 
-def up():
+def five_nodes():
     cluster = compose_cluster.running_here(FOLDER)
     if not cluster:
         cluster = Cluster(FOLDER, 5)
         if any(node.is_running() for node in cluster.nodes):
             sys.exit("these nodes are running already; stop them with tools/dev down")
     print("Starling: five replicas without a leader")
+    return cluster
+
+
+def assurance():
+    cluster = five_nodes()
+    cluster.start()
+    AssuranceStory(cluster, Teller()).tell()
+    leave(cluster, "figures:monday:total")
+
+
+def up():
+    cluster = five_nodes()
     data = indexes.load(CACHE)
     cluster.start()
     Story(cluster, data, Teller()).tell()
-    leave(cluster)
+    leave(cluster, "pkg/bash")
 
 
-def leave(cluster):
+def leave(cluster, key):
     print("\nThe cluster stays up. On this host's loopback:")
     for node in cluster.nodes:
         print(f"   {node.name}   Redis 127.0.0.1:{node.redis_port}   HTTP 127.0.0.1:{node.http_port}")
     first, last = cluster.nodes[0], cluster.nodes[-1]
     print(f"""Try:
-   tools/dev shell -- redis-cli -p {last.redis_port} GET pkg/bash
+   tools/dev shell -- redis-cli -p {last.redis_port} GET {key}
    tools/dev shell -- starling --addr 127.0.0.1:{first.redis_port} diff {last.name}
    curl http://127.0.0.1:{first.http_port}/api/v1/status
 Stop it, and remove its data:
@@ -59,7 +73,7 @@ Stop it, and remove its data:
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    acts = {"fetch": fetch, "up": up}
+    acts = {"fetch": fetch, "up": up, "assurance": assurance}
     parser.add_argument("act", choices=acts)
     try:
         acts[parser.parse_args().act]()

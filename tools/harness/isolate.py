@@ -22,7 +22,8 @@ import sys
 
 def enter_own_network():
     user, group = os.geteuid(), os.getegid()
-    os.unshare(os.CLONE_NEWNET | (0 if user == 0 else os.CLONE_NEWUSER))
+    # Mounts are separate, too. Otherwise a test that copies them would keep the disks of another one from being unmounted.
+    os.unshare(os.CLONE_NEWNET | os.CLONE_NEWNS | (0 if user == 0 else os.CLONE_NEWUSER))
     if user != 0:  # Root inside the namespace only, which is enough.
         pathlib.Path("/proc/self/setgroups").write_text("deny")
         pathlib.Path("/proc/self/uid_map").write_text(f"0 {user} 1")

@@ -75,7 +75,7 @@ class Connection:
             if len(data) != int(rest) + 2:
                 raise ConnectionError("the server closed the connection")
             return data[:-2]
-        if kind in b"*~":
+        if kind in b"*~>":
             return None if int(rest) < 0 else [self._reply() for _ in range(int(rest))]
         if kind == b"%":
             return {self._reply(): self._reply() for _ in range(int(rest))}

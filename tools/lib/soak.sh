@@ -13,6 +13,8 @@ scenes     computing   3  simulations of 1,250 hosts, of halves that unite, and 
 large      computing  15  fresh simulations of 9 to 100 hosts
 sim-asan   computing  10  fresh simulations under ASan and UBSan
 sim        computing  20  fresh simulations of 2 to 8 hosts
+pairs      computing  10  fresh simulations of writes that wait for a second host
+votes      computing   3  fresh simulations of voters, of which some lie
 steady     computing  20  fresh simulations with writers that never pause
 stars      computing  15  fresh simulations of two offices and their shops, 12 to 60 hosts
 fuzz       computing  70  every fuzzer, under ASan and UBSan
@@ -50,8 +52,10 @@ tools/dev test suite property -sf='*/power_test.cc'|"
       ;;
     scenes) echo "tools/dev test suite sim --test-suite=long" ;;
     large) echo "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10 --minutes $2" ;;
-    sim-asan) echo "tools/dev --preset asan sim --seed ${seed}20000 --minutes $2" ;;
-    sim) echo "tools/dev sim --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
+    sim-asan) echo "tools/dev --preset asan sim --streams --seed ${seed}20000 --minutes $2" ;;
+    sim) echo "tools/dev sim --streams --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
+    pairs) echo "tools/dev sim --pairs --seed ${seed}60000 --nodes 2-8 --minutes $2" ;;
+    votes) echo "tools/dev sim --votes --seed ${seed}70000 --runs 2000" ;;
     steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
     stars) echo "tools/dev sim --star --seed ${seed}50000 --nodes 12-60 --minutes $2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
@@ -127,7 +131,7 @@ build_for_soak() {
       model) echo release starling_model_test ;;
       power) echo release starling_property_test ;;
       scenes) echo release starling_sim_test ;;
-      sim | steady | stars | large) echo release starling_sim ;;
+      sim | pairs | votes | steady | stars | large) echo release starling_sim ;;
       sim-asan) echo asan starling_sim ;;
       fuzz) echo asan fuzzers ;;
       e2e-asan) echo asan "$e2e_programs" ;;

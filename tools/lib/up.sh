@@ -6,6 +6,11 @@ up_folder=$top/build/run/up
 up_ports=7379,7380,7479,7480,7579,7580,7679,7680,7779,7780
 
 verb_up() {
+  case $* in
+    "") story=up ;;
+    --assurance) story=assurance ;;
+    *) give_up "up knows no '$*': tools/dev up, or tools/dev up --assurance" ;;
+  esac
   down_quietly
   mkdir -p "$up_folder"
   enter "$top/tools/dev" step prepare_up
@@ -28,7 +33,7 @@ verb_up() {
 
 demonstrate() { # demonstrate ENTER: shows the cluster, how long all of it took, and how to watch it.
   shown_from=$(date +%s)
-  "$1" "$top/tools/dev" step show_up || return
+  "$1" "$top/tools/dev" step show_up "$story" || return
   note_stage "demonstration" "$shown_from"
   tell_stages
   cat <<'TEXT'

@@ -6,6 +6,7 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   up                        build, start five nodes, show how they converge, and leave them running;
                             in containers if an engine and compose are available, else as processes
                             (STARLING_CLUSTER=namespaces: always as processes)
+  up --assurance            the same five nodes show a vote, an anchor, evidence of a change, and its undo
   down                      remove the cluster of "up" and its data
   image                     build the runtime image, starling:dev
   package                   build a Debian package for this machine's architecture, and print its path
@@ -149,7 +150,7 @@ step_prepare_image() { build_stage "building daemon and client" release starling
 
 step_show_up() {
   cd "$top" || exit
-  PATH=$top/build/release/bin:$PATH python3 tools/demo/demo.py up
+  PATH=$top/build/release/bin:$PATH python3 tools/demo/demo.py "$1"
 }
 
 verb_manual() {
@@ -232,6 +233,7 @@ verb_bench() {
     [ "$name" != against ] && [ -e "$program" ] && is_wanted "$name" "$@" || continue
     ran=yes
     say "bench $name"
+    [ "$name" != write_path ] || need_packages valgrind
     case $program in
       *.py) isolated python3 "$program" || failed="$failed $name" ;;
       *) "$program" || failed="$failed $name" ;;

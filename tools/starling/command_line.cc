@@ -23,13 +23,16 @@ struct CommandGroup {
 const CommandGroup command_groups[] = {
     {"Read and write keys", {"get", "set", "del", "scan", "watch", "redis", "max-ttl"}},
     {"Look back, and undo mistakes", {"history", "undo", "points"}},
-    {"Monitor", {"status", "members", "top", "doctor", "health", "metrics", "survey"}},
+    {"Prove what the data were", {"anchors", "evidence"}},
+    {"Monitor",
+     {"status", "members", "top", "doctor", "health", "metrics", "survey", "pairs", "forecast",
+      "tuning"}},
     {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
     {"Set up hosts",
      {"init", "invite", "join", "forget", "meet", "expose", "rotate-key", "upgrade"}},
     {"Back up and move data", {"backup", "restore", "export", "import"}},
     {"Resolve conflicts and recover", {"conflicts", "precedents", "rescue", "adopt"}},
-    {"Rules and reports", {"spec", "report"}}};
+    {"Rules and reports", {"spec", "voters", "approve", "report"}}};
 
 // Lists the commands by group, without their aliases. Commands that are in no group come last.
 std::string command_list(const CLI::App& app) {
@@ -51,7 +54,7 @@ std::string command_list(const CLI::App& app) {
   }
   text += "\nOther:\n";
   std::ranges::for_each(rest, add);
-  return text;
+  return text + "\nAliases: " + CLI::detail::join(alias_names(), ", ") + "\n";
 }
 
 // Like CLI::IsMember, but its error suggests the nearest word.
@@ -107,9 +110,13 @@ class CommandLine {
     add_verify();
     add_membership();
     add_conflicts();
+    add_votes();
     add_history();
     add_undo();
+    add_anchors();
+    add_evidence();
     add_points();
+    add_pairs();
     add_recovery();
     // Former names, which scripts still use.
     app_.get_subcommand("max-ttl")->alias("life-max");
@@ -117,11 +124,13 @@ class CommandLine {
     app_.get_subcommand("meet")->alias("reunite");
   }
 
-  Outcome<std::variant<Invocation, HelpText>> parse(int argc, const char* const* argv) {
+  Outcome<Parsed> parse(int argc, const char* const* argv) {
     std::vector<const char*> words{argv, argv + argc};
     const bool wants_help = argc > 1 && words[1] == std::string_view{"help"};
     if (wants_help) words.erase(words.begin() + 1);
     if (const auto at = skip_options(words, 1, app_); at < words.size()) {
+      if (std::ranges::contains(alias_names(), words[at]))
+        return parse_alias(words, at, wants_help);
       // CLI11 would skip a mistyped command, and take "verify" in "reprot verify" for the command.
       const auto named =
           app_.get_subcommands([&](CLI::App* one) { return one->check_name(words[at]); });
@@ -148,6 +157,18 @@ class CommandLine {
   }
 
  private:
+  static Outcome<Parsed> parse_alias(const std::vector<const char*>& words, std::size_t at,
+                                     bool wants_help) {
+    std::vector<std::string> others{words.begin() + 1, words.end()};
+    others.erase(others.begin() + static_cast<std::ptrdiff_t>(at) - 1);
+    if (wants_help || std::ranges::contains(others, "--help") ||
+        std::ranges::contains(others, "-h"))
+      return HelpText{alias_help(words[at])};
+    auto steps = expand_alias(words[at], others);
+    if (!steps) return std::unexpected(steps.error());
+    return *std::move(steps);
+  }
+
   // The index of the first word from `at` on that is not an option or its value. After an unknown
   // option it returns the end, and leaves the error to CLI11.
   std::size_t skip_options(const std::vector<const char*>& words, std::size_t at,
@@ -191,7 +212,7 @@ class CommandLine {
   }
 
   std::unexpected<Trouble> unknown_command(const std::string& word) const {
-    std::vector<std::string> known;
+    auto known = alias_names();
     for (const auto* command : app_.get_subcommands({})) known.push_back(command->get_name());
     return trouble("no such command: " + escaped(word) + did_you_mean(word, known),
                    "starling --help; for a Redis command: starling redis COMMAND");
@@ -283,26 +304,42 @@ class CommandLine {
         "uptime ms\n"
         "The node waits up to 3 s for answers, and keeps them for 5 s. Exit 1: a member has not\n"
         "answered.\n");
-    auto* const health =
-        command("health", health_, "Exit 0 if the node is ready, 1 if not, 2 if it does not answer",
-                "  starling health && echo ready\n"
-                "  starling health --spec                     check the rules of the fleet\n"
-                "  starling health --spec EDGE_SYNC_SPEC_V2\n"
-                "Other problems are printed with their fixes. They do not change the exit "
-                "code.\n"
-                "The node has 0.8 s to answer; --timeout changes that.\n"
-                "With --spec: exit 0 if the node complies, 1 if not, 2 if that is not known.\n");
+    auto* const health = command(
+        "health", health_, "Exit 0 if the node is ready, 1 if not, 2 if it does not answer",
+        "  starling health && echo ready\n"
+        "  starling health --spec                     check all specifications\n"
+        "  starling health --spec --in 1h             what this node expects in an hour\n"
+        "  starling health --spec EDGE_SYNC_SPEC_V2\n"
+        "Other problems are printed with their fixes. They do not change the exit "
+        "code.\n"
+        "The node has 0.8 s to answer; --timeout changes that.\n"
+        "With --spec: exit 1 if one is violated, else 2 if one is incomplete or not followed.\n");
     health
         ->add_option("--spec", health_specification_,
                      "Check against a specification; see starling spec")
         ->expected(0, 1)
         ->type_name("[ID]");
+    health
+        ->add_option_function<std::string>(
+            "--in", [this](const std::string&) { health_.is_ahead = true; },
+            "Judge the forecast for that time from now")
+        ->check(one_of({"1h"}))
+        ->needs("--spec")
+        ->type_name("TIME");
+    command(
+        "forecast", Forecast{}, "Forecast disk, keys and deletes, with the score of each forecast",
+        "  starling forecast\n"
+        "A forecast is shown only if it has beaten \"no change\" over the last 7 days. It needs\n"
+        "3 more days to learn. The trend of the disk extends its slopes of 3 and 7 days.\n");
+    command("tuning", Tuning{}, "List the values that this node adjusts by itself, and why",
+            "  starling tuning\n");
     auto* const spec = command(
         "spec", spec_, "Apply rules to the fleet, and see which members comply",
         "  starling spec list                         the rules, and how many members comply\n"
         "  starling spec checks                       the checks that a document can use\n"
         "  starling spec test edge.toml               ask every member whether it would comply\n"
         "  starling spec apply edge.toml              test the document, then apply it\n"
+        "  starling spec apply EDGE_SYNC_SPEC_V2      the same with a built-in sample\n"
         "  starling spec show EDGE_SYNC_SPEC_V2       the document, and every member's state\n"
         "  starling spec diff edge.toml               what it would change; exit 1 if anything\n"
         "  starling spec diff EDGE_SYNC_SPEC_V2       what its newest version has changed\n"
@@ -332,9 +369,12 @@ class CommandLine {
                           ->check(one_of({"verify", "show"}));
     act->needs(
         report->add_option("FILE", report_.file, "A report; - is standard input")->needs(act));
-    report->add_option("--period", period_, "How far to look back, at most 24h")
+    report->add_option("--period", period_, "How far to look back, at most 30d")
         ->capture_default_str()
         ->type_name("TIME");
+    report->add_flag("--full", report_.is_full,
+                     "Verify the store first (exit 1 if it is not sound), and add anchors and "
+                     "decisions with their signatures");
     report->add_option("--format", report_format_, "text, json or html")
         ->check(one_of({"text", "json", "html"}))
         ->capture_default_str()
@@ -710,6 +750,23 @@ class CommandLine {
     history->add_flag("--yes", history_.has_yes, "For erase: do not ask for confirmation");
   }
 
+  void add_pairs() {
+    auto* const pairs = command(
+        "pairs", pairs_, "Show the second host that holds each member's writes",
+        "  starling pairs                             partner, coherence and times alone, for 24 "
+        "h\n"
+        "  starling pairs plan                        who lacks a partner, and what helps\n"
+        "  starling pairs plan --count 500            exit 1 if fewer than 1,000 have a partner\n"
+        "Members choose their partners themselves; this command changes nothing. Coherence is the\n"
+        "share of writes that a second host has held in time. Replies wait for that host only "
+        "with\n"
+        "[resp] ack = \"2\". Exit 1 without --count: a member is not known to have a partner.\n");
+    pairs->add_option("ACTION", pairs_.action, "list or plan")->check(one_of({"list", "plan"}));
+    pairs->add_option("--count", pairs_.count, "The number of pairs that the plan must reach")
+        ->type_name("N")
+        ->check(CLI::Range(1, 1'000'000));
+  }
+
   void add_points() {
     auto* const points = command(
         "points", points_, "Name a moment, so that you can go back to it",
@@ -725,6 +782,134 @@ class CommandLine {
     points->add_option("--for", point_lasts_, "How long to keep a new point, up to 30d")
         ->capture_default_str()
         ->type_name("TIME");
+  }
+
+  void add_anchors() {
+    auto* const anchors = command(
+        "anchors", anchors_, "Let witnesses sign some keys each hour, and list the signed hours",
+        "  starling anchors start --prefix figures:   chooses three witnesses\n"
+        "  starling anchors start --witness edge-a --witness edge-c     changes only these\n"
+        "  starling anchors                           the hours, and the hashes to keep\n"
+        "An hour is confirmed when two witnesses have signed equal data. Values with a TTL are\n"
+        "left out. start applies a specification; starling spec remove ends the anchors.\n"
+        "Exit 1: anchors are off, or the last hour that can be judged is not in order.\n");
+    auto* const start =
+        anchors
+            ->add_option_function<std::string>(
+                "ACTION", [this](const std::string&) { anchors_.starts = true; }, "start")
+            ->check(one_of({"start"}));
+    anchors
+        ->add_option("--prefix", anchors_.prefixes,
+                     "Keys with this prefix, in all databases; may be repeated. At first: all keys")
+        ->allow_extra_args(false)
+        ->needs(start)
+        ->type_name("P");
+    anchors->add_option("--witness", anchors_.witnesses, "A member that signs; name two to five")
+        ->allow_extra_args(false)
+        ->needs(start)
+        ->type_name("MEMBER");
+    anchors
+        ->add_option("--verification", anchors_.verification,
+                     "With maximum, every member compares its own data with each anchor")
+        ->check(one_of({"witnesses", "maximum"}))
+        ->needs(start);
+    anchors
+        ->add_option("--spec", anchors_.specification,
+                     "The specification to change; at first TIME_CRYSTAL_SYNC_V3")
+        ->needs(start)
+        ->type_name("ID");
+    anchors->add_flag("--dry-run", anchors_.is_dry_run, "Only print the specification")
+        ->needs(start);
+    anchors->add_flag("--yes", anchors_.has_yes, "Do not ask for confirmation")->needs(start);
+    anchors
+        ->add_option("--limit", anchors_.rows_max,
+                     "Show at most N hours; --json and --plain show all")
+        ->capture_default_str()
+        ->excludes(start)
+        ->type_name("N");
+  }
+
+  void add_evidence() {
+    auto* const evidence = command(
+        "evidence", evidence_, "Write a proof of what some keys held at an anchor, or verify one",
+        "  starling evidence --prefix figures:12 --at 'yesterday 18:00' > FILE     on a witness\n"
+        "  starling evidence verify FILE --anchor HASH       on any machine, without a daemon\n"
+        "The file has the items as lines of JSON, and reveals the names of the two items next to\n"
+        "them. Items that were changed since are named on standard error.\n"
+        "Anybody can sign data: only --anchor or --key ties a file to your witnesses.\n"
+        "verify exits with 1 if the file proves nothing, and says why.\n");
+    evidence->usage("Usage: starling evidence [OPTIONS] [verify FILE]");
+    auto* const verify = evidence->add_option("ACTION", "verify")->check(one_of({"verify"}));
+    verify->needs(evidence->add_option("FILE", evidence_.file, "Evidence; - is standard input"));
+    // As in add_moment(), an empty word counts.
+    const auto add_text = [&](const char* flag, std::optional<std::string>& into,
+                              const char* what) {
+      return evidence->add_option_function<std::string>(
+          flag, [&into](const std::string& typed) { into = typed; }, what);
+    };
+    add_text("--prefix", evidence_.prefix, "The keys with this prefix")
+        ->excludes(verify)
+        ->type_name("P");
+    add_text("--at", evidence_.at,
+             "A time in the hour after the anchor, in UTC; by default the newest anchor")
+        ->excludes(verify)
+        ->type_name("TIME");
+    evidence->add_flag("--no-values", evidence_.is_without_values, "Only names and hashes")
+        ->excludes(verify);
+    add_text("--anchor", evidence_.anchor,
+             "Demand that the file leads to this anchor, which you have noted")
+        ->needs(verify)
+        ->type_name("HASH");
+    evidence
+        ->add_option("--key", evidence_.keys,
+                     "Demand that this key has signed the hour; may be repeated")
+        ->allow_extra_args(false)
+        ->needs(verify)
+        ->type_name("HASH");
+  }
+
+  void add_votes() {
+    auto* const voters = command(
+        "voters", voters_, "Let several persons decide about the rules of the fleet",
+        "  starling voters                            the decision in force, and open proposals\n"
+        "  starling voters plan                       voters and weights, from the last week\n"
+        "  starling voters propose                    proposes that plan\n"
+        "  starling voters propose edge-a=1 edge-b=1 edge-c=1 edge-d=1\n"
+        "  starling voters trust HASH                 once on every member\n"
+        "  starling voters propose --guard forget,invite\n"
+        "  starling voters propose --permit 'forget edge-e' --on edge-b\n"
+        "With voters, spec, precedents, max-ttl and history erase only propose their changes, and\n"
+        "exit with 1. Exit 1 here: this node trusts no decision, or a plan lacks members.\n");
+    voters->add_option("ACTION", voters_.action, "list, plan, propose or trust")
+        ->check(one_of({"list", "plan", "propose", "trust"}));
+    voters->add_option("WORDS", voters_.words,
+                       "For propose: 3 to 15 times MEMBER[=WEIGHT]. For trust: a hash, or none");
+    voters->add_option("--guard", voters_.guarded, "All commands that shall need a permit")
+        ->delimiter(',')
+        ->allow_extra_args(false)
+        ->check(one_of({"adopt", "forget", "invite", "meet", "none"}));
+    auto* const permit =
+        voters->add_option("--permit", voters_.permit, "Allow this guarded command for a day")
+            ->type_name("COMMAND");
+    voters
+        ->add_option("--on", voters_.permit_on,
+                     "The member that gets the permit; default: this node")
+        ->type_name("MEMBER")
+        ->needs(permit);
+    voters->add_flag(
+        "--anew", voters_.is_anew,
+        "After a lost quorum: propose a decision that every member must trust by hand");
+    voters->add_flag("--force", voters_.is_forced, "For trust: also an older decision, or none");
+
+    auto* const approve = command(
+        "approve", approve_, "Sign a proposal by hand, on a voter",
+        "  starling approve c41f09aa                  shows what changes, and asks\n"
+        "When two persons with a third of the weight have signed, the other voters sign by\n"
+        "themselves. Exit 1: enough persons have signed, but too few of the other voters.\n");
+    approve->add_option("HASH", approve_.hash, "At least 8 digits; with --yes, 32")->required();
+    approve->add_flag("--force", approve_.is_forced,
+                      "Give up the open proposal that this voter has signed");
+    approve->add_flag("--yes", approve_.has_yes, "Do not ask for confirmation");
   }
 
   void add_undo() {
@@ -881,6 +1066,9 @@ class CommandLine {
         "configuration and starts the service; then it must run as root.\n");
     join->add_option("INVITATION", join_.invitation, "The line that starling invite has printed")
         ->required();
+    join->add_option("--voters", join_.decision,
+                     "Join only if this node will follow this decision: see starling voters")
+        ->type_name("HASH");
     join->add_flag("--keep-data", join_.keeps_data,
                    "Bring this node's keys into the cluster; otherwise the node must be empty. Old "
                    "keys are set aside: see starling rescue list");
@@ -936,7 +1124,7 @@ class CommandLine {
     return sub;
   }
 
-  Outcome<std::variant<Invocation, HelpText>> finished() {
+  Outcome<Parsed> finished() {
     const auto address = parse_address(address_);
     if (!address) return std::unexpected(address.error());
     // A node that does not answer a supervisor at once is not healthy.
@@ -1046,10 +1234,12 @@ class CommandLine {
     report.format = report_format_ == "json"   ? ReportFormat::json
                     : report_format_ == "html" ? ReportFormat::html
                                                : ReportFormat::text;
-    if (auto read = read_time("--period", period_, report.period); !read) return read;
-    if (report.period <= std::chrono::hours{24}) return {};
-    return trouble("report --period " + period_ + ": a node keeps its metrics for 24 hours",
-                   "starling report --period 24h");
+    const auto period = parse_duration(period_, std::chrono::days{30});
+    if (!period)
+      return trouble("report --period " + escaped(period_) + ": not a time of up to 30 days",
+                     "starling report --period 30d");
+    report.period = *period;
+    return {};
   }
 
   Outcome<void> finish(Conflicts& conflicts) {
@@ -1100,6 +1290,19 @@ class CommandLine {
     precedents.until_ms = static_cast<std::uint64_t>(
         std::chrono::duration_cast<Milliseconds>(day.time_since_epoch()).count());
     return {};
+  }
+
+  Outcome<void> finish(Voters& voters) {
+    const bool trusts = voters.action == "trust";
+    if (voters.is_forced && !trusts)
+      return trouble("voters: --force is for trust", "starling voters --help");
+    if (voters.action == "propose") return {};
+    if (!voters.guarded.empty() || !voters.permit.empty() || voters.is_anew)
+      return trouble("voters: --guard, --permit and --anew are for propose",
+                     "starling voters --help");
+    if (voters.words.size() == (trusts ? 1 : 0)) return {};
+    return trouble("voters: trust takes one hash, and list and plan take nothing",
+                   "starling voters --help");
   }
 
   Outcome<void> finish(Points& points) {
@@ -1198,6 +1401,7 @@ class CommandLine {
   Metrics metrics_;
   Members members_;
   Survey survey_;
+  Pairs pairs_;
   Health health_;
   std::string health_specification_;
   Spec spec_;
@@ -1219,6 +1423,8 @@ class CommandLine {
   Forget forget_;
   Invite invite_;
   Join join_;
+  Voters voters_;
+  Approve approve_;
   Meet meet_;
   Backup backup_;
   Restore restore_;
@@ -1238,6 +1444,8 @@ class CommandLine {
   std::string since_;
   History history_;
   Undo undo_;
+  Anchors anchors_;
+  Evidence evidence_;
   Points points_;
   std::string point_lasts_ = "7d";
   Rescue rescue_;
@@ -1249,7 +1457,7 @@ class CommandLine {
 
 }
 
-Outcome<std::variant<Invocation, HelpText>> parse_command_line(int argc, const char* const* argv) {
+Outcome<Parsed> parse_command_line(int argc, const char* const* argv) {
   return CommandLine{}.parse(argc, argv);
 }
 

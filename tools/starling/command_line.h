@@ -3,6 +3,7 @@
 
 #include <variant>
 
+#include "tools/starling/aliases.h"
 #include "tools/starling/commands/invocation.h"
 
 namespace starling::cli {
@@ -11,6 +12,8 @@ struct HelpText {
   std::string text;
 };
 
-Outcome<std::variant<Invocation, HelpText>> parse_command_line(int argc, const char* const* argv);
+using Parsed = std::variant<Invocation, HelpText, AliasSteps>;
+
+Outcome<Parsed> parse_command_line(int argc, const char* const* argv);
 
 }

@@ -6,28 +6,63 @@
 
 #include "tools/starling/command_line.h"
 
-int main(int argc, char** argv) {
-  using namespace starling::cli;
-  // Report a closed pipe or connection as an error. Not SIG_IGN: the command of `watch` would
-  // inherit that.
-  std::signal(SIGPIPE, [](int) {});
-  hide_passwords_in({argv, argv + argc});
-  auto parsed = parse_command_line(argc, argv);
-  if (!parsed) {
-    complain(parsed.error());
-    return static_cast<int>(Exit::trouble);
-  }
-  if (const auto* help = std::get_if<HelpText>(&*parsed)) {
-    std::fputs(help->text.c_str(), stdout);
-    return static_cast<int>(Exit::yes);
-  }
-  const auto& invocation = std::get<Invocation>(*parsed);
+namespace starling::cli {
+namespace {
+
+Outcome<Exit> perform(const Parsed& parsed);
+
+Outcome<Exit> perform(const HelpText& help) {
+  std::fputs(help.text.c_str(), stdout);
+  return Exit::yes;
+}
+
+Outcome<Exit> perform(const Invocation& invocation) {
   Output output{invocation.look};
   const auto result = std::visit(
       [&](const auto& command) { return run(command, Context{invocation.access, output}); },
       invocation.command);
   output.end_progress();
   output.flush();
+  return result;
+}
+
+// No command runs unless all are well-formed.
+Outcome<Exit> perform(const AliasSteps& steps) {
+  std::vector<Parsed> all;
+  for (const auto& command : steps.commands) {
+    std::vector<const char*> words{"starling"};
+    for (const auto& word : command) words.push_back(word.c_str());
+    for (const auto& word : steps.options) words.push_back(word.c_str());
+    auto parsed = parse_command_line(static_cast<int>(words.size()), words.data());
+    if (!parsed) return std::unexpected(parsed.error());
+    if (!std::holds_alternative<Invocation>(*parsed)) return perform(*parsed);
+    all.push_back(*std::move(parsed));
+  }
+  const Output output{std::get<Invocation>(all.front()).look};
+  if (!steps.remark.empty()) output.note(steps.remark);
+  for (std::size_t at = 0; at < all.size(); ++at) {
+    output.note("$ " + command_text(steps.commands[at]));
+    if (auto result = perform(all[at]); !result || *result != Exit::yes) return result;
+  }
+  return Exit::yes;
+}
+
+Outcome<Exit> perform(const Parsed& parsed) {
+  return std::visit([](const auto& one) { return perform(one); }, parsed);
+}
+
+}
+}
+
+int main(int argc, char** argv) {
+  using namespace starling::cli;
+  // Report a closed pipe or connection as an error. Not SIG_IGN: the command of `watch` would
+  // inherit that.
+  std::signal(SIGPIPE, [](int) {});
+  hide_passwords_in({argv, argv + argc});
+
+  const auto parsed = parse_command_line(argc, argv);
+  const auto result = parsed ? perform(*parsed) : Outcome<Exit>{std::unexpected(parsed.error())};
   if (!result) complain(result.error());
   return static_cast<int>(result ? *result : Exit::trouble);
 }

@@ -379,7 +379,7 @@ function of_this_node(monitor, here) {
 }
 
 function of_rules(rules) {
-  const failing = list(rules.checks).filter(check => check.result !== "pass" && text(check.result));
+  const failing = list(rules.checks).filter(check => !["pass", "unknown"].includes(check.result) && text(check.result));
   const is_low = number(rules.score) !== null && number(rules.threshold) !== null && rules.score < rules.threshold;
   if (failing.length === 0 && !is_low) return null;
   return {
@@ -414,7 +414,7 @@ function findings(monitor) {
     silent(members),
     ...of_this_node(monitor, here),
     ...of_doctor(monitor),
-    of_rules(object(monitor.rules)),
+    !list(monitor.findings).some(found => found.topic === "rules" && found.level !== "ok") && of_rules(object(monitor.rules)),
     not_compared.length > 0 && {level: notice, kind: "not compared",
       title: not_compared.length === 1 ? [link(not_compared[0]), ` has not been compared with ${here} yet`]
         : `${not_compared.length} members have not been compared with ${here} yet`,
@@ -634,6 +634,12 @@ function conflicts_view(monitor) {
 
 const command_or_reason = line => line ? code(line) : "a shell cannot pass this key";
 
+function assurance_view(monitor) {
+  const lines = list(monitor.assurance);
+  return lines.length > 0 && [make("h2", null, "Assurance"), table("Assurance", [["Subject", "name"], ["State", "long"]],
+    lines.map(line => ({row: [shown(line.label), shown(line.text)]})))];
+}
+
 function rules_view(monitor) {
   if (monitor.rules === null || monitor.rules === undefined) return null;
   const rules = object(monitor.rules);
@@ -646,8 +652,9 @@ function rules_view(monitor) {
   return [
     make("h2", null, "Rules"),
     facts([
-      ["Score now", ratio(rules.score), `needs ${ratio(rules.threshold)}`],
-      ["Last hour", ratio(rules.hour)],
+      ["Score now", ratio(rules.score), `${rules.incomplete === true ? "incomplete; " : ""}needs ${ratio(rules.threshold)}`],
+      [number(rules.hour_covers_ms) !== null && rules.hour_covers_ms < 59 * 60000 ? `Last ${age(rules.hour_covers_ms)}` : "Last hour",
+       ratio(rules.hour)],
       ["Id of the rules", shown(rules.id)],
       ["Version", count(rules.version)],
     ]),
@@ -963,7 +970,7 @@ function render() {
     return;
   }
   const views = {verdict: verdict_view, metrics: metrics_view, members: members_view, this: node_view,
-                 conflicts: conflicts_view, rules: rules_view};
+                 conflicts: conflicts_view, rules: rules_view, assurance: assurance_view};
   for (const [place, view] of Object.entries(views)) {
     const content = view(seen.monitor);
     at(place).hidden = !content;

@@ -143,7 +143,9 @@ class FlushOperation final : public AskingOperation {
       : AskingOperation{caller}, ack_{caller.session.ack}, rest_{std::move(range)} {}
 
   // Alternates between listing keys and deleting them.
-  void ask() override { found_.empty() ? ask_scan(rest_, batch_keys) : erase(); }
+  void ask() override {
+    found_.empty() && !rest_.is_empty() ? ask_scan(rest_, batch_keys) : erase();
+  }
 
   std::size_t held_bytes() const override { return held_by_scan(bytes_); }
 
@@ -157,7 +159,7 @@ class FlushOperation final : public AskingOperation {
     } else if (!std::holds_alternative<node::Answer>(answer)) {
       return fail(reply, trouble_of(answer));
     }
-    if (!found_.empty() || !rest_.is_empty()) return Step::ask;
+    if (!found_.empty() || !rest_.is_empty() || must_confirm_) return Step::ask;
     reply.ok();
     return Step::done;
   }
@@ -171,6 +173,7 @@ class FlushOperation final : public AskingOperation {
     call.is_write = true;
     call.needs_room = false;
     call.ack = ack_;
+    must_confirm_ = false;
     call.keys = std::exchange(found_, {});
     bytes_ = 0;
     call.want = ports::Want::heads;
@@ -182,6 +185,8 @@ class FlushOperation final : public AskingOperation {
   }
 
   const node::Ack ack_;
+  // Even if it finds no key, the reply confirms the deletes of an earlier attempt.
+  bool must_confirm_ = node::needs_second_host(ack_);
   core::Range rest_;
   std::vector<core::Bytes> found_;
   std::size_t bytes_ = 0;  // Of these.

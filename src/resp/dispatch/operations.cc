@@ -6,6 +6,21 @@
 #include "core/hybrid_clock.h"
 
 namespace starling::resp {
+namespace {
+
+std::string advice_for(node::PairHindrance hindrance) {
+  switch (hindrance) {
+    case node::PairHindrance::clock:
+      return "this host's clock is ahead of the second host's; see starling doctor";
+    case node::PairHindrance::no_room:
+      return "the second host is short of disk space; DEL and UNLINK still take effect";
+    case node::PairHindrance::none:
+      break;
+  }
+  return "see starling doctor";
+}
+
+}
 
 void AskingOperation::ask_scan(core::Range range, std::size_t records, std::uint64_t cursor) {
   service_.world.submit(node::LocalScan{reply_to_, std::move(range), records, cursor});
@@ -19,6 +34,7 @@ views::Clocks AskingOperation::clocks() {
 }
 
 std::string AskingOperation::trouble_of(const node::LocalReply& answer) const {
+  if (const auto* result = std::get_if<node::AdminResult>(&answer)) return "ERR " + result->text;
   const auto* refused = std::get_if<node::Refused>(&answer);
   if (refused == nullptr) return "ERR the node gave an unexpected answer";
   return text_of(*refused);
@@ -73,6 +89,11 @@ std::string text_of(const node::Refused& refused) {
       return "ERR too many calls wait for the disk, try again";
     case node::Refusal::not_running:
       return "ERR starling is stopping";
+    case node::Refusal::alone:
+      return "NOREPLICAS no second host can confirm the write, so it was not made: " +
+             advice_for(refused.hindrance);
+    case node::Refusal::unconfirmed:
+      return "UNCONFIRMED stored on this host only: " + advice_for(refused.hindrance);
   }
   return "ERR refused";
 }

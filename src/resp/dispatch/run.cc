@@ -13,6 +13,11 @@
 namespace starling::resp {
 namespace {
 
+bool is_plain_delete(const Command& command) {
+  return command.has(flag_write) && !command.needs_room() && !command.has(flag_per_node) &&
+         !command.has(flag_script);
+}
+
 std::string reply_too_large_for(const Command& command) {
   std::string text{texts::reply_too_large};
   if (command.group == "hash") return text + ", or use HSCAN";
@@ -194,6 +199,7 @@ std::function<bool(std::size_t)> room_of(Service& service, node::ClientId client
 node::CallTerms terms_of(const Request& request, node::Ack ack) {
   return {.is_write = request.command->has(flag_write),
           .needs_room = request.command->needs_room(),
+          .is_plain_delete = is_plain_delete(*request.command),
           .asks_first = request.command->has(flag_script),
           .may_run_again = request.command->has(flag_script) || request.command->has(flag_elements),
           .ack = ack,

@@ -40,7 +40,8 @@ bool Service::reserve_answer(node::ClientId client, std::size_t bytes) {
   session.held_bytes -= before;
   buffered_bytes -= before;
   if (!has_room_for_answer(reserved)) {
-    awaited_bytes = reserved + settings.buffer_bytes_max / 8;
+    const auto needed = reserved + settings.buffer_bytes_max / 8;
+    if (awaited_bytes == 0 || needed < awaited_bytes) awaited_bytes = needed;
     return false;
   }
   session.reserved_bytes = reserved;

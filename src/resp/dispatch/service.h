@@ -21,6 +21,8 @@
 #include "identity/invitation.h"
 #include "node/api/event.h"
 #include "node/api/status.h"
+#include "policy/anchors.h"
+#include "policy/decision.h"
 #include "policy/documents.h"
 #include "resp/dispatch/cursors.h"
 #include "resp/dispatch/key_events.h"
@@ -45,6 +47,7 @@ struct RespSettings {
   std::size_t sockets_max = 65'536;  // Client sockets, including those being refused.
   std::uint64_t script_steps = limits::script_steps_default;
   node::Ack ack = node::Ack::fast;
+  bool has_site = false;
   std::optional<std::string> password;
   bool allow_flush = false;
   bool trusts_clients = false;  // Clients may change node and cluster without a password.
@@ -92,6 +95,7 @@ struct InvitationRequest {
 struct JoinOptions {
   bool keeps_data = false;
   bool is_forced = false;  // Also if deletes can be undone.
+  std::string decision{};  // The first digits of the hash of the decision to follow; empty: any.
 };
 
 // Access to the node and to the host.
@@ -115,16 +119,20 @@ struct World {
   std::function<std::string()> history;
   // The specifications of the fleet, and the members' compliance with them: JSON.
   std::function<std::string()> rules;
+  // Answered later, by node::AdminResult with lines of JSON.
+  std::function<void(node::OnReply, const policy::AnchorRequest&)> anchors;
   // Answered later, by node::AdminResult.
   std::function<void(node::OnReply, policy::Action order, const std::string& text)> specify;
   // The documents of the fleet. Valid until the next event.
   std::function<const policy::Documents&()> book;
   // This node's observations of the last minutes, signed by it: lines of JSON. Answered later, by
   // node::AdminResult.
-  std::function<void(node::OnReply, std::size_t minutes)> report;
+  std::function<void(node::OnReply, std::size_t minutes, bool is_full)> report;
   // node::Node::prefetch and run.
   std::function<void(core::BytesView key, types::Type type, core::BytesView name)> prefetch;
   std::function<std::optional<node::Ran>(node::LocalCall&)> run;
+  // Answered later, by node::AdminResult.
+  std::function<void(node::OnReply, policy::VoteOrder)> vote{};
 };
 
 // Per row of the command table.
@@ -190,8 +198,8 @@ class Service {
   std::map<node::ClientId, Session*> sessions;  // One for each connected client.
   std::size_t buffered_bytes = 0;               // Held by all clients together.
   Reservation::Queue reservations;
-  // The node holds back calls that read large values until this many bytes are free for the first
-  // call's answer. Zero: no call is held back.
+  // The node holds back calls that read large values until this many bytes are free for the
+  // smallest answer. Zero: no call is held back.
   std::size_t awaited_bytes = 0;
   TurnShares turn_shares;
   std::uint64_t script_steps = 0;  // Steps not yet charged to a client.
@@ -200,8 +208,7 @@ class Service {
   std::uint64_t rows_used = 0;  // Elements used, not yet charged to a client.
   core::Bytes key_memory;
   // The turns up to which the answers of World::run may leave.
-  std::uint64_t due_fast = 0;
-  std::uint64_t due_durable = 0;
+  std::uint64_t& due(node::Ack ack) { return due_[std::to_underlying(ack)]; }
   Subscriptions subscriptions;
   KeyEvents key_events{subscriptions};
   // Reports to the node what the clients subscribe to, if that has changed. Do not call it at the
@@ -213,6 +220,7 @@ class Service {
 
  private:
   node::Listen told_;
+  std::array<std::uint64_t, node::ack_levels> due_{};
   std::unique_ptr<ScriptEngine> scripts_;
   std::uint64_t tickets_ = 0;
   std::uint64_t clients_ = 0;

@@ -106,10 +106,10 @@ class ConflictsOperation final : public AskingOperation {
     if (const auto* written = std::get_if<node::Answer>(&answer)) {
       summary_.trouble = written->bytes;
       summary_.is_restored = summary_.trouble.empty();
-      if (!decision_) return finish(reply);
-      summary_.rules = decision_->rules;
+      if (!verdict_) return finish(reply);
+      summary_.rules = verdict_->rules;
       service_.world.specify([](const node::LocalReply&) {}, policy::Action::decide,
-                             views::decision_text(*decision_));
+                             views::verdict_text(*verdict_));
       return finish(reply);
     }
     auto* listing = std::get_if<node::KeptListing>(&answer);
@@ -209,7 +209,7 @@ class ConflictsOperation final : public AskingOperation {
     auto& loser = lost_->record;
     auto chosen = options_.value;
     if (!chosen && !loser.head.tombstone) chosen = loser.value;
-    decision_ = views::decision_on(*lost_, chosen);
+    verdict_ = views::verdict_on(*lost_, chosen);
     if (loser.head.tombstone) loser.head.expiry_ms = 0;  // That of the key's elements.
     loser.head.tombstone = !chosen;
     loser.value = chosen.value_or(core::Bytes{});
@@ -234,8 +234,8 @@ class ConflictsOperation final : public AskingOperation {
   std::size_t bytes_ = 0;
   core::Bytes from_;
   core::Hlc since_;
-  std::optional<ports::Kept> lost_;           // To be written again.
-  std::optional<policy::Decision> decision_;  // None for an element: rules are for strings.
+  std::optional<ports::Kept> lost_;         // To be written again.
+  std::optional<policy::Verdict> verdict_;  // None for an element: rules are for strings.
 };
 
 // Reads [PREFIX p] [SINCE ms] [COUNT n] [AFTER cursor]. Returns an error text, or nothing.

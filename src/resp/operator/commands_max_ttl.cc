@@ -1,4 +1,5 @@
 // STARLING MAXTTL: sets, raises or lifts the maximum TTL of the selected database.
+// STARLING PROPOSETTL: proposes the same to the voters.
 
 #include <algorithm>
 #include <optional>
@@ -8,6 +9,7 @@
 #include "replica/state/max_ttl.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
+#include "resp/operator/vote_operation.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
@@ -25,6 +27,12 @@ bool knows_the_data(const node::Status& status, core::Space database) {
   return status.is_current && (is_alone || std::ranges::any_of(status.members, is_equal));
 }
 
+std::string not_empty_text(core::Space database, std::uint64_t keys) {
+  return "ERR only an empty database can get a maximum TTL, or a shorter one, but DBSIZE of "
+         "database " +
+         std::to_string(database) + " is " + std::to_string(keys) + "; use another database";
+}
+
 node::LocalCall make_max_ttl_call(core::Space database, std::vector<stability::TtlWrite> writes,
                                   bool must_be_empty, const Reply& reply) {
   node::LocalCall call;
@@ -35,10 +43,7 @@ node::LocalCall make_max_ttl_call(core::Space database, std::vector<stability::T
   call.body = [=, protocol = reply.protocol()](node::RecordAccess& records) {
     Reply answer{protocol};
     if (const auto keys = records.live_records(database); must_be_empty && keys > 0) {
-      answer.error(
-          "ERR only an empty database can get a maximum TTL, or a shorter one, but DBSIZE of "
-          "database " +
-          std::to_string(database) + " is " + std::to_string(keys) + "; use another database");
+      answer.error(not_empty_text(database, keys));
       return answer.take();
     }
     for (const auto& [document, mark] : writes) {
@@ -51,7 +56,13 @@ node::LocalCall make_max_ttl_call(core::Space database, std::vector<stability::T
   return call;
 }
 
-std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request, Reply& reply) {
+struct MaxTtlChange {
+  std::vector<stability::TtlWrite> writes;
+  bool shortens;
+};
+
+// None: the command is answered.
+std::optional<MaxTtlChange> max_ttl_change(Caller caller, const Request& request, Reply& reply) {
   const auto& words = request.arguments;
   const bool lifts = core::equals_ignoring_case(words[2], "none");
   const bool allows_zero = words.size() == 4 && core::equals_ignoring_case(words[3], "allowdb0");
@@ -80,7 +91,30 @@ std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request,
                 " is empty; wait for that: starling check --within 30s");
   }
   if (reply.size() > 0) return std::nullopt;
-  return make_max_ttl_call(database, std::move(writes), shortens, reply);
+  return MaxTtlChange{std::move(writes), shortens};
+}
+
+std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request, Reply& reply) {
+  auto change = max_ttl_change(caller, request, reply);
+  if (!change) return std::nullopt;
+  if (caller.service.world.book().is_governed) {
+    reply.error("ERR voters decide about maximum TTLs: send STARLING PROPOSETTL to a voter");
+    return std::nullopt;
+  }
+  return make_max_ttl_call(request.database, std::move(change->writes), change->shortens, reply);
+}
+
+std::unique_ptr<Operation> starling_propose_ttl(Caller caller, Request& request, Reply& reply) {
+  const auto change = max_ttl_change(caller, request, reply);
+  if (!change) return nullptr;
+  const auto keys = caller.service.world.status().keys[request.database];
+  if (change->shortens && keys > 0) return refuse(reply, not_empty_text(request.database, keys));
+  policy::VoteOrder order{policy::VoteOrder::Act::propose};
+  for (const auto& [document, mark] : change->writes) {
+    const auto key = core::decode_key(replica::max_ttl_document(request.database, document));
+    order.documents[*key] = policy::GovernedDocument{core::Bytes{replica::value_of(mark)}};
+  }
+  return make_vote_operation(caller, std::move(order));
 }
 
 }
@@ -91,7 +125,10 @@ Rows max_ttl_rows() {
            "SECONDS or NONE, then ALLOWDB0 in database 0: sets the maximum TTL of the selected "
            "database. A first or shorter limit needs an empty database. A longer one counts when "
            "all members have confirmed it.",
-           starling_max_ttl}};
+           starling_max_ttl},
+          {"starling|proposettl", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
+           "0.3.0", "As STARLING MAXTTL, but proposes the change to the voters.",
+           starling_propose_ttl}};
 }
 
 }

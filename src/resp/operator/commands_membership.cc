@@ -13,38 +13,13 @@
 #include "identity/invitation.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
+#include "resp/operator/text_operation.h"
+#include "resp/operator/vote_operation.h"
 #include "resp/protocol/numbers.h"
 #include "views/precedent_json.h"
 
 namespace starling::resp::commands {
 namespace {
-
-// Submits one event and replies with the text that answers it.
-class MembershipOperation final : public AskingOperation {
- public:
-  using Submit = std::function<void(const World&, node::ReplyTo)>;
-  MembershipOperation(Caller caller, Submit submit)
-      : AskingOperation{caller}, submit_{std::move(submit)} {}
-
-  void ask() override { submit_(service_.world, reply_to_); }
-
-  std::size_t held_bytes() const override { return sizeof *this; }
-
-  Step on_reply(node::LocalReply answer, Reply& reply) override {
-    const auto* said = std::get_if<node::AdminResult>(&answer);
-    if (said == nullptr) {
-      reply.error(trouble_of(answer));
-    } else if (said->is_done) {
-      reply.bulk(said->text);
-    } else {
-      reply.error("ERR " + said->text);
-    }
-    return Step::done;
-  }
-
- private:
-  Submit submit_;
-};
 
 constexpr auto precedent_usage =
     "ERR usage: STARLING PRECEDENT DRAFT|ADD RULE PREFIX p [PREFER member]... [AFTER key] "
@@ -131,7 +106,7 @@ std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Repl
   if (words.size() > 3 && !is_expulsion) {
     return refuse(reply, "ERR usage: STARLING FORGET NODE [EXPEL]");
   }
-  return std::make_unique<MembershipOperation>(
+  return std::make_unique<TextOperation>(
       caller, [member = words[2], is_expulsion](const World& world, node::ReplyTo reply_to) {
         world.submit(node::LocalForget{std::move(reply_to), member, is_expulsion});
       });
@@ -144,7 +119,7 @@ std::unique_ptr<Operation> starling_invite(Caller caller, Request& request, Repl
                   "ERR usage: STARLING INVITE [USES 1 to 4096] [SECONDS 1 to 2592000], or LIST, or "
                   "REVOKE id");
   }
-  return std::make_unique<MembershipOperation>(
+  return std::make_unique<TextOperation>(
       caller, [wanted](const World& world, const node::ReplyTo& reply_to) {
         world.invite(reply_to.answer, *wanted);
       });
@@ -161,22 +136,30 @@ std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply&
   };
   options.keeps_data = takes("keepdata");
   options.is_forced = takes("force");
+  if (takes("voters")) {
+    if (known == words.size() || !is_decision_hash(words[known], policy::safe_hash_digits))
+      return refuse(reply,
+                    "ERR --voters takes at least 32 digits of the hash that starling voters shows "
+                    "on a member");
+    options.decision = words[known++];
+  }
   auto invitation = identity::parse_invitation(words[2]);
   if (!invitation || words.size() > known) {
-    return refuse(reply, "ERR " + (invitation ? "usage: STARLING JOIN INVITATION [KEEPDATA] [FORCE]"
-                                              : invitation.error().detail));
+    return refuse(
+        reply,
+        "ERR " + (invitation ? "usage: STARLING JOIN INVITATION [KEEPDATA] [FORCE] [VOTERS hash]"
+                             : invitation.error().detail));
   }
-  return std::make_unique<MembershipOperation>(
-      caller,
-      [options, invitation = *std::move(invitation)](const World& world, node::ReplyTo reply_to) {
-        world.join(std::move(reply_to), invitation, options);
-      });
+  return std::make_unique<TextOperation>(caller, [options, invitation = *std::move(invitation)](
+                                                     const World& world, node::ReplyTo reply_to) {
+    world.join(std::move(reply_to), invitation, options);
+  });
 }
 
 std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
-  return std::make_unique<MembershipOperation>(
-      caller,
-      [](const World& world, node::ReplyTo reply_to) { world.rotate_key(std::move(reply_to)); });
+  return std::make_unique<TextOperation>(caller, [](const World& world, node::ReplyTo reply_to) {
+    world.rotate_key(std::move(reply_to));
+  });
 }
 
 void starling_precedents(Caller caller, const Request&, Reply& reply) {
@@ -204,7 +187,7 @@ std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, R
   } else {
     return refuse(reply, precedent_usage);
   }
-  return std::make_unique<MembershipOperation>(
+  return std::make_unique<TextOperation>(
       caller, [order, text = std::move(text)](const World& to, const node::ReplyTo& reply_to) {
         to.specify(reply_to.answer, order, text);
       });
@@ -221,7 +204,7 @@ std::unique_ptr<Operation> starling_specify(Caller caller, Request& request, Rep
   if (order == std::end(orders)) {
     return refuse(reply, "ERR usage: STARLING SPECIFY TEST|APPLY DOCUMENT, or REMOVE ID");
   }
-  return std::make_unique<MembershipOperation>(
+  return std::make_unique<TextOperation>(
       caller, [act = order->second, text = request.arguments[3]](const World& world,
                                                                  const node::ReplyTo& reply_to) {
         world.specify(reply_to.answer, act, text);
@@ -231,15 +214,14 @@ std::unique_ptr<Operation> starling_specify(Caller caller, Request& request, Rep
 std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Reply& reply) {
   constexpr std::uint64_t day = 24 * 60;
   const auto& words = request.arguments;
-  const auto minutes = words.size() == 2   ? std::optional{day}
-                       : words.size() == 3 ? parse_unsigned(words[2])
-                                           : std::nullopt;
-  if (!minutes || *minutes == 0 || *minutes > day) {
-    return refuse(reply, "ERR usage: STARLING REPORT [MINUTES, 1 to 1440]");
+  const auto minutes = words.size() == 2 ? day : parse_unsigned(words[2]).value_or(0);
+  const bool is_full = words.size() == 4 && core::equals_ignoring_case(words[3], "full");
+  if (minutes == 0 || minutes > 30 * day || (words.size() > 3 && !is_full)) {
+    return refuse(reply, "ERR usage: STARLING REPORT [MINUTES, 1 to 43200 [FULL]]");
   }
-  return std::make_unique<MembershipOperation>(
-      caller, [minutes = *minutes](const World& world, const node::ReplyTo& reply_to) {
-        world.report(reply_to.answer, minutes);
+  return std::make_unique<TextOperation>(
+      caller, [minutes, is_full](const World& world, const node::ReplyTo& reply_to) {
+        world.report(reply_to.answer, minutes, is_full);
       });
 }
 
@@ -249,7 +231,7 @@ std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply&
     return refuse(reply,
                   "ERR invalid address: give HOST:PORT, where the other node listens for peers");
   }
-  return std::make_unique<MembershipOperation>(
+  return std::make_unique<TextOperation>(
       caller, [address](const World& world, node::ReplyTo reply_to) {
         world.submit(node::LocalMeet{std::move(reply_to), address, {}});
       });
@@ -262,7 +244,7 @@ std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Repl
     return refuse(reply,
                   "ERR a backup needs an absolute path of a directory that does not exist yet");
   }
-  return std::make_unique<MembershipOperation>(
+  return std::make_unique<TextOperation>(
       caller, [folder](const World& world, const node::ReplyTo& reply_to) {
         world.back_up(reply_to.answer, folder);
       });
@@ -274,7 +256,8 @@ Rows membership_rows() {
        "0.1.0", "TEST or APPLY a document with rules for the fleet, or REMOVE the one with an id.",
        starling_specify},
       {"starling|report", -2, flag_readonly | flags_steps, no_keys, "starling", "0.1.0",
-       "Returns what this node has seen in the last MINUTES (default: a day), signed by it.",
+       "Returns what this node has seen in the last MINUTES (default: a day), signed by it. FULL "
+       "adds anchors and decisions.",
        starling_report},
       {"starling|precedents", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns the conflict rules of the fleet with their history, and what is advised, as JSON.",
@@ -293,7 +276,8 @@ Rows membership_rows() {
        "those of this node, as JSON. REVOKE id: ends one.",
        starling_invite},
       {"starling|join", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.1.0",
-       "INVITATION [KEEPDATA] [FORCE]: joins the cluster of the member that made the invitation.",
+       "INVITATION [KEEPDATA] [FORCE] [VOTERS hash]: joins the cluster of the member that made the "
+       "invitation.",
        starling_join},
       {"starling|rotatekey", 2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0", "Changes the key with which this node proves its id to others.",

@@ -11,6 +11,7 @@
 #include "history/limits.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
+#include "resp/operator/text_operation.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 #include "views/rules_json.h"
@@ -18,33 +19,32 @@
 namespace starling::resp::commands {
 namespace {
 
-// Carries out an action. Without one, it asks the members for the document whose key is `text`.
-class HistoryRuleOperation final : public AskingOperation {
- public:
-  HistoryRuleOperation(Caller caller, std::optional<policy::Action> action, std::string text)
-      : AskingOperation{caller}, action_{action}, text_{std::move(text)} {}
+std::unique_ptr<Operation> change_history_rules(Caller caller, policy::Action action,
+                                                const std::string& text) {
+  return std::make_unique<TextOperation>(caller,
+                                         [action, text](const World& world, node::ReplyTo to) {
+                                           world.specify(to.answer, action, text);
+                                         });
+}
 
-  void ask() override {
-    if (action_) return service_.world.specify(reply_to_.answer, *action_, text_);
-    service_.world.submit(node::LocalWhy{reply_to_, core::encode_key(text_, core::documents)});
-  }
-  std::size_t held_bytes() const override { return sizeof *this + text_.size(); }
+// Asks the members whether they hold a document.
+class DocumentWhyOperation final : public AskingOperation {
+ public:
+  DocumentWhyOperation(Caller caller, const std::string& key)
+      : AskingOperation{caller}, key_{core::encode_key(key, core::documents)} {}
+
+  void ask() override { service_.world.submit(node::LocalWhy{reply_to_, key_}); }
+  std::size_t held_bytes() const override { return sizeof *this + key_.size(); }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
-    if (const auto* report = std::get_if<node::WhyReport>(&answer)) {
-      reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), clocks()));
-      return Step::done;
-    }
-    const auto* result = std::get_if<node::AdminResult>(&answer);
-    if (result == nullptr) return fail(reply, trouble_of(answer));
-    if (!result->is_done) return fail(reply, "ERR " + result->text);
-    reply.bulk(result->text);
+    const auto* report = std::get_if<node::WhyReport>(&answer);
+    if (report == nullptr) return fail(reply, trouble_of(answer));
+    reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), clocks()));
     return Step::done;
   }
 
  private:
-  const std::optional<policy::Action> action_;
-  const std::string text_;
+  const core::Bytes key_;
 };
 
 std::unique_ptr<Operation> add_point(Caller caller, const Arguments& words, Reply& reply) {
@@ -62,8 +62,7 @@ std::unique_ptr<Operation> add_point(Caller caller, const Arguments& words, Repl
   const core::Cut cut{core::cut_of(status.hlc).second + policy::point_ahead_seconds};
   const policy::RestorePoint point{words[3], cut,
                                    (cut.second + seconds) * 1000 - status.clock_lead_ms};
-  return std::make_unique<HistoryRuleOperation>(caller, policy::Action::add_point,
-                                                policy::encode(point));
+  return change_history_rules(caller, policy::Action::add_point, policy::encode(point));
 }
 
 std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply& reply) {
@@ -81,30 +80,27 @@ std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply
                   "letters, digits, dots, dashes and underscores");
   }
   if (is("add")) return add_point(caller, words, reply);
-  if (is("remove"))
-    return std::make_unique<HistoryRuleOperation>(caller, policy::Action::remove_point, words[3]);
+  if (is("remove")) return change_history_rules(caller, policy::Action::remove_point, words[3]);
   if (!is("why")) return refuse(reply, texts::syntax);
-  return std::make_unique<HistoryRuleOperation>(caller, std::nullopt,
-                                                policy::key_of_point(words[3]));
+  return std::make_unique<DocumentWhyOperation>(caller, policy::key_of_point(words[3]));
 }
 
 std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
   const auto is = [&](core::BytesView name) { return core::equals_ignoring_case(words[2], name); };
   if (is("everything") && words.size() == 3) {
-    return std::make_unique<HistoryRuleOperation>(caller, policy::Action::erase_past, "");
+    return change_history_rules(caller, policy::Action::erase_past, "");
   }
   if (words.size() != 4) return refuse(reply, texts::syntax);
   if (is("why") && core::from_hex(words[3])) {
-    return std::make_unique<HistoryRuleOperation>(caller, std::nullopt,
-                                                  policy::key_of_erasure(words[3]));
+    return std::make_unique<DocumentWhyOperation>(caller, policy::key_of_erasure(words[3]));
   }
   if (!is("prefix")) return refuse(reply, texts::syntax);
   if (words[3].empty() || words[3].size() > policy::erased_prefix_bytes_max) {
     return refuse(reply, "ERR a prefix to erase has between 1 and 1024 bytes");
   }
-  return std::make_unique<HistoryRuleOperation>(
-      caller, policy::Action::erase_past, core::range_of_prefix(words[3], request.database).begin);
+  return change_history_rules(caller, policy::Action::erase_past,
+                              core::range_of_prefix(words[3], request.database).begin);
 }
 
 }

@@ -185,6 +185,15 @@ void starling_spec(Caller caller, const Request& request, Reply& reply) {
   reply.error(texts::syntax);
 }
 
+void starling_forecast(Caller caller, const Request&, Reply& reply) {
+  const auto& world = caller.service.world;
+  reply.bulk(views::forecast_json(world.measure(), world.now().wall));
+}
+
+void starling_tuning(Caller caller, const Request&, Reply& reply) {
+  reply.bulk(views::tuning_json(caller.service.world.measure()));
+}
+
 void starling_metrics(Caller caller, const Request&, Reply& reply) {
   reply.bulk(views::metrics_json(caller.service.world.measure()));
 }
@@ -205,11 +214,18 @@ void starling_check(Caller caller, const Request& request, Reply& reply) {
 }
 
 void starling_ack(Caller caller, const Request& request, Reply& reply) {
-  const bool is_durable = core::equals_ignoring_case(request.arguments[2], "durable");
-  if (!is_durable && !core::equals_ignoring_case(request.arguments[2], "fast")) {
-    return reply.error(texts::syntax);
+  constexpr std::array<std::string_view, node::ack_levels> names{"fast", "durable", "2", "2 sites"};
+  const auto& words = request.arguments;
+  const auto asked = words.size() == 4 ? words[2] + " " + words[3] : words[2];
+  const auto name = std::ranges::find_if(
+      names, [&](std::string_view one) { return core::equals_ignoring_case(asked, one); });
+  if (name == names.end() || words.size() > 4) return reply.error(texts::syntax);
+  const auto ack = static_cast<node::Ack>(name - names.begin());
+  if (ack == node::Ack::two_sites && !caller.service.settings.has_site) {
+    return reply.error(
+        "ERR this node has no site: set [peers] site and restart it, or use STARLING ACK 2");
   }
-  caller.session.ack = is_durable ? node::Ack::durable : node::Ack::fast;
+  caller.session.ack = ack;
   reply.ok();
 }
 
@@ -261,6 +277,12 @@ Rows starling_rows() {
        starling_monitor},
       {"starling|history", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns some metrics of each minute of the last 24 hours, as JSON.", starling_history},
+      {"starling|forecast", 2, flags_tells, no_keys, "starling", "0.3.0",
+       "Returns what this node expects in an hour, and the scores of its forecasts, as JSON.",
+       starling_forecast},
+      {"starling|tuning", 2, flags_tells, no_keys, "starling", "0.3.0",
+       "Returns the values that this node adjusts by itself, with their causes, as JSON.",
+       starling_tuning},
       {"starling|spec", 3, flags_tells, no_keys, "starling", "0.1.0",
        "LIST: the rules of the fleet and which members keep them, as JSON. CHECKS: all checks.",
        starling_spec},
@@ -269,8 +291,9 @@ Rows starling_rows() {
       {"starling|check", -2, flags_tells, no_keys, "starling", "0.1.0",
        "[ANY]: whether all members hold equal data, as JSON. ANY: asks only neighbours.",
        starling_check},
-      {"starling|ack", 3, flags_anytime, no_keys, "starling", "0.1.0",
-       "Sets when writes of this connection are answered: FAST or DURABLE (after a sync).",
+      {"starling|ack", -3, flags_anytime, no_keys, "starling", "0.1.0",
+       "Sets when writes of this connection are answered: FAST, DURABLE (after a sync), 2 (after a "
+       "sync on two hosts) or 2 SITES.",
        starling_ack},
       {"starling|stream", 3, flags_anytime | flag_no_multi, no_keys, "starling", "0.1.0",
        "ON: RESCUE sends one reply per entry, the last of type summary. OFF: one array.",

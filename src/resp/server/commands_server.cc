@@ -20,7 +20,7 @@ using Setting = std::pair<std::string_view, std::string>;
 // The settings of Redis that have an equivalent here. Some clients read them.
 std::vector<Setting> settings_of(const Service& service) {
   const auto& settings = service.settings;
-  const bool is_durable = settings.ack == node::Ack::durable;
+  const bool is_durable = settings.ack != node::Ack::fast;
   return {{"appendfsync", is_durable ? "always" : "everysec"},
           {"appendonly", "yes"},
           {"databases", std::to_string(core::databases)},

@@ -137,6 +137,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
     } else {
       Reply part{session.protocol};
       std::get<ImmediateHandler>(request.command->handler)(caller, request, part);
+      call.ack = std::max(call.ack, session.ack);  // A queued STARLING ACK holds for all commands.
       made = part.take();
       made_bytes += made.size();
       const auto bytes = composed_bytes(request, made);

@@ -55,7 +55,7 @@ TEST_CASE("a restored store holds the records of the backup and gets a new node 
     core::Record record;
     record.head.stamp = {{9}, {7}};
     record.head.tombstone = true;
-    batch.records.push_back({core::encode_key("k"), std::nullopt, record});
+    batch.records.add_write(core::encode_key("k"), std::nullopt, record);
     REQUIRE((*store)->write_patiently(batch).has_value());
     REQUIRE(back_up(**store, path("backup"), manifest).has_value());
     CHECK(back_up(**store, path("backup"), manifest).error().code == core::Errc::bad_setting);
@@ -116,7 +116,7 @@ TEST_CASE("a data directory that is a backup is restored in place, once") {
     REQUIRE(store.has_value());
     give_id(**store, 7);
     ports::Batch batch;
-    batch.records.push_back({core::encode_key("k"), std::nullopt, record});
+    batch.records.add_write(core::encode_key("k"), std::nullopt, record);
     REQUIRE((*store)->write_patiently(batch).has_value());
     REQUIRE(back_up(**store, folder, manifest).has_value());
   }
@@ -127,7 +127,7 @@ TEST_CASE("a data directory that is a backup is restored in place, once") {
     CHECK((*store)->fetch(core::encode_key(key), ports::Want::heads)->presence ==
           ports::Presence::found);
     ports::Batch batch;
-    batch.records.push_back({core::encode_key(written), std::nullopt, record});
+    batch.records.add_write(core::encode_key(written), std::nullopt, record);
     REQUIRE((*store)->write_patiently(batch).has_value());
   };
   start("k", "later");

@@ -33,7 +33,7 @@ node::NodeOptions lonely() {
 struct WatchedStore : store::MemoryStore {
   using MemoryStore::MemoryStore;
   core::Result<ports::WriteOutcome> write(const ports::Batch& batch) override {
-    if (!batch.records.empty()) writer = std::this_thread::get_id();
+    if (batch.records.write_count() > 0) writer = std::this_thread::get_id();
     return MemoryStore::write(batch);
   }
   std::atomic<std::thread::id> writer;

@@ -8,7 +8,7 @@
 namespace starling::cli::command_line_test {
 namespace {
 
-Outcome<std::variant<Invocation, HelpText>> parse(std::initializer_list<const char*> words) {
+Outcome<Parsed> parse(std::initializer_list<const char*> words) {
   std::vector<const char*> all{"starling"};
   all.insert(all.end(), words);
   return parse_command_line(static_cast<int>(all.size()), all.data());

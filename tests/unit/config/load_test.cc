@@ -108,7 +108,7 @@ TEST_CASE("an invalid value is reported with its place, its setting and what is 
   CHECK(error_of("memory = 1.5\n" + named) ==
         "starling.toml:1: memory: 1.5 is not a size from 32MiB to 1TiB, such as \"96MiB\"");
   CHECK(error_of(named, {"--resp-ack", "slow"}) ==
-        "--resp-ack: [resp] ack: \"slow\" is not \"fast\" or \"durable\"");
+        "--resp-ack: [resp] ack: \"slow\" is not \"fast\", \"durable\", \"2\" or \"2 sites\"");
   CHECK(error_of(named, {}, {{"STARLING_RESP_TLS", "yes"}}) ==
         "STARLING_RESP_TLS: [resp] tls: \"yes\" is not true or false");
   CHECK(error_of("") == "name: missing; give a name of 1 to 64 bytes");

@@ -49,7 +49,7 @@ TEST_CASE("a mistake is named with its line and with what is allowed") {
   CHECK(mistake(head + "[check.disk]\nmin = 15").contains("a share"));
   CHECK(mistake(head + "[check.clock]\ncorrect = \"panic\"").contains("exchange"));
   CHECK(mistake(head + "threshold = 1.5").contains("at most 1"));
-  CHECK(mistake(head + "approval = \"vote\"").contains("not available yet"));
+  CHECK(mistake(head + "approval = \"all\"").contains("or \"vote\""));
   CHECK(mistake("id = \"a b\"").contains("letters"));
   CHECK(mistake(head + "[resp]\nack = 1").contains("no such section"));
   CHECK(mistake(std::string(70'000, '#')).contains("64 KiB"));

@@ -228,6 +228,10 @@ TEST_CASE("what is not known is neither passed nor failed, and may leave the sco
   kept.status.disk_total_bytes = 100;
   kept.cycle();
   CHECK(kept.score() == 1000);
+  const auto& standing = kept.enforcer.standings().at("EDGE");
+  CHECK(standing.compliance.proven == 500);
+  CHECK(standing.hour == 500);
+  CHECK(state_of(kept.enforcer, "").followed.at(0).result == Result::unknown);
 }
 
 TEST_CASE(

@@ -51,7 +51,7 @@ TEST_CASE("the precedent that ended first makes room; none does while all are in
 }
 
 TEST_CASE("advice needs many decisions, and is silent where there is a rule") {
-  std::vector<Decision> decisions(decisions_least - 1, {0, "cart:1", {"union", "max"}});
+  std::vector<Verdict> decisions(decisions_least - 1, {0, "cart:1", {"union", "max"}});
   CHECK(advise(decisions, {}, 0).empty());
   decisions.push_back({0, "cart:2", {"max"}});
   decisions.push_back({0, "cart:3", {}});

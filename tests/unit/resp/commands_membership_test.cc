@@ -17,7 +17,7 @@ TEST_CASE("FORGET, MEET and BACKUP pass on their argument and reply with the tex
   CHECK(server.ask("STARLING BACKUP") == "$7\r\nBACKUP \r\n");
   CHECK(server.ask("STARLING ROTATEKEY") == "$6\r\nROTATE\r\n");
   CHECK(server.ask("STARLING REPORT 60") == "$9\r\nREPORT 60\r\n");
-  CHECK(server.ask("STARLING REPORT 1441").starts_with("-ERR usage"));
+  CHECK(server.ask("STARLING REPORT 43201").starts_with("-ERR usage"));
   server.node.obeys = false;
   CHECK(server.ask("STARLING FORGET edge-d") == "-ERR FORGET edge-d\r\n");
 }

@@ -133,7 +133,7 @@ TEST_CASE("commands of a client that does not read its replies are not executed"
   server.node.runs_now = true;
   server.client->receive(pipeline);
   CHECK(server.node.runs == 3);  // 300,000 bytes exceed the soft limit.
-  server.service.due_fast = 1;
+  server.service.due(node::Ack::fast) = 1;
   CHECK_FALSE(server.client->wants_input());
   CHECK(server.hear().size() == 20 * bulk(std::string(100'000, 'x')).size());
 }
@@ -272,10 +272,10 @@ TEST_CASE("answers of writes that ran at once leave in order, when their turn is
   CHECK(server.client->has_calls_out());
   CHECK(server.node.value_of("a") == "2");
   CHECK(server.node.calls == 0);
-  server.service.due_fast = 1;
+  server.service.due(node::Ack::fast) = 1;
   CHECK(server.hear() == "+OK\r\n+PONG\r\n+OK\r\n");
   CHECK(server.client->awaits_safety());
-  server.service.due_durable = 1;
+  server.service.due(node::Ack::durable) = 1;
   CHECK(server.hear() == "$1\r\n1\r\n+PONG\r\n");
   CHECK_FALSE(server.client->has_calls_out());
 }
@@ -291,21 +291,23 @@ TEST_CASE("a pipeline goes on when a write that had to wait has run; its answer 
   server.node.thaw();
   auto& reply = server.node.answers.at(0).second;
   reply = node::Ran{std::get<node::Answer>(reply), 1};
-  server.service.due_fast = 1;
+  server.service.due(node::Ack::fast) = 1;
   CHECK(server.hear().empty());
   CHECK(server.node.value_of("b") == "2");
-  server.service.due_durable = 1;
+  server.service.due(node::Ack::durable) = 1;
   CHECK(server.hear() == "+OK\r\n+OK\r\n");
 }
 
-TEST_CASE("a transaction that changes the acknowledgement is answered as it was begun") {
+TEST_CASE("a transaction that raises the acknowledgement waits for the new level") {
   FakeServer server;
   server.node.runs_now = true;
-  server.service.due_fast = 1;
+  server.service.due(node::Ack::fast) = 1;
   server.ask("MULTI");
   server.ask("STARLING ACK durable");
   server.ask("SET k v");
-  CHECK(server.ask("EXEC") == "*2\r\n+OK\r\n+OK\r\n");
+  CHECK(server.ask("EXEC").empty());
+  server.service.due(node::Ack::durable) = 1;
+  CHECK(server.hear() == "*2\r\n+OK\r\n+OK\r\n");
 }
 
 TEST_CASE("CLIENT REPLY SKIP also counts a command that is too large") {
@@ -313,7 +315,7 @@ TEST_CASE("CLIENT REPLY SKIP also counts a command that is too large") {
   settings.value_bytes_max = 100;
   FakeServer server{settings};
   server.node.runs_now = true;
-  server.service.due_fast = 1;
+  server.service.due(node::Ack::fast) = 1;
   CHECK(server.ask("CLIENT REPLY SKIP").empty());
   CHECK(server.ask_words({"SET", "k", std::string(300, 'x')}).empty());
   CHECK(server.ask_words({"SET", "k", std::string(300, 'x')}).starts_with("-ERR string exceeds"));
@@ -322,7 +324,7 @@ TEST_CASE("CLIENT REPLY SKIP also counts a command that is too large") {
 TEST_CASE("a command whose records are on disk holds up later ones, not the answers before it") {
   FakeServer server;
   server.node.runs_now = true;
-  server.service.due_fast = 1;
+  server.service.due(node::Ack::fast) = 1;
   server.node.cold.insert(core::encode_key("cold"));
   CHECK(server.say(FakeServer::encode({"SET", "a", "1"}) +
                    FakeServer::encode({"SET", "cold", "2"}) +

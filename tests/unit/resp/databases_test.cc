@@ -17,7 +17,7 @@ struct Fixture {
   explicit Fixture(bool is_at_once = false) {
     server.service.settings.allow_flush = true;
     server.node.runs_now = is_at_once;
-    server.service.due_fast = server.node.turn;
+    server.service.due(node::Ack::fast) = server.node.turn;
     server.node.reads_at_once = is_at_once;
   }
   std::string ask(const std::string& line) { return server.ask(line); }

@@ -40,13 +40,13 @@ World FakeNode::world() {
       .monitor = [] { return std::string{R"({"type":"monitor"})"}; },
       .history = [] { return std::string{R"({"type":"history"})"}; },
       .rules = [] { return std::string{R"({"type":"rules"})"}; },
+      .anchors = [this](node::OnReply answer,
+                        const policy::AnchorRequest&) { say(std::move(answer), "ANCHORS"); },
       .specify = [this](node::OnReply answer, policy::Action,
                         const std::string& text) { say(std::move(answer), "SPECIFY " + text); },
       .book = [this]() -> const policy::Documents& { return book; },
-      .report =
-          [this](node::OnReply answer, std::size_t minutes) {
-            say(std::move(answer), "REPORT " + std::to_string(minutes));
-          },
+      .report = [this](node::OnReply answer, std::size_t minutes,
+                       bool) { say(std::move(answer), "REPORT " + std::to_string(minutes)); },
       .prefetch = [this](core::BytesView key, auto...) { expected.emplace_back(key); },
       .run = [this](node::LocalCall& call) -> std::optional<node::Ran> {
         bool is_cold = false;
@@ -54,7 +54,11 @@ World FakeNode::world() {
         std::exchange(call.before_waiting, nullptr)(call, is_cold);
         on_call(std::move(call));
         return std::nullopt;
-      }};
+      },
+      .vote =
+          [this](node::OnReply answer, const policy::VoteOrder& order) {
+            say(std::move(answer), "VOTE " + order.hash);
+          }};
 }
 
 std::optional<node::Ran> FakeNode::run_at_once(node::LocalCall& call, bool& is_cold) {

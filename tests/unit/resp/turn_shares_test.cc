@@ -82,7 +82,7 @@ TEST_CASE("the rest of a long pipeline waits for the next turn, in order") {
   CHECK_FALSE(server.client->can_resume());
   server.service.turn_shares.begin_turn(1);
   CHECK(server.client->can_resume());
-  server.service.due_fast = server.node.turn;
+  server.service.due(node::Ack::fast) = server.node.turn;
   server.hear();
   CHECK(server.node.value_of("k") == std::to_string(turn_cost_max - 1));
 }

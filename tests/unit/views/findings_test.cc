@@ -7,6 +7,8 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 
+#include "views/pairs.h"
+
 namespace starling::views::findings_test {
 namespace {
 
@@ -234,6 +236,13 @@ TEST_CASE("a member that differs is named with its keys and for how long") {
   const auto data = std::ranges::find(findings, "data", &HealthFinding::topic);
   CHECK(data->text == "edge-b differs in 41 keys, last equal 2 min ago");
   CHECK(data->fix == "starling diff edge-b");
+}
+
+TEST_CASE("hours of refused writes lower the check of pairs") {
+  node::PairStatus status{.day = {.writes = 1000, .alone_ms = 6 * 3'600'000}};
+  CHECK(coherence_check(status).value == 100);
+  status.two_hosts.was_asked = true;
+  CHECK(coherence_check(status).value == 75);
 }
 
 TEST_CASE("the monitor shows the members that need attention, and no more than a screen of them") {

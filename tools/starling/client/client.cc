@@ -83,7 +83,7 @@ std::string remedy_of_connect(const Address& address, int error) {
   if (is_standard && is_unconfigured()) {
     return "as root, starling init on the first host, or starling join INVITATION on any other";
   }
-  return std::string{"check that starlingd runs there"} +
+  return std::string{"check that starlingd runs there (to start it: systemctl start starlingd)"} +
          (is_standard ? ", or name another node: --addr PATH or --addr HOST:PORT" : "");
 }
 

@@ -22,7 +22,8 @@ std::string warning_of(const Json& status) {
            "and begins a new cluster. Changes since the backup are lost, and keys that were "
            "deleted\n"
            "since are back. If any member is left, type starling invite there, and\n"
-           "starling join --keep-data INVITATION here.";
+           "starling join --keep-data INVITATION here.\n"
+           "The new cluster has no voters: see starling voters plan.";
   }
   return name + " is behind (complete up to: " + instant_text(text_field(status, "completeness")) +
          "; horizon: " + instant_text(text_field(status, "horizon")) +

@@ -29,9 +29,16 @@ struct Members {
   std::string name{};  // A pattern, as in a shell.
 };
 struct Survey {};
-struct Health {
-  std::optional<std::string> specification;  // Its id; empty: the first specification.
+struct Pairs {
+  std::string action;  // "plan"; otherwise the members are listed.
+  std::optional<std::size_t> count;
 };
+struct Health {
+  std::optional<std::string> specification;  // Its id; empty: all specifications.
+  bool is_ahead = false;                     // As expected in an hour.
+};
+struct Forecast {};
+struct Tuning {};
 struct Spec {
   enum class Action { list, checks, show, history, diff, test, apply, remove };
   Action action = Action::list;
@@ -39,12 +46,27 @@ struct Spec {
   std::optional<std::uint64_t> version;
   bool is_sure = false;
 };
+struct Voters {
+  std::string action;              // "plan", "propose" or "trust"; otherwise the voters are listed.
+  std::vector<std::string> words;  // The voters to propose, or the hash to trust.
+  std::vector<std::string> guarded;
+  std::string permit;
+  std::string permit_on;
+  bool is_anew = false;
+  bool is_forced = false;
+};
+struct Approve {
+  std::string hash;
+  bool has_yes = false;
+  bool is_forced = false;
+};
 struct Report {
   enum class Action { make, show, verify };
   Action action = Action::make;
   std::string file;  // For show and verify.
   ReportFormat format = ReportFormat::text;
   Milliseconds period{std::chrono::hours{24}};
+  bool is_full = false;
 };
 struct Top {
   bool is_once = false;
@@ -179,6 +201,25 @@ struct Points {
   std::string name;
   Milliseconds lasts{};
 };
+struct Anchors {
+  bool starts = false;  // Otherwise the hours are listed.
+  // Each of these three stays as it is if it is empty.
+  std::vector<std::string> prefixes{};
+  std::vector<std::string> witnesses{};
+  std::string verification{};
+  std::string specification{};  // Empty: the one that has [anchors], or else the sample.
+  bool is_dry_run = false;
+  bool has_yes = false;
+  std::size_t rows_max = 10;
+};
+struct Evidence {
+  std::optional<std::string> prefix;
+  std::optional<std::string> at;
+  bool is_without_values = false;
+  std::string file;  // To verify, against the next two. Empty: evidence is made.
+  std::optional<std::string> anchor;
+  std::vector<std::string> keys;
+};
 struct Undo {
   std::optional<std::string> key;
   std::vector<std::string> prefixes;
@@ -223,6 +264,7 @@ struct Join {
   std::string invitation;
   bool keeps_data = false;
   bool is_forced = false;
+  std::string decision{};  // The hash that --voters demands.
 };
 struct RotateKey {};
 struct Meet {
@@ -239,10 +281,11 @@ struct Restore {
 };
 
 using Command =
-    std::variant<Init, Status, Metrics, Members, Survey, Health, Spec, Report, Top, Doctor, Version,
-                 Get, Set, Del, Scan, Redis, Export, Import, Watch, Check, Diff, Why, Conflicts,
-                 Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite, Join, RotateKey, Meet,
-                 Backup, Restore, Expose, Upgrade, MaxTtl, History, Undo, Points>;
+    std::variant<Init, Status, Metrics, Members, Survey, Health, Forecast, Tuning, Spec, Report,
+                 Top, Doctor, Version, Get, Set, Del, Scan, Redis, Export, Import, Watch, Check,
+                 Diff, Why, Conflicts, Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite,
+                 Join, RotateKey, Meet, Backup, Restore, Expose, Upgrade, MaxTtl, History, Undo,
+                 Points, Anchors, Evidence, Voters, Approve, Pairs>;
 
 struct Invocation {
   Access access;
@@ -260,8 +303,13 @@ Outcome<Exit> run(const Status& command, Context context);
 Outcome<Exit> run(const Metrics& command, Context context);
 Outcome<Exit> run(const Members& command, Context context);
 Outcome<Exit> run(const Survey& command, Context context);
+Outcome<Exit> run(const Pairs& command, Context context);
 Outcome<Exit> run(const Health& command, Context context);
+Outcome<Exit> run(const Forecast& command, Context context);
+Outcome<Exit> run(const Tuning& command, Context context);
 Outcome<Exit> run(const Spec& command, Context context);
+Outcome<Exit> run(const Voters& command, Context context);
+Outcome<Exit> run(const Approve& command, Context context);
 Outcome<Exit> run(const Report& command, Context context);
 Outcome<Exit> run(const Top& command, Context context);
 Outcome<Exit> run(const Doctor& command, Context context);
@@ -282,6 +330,8 @@ Outcome<Exit> run(const Precedents& command, Context context);
 Outcome<Exit> run(const Rescue& command, Context context);
 Outcome<Exit> run(const History& command, Context context);
 Outcome<Exit> run(const Undo& command, Context context);
+Outcome<Exit> run(const Anchors& command, Context context);
+Outcome<Exit> run(const Evidence& command, Context context);
 Outcome<Exit> run(const Points& command, Context context);
 Outcome<Exit> run(const MaxTtl& command, Context context);
 Outcome<Exit> run(const Adopt& command, Context context);
@@ -304,11 +354,18 @@ Exit show_done(Context context, const std::string& text, const char* type,
 // last word.
 Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,
                         const char* next, const std::optional<std::string>& argument = {});
+// verify.cc: checks the whole store, and notes the result on stderr.
+Outcome<bool> is_store_sound(Context context);
+// voters.cc: if the node has proposed a change instead of making it, prints that and returns true.
+bool show_if_proposal(const std::string& reply, Output& output);
 // points.cc
 Outcome<Exit> erase_history(const History& command, Context context);
 // precedents.cc
 Outcome<Exit> adopt_precedent(const Precedents& command, Context context);
+// spec.cc: tests or applies this text. `typed` is the command that takes --yes.
+Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
+                                  const std::string& typed, Context context);
 // spec.cc: `starling health --spec`.
-Outcome<Exit> health_by_rules(const std::string& id, Context context);
+Outcome<Exit> health_by_rules(const Health& command, Context context);
 
 }

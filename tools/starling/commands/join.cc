@@ -83,6 +83,12 @@ Outcome<Reply> ask_to_join(Context context, const std::vector<std::string>& word
   return std::unexpected(trouble_of_error(reply->text));
 }
 
+// Its hash; empty: none, or the daemon knows no votes.
+std::string followed_decision(const Access& access) {
+  const auto asked = ask_for_object(access, {"STARLING", "VOTERS"});
+  return asked ? text_field(part(asked->object, "decision"), "hash") : "";
+}
+
 Outcome<Exit> list_invitations(Context context) {
   const auto asked = ask_for_object(context.access, {"STARLING", "INVITE", "LIST"});
   if (!asked) return std::unexpected(asked.error());
@@ -145,9 +151,15 @@ Outcome<Exit> run(const Join& command, Context context) {
   std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
   if (command.keeps_data) words.emplace_back("KEEPDATA");
   if (command.is_forced) words.emplace_back("FORCE");
+  if (!command.decision.empty()) words.insert(words.end(), {"VOTERS", command.decision});
   const auto reply = ask_to_join(context, words);
   if (!reply) return std::unexpected(reply.error());
   const bool was_member = reply->text.ends_with("already");
+  if (was_member && !command.decision.empty() &&
+      !followed_decision(context.access).starts_with(command.decision)) {
+    return trouble("this node is a member already, but does not follow that decision",
+                   "starling voters");
+  }
   if (was_member && !context.output.is_json()) {
     context.output.line(escaped(reply->text) + "; nothing has changed");
     context.output.next("starling status");
@@ -170,6 +182,7 @@ Outcome<Exit> run(const Join& command, Context context) {
   // The node has restarted, so it has counted only these.
   const auto lost =
       has_data ? number_field(after->value("counters", Json::object()), "conflicts") : 0;
+  const auto decision = followed_decision(context.access);
   const auto warning =
       reply->text.substr(std::min(reply->text.find("this node had forgotten"), reply->text.size()));
   if (context.output.is_json()) {
@@ -177,6 +190,7 @@ Outcome<Exit> run(const Join& command, Context context) {
     result["equal"] = has_data;
     result["set_aside"] = rescued;
     result["changed"] = !was_member;
+    if (!decision.empty()) result["decision"] = decision;
     if (!warning.empty()) result["warning"] = warning;
     context.output.line(result.dump());
     return Exit::yes;
@@ -184,6 +198,8 @@ Outcome<Exit> run(const Join& command, Context context) {
   context.output.line(escaped(text_field(*status, "name")) + " is a member, with " +
                       plural(others, "other node", "other nodes") +
                       (has_data ? ", and holds the same data" : "; their data is on its way"));
+  if (!decision.empty())
+    context.output.line("it follows the voters' decision " + escaped(decision));
   if (!warning.empty()) context.output.line(escaped(warning));
   if (rescued > 0) {
     context.output.line(plural(rescued, "key", "keys") +

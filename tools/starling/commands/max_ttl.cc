@@ -64,9 +64,13 @@ Outcome<bool> set_limit(const MaxTtl& command, Context context) {
   std::vector<std::string> words{"STARLING", "LIFEMAX",
                                  lifts ? "NONE" : std::to_string(command.ttl.count() / 1000)};
   if (command.allows_database_0) words.emplace_back("ALLOWDB0");
-  const auto done = asked->client.ask(words);
+  auto done = asked->client.ask(words);
+  if (!done && done.error().what.contains("PROPOSETTL")) {
+    words[1] = "PROPOSETTL";
+    done = asked->client.ask(words);
+  }
   if (!done) return std::unexpected(done.error());
-  return true;
+  return !show_if_proposal(done->text, context.output);
 }
 
 Outcome<Exit> await_limit(const MaxTtl& command, Context context) {

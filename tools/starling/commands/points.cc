@@ -218,6 +218,7 @@ Outcome<Exit> erase_history(const History& command, Context context) {
   if (!*meant) return Exit::no;
   const auto id = client->ask(words);
   if (!id) return std::unexpected(id.error());
+  if (show_if_proposal(id->text, output)) return Exit::no;
   const auto followers =
       await_followers(*client, {"STARLING", "ERASE", "WHY", id->text}, erasure_timeout);
   if (!followers) return std::unexpected(followers.error());

@@ -141,6 +141,7 @@ bool press(View& view, const ftxui::Event& event) {
   }
   if (event == ftxui::Event::Character('c')) return toggle(Panel::conflicts);
   if (event == ftxui::Event::Character('h')) return toggle(Panel::health);
+  if (event == ftxui::Event::Character('a')) return toggle(Panel::assurance);
   if (event == ftxui::Event::Character('?')) return toggle(Panel::help);
   return false;
 }

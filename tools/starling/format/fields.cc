@@ -47,6 +47,11 @@ bool is_true(const Json& object, const char* name) {
   return found != object.end() && found->is_boolean() && found->get<bool>();
 }
 
+std::string score_text(const Json& standing) {
+  return share_text(part(standing, "score")) +
+         (is_true(standing, "incomplete") ? " (incomplete)" : "");
+}
+
 std::string share_text(const Json& share) {
   if (!share.is_number()) return "?";
   const auto per_thousand =

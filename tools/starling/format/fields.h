@@ -25,6 +25,8 @@ std::uint64_t number_field(const Json& object, const char* name);
 bool is_true(const Json& object, const char* name);
 // 0.99 → "99.0 %"; "?" if `share` is not a number.
 std::string share_text(const Json& share);
+// The score under a specification: "75.0 % (incomplete)".
+std::string score_text(const Json& standing);
 // Sets `name`, or `<name>_b64` if `bytes` are not UTF-8.
 void put_bytes(Json& object, const std::string& name, std::string_view bytes);
 // The bytes that put_bytes has set; none if they are missing or the base64 is invalid.

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <ftxui/dom/node.hpp>
 #include <ftxui/screen/screen.hpp>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -173,6 +174,16 @@ Element clock_and_store(const View& view) {
   return ftxui::vbox(std::move(rows));
 }
 
+Element assurance(const Json& reply) {
+  Elements lines{heading("Assurance")};
+  for (const auto& line : part(reply, "assurance")) {
+    lines.push_back(ftxui::hbox({ftxui::text("  " + words_in(line, "label") + "  "),
+                                 ftxui::paragraphAlignRight(words_in(line, "text")) | ftxui::flex,
+                                 ftxui::text(" ")}));
+  }
+  return ftxui::vbox(std::move(lines));
+}
+
 // ---- where members differ -----------------------------------------------------------------------
 
 std::string strip(const Json& cells) {
@@ -309,7 +320,8 @@ Element help() {
   return ftxui::vbox(
       {heading("Keys"), ftxui::text("  up, down   choose a member          d   where it differs"),
        ftxui::text("  c          lost writes             h   all findings of starling doctor"),
-       ftxui::text("  p          pause                   q   quit"), heading("Metrics"),
+       ftxui::text("  p          pause                   q   quit"),
+       ftxui::text("  a          specifications, voters, pairs and anchors"), heading("Metrics"),
        ftxui::text(
            "  starling metrics explains each metric. Those of the same name are in /metrics."),
        ftxui::text(
@@ -330,6 +342,8 @@ Element panel_of(const View& view) {
       return conflicts(view.reply);
     case Panel::health:
       return health(view.reply);
+    case Panel::assurance:
+      return assurance(view.reply);
     case Panel::help:
       return help();
   }
@@ -395,13 +409,14 @@ ftxui::Element draw(const View& view, int columns, int rows) {
                      : ftxui::hbox({members_and_data(view.reply) | ftxui::flex, ftxui::separator(),
                                     clock_and_store(view) | ftxui::flex});
   Elements parts{
-      ftxui::hbox({ftxui::text(" STARLING  " + words_in(node, "name")) | ftxui::bold,
-                   ftxui::text("  up " + age(part(node, "uptime_ms")) + "  "), ftxui::filler(),
-                   ftxui::text(view.is_paused ? "paused  " : "") | ftxui::inverted,
-                   ftxui::text(columns < standard_columns
-                                   ? "? help  q quit "
-                                   : "d diff  c conflicts  h health  ? help  q quit ") |
-                       ftxui::dim}),
+      ftxui::hbox(
+          {ftxui::text(" STARLING  " + words_in(node, "name")) | ftxui::bold,
+           ftxui::text("  up " + age(part(node, "uptime_ms")) + "  "), ftxui::filler(),
+           ftxui::text(view.is_paused ? "paused  " : "") | ftxui::inverted,
+           ftxui::text(columns < standard_columns
+                           ? "? help  q quit "
+                           : "d diff  c conflicts  h health  a assurance  ? help  q quit ") |
+               ftxui::dim}),
       ftxui::separator()};
   if (!view.trouble.empty()) {
     parts.push_back(ftxui::text(" no newer metrics: " + view.trouble) |
@@ -412,6 +427,11 @@ ftxui::Element draw(const View& view, int columns, int rows) {
   if (!is_low) {
     parts.push_back(std::move(metrics));
     parts.push_back(ftxui::separator());
+    const auto lines = std::ssize(part(view.reply, "assurance"));
+    if (lines > 0 && rows >= low_rows + lines) {
+      parts.push_back(assurance(view.reply));
+      parts.push_back(ftxui::separator());
+    }
     parts.push_back(key_space(view.reply));
     parts.push_back(ftxui::separator());
   }
@@ -425,7 +445,7 @@ ftxui::Element in_ascii(ftxui::Element element) {
 }
 
 std::string plain_frame(const View& view, int columns, bool is_ascii) {
-  auto element = draw(view, columns, low_rows);
+  auto element = draw(view, columns, std::numeric_limits<int>::max());
   if (is_ascii) element = in_ascii(std::move(element));
   auto screen = ftxui::Screen::Create(ftxui::Dimension::Fixed(columns),
                                       ftxui::Dimension::Fixed(height_of(*element, columns)));

@@ -12,7 +12,7 @@
 namespace starling::cli {
 
 // The panel below the metrics. The user selects it with a key.
-enum class Panel : std::uint8_t { members, difference, conflicts, health, help };
+enum class Panel : std::uint8_t { members, difference, conflicts, health, assurance, help };
 
 struct View {
   Json reply;  // The reply to STARLING MONITOR.

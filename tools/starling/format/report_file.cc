@@ -31,16 +31,17 @@ struct Sheet {
   std::string title;
   std::vector<std::string> facts;
   std::vector<Table> tables;
+  std::string style{};  // Added to that of the page.
 };
 
 std::string words(const Json& object, const char* name) {
   return escaped(text_field(object, name));
 }
 
-std::string when(const Json& object, const char* name) {
-  const auto ms = number_field(object, name);
+std::string when(std::uint64_t ms) {
   return ms == 0 ? "–" : date_text(ms) + " " + clock_text(ms, false);
 }
+std::string when(const Json& object, const char* name) { return when(number_field(object, name)); }
 
 // ---- metrics of each minute ---------------------------------------------------------------------
 
@@ -164,7 +165,7 @@ Table specifications(const Json& report) {
       const bool is_refused = number.is_number() && number == refused;
       if (!is_followed && !is_refused) continue;
       table.rows.push_back({words(one, "id"), number.dump(), is_followed ? "followed" : "kept out",
-                            is_followed ? share_text(part(here, "score")) : "–",
+                            is_followed ? score_text(here) : "–",
                             is_followed ? share_text(part(here, "hour")) : "–",
                             hash_text(text_field(version, "text"))});
     }
@@ -175,9 +176,12 @@ Table specifications(const Json& report) {
 Table violations(const Json& report) {
   Table table{"Violations", {"FROM", "UNTIL", "SPECIFICATION", "CHECK", "EVIDENCE"}, {}, "none"};
   for (const auto& one : part(report, "violations")) {
-    table.rows.push_back(
-        {when(one, "from_ms"), part(one, "until_ms").is_number() ? when(one, "until_ms") : "still",
-         words(one, "specification"), words(one, "check"), words(one, "evidence")});
+    table.rows.push_back({when(one, "from_ms"),
+                          part(one, "until_ms").is_number() ? when(one, "until_ms")
+                          : is_true(one, "interrupted")     ? "the daemon ended"
+                                                            : "still",
+                          words(one, "specification"), words(one, "check"),
+                          words(one, "evidence")});
   }
   return table;
 }
@@ -185,13 +189,16 @@ Table violations(const Json& report) {
 Table corrections(const Json& report) {
   Table table{
       "Corrections", {"AT", "SPECIFICATION", "CHECK", "ACTION", "BEFORE", "AFTER"}, {}, "none"};
+  const auto add = [&](const std::string& id, const Json& act) {
+    if (number_field(act, "at_ms") < number_field(report, "begin_ms")) return;
+    table.rows.push_back({when(act, "at_ms"), id, words(act, "check"),
+                          words(act, "action") + (is_true(act, "dry_run") ? " (dry run)" : ""),
+                          words(act, "before"), words(act, "after")});
+  };
+  for (const auto& act : part(report, "corrections")) add(words(act, "specification"), act);
+  if (report.contains("corrections")) return table;
   for (const auto& one : part(report, "specifications")) {
-    for (const auto& act : part(part(one, "here"), "corrections")) {
-      if (number_field(act, "at_ms") < number_field(report, "begin_ms")) continue;
-      table.rows.push_back({when(act, "at_ms"), words(one, "id"), words(act, "check"),
-                            words(act, "action") + (is_true(act, "dry_run") ? " (dry run)" : ""),
-                            words(act, "before"), words(act, "after")});
-    }
+    for (const auto& act : part(part(one, "here"), "corrections")) add(words(one, "id"), act);
   }
   return table;
 }
@@ -216,15 +223,80 @@ Table members(const Json& report) {
   return table;
 }
 
+// ---- the audit log ------------------------------------------------------------------------------
+
+Table logged_hours(const Json& report) {
+  Table table{"Hour by hour (UTC): the worst moment; lost writes and traffic in total",
+              {"FROM", "SCORE", "ALIVE", "EQUAL", "LAG P99", "CLOCK OFF", "LOST WRITES", "SENT"},
+              {},
+              "no figures"};
+  const auto score = [](std::uint64_t value) {
+    return share_text(static_cast<double>(value) / 1000);
+  };
+  const auto took = [](std::uint64_t ms) {
+    return took_text(Milliseconds{whole(static_cast<double>(ms))});
+  };
+  for (const auto& one : part(report, "hours")) {
+    const auto cell = [&](const char* name, const auto& text_of) {
+      return one.contains(name) ? text_of(number_field(one, name)) : "?";
+    };
+    table.rows.push_back({when(one, "from_ms"), cell("rules_score", score),
+                          cell("members_alive", grouped), cell("members_equal", grouped),
+                          cell("record_lag_p99", took), cell("clock_offset_max", took),
+                          cell("conflicts", grouped), cell("peer_bytes_out", size_text)});
+  }
+  return table;
+}
+
+Table logged_gaps(const Json& report) {
+  constexpr std::uint64_t pause_ms_max = 5'000;
+  Table table{"Gaps", {"FROM", "UNTIL", "NOT KNOWN"}, {}, "none"};
+  auto known_ms = number_field(report, "begin_ms");
+  const auto add_until = [&](std::uint64_t ms) {
+    if (ms > known_ms + pause_ms_max)
+      table.rows.push_back({when(known_ms), when(ms),
+                            "figures: the daemon did not run, or crashed before it noted them"});
+  };
+  for (const auto& one : part(report, "hours")) {
+    add_until(number_field(one, "from_ms"));
+    known_ms = std::max(known_ms, number_field(one, "until_ms"));
+  }
+  add_until(number_field(report, "end_ms"));
+  for (const auto* list : {"violations", "corrections", "events", "hours"}) {
+    if (const auto omitted = number_field(part(report, "omitted"), list); omitted > 0)
+      table.rows.push_back(
+          {when(report, "begin_ms"), "–",
+           grouped(omitted) + " older " + list + ", for which a report has no room"});
+  }
+  return table;
+}
+
+Table logged_events(const Json& report) {
+  Table table{"Events", {"AT", "EVENT"}, {}, "none"};
+  for (const auto& one : part(report, "events"))
+    table.rows.push_back({when(one, "at_ms"), words(one, "text")});
+  return table;
+}
+
 Sheet sheet_of(const Json& report) {
   const auto& node = part(report, "node");
-  const Minutes minutes{part(report, "history")};
-  return {"Report of " + words(node, "name") + ", " + when(report, "begin_ms") + " to " +
-              when(report, "end_ms") + " UTC",
-          {"Node " + words(node, "id") + " runs starling " + words(node, "version") + " since " +
-           when(node, "started_ms") + "."},
-          {specifications(report), violations(report), corrections(report), members(report),
-           hours(minutes), gaps(report, minutes)}};
+  Sheet sheet{"Report of " + words(node, "name") + ", " + when(report, "begin_ms") + " to " +
+                  when(report, "end_ms") + " UTC",
+              {"Node " + words(node, "id") + " runs starling " + words(node, "version") +
+               " since " + when(node, "started_ms") + "."},
+              {specifications(report), violations(report), corrections(report), members(report)}};
+  auto& tables = sheet.tables;
+  // Release 0.2 had no audit log. Its reports must keep their text, or `verify` would refuse them.
+  if (!report.contains("hours")) {
+    const Minutes minutes{part(report, "history")};
+    tables.insert(tables.end(), {hours(minutes), gaps(report, minutes)});
+    return sheet;
+  }
+  sheet.style = "td:not(:last-child) { white-space: nowrap; }\n";
+  for (const auto& line : part(report, "assurance"))
+    sheet.facts.push_back(words(line, "label") + ": " + words(line, "text") + ".");
+  tables.insert(tables.end(), {logged_events(report), logged_hours(report), logged_gaps(report)});
+  return sheet;
 }
 
 // ---- formats ------------------------------------------------------------------------------------
@@ -291,7 +363,7 @@ std::string as_html(const Sheet& sheet) {
   auto html =
       "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
       "<meta name=\"viewport\" content=\"width=device-width\">\n<title>" +
-      title + "</title>\n<style>" + page_style + "</style>\n<h1>" + title + "</h1>\n";
+      title + "</title>\n<style>" + page_style + sheet.style + "</style>\n<h1>" + title + "</h1>\n";
   for (const auto& fact : sheet.facts) html += "<p>" + html_of(fact) + "</p>\n";
   for (const auto& [heading, header, rows, instead] : sheet.tables) {
     html += "<h2>" + html_of(heading) + "</h2>\n";

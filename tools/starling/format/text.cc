@@ -409,7 +409,11 @@ std::optional<std::uint64_t> parse_moment(std::string_view text, std::uint64_t n
     return latest - std::min(latest, (latest + day_ms - *time) % day_ms);
   }
   const auto between = text.find_first_of("T ");
-  const auto day = begin_of_day(text.substr(0, between));
+  const auto date = text.substr(0, between);
+  const auto today = now_ms / day_ms * day_ms;
+  const auto day = date == "today"       ? today
+                   : date == "yesterday" ? today - std::min(today, day_ms)
+                                         : begin_of_day(date);
   if (!day || between == std::string_view::npos) return day;
   const auto time = time_of_day(text.substr(between + 1));
   return time ? std::optional{*day + *time} : std::nullopt;

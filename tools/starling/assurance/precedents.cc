@@ -138,6 +138,7 @@ Outcome<Exit> test(const Precedents& command, Context context) {
 Outcome<Exit> adopt_precedent(const Precedents& command, Context context) {
   const auto reply = ask(context.access, words_of("ADD", command));
   if (!reply) return std::unexpected(reply.error());
+  if (show_if_proposal(reply->text, context.output)) return Exit::no;
   if (context.output.is_json()) {
     context.output.line(Json{{"type", "precedent"}, {"id", reply->text}}.dump());
     return Exit::yes;
@@ -166,6 +167,7 @@ Outcome<Exit> run(const Precedents& command, Context context) {
   }
   const auto reply = ask(context.access, {"STARLING", "PRECEDENT", "REVOKE", command.word});
   if (!reply) return std::unexpected(reply.error());
+  if (show_if_proposal(reply->text, context.output)) return Exit::no;
   context.output.line(context.output.is_json()
                           ? Json{{"type", "revoke"}, {"text", reply->text}}.dump()
                           : escaped(reply->text));

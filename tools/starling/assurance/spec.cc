@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "tools/starling/assurance/samples.h"
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/consent.h"
 #include "tools/starling/commands/invocation.h"
@@ -12,6 +13,16 @@ namespace starling::cli {
 namespace {
 
 constexpr std::size_t document_bytes_max = 64 * 1024;
+
+// A file, or the id of a sample.
+Outcome<std::string> read_document(const std::string& name) {
+  if (const auto sample = sample_specification(name)) return std::string{*sample};
+  auto text = read_whole(name, document_bytes_max);
+  if (text || name.find_first_of("./") != std::string::npos) return text;
+  std::string remedy = "name a file, or one of the samples:";
+  for (const auto& sample : samples()) remedy.append(" ").append(sample.id);
+  return trouble(text.error().what, remedy);
+}
 
 std::string list_of(const Json& words) {
   std::string list;
@@ -72,11 +83,11 @@ Outcome<Exit> list_specifications(Context context) {
   std::vector<std::vector<std::string>> rows;
   for (const auto& one : part(rules->object, "specifications")) {
     const auto& members = part(one, "members");
-    const auto good = std::ranges::count_if(
-        members, [](const Json& member) { return text_field(member, "result") == "pass"; });
+    const auto good = std::ranges::count_if(members, [](const Json& member) {
+      return text_field(member, "result") == "pass" && !part(member, "refuses").is_number();
+    });
     rows.push_back({escaped(text_field(one, "id")), number_text(part(one, "newest")),
-                    number_text(part(part(one, "here"), "version")),
-                    share_text(part(part(one, "here"), "score")),
+                    number_text(part(part(one, "here"), "version")), score_text(part(one, "here")),
                     std::to_string(good) + " of " + std::to_string(members.size())});
   }
   if (rows.empty()) {
@@ -164,7 +175,7 @@ Outcome<Exit> diff(const Spec& command, Context context) {
       before = text_of_version(*known, --older);
     }
   } else {
-    const auto text = read_whole(command.name, document_bytes_max);
+    const auto text = read_document(command.name);
     if (!text) return std::unexpected(text.error());
     after = *text;
     // The node finds the id, and says whether it can read the document.
@@ -199,9 +210,83 @@ bool show_trial(const Json& trial, Output& output) {
 }
 
 Outcome<Exit> apply(const Spec& command, Context context) {
-  const auto text = read_whole(command.name, document_bytes_max);
+  const auto text = read_document(command.name);
   if (!text) return std::unexpected(text.error());
-  const auto trial = ask_for_object(context.access, {"STARLING", "SPECIFY", "TEST", *text});
+  return apply_specification(command, *text, "starling spec apply " + shell_word(command.name),
+                             context);
+}
+
+Outcome<Exit> remove(const Spec& command, Context context) {
+  const auto is_agreed =
+      agreed(command.is_sure, "This removes all versions of " + escaped(command.name) + ".",
+             "starling spec remove " + shell_word(command.name));
+  if (!is_agreed) return std::unexpected(is_agreed.error());
+  if (!*is_agreed) return Exit::no;
+  const auto reply = ask(context.access, {"STARLING", "SPECIFY", "REMOVE", command.name});
+  if (!reply) return std::unexpected(reply.error());
+  if (show_if_proposal(reply->text, context.output)) return Exit::no;
+  context.output.line(context.output.is_json()
+                          ? Json{{"type", "remove"}, {"text", reply->text}}.dump()
+                          : escaped(reply->text));
+  return Exit::yes;
+}
+
+void show_standing(const Json& here, Output& output) {
+  const auto minutes = number_field(here, "hour_covers_ms") / 60'000 + 1;
+  output.line(escaped(text_field(here, "id")) + " version " + number_text(part(here, "version")) +
+              ": score " + score_text(here) + ", at least " + share_text(part(here, "threshold")) +
+              "; last " + (minutes >= 60 ? "hour " : grouped(minutes) + " min ") +
+              share_text(part(here, "hour")));
+  show_checks(part(here, "checks"), output);
+  for (const auto& act : part(here, "corrections")) {
+    output.line(clock_text(number_field(act, "at_ms"), false) + " " + text_field(act, "check") +
+                ": " + text_field(act, "action") + (is_true(act, "dry_run") ? " (dry run)" : "") +
+                "; before: " + escaped(text_field(act, "before")) +
+                "; after: " + escaped(text_field(act, "after")));
+  }
+}
+
+void show_ahead(const Json& ahead, Output& output) {
+  output.line(escaped(text_field(ahead, "id") + ": " + text_field(ahead, "text")));
+  for (const auto& check : part(ahead, "checks")) {
+    const auto result = text_field(check, "result");
+    if (result == "pass") continue;
+    const auto at = number_field(check, "fails_at_ms");
+    const auto verdict = result != "fail" ? " is unknown"
+                         : at == 0        ? " may fail"
+                                   : " will fail at " + clock_text(at, false).substr(0, 5) + " UTC";
+    output.line(
+        "  " + escaped(text_field(check, "name") + verdict + ": " + text_field(check, "evidence")));
+  }
+}
+
+// A daemon of release 0.2 gives no result, and leaves unknown checks out of its score.
+Exit exit_for_standing(const Json& standing) {
+  const auto& score = part(standing, "score");
+  if (!score.is_number() || text_field(standing, "result") == "unknown") return Exit::trouble;
+  if (score < part(standing, "threshold")) return Exit::no;
+  const auto is_unknown = [](const Json& check) {
+    return text_field(check, "result") == "unknown";
+  };
+  return std::ranges::any_of(part(standing, "checks"), is_unknown) ? Exit::trouble : Exit::yes;
+}
+
+void show_kept_out(const Json& specification, Output& output) {
+  const auto& refused = part(specification, "refused");
+  const auto id = text_field(specification, "id");
+  if (output.is_json())
+    return output.line(Json{{"id", id}, {"result", "unknown"}, {"refused", refused}}.dump());
+  output.line(escaped(id) + ": this node does not follow version " +
+              number_text(part(specification, "newest")) + "; score of its trial " +
+              score_text(refused));
+  show_checks(part(refused, "checks"), output);
+}
+
+}
+
+Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
+                                  const std::string& typed, Context context) {
+  const auto trial = ask_for_object(context.access, {"STARLING", "SPECIFY", "TEST", text});
   if (!trial) {
     auto why = trial.error();
     if (why.remedy.empty()) why.remedy = "starling spec checks";
@@ -222,12 +307,13 @@ Outcome<Exit> apply(const Spec& command, Context context) {
         agreed(command.is_sure,
                "Not every member would follow this document; the others go on as "
                "before.",
-               "starling spec apply " + shell_word(command.name));
+               typed);
     if (!is_agreed) return std::unexpected(is_agreed.error());
     if (!*is_agreed) return Exit::no;
   }
-  const auto reply = ask(context.access, {"STARLING", "SPECIFY", "APPLY", *text});
+  const auto reply = ask(context.access, {"STARLING", "SPECIFY", "APPLY", text});
   if (!reply) return std::unexpected(reply.error());
+  if (show_if_proposal(reply->text, context.output)) return Exit::no;
   if (context.output.is_json()) {
     context.output.line(
         Json{{"type", "apply"}, {"text", reply->text}, {"trial", trial->object}}.dump());
@@ -236,22 +322,6 @@ Outcome<Exit> apply(const Spec& command, Context context) {
   context.output.line(escaped(reply->text));
   context.output.next("starling health --spec");
   return Exit::yes;
-}
-
-Outcome<Exit> remove(const Spec& command, Context context) {
-  const auto is_agreed =
-      agreed(command.is_sure, "This removes all versions of " + escaped(command.name) + ".",
-             "starling spec remove " + shell_word(command.name));
-  if (!is_agreed) return std::unexpected(is_agreed.error());
-  if (!*is_agreed) return Exit::no;
-  const auto reply = ask(context.access, {"STARLING", "SPECIFY", "REMOVE", command.name});
-  if (!reply) return std::unexpected(reply.error());
-  context.output.line(context.output.is_json()
-                          ? Json{{"type", "remove"}, {"text", reply->text}}.dump()
-                          : escaped(reply->text));
-  return Exit::yes;
-}
-
 }
 
 Outcome<Exit> run(const Spec& command, Context context) {
@@ -274,41 +344,46 @@ Outcome<Exit> run(const Spec& command, Context context) {
   return Exit::trouble;
 }
 
-// 0: this node complies with what it follows. 1: it does not. 2: not known, or no answer.
-Outcome<Exit> health_by_rules(const std::string& id, Context context) {
+// 1: this node violates a specification. Otherwise 2: one is incomplete, or its newest version is
+// not followed.
+Outcome<Exit> health_by_rules(const Health& command, Context context) {
+  const auto& wanted = *command.specification;
+  auto& output = context.output;
   const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
   if (!rules) return std::unexpected(rules.error());
-  const auto* const found = find_specification(rules->object, id);
-  const auto& here = found == nullptr ? Json{} : part(*found, "here");
-  if (!here.is_object()) {
-    return trouble(
-        found == nullptr
-            ? "there is no specification" + (id.empty() ? "" : " " + escaped(id))
-            : "this node follows no version of " + escaped(text_field(*found, "id")) + " yet",
-        "starling spec list");
+  if (find_specification(rules->object, wanted) == nullptr) {
+    return trouble("there is no specification" + (wanted.empty() ? "" : " " + escaped(wanted)),
+                   "starling spec list");
   }
-  const auto& score = part(here, "score");
-  const bool complies =
-      score.is_number() && score.get<double>() >= part(here, "threshold").get<double>();
-  if (context.output.is_json()) {
-    context.output.line(here.dump());
-  } else {
-    context.output.line(escaped(text_field(here, "id")) + " version " +
-                        number_text(part(here, "version")) + ": score " + share_text(score) +
-                        ", at least " + share_text(part(here, "threshold")) + "; last hour " +
-                        share_text(part(here, "hour")));
-    show_checks(part(here, "checks"), context.output);
-    for (const auto& act : part(here, "corrections")) {
-      context.output.line(clock_text(number_field(act, "at_ms"), false) + " " +
-                          text_field(act, "check") + ": " + text_field(act, "action") +
-                          (is_true(act, "dry_run") ? " (dry run)" : "") +
-                          "; before: " + escaped(text_field(act, "before")) +
-                          "; after: " + escaped(text_field(act, "after")));
+  Json forecast;
+  if (command.is_ahead) {
+    auto asked = ask_for_object(context.access, {"STARLING", "FORECAST"});
+    if (!asked) return std::unexpected(asked.error());
+    forecast = std::move(asked->object);
+  }
+  std::vector<Exit> results;
+  for (const auto& one : part(rules->object, "specifications")) {
+    const auto id = text_field(one, "id");
+    if (!wanted.empty() && id != wanted) continue;
+    if (!results.empty() && output.shape() == Shape::people && !command.is_ahead) output.line("");
+    const auto* const standing =
+        command.is_ahead ? find_specification(forecast, id) : &part(one, "here");
+    const bool is_followed = standing != nullptr && standing->is_object();
+    if (is_followed) {
+      results.push_back(exit_for_standing(*standing));
+      if (output.is_json()) {
+        output.line(standing->dump());
+      } else {
+        command.is_ahead ? show_ahead(*standing, output) : show_standing(*standing, output);
+      }
     }
-    if (!complies && score.is_number()) context.output.next("starling doctor");
+    if (is_followed && !part(one, "refused").is_object()) continue;
+    results.push_back(Exit::trouble);
+    show_kept_out(one, output);
   }
-  if (!score.is_number()) return Exit::trouble;
-  return complies ? Exit::yes : Exit::no;
+  if (!std::ranges::contains(results, Exit::no)) return std::ranges::max(results);
+  output.next("starling doctor");
+  return Exit::no;
 }
 
 }

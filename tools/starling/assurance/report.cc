@@ -20,6 +20,9 @@ Outcome<Exit> verify(const std::string& file, Output& output) {
     output.line(json.dump());
   } else if (signer) {
     output.line("the report is whole; its signer's key has the SHA-256 " + *signer);
+    output.note(
+        "anybody can sign a report: compare this key with that of a report which you have made on "
+        "the node");
   } else {
     output.line("do not trust this report: " + signer.error().what);
     if (!signer.error().remedy.empty()) output.next(signer.error().remedy);
@@ -37,16 +40,24 @@ Outcome<Exit> run(const Report& command, Context context) {
     if (command.action == Report::Action::verify) return verify(*file, context.output);
     const auto report = find_report(*file);
     if (!report) return std::unexpected(report.error());
+    if (const auto signer = verify_report(report_file(*report, ReportFormat::json)); !signer) {
+      context.output.note("do not trust this report: " + signer.error().what);
+      return Exit::no;
+    }
     context.output.bytes(report_file(*report, format));
     return Exit::yes;
   }
   const auto minutes = std::chrono::ceil<std::chrono::minutes>(command.period).count();
-  const auto reply = ask(context.access, {"STARLING", "REPORT", std::to_string(minutes)});
+  const auto is_sound = command.is_full ? is_store_sound(context) : Outcome<bool>{true};
+  if (!is_sound) return std::unexpected(is_sound.error());
+  std::vector<std::string> request{"STARLING", "REPORT", std::to_string(minutes)};
+  if (command.is_full) request.emplace_back("FULL");
+  const auto reply = ask(context.access, request);
   if (!reply) return std::unexpected(reply.error());
   const auto report = find_report(reply->text);
   if (!report) return std::unexpected(report.error());
   context.output.bytes(report_file(*report, format));
-  return Exit::yes;
+  return *is_sound ? Exit::yes : Exit::no;
 }
 
 }

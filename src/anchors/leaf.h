@@ -1,0 +1,41 @@
+#pragma once
+// The hashes of one item. README.md has the formulas.
+
+#include "history/lasting.h"
+#include "identity/hash_tree.h"
+
+namespace starling::anchors {
+
+using identity::Digest;
+
+struct ItemName {
+  core::Space database = 0;
+  core::Bytes key;
+  types::Type type = types::Type::string;
+  core::Bytes element{};  // As types::sub_key_of shortens it.
+};
+
+ItemName name_at(core::BytesView position);
+// The name of an element that ItemName has only in part; otherwise empty.
+core::BytesView long_name_of(const history::LastingItem& item);
+// Of a member of a sorted set: its score, in the fewest digits that give it back.
+core::Bytes value_of(const history::LastingItem& item);
+
+class LeafHasher {
+ public:
+  explicit LeafHasher(core::BytesView cluster_secret);
+
+  Digest mask(core::BytesView position) { return hasher_.hmac(position); }
+  Digest inner(const history::LastingItem& item);
+  Digest leaf(core::BytesView position, core::BytesView inner_hash);
+  // It must not outlive this.
+  identity::HashTree make_tree() { return identity::HashTree{hasher_}; }
+
+ private:
+  Digest hash_parts(char tag, std::initializer_list<core::BytesView> parts);
+
+  identity::Hasher hasher_;
+  core::Bytes input_;
+};
+
+}

@@ -1,0 +1,110 @@
+#pragma once
+// Runs anchors/ in the daemon: the hourly pass, the tally of all witnesses, and evidence. Each of
+// the three has at most one job on a worker. A node that uses none of them starts no thread.
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "anchors/limits.h"
+#include "anchors/pass.h"
+#include "app/audit_log.h"
+#include "app/secure_peers.h"
+#include "config/settings.h"
+#include "net/worker_pool.h"
+#include "node/node.h"
+#include "pacing/auto_rate.h"
+#include "policy/enforcer.h"
+#include "views/measurements.h"
+
+namespace starling::app {
+
+class AnchorService {
+ public:
+  // The references outlive the service.
+  struct Parts {
+    net::EventLoop& loop;
+    ports::Store& store;
+    const node::Node& node;
+    const SecurePeers& peers;
+    const config::Settings& settings;
+    AuditLog& audit;
+    std::function<void(node::Event)> submit;
+    std::function<void(const core::Error&)> give_up;
+  };
+
+  // Blocks for one read.
+  explicit AnchorService(Parts parts);
+  ~AnchorService() { is_stopping_ = true; }
+
+  // About once a second.
+  void on_time(const policy::Enforcer& enforcer, const node::Status& status);
+  // Call it at short intervals while is_passing().
+  void on_load(const node::LoadMeasured& load);
+  bool is_passing() const { return is_passing_; }
+
+  // Adds the figures, and the check `anchors`.
+  void measure(views::Daemon& daemon) const;
+  void answer(const node::OnReply& reply, const policy::AnchorRequest& request);
+
+ private:
+  struct Tally;
+
+  const policy::Anchoring& terms() const { return *followed_->anchors; }
+  policy::AnchorSchedule schedule() const {
+    return {{terms().since}, parts_.settings.anchor_seconds};
+  }
+  // For retries, and between two tallies of all hours.
+  core::Duration pause() const;
+  bool is_witness() const;
+  // A witness signs rising hours only, so one hour of a clock that is ahead would stop it for long.
+  bool is_halted() const { return !parts_.node.is_clock_trusted() || parts_.node.disk().is_full(); }
+  bool computes_roots() const { return is_witness() || terms().is_verified_by_all; }
+
+  void follow(const policy::Enforcer& enforcer);
+  void begin_pass();
+  void on_pass(core::Cut hour, const core::Result<policy::Anchor>& anchor);
+  void expire_leaves();
+  void begin_tally(bool is_whole);
+  void on_tally(Tally& tally);
+  void align_hours_with(core::Cut due);
+  void publish(core::Cut hour, core::Bytes document);
+  void find_problem();
+  void note(core::Cut hour, const char* id, const std::string& text);
+  anchors::Source make_source() const;
+  anchors::Source make_paced_source() const;
+  void run(std::move_only_function<void()> job, std::move_only_function<void()> completion);
+
+  Parts parts_;
+  std::optional<policy::Specification> followed_;  // The first one with [anchors].
+  std::string ignored_;                            // The id of a second one.
+  std::optional<core::Cut> due_;
+  std::optional<policy::AnchoredHours> hours_;  // None: not read yet.
+  policy::AnchorFigures figures_;
+
+  std::optional<policy::Anchor> own_;  // Of the last pass.
+  std::string skipped_because_;
+  core::Instant pass_rests_until_{};
+  std::int64_t failed_passes_ = 0;  // For the hour that is due.
+  pacing::AutoRate rate_{policy::anchor_pace_least, policy::anchor_pace_start,
+                         policy::anchor_pace_most};
+
+  std::optional<core::Instant> expiry_due_at_;  // None: this node has no leaves.
+
+  std::uint64_t document_changes_ = 0;
+  bool are_recent_hours_stale_ = false;
+  bool are_all_hours_stale_ = false;
+  core::Instant whole_tally_rests_until_{};
+
+  bool is_passing_ = false;
+  bool is_tallying_ = false;
+  bool is_proving_ = false;
+  // The workers read these three.
+  std::atomic<std::uint64_t> items_per_second_{policy::anchor_pace_start};
+  std::atomic<bool> is_disk_tight_{false};
+  std::atomic<bool> is_stopping_{false};
+  std::unique_ptr<net::WorkerPool> workers_;  // Last, because its threads use the other members.
+};
+
+}

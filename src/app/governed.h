@@ -1,0 +1,38 @@
+#pragma once
+// Converts between the documents that voters can govern and the records that hold them without
+// voters: specifications, precedents, erasures and maximum TTLs.
+
+#include "identity/node_key.h"
+#include "policy/decision.h"
+#include "ports/store.h"
+
+namespace starling::app {
+
+inline constexpr auto specification_use = "starling/spec/v1";
+
+// Blocks. The live records with this prefix, by their decoded keys. Each kind has its own limit, so
+// that none can crowd out another.
+core::Result<std::map<std::string, core::Record>> read_kind(const ports::Store& store,
+                                                            const char* prefix,
+                                                            std::uint64_t now_ms);
+
+// Blocks. Leaves out specifications whose text was altered. Any signer is accepted, because only
+// members can send records. The signature is evidence of who has applied the document.
+core::Result<policy::GovernedDocuments> read_governed(const ports::Store& store,
+                                                      std::uint64_t now_ms);
+
+// Signs the texts whose records have a signature. Takes a millisecond for each.
+core::Result<policy::DocumentChanges> as_records(policy::DocumentChanges changes,
+                                                 const identity::NodeKey& key);
+
+bool is_max_ttl(const std::string& key);
+
+// Blocks. The removals of the records that the decision does not list. They do nothing while a node
+// follows it, but would count afterwards. Unless the node `is_last`, they may belong to a decision
+// that it lacks: then only maximum TTLs go. Voters write a firm one again, and a retired one stays
+// if the record of any decision names it. The result is bounded: ask again until it is empty.
+core::Result<policy::DocumentChanges> unapproved_records(const ports::Store& store,
+                                                         const policy::Decision& decision,
+                                                         bool is_last, std::uint64_t now_ms);
+
+}

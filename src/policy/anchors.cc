@@ -1,0 +1,139 @@
+#include "policy/anchors.h"
+
+#include <algorithm>
+#include <charconv>
+#include <ranges>
+
+#include "core/hex.h"
+
+namespace starling::policy {
+namespace {
+
+// Time for writes to reach the witnesses. An operator is waiting for the first anchor.
+constexpr std::uint64_t anchor_delay_seconds = 60;
+constexpr std::uint64_t first_anchor_delay_seconds = 5;
+
+std::uint64_t decimal_or_zero(std::string_view text) {
+  std::uint64_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+}
+
+bool is_hash_text(std::string_view text) {
+  return text.size() == 64 && text.find_first_not_of("0123456789abcdef") == text.npos;
+}
+
+bool Anchor::covers(core::Space database, core::BytesView prefix) const {
+  return (excluded >> database & 1) == 0 &&
+         std::ranges::any_of(prefixes, [&](const auto& one) { return prefix.starts_with(one); });
+}
+
+std::string Anchor::text() const {
+  auto lines = "cluster " + core::to_hex(cluster.value) + "\nhour " + std::to_string(hour.second) +
+               "\nwitness " + witness + "\nexcluded " + std::to_string(excluded) + "\nitems " +
+               std::to_string(items) + "\nroot " + root + "\nprevious " + previous + "\n";
+  for (const auto& prefix : prefixes) lines += "prefix " + core::to_hex(prefix) + "\n";
+  return lines;
+}
+
+std::optional<Anchor> Anchor::parse(std::string_view text) {
+  constexpr std::size_t fixed_lines = 7;
+  auto values = core::split(text, '\n');
+  if (values.size() <= fixed_lines) return std::nullopt;
+  for (auto& line : values) line.remove_prefix(line.find(' ') + 1);
+  Anchor anchor{.cluster = {core::from_hex(values[0]).value_or(0)},
+                .hour = {decimal_or_zero(values[1])},
+                .witness = std::string{values[2]},
+                .excluded = decimal_or_zero(values[3]),
+                .items = decimal_or_zero(values[4]),
+                .root = std::string{values[5]},
+                .previous = std::string{values[6]}};
+  for (const auto digits : values | std::views::drop(fixed_lines)) {
+    auto& prefix = anchor.prefixes.emplace_back();
+    for (std::size_t at = 0; at < digits.size(); at += 2)
+      prefix += static_cast<char>(core::from_hex(digits.substr(at, 2)).value_or(0));
+  }
+  const bool is_valid = anchor.text() == text && is_hash_text(anchor.witness) &&
+                        is_hash_text(anchor.root) && is_hash_text(anchor.previous);
+  return is_valid ? std::optional{anchor} : std::nullopt;
+}
+
+std::string key_of_anchor(core::Cut hour, const std::string& witness) {
+  return "anchor/" + std::to_string(hour.second) + "/" + witness.substr(0, 16);
+}
+
+std::optional<core::Cut> AnchorSchedule::due_at(core::Cut present) const {
+  const auto delay = std::min(anchor_delay_seconds, hour_seconds / 2);
+  if (present.second < since.second + std::min(delay, first_anchor_delay_seconds))
+    return std::nullopt;
+  const auto settled = present.second - std::min(present.second, delay);
+  return std::max(since, core::Cut{settled / hour_seconds * hour_seconds});
+}
+
+std::vector<core::Cut> AnchorSchedule::hours_up_to(core::Cut newest, std::size_t count) const {
+  std::vector hours{newest};
+  while (hours.size() < count && hours.back() > since)
+    hours.push_back(std::max(since, core::Cut{hours.back().second - hour_seconds}));
+  return hours;
+}
+
+const Testimony* AnchoredHour::confirmed() const {
+  const auto all = witnesses | std::views::values;
+  const auto support = [&](const Testimony& one) {
+    return std::ranges::count_if(all,
+                                 [&](const Testimony& other) { return other.agrees_with(one); });
+  };
+  for (const auto& one : all) {
+    const auto is_rival = [&](const Testimony& other) {
+      return !other.agrees_with(one) && support(other) >= support(one);
+    };
+    if (support(one) >= 2 && std::ranges::none_of(all, is_rival)) return &one;
+  }
+  return nullptr;
+}
+
+bool AnchoredHour::is_disputed() const {
+  return std::ranges::any_of(witnesses, [this](const auto& one) {
+    return !one.second.agrees_with(witnesses.begin()->second);
+  });
+}
+
+core::Bytes AnchoredHour::encode() const {
+  auto lines = own_root + "\n";
+  for (const auto& [key, one] : witnesses)
+    lines += key + " " + std::to_string(one.items) + " " + one.root + " " + one.anchor + "\n";
+  return lines;
+}
+
+AnchoredHour AnchoredHour::decode(core::BytesView bytes) {
+  AnchoredHour hour;
+  for (const auto line : core::split(bytes, '\n')) {
+    const auto words = core::split(line, ' ');
+    if (words.size() == 1) hour.own_root = line;
+    if (words.size() < 4) continue;
+    hour.witnesses[std::string{words[0]}] = {decimal_or_zero(words[1]), std::string{words[2]},
+                                             std::string{words[3]}};
+  }
+  return hour;
+}
+
+AnchorFigures count_hours(const AnchoredHours& hours, core::Cut since, bool computes_roots) {
+  AnchorFigures figures;
+  for (const auto& [cut, hour] : hours) {
+    const bool is_open = cut == hours.rbegin()->first;  // Its passes may still be running.
+    const auto* const confirmed = hour.confirmed();
+    figures.disputed += hour.is_disputed();
+    if (is_open && confirmed == nullptr) break;
+    ++figures.hours;
+    figures.confirmed += confirmed != nullptr;
+    if (cut < since || (is_open && computes_roots && hour.own_root.empty())) continue;
+    const bool is_good =
+        confirmed != nullptr && (!computes_roots || hour.own_root == confirmed->root);
+    figures.missed_in_a_row = is_good ? 0 : figures.missed_in_a_row.value_or(0) + 1;
+  }
+  return figures;
+}
+
+}

@@ -1,0 +1,43 @@
+#pragma once
+// The audit log: what a node has observed, kept across restarts in a local table. Each kind of
+// entry has its own share of the size, so that none can push out another.
+
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "core/time.h"
+#include "ports/store.h"
+
+namespace starling::policy {
+
+// These letters are stored.
+enum class AuditKind : char {
+  violation = 'v',
+  correction = 'c',
+  figures = 'f',     // The values of an hour.
+  attendance = 'a',  // The members that were not in order.
+  coherence = 'p',   // The writes that a second host has held in time.
+  event = 'e',       // A sentence for the report, as about a decision or an anchor.
+};
+
+inline constexpr std::chrono::days audit_kept_for{32};
+inline constexpr std::size_t audit_kind_bytes_max = 2560 * 1024;
+
+struct AuditEntry {
+  AuditKind kind;
+  core::WallTime at;
+  std::string id;  // An entry replaces the one with the same kind, time and id.
+  core::Bytes text;
+};
+
+ports::TableChange change_of(const AuditEntry& entry);
+// Blocks. The oldest entry comes first.
+core::Result<std::vector<AuditEntry>> read_audit(const ports::Snapshot& store, AuditKind kind,
+                                                 core::WallTime since = {});
+// Blocks. Removes the entries that are too old, and the oldest ones of a kind that exceeds its
+// size. An event tells of the latter.
+core::Result<std::vector<ports::TableChange>> trim_audit(const ports::Snapshot& store,
+                                                         core::WallTime now);
+
+}

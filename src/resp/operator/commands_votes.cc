@@ -1,0 +1,141 @@
+// Decisions by vote (policy/voting.h).
+//
+//   STARLING VOTERS [PLAN | hash]
+//   STARLING PROPOSE [VOTER member[=weight]]... [GUARD command|none]... [PERMIT command]
+//                    [ON member] [ANEW]
+//   STARLING APPROVE hash [FORCE]
+//   STARLING TRUST hash|NONE [FORCE]
+
+#include <algorithm>
+
+#include "resp/dispatch/commands.h"
+#include "resp/operator/text_operation.h"
+#include "resp/operator/vote_operation.h"
+#include "resp/protocol/numbers.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+using policy::VoteOrder;
+
+constexpr std::size_t proposal_words_max = 128;
+constexpr std::size_t proposal_word_bytes_max = 512;
+constexpr auto unsafe_hash =
+    "ERR give at least 32 hexadecimal digits of the decision's hash, because fewer can be forged: "
+    "see starling voters";
+
+std::unique_ptr<Operation> starling_voters(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  if (words.size() == 2) return make_vote_operation(caller, {});
+  if (words.size() > 3) return refuse(reply, texts::syntax);
+  if (core::equals_ignoring_case(words[2], "plan"))
+    return make_vote_operation(caller, {VoteOrder::Act::plan});
+  if (!is_decision_hash(words[2], policy::short_hash_digits)) {
+    return refuse(
+        reply,
+        "ERR give at least 8 hexadecimal digits of the decision's hash: see starling voters");
+  }
+  return make_vote_operation(caller, {VoteOrder::Act::show, words[2]});
+}
+
+// Returns the error; empty: none.
+core::BytesView add_to_proposal(VoteOrder& order, core::BytesView option,
+                                const core::Bytes& value) {
+  const auto is = [&](core::BytesView name) { return core::equals_ignoring_case(option, name); };
+  if (value.empty() || value.size() > proposal_word_bytes_max) return texts::syntax;
+  if (is("voter")) {
+    const auto sign = value.find('=');
+    auto& [member, weight] = order.voters.emplace_back(value.substr(0, sign), std::nullopt);
+    if (sign != value.npos) weight = parse_unsigned(value.substr(sign + 1)).value_or(0);
+  } else if (is("guard")) {
+    if (!order.guarded) order.guarded.emplace();
+    if (value == "none") return {};
+    if (!std::ranges::contains(policy::guardable_commands, value))
+      return "ERR only adopt, forget, invite and meet can be guarded";
+    order.guarded->insert(value);
+  } else if (is("permit")) {
+    if (value != "adopt" && value != "invite" && !value.starts_with("forget ") &&
+        !value.starts_with("meet ")) {
+      return "ERR a permit is for adopt, invite, 'forget MEMBER' or 'meet ADDRESS'";
+    }
+    order.permit = value;
+  } else if (is("on")) {
+    order.permit_on = value;
+  } else {
+    return texts::syntax;
+  }
+  return {};
+}
+
+std::unique_ptr<Operation> starling_propose(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  VoteOrder order{.act = VoteOrder::Act::propose, .is_forced = words.size() % 2 == 1};
+  if (words.size() > proposal_words_max) return refuse(reply, "ERR a list has 3 to 15 voters");
+  if (order.is_forced && !core::equals_ignoring_case(words.back(), "anew"))
+    return refuse(reply, texts::syntax);
+  for (std::size_t at = 2; at + 1 < words.size(); at += 2) {
+    const auto error = add_to_proposal(order, words[at], words[at + 1]);
+    if (!error.empty()) return refuse(reply, error);
+  }
+  return make_vote_operation(caller, std::move(order));
+}
+
+std::unique_ptr<Operation> starling_approve(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const auto& hash = words[2];
+  const bool is_forced = words.size() == 4 && core::equals_ignoring_case(words[3], "force");
+  if (words.size() > 3 && !is_forced) return refuse(reply, texts::syntax);
+  if (!is_decision_hash(hash, policy::safe_hash_digits)) return refuse(reply, unsafe_hash);
+  return make_vote_operation(caller, {VoteOrder::Act::approve, hash, is_forced});
+}
+
+std::unique_ptr<Operation> starling_trust(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const bool is_forced = words.size() == 4 && core::equals_ignoring_case(words[3], "force");
+  if (words.size() > 3 && !is_forced) return refuse(reply, texts::syntax);
+  const bool is_none = core::equals_ignoring_case(words[2], "none");
+  if (is_none && !is_forced)
+    return refuse(
+        reply,
+        "ERR then any member could change the rules of this node: if that is meant, pass --force");
+  if (!is_none && !is_decision_hash(words[2], policy::safe_hash_digits))
+    return refuse(reply, unsafe_hash);
+  return make_vote_operation(caller, {VoteOrder::Act::trust, is_none ? "" : words[2], is_forced});
+}
+
+}
+
+std::unique_ptr<Operation> make_vote_operation(Caller caller, policy::VoteOrder order) {
+  return std::make_unique<TextOperation>(
+      caller, [given = std::move(order)](const World& world, node::ReplyTo to) {
+        world.vote(to.answer, given);
+      });
+}
+
+bool is_decision_hash(core::BytesView text, std::size_t digits_min) {
+  return text.size() >= digits_min && text.size() <= 64 &&
+         text.find_first_not_of("0123456789abcdef") == text.npos;
+}
+
+Rows votes_rows() {
+  constexpr auto flags = flag_admin | flag_operator | flags_steps;
+  return {
+      {"starling|voters", -2, flags, no_keys, "starling", "0.3.0",
+       "Returns the decision in force and the open proposals, as JSON. PLAN: advised voters. HASH: "
+       "what that proposal changes.",
+       starling_voters},
+      {"starling|propose", -2, flags, no_keys, "starling", "0.3.0",
+       "[VOTER member[=weight]]... [GUARD command]... [PERMIT command] [ON member] [ANEW]: "
+       "proposes a decision, and signs it by hand.",
+       starling_propose},
+      {"starling|approve", -3, flags, no_keys, "starling", "0.3.0",
+       "HASH [FORCE]: signs a proposal by hand; with FORCE also in place of another one.",
+       starling_approve},
+      {"starling|trust", -3, flags, no_keys, "starling", "0.3.0",
+       "HASH or NONE, then [FORCE]: makes this node follow that decision and its successors.",
+       starling_trust},
+  };
+}
+
+}

@@ -1,0 +1,31 @@
+#pragma once
+// Gives one order to the daemon, and replies with the text of the node::AdminResult that answers
+// it.
+
+#include <functional>
+
+#include "resp/dispatch/operations.h"
+
+namespace starling::resp::commands {
+
+class TextOperation final : public AskingOperation {
+ public:
+  using Submit = std::function<void(const World&, node::ReplyTo)>;
+  TextOperation(Caller caller, Submit submit)
+      : AskingOperation{caller}, submit_{std::move(submit)} {}
+
+  void ask() override { submit_(service_.world, reply_to_); }
+  std::size_t held_bytes() const override { return sizeof *this; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    const auto* result = std::get_if<node::AdminResult>(&answer);
+    if (result == nullptr || !result->is_done) return fail(reply, trouble_of(answer));
+    reply.bulk(result->text);
+    return Step::done;
+  }
+
+ private:
+  Submit submit_;
+};
+
+}

@@ -1,0 +1,14 @@
+#pragma once
+// Gives an order about votes to the daemon, and replies with the text that answers it.
+
+#include "policy/decision.h"
+#include "resp/dispatch/operations.h"
+
+namespace starling::resp::commands {
+
+std::unique_ptr<Operation> make_vote_operation(Caller caller, policy::VoteOrder order);
+
+// Whether `text` is the beginning of a decision's hash, with at least this many digits.
+bool is_decision_hash(core::BytesView text, std::size_t digits_min);
+
+}

@@ -1,0 +1,165 @@
+// evidence, and evidence verify.
+
+#include <algorithm>
+
+#include "tools/starling/assurance/evidence_file.h"
+#include "tools/starling/client/ask.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/files.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t evidence_bytes_max = 512 * 1024 * 1024;
+
+// Adds the witnesses, prefixes and hours for which there is evidence.
+std::unexpected<Trouble> evidence_refused(Trouble why, const Json& anchors) {
+  if (!why.remedy.empty()) return std::unexpected(why);
+  if (!is_true(anchors, "on"))
+    return trouble(why.what + "\nanchors are off", "starling anchors start --prefix P");
+  why.what += "\nwitnesses:";
+  for (const auto& one : part(anchors, "witnesses"))
+    why.what += " " + escaped(text_field(one, one.contains("name") ? "name" : "key"));
+  why.what += "\nprefixes: " + escaped_json(part(anchors, "prefixes").dump());
+  if (const auto& hours = part(anchors, "hours"); !hours.empty())
+    why.what += "\nhours: " + moment_word(number_field(hours.back(), "hour_ms")) + " to " +
+                moment_word(number_field(hours.front(), "hour_ms"));
+  return trouble(why.what, "starling anchors   # shows which witness has signed which hour");
+}
+
+void show_evidence_summary(const Json& summary, Output& output) {
+  if (output.is_json()) return output.note(escaped_json(summary.dump()));
+  const auto items = number_field(summary, "items");
+  const auto changed = number_field(summary, "changed");
+  const auto added = number_field(summary, "added");
+  auto text = plural(items, "item", "items") + " without a TTL at " +
+              moment_word(number_field(summary, "hour_ms"));
+  if (const auto hashed = items - number_field(summary, "with_value"))
+    text += ", " + grouped(hashed) + " only as a hash";
+  if (is_true(summary, "compared")) text += "; " + grouped(items - changed) + " unchanged since";
+  output.note(added == 0 ? text : text + "; " + grouped(added) + " added");
+  const auto& changes = part(summary, "changes");
+  for (const auto& one : changes) {
+    const auto element = bytes_field(one, "element");
+    const auto up_to = number_field(one, "up_to_ms");
+    output.note(escaped(key_field(one).value_or("")) +
+                (element ? " " + shortened(*element, key_columns_max) : "") + " was " +
+                escaped(text_field(one, "type")) + " between " +
+                moment_word(number_field(one, "after_ms")) + " and " +
+                (up_to == 0 ? "now" : moment_word(up_to)));
+  }
+  if (changes.size() < changed + added)
+    output.note("and " + grouped(changed + added - changes.size()) + " more");
+}
+
+Outcome<Exit> write_evidence(const Evidence& command, Context context) {
+  if (!command.prefix)
+    return trouble("evidence: name the keys; '' means all", "starling evidence --prefix P > FILE");
+  auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
+  if (!asked) return std::unexpected(asked.error());
+  std::vector<std::string> words{"STARLING", "EVIDENCE", *command.prefix, "NEWEST"};
+  if (command.at) {
+    const auto ms = parse_moment(*command.at, number_field(asked->object, "now_ms"));
+    if (!ms)
+      return trouble("--at " + shell_word(*command.at) + ": not a time",
+                     "--at 'yesterday 18:00' (UTC), or an hour from starling anchors");
+    words.back() = std::to_string(*ms);
+  }
+  if (command.is_without_values) words.emplace_back("NOVALUES");
+  const auto reply = asked->client.ask(words);
+  if (!reply) return evidence_refused(reply.error(), asked->object);
+
+  const std::string_view lines = reply->text;
+  const auto summary_bytes = lines.find('\n') + 1;
+  auto file = escaped_json(lines.substr(summary_bytes));
+  file += end_of_evidence(file);
+  const auto proven = verify_evidence(file);
+  if (!proven)
+    return trouble("the evidence of this node is not valid: " + proven.error().what,
+                   "the same command on another witness");
+  context.output.bytes(file);
+  context.output.flush();
+  show_evidence_summary(parse_json(lines.substr(0, summary_bytes)), context.output);
+  if (proven->keys.size() < 2 && !context.output.is_json())
+    context.output.note("no second witness confirms these data: see starling anchors");
+  return Exit::yes;
+}
+
+Outcome<Proven> verify_with_demands(std::string_view file, const Evidence& command) {
+  auto proven = verify_evidence(file);
+  if (!proven) return proven;
+  if (command.anchor && !proven->anchors.contains(*command.anchor))
+    return trouble("it does not lead to the anchor " + *command.anchor +
+                   ". It has those of one witness, from " + moment_word(proven->hour_ms) + " to " +
+                   moment_word(proven->last_hour_ms));
+  for (const auto& key : command.keys) {
+    if (!proven->keys.contains(key))
+      return trouble("the key " + key + " has not signed these data");
+  }
+  return proven;
+}
+
+void show_proven(const Proven& proven, const Evidence& command, Output& output) {
+  if (output.is_json()) {
+    Json json{{"type", "evidence"},
+              {"valid", true},
+              {"cluster", proven.cluster},
+              {"hour_ms", proven.hour_ms},
+              {"database", proven.database},
+              {"items", proven.items},
+              {"with_value", proven.with_value},
+              {"keys", proven.keys},
+              {"last_hour_ms", proven.last_hour_ms},
+              {"last_anchor", proven.last_anchor},
+              {"last_key", proven.last_key}};
+    put_bytes(json, "prefix", proven.prefix);
+    return output.line(json.dump());
+  }
+  output.line("valid: at " + moment_word(proven.hour_ms) + ", database " +
+              std::to_string(proven.database) + " of the cluster " + escaped(proven.cluster) +
+              " had " + plural(proven.items, "item", "items") + " without a TTL under " +
+              shell_word(proven.prefix) + "; the file has " +
+              plural(proven.with_value, "value", "values"));
+  const auto signed_by = [&](const std::string& key) {
+    return "signed by the key " + key +
+           (std::ranges::contains(command.keys, key) ? ""
+                                                     : " (may be anybody's: no --key names it)");
+  };
+  for (const auto& key : proven.keys) output.line(signed_by(key));
+  if (proven.keys.size() < 2) output.line("not confirmed by a second witness");
+  output.line("it leads to the anchor " + proven.last_anchor + " of " +
+              moment_word(proven.last_hour_ms) +
+              (command.anchor == proven.last_anchor ? "" : ", " + signed_by(proven.last_key)));
+  if (!command.anchor && command.keys.empty())
+    output.note("anybody can sign data: pass --anchor or --key with a hash that you have noted");
+}
+
+Outcome<Exit> verify_evidence_file(const Evidence& command, Output& output) {
+  auto hashes = command.keys;
+  if (command.anchor) hashes.push_back(*command.anchor);
+  for (const auto& hash : hashes) {
+    if (hash.size() != 64 || hash.find_first_not_of("0123456789abcdef") != hash.npos)
+      return trouble(shell_word(hash) + " is not a hash: pass all 64 digits", "starling anchors");
+  }
+  const auto file = read_whole(command.file, evidence_bytes_max);
+  if (!file) return std::unexpected(file.error());
+  const auto proven = verify_with_demands(*file, command);
+  if (proven) {
+    show_proven(*proven, command, output);
+    return Exit::yes;
+  }
+  const auto& why = proven.error().what;
+  output.line(output.is_json() ? Json{{"type", "evidence"}, {"valid", false}, {"why", why}}.dump()
+                               : "NOT VALID: " + why);
+  return Exit::no;
+}
+
+}
+
+Outcome<Exit> run(const Evidence& command, Context context) {
+  return command.file.empty() ? write_evidence(command, context)
+                              : verify_evidence_file(command, context.output);
+}
+
+}

@@ -1,0 +1,315 @@
+#include "tools/starling/assurance/evidence_file.h"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <charconv>
+#include <optional>
+#include <ranges>
+#include <vector>
+
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/signature.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::string_view anchor_use = "starling/anchor/v1";
+constexpr std::size_t digest_bytes = 32;
+
+// Empty if they are no pairs of hexadecimal digits.
+std::string bytes_of_hex(std::string_view digits) {
+  constexpr std::string_view all = "0123456789abcdef";
+  std::string bytes;
+  if (digits.size() % 2 != 0 || digits.find_first_not_of(all) != all.npos) return bytes;
+  for (std::size_t at = 0; at < digits.size(); at += 2)
+    bytes += static_cast<char>(16 * all.find(digits[at]) + all.find(digits[at + 1]));
+  return bytes;
+}
+
+std::string digest_of(std::string_view bytes) { return bytes_of_hex(hash_text(bytes)); }
+
+std::string digest_of_parts(char tag, std::initializer_list<std::string_view> parts) {
+  std::string input(1, tag);
+  for (const auto one : parts) {
+    for (const int shift : {0, 8, 16, 24}) input += static_cast<char>(one.size() >> shift);
+    input += one;
+  }
+  return digest_of(input);
+}
+
+// The tree of RFC 9162, from leaves and aligned subtrees in their order.
+class PartialTree {
+ public:
+  std::uint64_t size() const { return size_; }
+
+  void add(std::string hash, std::uint64_t leaves = 1) {
+    for (auto bits = size_ / leaves; bits % 2 == 1; bits /= 2) {
+      hash = digest_of('\1' + subtrees_.back() + hash);
+      subtrees_.pop_back();
+    }
+    subtrees_.push_back(std::move(hash));
+    size_ += leaves;
+  }
+
+  // Covers the leaves up to `end` with the largest subtrees, which it takes from `path`.
+  bool skip_to(std::uint64_t end, std::vector<std::string>& path) {
+    for (; size_ < end && !path.empty() && path.front().size() == digest_bytes;
+         path.erase(path.begin())) {
+      auto leaves = std::bit_floor(end - size_);
+      while (size_ % leaves != 0) leaves /= 2;
+      add(path.front(), leaves);
+    }
+    return size_ == end;
+  }
+
+  std::string root() const {
+    if (subtrees_.empty()) return digest_of("");
+    auto right = subtrees_.back();
+    for (auto at = subtrees_.size() - 1; at-- > 0;) right = digest_of('\1' + subtrees_[at] + right);
+    return right;
+  }
+
+ private:
+  std::vector<std::string> subtrees_;
+  std::uint64_t size_ = 0;
+};
+
+// Lines of a name, a space and a value.
+struct AnchorText {
+  std::string text;
+
+  std::vector<std::string> all(const std::string& name) const {
+    std::vector<std::string> values;
+    for (const auto bytes : text | std::views::split('\n')) {
+      const std::string_view line{bytes};
+      if (line.starts_with(name + ' ')) values.emplace_back(line.substr(name.size() + 1));
+    }
+    return values;
+  }
+  std::string word(const std::string& name) const {
+    const auto values = all(name);
+    return values.size() == 1 ? values.front() : "";
+  }
+  std::uint64_t number(const std::string& name) const {
+    const auto digits = word(name);
+    std::uint64_t value = 0;
+    std::from_chars(digits.data(), digits.data() + digits.size(), value);
+    return value;
+  }
+  bool covers(std::uint64_t database, const std::string& prefix) const {
+    return database < 16 && (number("excluded") >> database & 1) == 0 &&
+           std::ranges::any_of(
+               all("prefix"),
+               [&](const auto& one) { return prefix.starts_with(bytes_of_hex(one)); });
+  }
+};
+
+// The fields of a line as the verifier reads them. A line that differs from this would tell other
+// readers more than was verified: a number reads as an empty text here, for example.
+Json verified_fields(const Json& line) {
+  const auto type = text_field(line, "type");
+  Json fields{{"type", type}};
+  const auto text = [&](const char* name) { fields[name] = text_field(line, name); };
+  const auto number = [&](const char* name) { fields[name] = number_field(line, name); };
+  const auto bytes = [&](const char* name) {
+    put_bytes(fields, name, bytes_field(line, name).value_or(""));
+  };
+  if (type == "evidence") {
+    number("format");
+    number("database");
+    bytes("prefix");
+    number("first");
+    fields["path"] = part(line, "path").is_array() ? part(line, "path") : Json::array();
+  } else if (type == "item") {
+    number("database");
+    bytes("key");
+    text("key_type");
+    if (text_field(line, "key_type") != "string") bytes("element");
+    const bool has_value = line.contains("mask");
+    if (has_value && !bytes_field(line, "long_name").value_or("").empty()) bytes("long_name");
+    if (has_value) bytes("value");
+    text(has_value ? "mask" : "hash");
+  } else if (type == "end") {
+    text("sha256");
+  } else {
+    text("text");
+    if (line.contains("signature"))
+      std::ranges::for_each(std::array{"public_key", "signature"}, text);
+  }
+  return fields;
+}
+
+class EvidenceReader {
+ public:
+  explicit EvidenceReader(std::string_view file) : file_{file} { advance(); }
+
+  Outcome<Proven> verify() {
+    for (const auto step : {&EvidenceReader::read_head, &EvidenceReader::read_chain,
+                            &EvidenceReader::read_confirmations, &EvidenceReader::read_items}) {
+      if (const auto done = (this->*step)(); !done) return std::unexpected(done.error());
+    }
+    if (file_.substr(begin_) != end_of_evidence(file_.substr(0, begin_)))
+      return wrong("the checksum does not match the file");
+    return proven_;
+  }
+
+ private:
+  enum class Place : std::uint8_t { before, inside, after };
+
+  // Other spellings are refused: with a name twice, another reader might see another value.
+  void advance() {
+    begin_ = end_;
+    const auto text = file_.substr(begin_, file_.find('\n', begin_) - begin_);
+    end_ = std::min(begin_ + text.size() + 1, file_.size());
+    line_ = parse_json(text);
+    if (!line_.is_object() || escaped_json(verified_fields(line_).dump()) != escaped_json(text))
+      line_ = nullptr;
+    ++number_;
+  }
+  bool is_at(std::string_view type) const { return text_field(line_, "type") == type; }
+  std::unexpected<Trouble> wrong(const std::string& what) const {
+    return trouble("line " + std::to_string(number_) + ": " +
+                   (line_.is_null() ? "it is missing, damaged, or has wrong fields" : what));
+  }
+
+  Outcome<void> read_head() {
+    const auto prefix = bytes_field(line_, "prefix");
+    if (!is_at("evidence") || number_field(line_, "format") != 1 || !prefix)
+      return wrong("this is no evidence in a format that this program knows");
+    proven_.database = number_field(line_, "database");
+    proven_.prefix = *prefix;
+    first_ = number_field(line_, "first");
+    for (const auto& hash : part(line_, "path"))
+      path_.push_back(hash.is_string() ? bytes_of_hex(hash.get<std::string>()) : "");
+    advance();
+    return {};
+  }
+
+  Outcome<void> check_anchor(const AnchorText& anchor, bool needs_signature) {
+    const auto key = from_base64(text_field(line_, "public_key")).value_or("");
+    const auto signature = from_base64(text_field(line_, "signature")).value_or("");
+    if (needs_signature && (hash_text(key) != anchor.word("witness") ||
+                            !is_signed_by(key, anchor.text, anchor_use, signature)))
+      return wrong("the signature is not that of its witness under this anchor");
+    if (anchor.word("cluster") != proven_.cluster) return wrong("the anchor is of another cluster");
+    proven_.anchors.insert(hash_text(anchor.text));
+    return {};
+  }
+
+  // An anchor that vouches for the items themselves.
+  Outcome<void> take_signer(const AnchorText& anchor) {
+    if (auto fine = check_anchor(anchor, true); !fine) return fine;
+    if (anchor.word("hour") != anchor_.word("hour")) return wrong("the anchor is of another hour");
+    if (anchor.word("root") != anchor_.word("root") ||
+        anchor.word("items") != anchor_.word("items"))
+      return wrong("this witness has signed other data");
+    if (!anchor.covers(proven_.database, proven_.prefix))
+      return wrong("the anchor does not cover the keys under " + shell_word(proven_.prefix));
+    if (!proven_.keys.insert(anchor.word("witness")).second)
+      return wrong("this witness is there twice");
+    advance();
+    return {};
+  }
+
+  Outcome<void> read_chain() {
+    if (!is_at("anchor")) return wrong("the anchor is missing");
+    auto last = anchor_ = {text_field(line_, "text")};
+    proven_.cluster = anchor_.word("cluster");
+    if (auto fine = take_signer(anchor_); !fine) return fine;
+    bool is_signed = true;
+    for (; is_at("anchor"); advance()) {
+      const AnchorText next{text_field(line_, "text")};
+      is_signed = line_.contains("signature");
+      if (auto fine = check_anchor(next, is_signed); !fine) return fine;
+      if (next.word("previous") != hash_text(last.text) ||
+          next.number("hour") <= last.number("hour"))
+        return wrong("the anchor does not follow the one before it");
+      last = next;
+    }
+    if (!is_signed) return wrong("the last anchor has no signature");
+    if (last.number("hour") > std::uint64_t{1} << 34) return wrong("the hour is no time");
+    proven_.hour_ms = anchor_.number("hour") * 1000;
+    proven_.last_hour_ms = last.number("hour") * 1000;
+    proven_.last_anchor = hash_text(last.text);
+    proven_.last_key = last.word("witness");
+    return {};
+  }
+
+  Outcome<void> read_confirmations() {
+    while (is_at("confirmation")) {
+      if (auto fine = take_signer({text_field(line_, "text")}); !fine) return fine;
+    }
+    return {};
+  }
+
+  // None: the line has no proper hash or mask.
+  std::optional<std::string> leaf_of_line() const {
+    const auto key = bytes_field(line_, "key");
+    const auto element = bytes_field(line_, "element");
+    const auto value = bytes_field(line_, "value");
+    const auto long_name = bytes_field(line_, "long_name");
+    const auto hash = bytes_of_hex(text_field(line_, value ? "mask" : "hash"));
+    if (!key || hash.size() != digest_bytes) return std::nullopt;
+    const auto inner = value ? digest_of_parts(2, {hash, long_name.value_or(""), *value}) : hash;
+    return digest_of_parts(0, {part(line_, "database").dump(), *key, text_field(line_, "key_type"),
+                               element.value_or(""), inner});
+  }
+
+  Place place_of_line() const {
+    const auto order = std::pair{number_field(line_, "database"),
+                                 bytes_field(line_, "key")->substr(0, proven_.prefix.size())} <=>
+                       std::pair{proven_.database, proven_.prefix};
+    return order < 0 ? Place::before : order == 0 ? Place::inside : Place::after;
+  }
+
+  Outcome<void> read_items() {
+    const auto count = anchor_.number("items");
+    PartialTree tree;
+    if (first_ > count || !tree.skip_to(first_, path_))
+      return trouble("the hashes in line 1 do not fit the items");
+    std::vector<Place> places;
+    for (; is_at("item"); advance()) {
+      const auto leaf = leaf_of_line();
+      if (!leaf) return wrong("the item has wrong fields");
+      if (tree.size() == count)
+        return wrong("an item was added: the anchor has only " + grouped(count));
+      tree.add(*leaf);
+      if (places.emplace_back(place_of_line()) != Place::inside) continue;
+      ++proven_.items;
+      proven_.with_value += line_.contains("mask");
+    }
+    if (!is_at("end")) return wrong("it does not belong here");
+    const bool has_begin = first_ == 0 || (!places.empty() && places.front() == Place::before);
+    const bool has_end = tree.size() == count || (!places.empty() && places.back() == Place::after);
+    if (!tree.skip_to(count, path_) || !path_.empty())
+      return trouble("an item is missing or was added: the hashes in line 1 do not fit the items");
+    if (tree.root() != bytes_of_hex(anchor_.word("root")))
+      return trouble(
+          "the items do not give the signed root: an item or a hash was changed, added or removed");
+    if (has_begin && has_end && std::ranges::is_sorted(places)) return {};
+    return trouble("items may be missing: the file does not show where the keys under " +
+                   shell_word(proven_.prefix) + " begin and end");
+  }
+
+  const std::string_view file_;
+  std::size_t begin_ = 0;  // These four are of the present line.
+  std::size_t end_ = 0;
+  std::size_t number_ = 0;
+  Json line_;
+  std::uint64_t first_ = 0;
+  std::vector<std::string> path_;
+  AnchorText anchor_;
+  Proven proven_;
+};
+
+}
+
+std::string end_of_evidence(std::string_view lines) {
+  return R"({"type":"end","sha256":")" + hash_text(lines) + "\"}\n";
+}
+
+Outcome<Proven> verify_evidence(std::string_view file) { return EvidenceReader{file}.verify(); }
+
+}

@@ -1,0 +1,95 @@
+// forecast and tuning: what a node expects, and what it adjusts by itself.
+
+#include <cmath>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/commands/invocation.h"
+
+namespace starling::cli {
+namespace {
+
+std::string forecast_score(const Json& forecast) {
+  const auto& error = part(forecast, "error");
+  if (!error.is_number())
+    return "not scored yet: " + grouped(number_field(forecast, "days_scored")) + " of 7 days";
+  if (error >= 1) return "no better than \"no change\"";
+  return "error " + Json(std::ceil(error.get<double>() * 100) / 100).dump() +
+         " × that of \"no change\"";
+}
+
+std::string disk_trend(const Json& disk) {
+  if (!disk.contains("full_in_hours_least"))
+    return is_true(disk, "slope_known") ? "does not grow" : "needs the values of 3 days";
+  const auto least = number_field(disk, "full_in_hours_least");
+  if (least > 365 * 24) return "not full within a year";
+  const std::uint64_t step = least < 48 ? 1 : 24;
+  const std::string unit = step == 1 ? " hours" : " days";
+  const auto begin = "full in " + grouped(least / step);
+  if (!disk.contains("full_in_hours_most")) return begin + unit + " or later";
+  return begin + " to " + grouped(number_field(disk, "full_in_hours_most") / step + 1) + unit;
+}
+
+std::string deletes_trend(const Json& deletes) {
+  if (!deletes.contains("held_by")) return "–";
+  return size_text(number_field(deletes, "per_day")) + " more each day, while " +
+         escaped(text_field(deletes, "held_by")) + " holds the purge back";
+}
+
+std::string tuned_text(const Json& row, const char* name) {
+  if (part(row, name).is_string()) return escaped(text_field(row, name));
+  if (!part(row, name).is_number()) return "–";
+  const auto unit = escaped(text_field(row, "unit"));
+  const auto number = number_field(row, name);
+  return unit.starts_with("bytes") ? size_text(number) + unit.substr(5)
+                                   : grouped(number) + " " + unit;
+}
+
+}
+
+Outcome<Exit> run(const Forecast&, Context context) {
+  const auto asked = ask_for_object(context.access, {"STARLING", "FORECAST"});
+  if (!asked) return std::unexpected(asked.error());
+  if (context.output.is_json()) {
+    context.output.line(asked->text);
+    return Exit::yes;
+  }
+  const auto& disk = part(asked->object, "disk");
+  const auto share_of_disk = [&](std::uint64_t bytes) {
+    const auto total = number_field(disk, "total");
+    return total == 0 ? "?" : share_text(static_cast<double>(bytes) / static_cast<double>(total));
+  };
+  const auto row_of = [&](const char* name, const auto& text_of,
+                          const std::string& trend) -> std::vector<std::string> {
+    const auto& one = part(asked->object, name);
+    const bool is_good = part(one, "error").is_number() && part(one, "error") < 1;
+    return {name, text_of(number_field(one, "now")),
+            is_good ? text_of(number_field(one, "in_an_hour")) : "no change", forecast_score(one),
+            trend};
+  };
+  context.output.table(
+      {"FIGURE", "NOW", "IN AN HOUR", "SCORE OF THAT", "TREND"},
+      {row_of("disk", share_of_disk, disk_trend(disk)), row_of("keys", grouped, "–"),
+       row_of("deletes", size_text, deletes_trend(part(asked->object, "deletes")))});
+  if (!part(asked->object, "specifications").empty())
+    context.output.next("starling health --spec --in 1h");
+  return Exit::yes;
+}
+
+Outcome<Exit> run(const Tuning&, Context context) {
+  const auto asked = ask_for_object(context.access, {"STARLING", "TUNING"});
+  if (!asked) return std::unexpected(asked.error());
+  if (context.output.is_json()) {
+    context.output.line(asked->text);
+    return Exit::yes;
+  }
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& one : part(asked->object, "values")) {
+    auto& cells = rows.emplace_back();
+    for (const auto* name : {"name", "value", "least", "most", "cause", "setting"})
+      cells.push_back(tuned_text(one, name));
+  }
+  context.output.table({"WHAT", "NOW", "LEAST", "MOST", "BECAUSE OF", "FIXED BY"}, rows);
+  return Exit::yes;
+}
+
+}

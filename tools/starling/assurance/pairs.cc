@@ -1,0 +1,177 @@
+// pairs, pairs plan: ask all members for their partners and their coherence. Nothing is changed.
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/client/roster.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr std::size_t pair_problems_shown_max = 20;
+
+struct PairedMember {
+  std::string name;
+  std::string id;
+  Json figures;  // Null: not known.
+  std::string problem;
+
+  bool has_partner() const { return part(figures, "partner").is_string(); }
+};
+
+// Empty: the member has the best kind of partner that it can have.
+std::string pairing_problem(const Json& answer, const Member& member) {
+  const auto& figures = part(answer, "pairs");
+  if (figures.is_null()) {
+    if (member.release.starts_with("0.1.") || member.release.starts_with("0.2.")) {
+      return "is too old: it runs " + member.release + ", and needs 0.3.0";
+    }
+    return is_true(answer, "answered")
+               ? "not known: it is older than 0.3.0, or has answered through a member that is"
+               : "has not answered: see starling members";
+  }
+  if (!part(figures, "partner").is_string()) {
+    return member.is_frozen
+               ? "no partner: it is frozen; there, type starling thaw"
+               : "no partner: no linked member can take its writes; there, type starling doctor";
+  }
+  if (member.site.empty() || is_true(figures, "other_site")) return "";
+  return "same site only: let it reach the peer port of a host whose site is not " + member.site;
+}
+
+Outcome<std::vector<PairedMember>> survey_pairs(const Access& access) {
+  auto asked = ask_for_object(access, {"STARLING", "SURVEY"});
+  if (!asked) return std::unexpected(asked.error());
+  const auto roster = ask_roster(asked->client);
+  if (!roster) return std::unexpected(roster.error());
+  std::vector<PairedMember> members;
+  for (const auto& answer : part(asked->object, "members")) {
+    const auto id = text_field(answer, "id");
+    const auto* const known = roster->find(id);
+    PairedMember member{text_field(answer, "name"), id, part(answer, "pairs"),
+                        pairing_problem(answer, known != nullptr ? *known : Member{})};
+    const auto place = std::ranges::upper_bound(members, member.name, {}, &PairedMember::name);
+    members.insert(place, std::move(member));
+  }
+  if (members.empty()) return cannot_parse("the node's reply to STARLING SURVEY");
+  return members;
+}
+
+Json pairs_json(const std::vector<PairedMember>& members) {
+  auto rows = Json::array();
+  for (const auto& [name, id, figures, problem] : members) {
+    rows.push_back({{"name", name}, {"id", id}, {"pairs", figures}, {"problem", problem}});
+  }
+  return rows;
+}
+
+std::vector<std::string> pair_row(const PairedMember& member, bool is_plain) {
+  const auto& figures = member.figures;
+  std::vector row{escaped(member.name), escaped(text_field(figures, "partner"))};
+  if (is_plain) {
+    for (const auto* const field : {"coherence", "times_alone", "alone_ms", "answered_alone"}) {
+      row.push_back(part(figures, field).is_number() ? part(figures, field).dump() : "");
+    }
+    return row;
+  }
+  if (figures.is_null()) return {row[0], "?", "?", "?", "?"};
+  const auto& share = part(figures, "coherence");
+  const auto times = number_field(figures, "times_alone");
+  const auto alone_for = age_text(Milliseconds{number_field(figures, "alone_ms")});
+  // Rounded down: 100 % means that no write was late.
+  return {
+      row[0], member.has_partner() ? row[1] : "none",
+      share.is_number() ? share_text(std::floor(share.get<double>() * 1000) / 1000) : "no writes",
+      times == 0 ? "never" : plural(times, "time", "times") + ", " + alone_for,
+      grouped(number_field(figures, "answered_alone"))};
+}
+
+// Members without a partner come first.
+std::vector<std::string> pair_problems(const std::vector<PairedMember>& members) {
+  std::vector<std::string> lines;
+  for (const bool has_partner : {false, true}) {
+    for (const auto& member : members) {
+      if (member.problem.empty() || member.has_partner() != has_partner) continue;
+      lines.push_back(escaped(member.name + "  " + member.problem));
+    }
+  }
+  if (const auto all = lines.size(); all > pair_problems_shown_max) {
+    lines.resize(pair_problems_shown_max);
+    lines.push_back("and " + grouped(all - pair_problems_shown_max) + " more: --json lists all");
+  }
+  return lines;
+}
+
+Exit list_pairs(const std::vector<PairedMember>& members, Output& output) {
+  if (output.is_json()) {
+    output.line(escaped_json(Json{{"type", "pairs"}, {"members", pairs_json(members)}}.dump()));
+  } else {
+    std::vector<std::vector<std::string>> rows;
+    for (const auto& member : members) rows.push_back(pair_row(member, output.is_plain()));
+    output.table({"MEMBER", "PARTNER", "COHERENCE", "ALONE, 24 H", "ANSWERED ALONE"}, rows);
+    for (const auto& line : pair_problems(members)) output.note(line);
+  }
+  return std::ranges::all_of(members, &PairedMember::has_partner) ? Exit::yes : Exit::no;
+}
+
+// "; hq-1 serves the most, 12"; empty if no member has a partner.
+std::string busiest_partner(const std::vector<PairedMember>& members) {
+  std::map<std::string, std::uint64_t> served;
+  for (const auto& member : members) {
+    if (member.has_partner()) ++served[text_field(member.figures, "partner")];
+  }
+  if (served.empty()) return "";
+  const auto most =
+      std::ranges::max_element(served, {}, [](const auto& one) { return one.second; });
+  return "; " + escaped(most->first) + " serves the most, " + grouped(most->second);
+}
+
+Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::size_t> count,
+                Output& output) {
+  std::size_t paired = 0;
+  std::size_t remote = 0;
+  for (const auto& member : members) {
+    if (member.has_partner()) ++paired;
+    if (is_true(member.figures, "other_site")) ++remote;
+  }
+  const auto needed = count ? 2 * *count : members.size();
+  const bool is_enough = paired >= needed;
+  if (output.is_json()) {
+    const Json plan{{"type", "pairs_plan"},    {"with_partner", paired},
+                    {"at_other_site", remote}, {"needed", needed},
+                    {"enough", is_enough},     {"members", pairs_json(members)}};
+    output.line(escaped_json(plan.dump()));
+  } else {
+    auto text = grouped(paired) + " of " + plural(members.size(), "member has", "members have") +
+                " a partner, " + grouped(remote) + " at another site" + busiest_partner(members);
+    if (count) {
+      text += (is_enough ? ". That is enough for " : ". That is too few for ") +
+              plural(*count, "pair", "pairs");
+      if (!is_enough) text += ": " + grouped(needed) + " members need a partner";
+    }
+    output.line(text);
+    for (const auto& line : pair_problems(members)) output.line(line);
+    if (members.size() < std::max<std::size_t>(needed, 2)) output.next("starling invite");
+  }
+  return is_enough ? Exit::yes : Exit::no;
+}
+
+}
+
+Outcome<Exit> run(const Pairs& command, Context context) {
+  const bool is_plan = command.action == "plan";
+  if (command.count && !is_plan) {
+    return trouble("pairs: only plan takes --count",
+                   "starling pairs plan --count " + std::to_string(*command.count));
+  }
+  const auto members = survey_pairs(context.access);
+  if (!members) return std::unexpected(members.error());
+  return is_plan ? plan_pairs(*members, command.count, context.output)
+                 : list_pairs(*members, context.output);
+}
+
+}

@@ -1,0 +1,182 @@
+// voters and approve: who decides about the rules of the fleet, and the signatures of persons.
+
+#include <algorithm>
+#include <sstream>
+#include <thread>
+
+#include "tools/starling/client/ask.h"
+#include "tools/starling/client/consent.h"
+#include "tools/starling/commands/invocation.h"
+
+namespace starling::cli {
+namespace {
+
+constexpr Milliseconds quorum_timeout{6'000};
+constexpr Milliseconds quorum_poll{100};
+
+std::string weights_text(const Json& weights) {
+  const auto total = number_field(weights, "total");
+  const auto quorum = number_field(weights, "quorum");
+  const auto persons = number_field(weights, "persons");
+  return "of weight " + grouped(total) + ": persons need " + grouped(persons) + ", a decision " +
+         grouped(quorum) + "; up to " + grouped(total - quorum) + " may be off, and up to " +
+         grouped(persons - 1) + " may lie";
+}
+
+Exit show_voter_plan(const Json& plan, Output& output) {
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& voter : part(plan, "voters")) {
+    rows.push_back({escaped(text_field(voter, "name")), escaped(text_field(voter, "site")),
+                    share_text(part(voter, "in_order")), grouped(number_field(voter, "minutes")),
+                    grouped(number_field(voter, "weight"))});
+  }
+  if (!output.is_json())
+    output.table({"VOTER", "SITE", "IN ORDER, 7 DAYS", "MINUTES SEEN", "WEIGHT"}, rows);
+  if (rows.size() < 3) {
+    output.note("votes need at least 3 members that are alive");
+    output.next("starling members");
+    return Exit::no;
+  }
+  output.note(weights_text(part(plan, "weights")));
+  output.next("starling voters propose");
+  return Exit::yes;
+}
+
+void show_decision(const Json& decision, Output& output) {
+  output.line(escaped(text_field(decision, "text")));
+  output.line("hash " + escaped(text_field(decision, "hash")));
+  std::vector<std::vector<std::string>> rows;
+  for (const auto& voter : part(decision, "voters")) {
+    rows.push_back(
+        {escaped(text_field(voter, "name")), escaped(text_field(voter, "key").substr(0, 16)),
+         grouped(number_field(voter, "weight")), is_true(voter, "alive") ? "alive" : "away",
+         escaped(text_field(voter, "signed"))});
+  }
+  std::ranges::sort(rows);
+  output.table({"VOTER", "KEY", "WEIGHT", "STATE", "SIGNED"}, rows);
+  output.note(weights_text(part(decision, "weights")));
+  for (const auto& command : part(decision, "guarded")) {
+    if (command.is_string()) output.line("guarded: " + escaped(command.get<std::string>()));
+  }
+  for (const auto& permit : part(decision, "permits")) {
+    output.line(
+        "permit: " + escaped(text_field(permit, "command") + " on " + text_field(permit, "on")) +
+        ", until " + moment_word(number_field(permit, "until_ms")));
+  }
+}
+
+Exit show_voters(const Json& voters, Output& output) {
+  const auto& decision = part(voters, "decision");
+  if (!output.is_json()) {
+    decision.is_object()
+        ? show_decision(decision, output)
+        : output.line("this node trusts no decision: any member can change its rules");
+    for (const auto& proposal : part(voters, "proposals"))
+      output.line(escaped(text_field(proposal, "text")));
+    if (!decision.is_object() && part(voters, "proposals").empty())
+      output.next("starling voters plan");
+  }
+  return decision.is_object() ? Exit::yes : Exit::no;
+}
+
+// Both texts in full: they come from another member, and may be too long for a line diff.
+void show_proposed_changes(const Json& proposal, Output& output) {
+  const auto print = [&](const std::string& line) {
+    output.is_json() ? output.note(line) : output.line(line);
+  };
+  if (is_true(proposal, "first"))
+    print(
+        "this is a first decision: no earlier voters need to agree, and each member must trust it "
+        "by hand");
+  for (const auto& change : part(proposal, "changes")) {
+    print(escaped(text_field(change, "topic")) + ":");
+    for (const auto& [side, sign] : {std::pair{"before", "- "}, std::pair{"after", "+ "}}) {
+      std::istringstream text{text_field(change, side)};
+      for (std::string line; std::getline(text, line);) print(sign + escaped(line));
+    }
+  }
+}
+
+// Once enough persons have approved, the other voters sign within seconds.
+Outcome<Exit> await_quorum(const std::string& hash, Context context) {
+  const auto deadline = std::chrono::steady_clock::now() + quorum_timeout;
+  for (;; std::this_thread::sleep_for(quorum_poll)) {
+    const auto asked = ask_for_object(context.access, {"STARLING", "VOTERS", hash});
+    if (!asked) return std::unexpected(asked.error());
+    const bool is_waiting = text_field(asked->object, "state") == "approved";
+    if (is_waiting && std::chrono::steady_clock::now() < deadline) continue;
+    auto text = escaped(text_field(asked->object, "text"));
+    for (const auto& one : part(asked->object, "objections"))
+      text +=
+          "\n" + escaped(text_field(one, "name") + " has not signed: " + text_field(one, "why"));
+    context.output.line(context.output.is_json() ? asked->text : text);
+    if (is_waiting) context.output.next("starling voters");
+    return is_waiting ? Exit::no : Exit::yes;
+  }
+}
+
+Outcome<Exit> propose_voters(const Voters& command, Context context) {
+  std::vector<std::string> words{"STARLING", "PROPOSE"};
+  for (const auto& voter : command.words) words.insert(words.end(), {"VOTER", voter});
+  for (const auto& name : command.guarded) words.insert(words.end(), {"GUARD", name});
+  if (!command.permit.empty()) words.insert(words.end(), {"PERMIT", command.permit});
+  if (!command.permit_on.empty()) words.insert(words.end(), {"ON", command.permit_on});
+  if (command.is_anew) words.emplace_back("ANEW");
+  const auto reply = ask(context.access, words);
+  if (!reply) return std::unexpected(reply.error());
+  show_if_proposal(reply->text, context.output);
+  return Exit::yes;
+}
+
+}
+
+bool show_if_proposal(const std::string& reply, Output& output) {
+  if (!reply.contains(") is proposed ")) return false;
+  output.line(output.is_json() ? Json{{"type", "proposal"},
+                                      {"hash", reply.substr(reply.rfind(' ') + 1)},
+                                      {"text", reply}}
+                                     .dump()
+                               : escaped(reply));
+  return true;
+}
+
+Outcome<Exit> run(const Voters& command, Context context) {
+  if (command.action == "propose") return propose_voters(command, context);
+  if (command.action == "trust") {
+    std::vector<std::string> words{"STARLING", "TRUST", command.words.front()};
+    if (command.is_forced) words.emplace_back("FORCE");
+    return carry_out(context, words, "trust", "starling voters", command.words.front());
+  }
+  const bool plans = command.action == "plan";
+  std::vector<std::string> words{"STARLING", "VOTERS"};
+  if (plans) words.emplace_back("PLAN");
+  const auto asked = ask_for_object(context.access, words);
+  if (!asked) return std::unexpected(asked.error());
+  if (context.output.is_json()) context.output.line(asked->text);
+  return plans ? show_voter_plan(asked->object, context.output)
+               : show_voters(asked->object, context.output);
+}
+
+Outcome<Exit> run(const Approve& command, Context context) {
+  const auto asked = ask_for_object(context.access, {"STARLING", "VOTERS", command.hash});
+  if (!asked) return std::unexpected(asked.error());
+  const auto hash = text_field(asked->object, "hash");
+  if (text_field(asked->object, "state") == "in force") return await_quorum(hash, context);
+  show_proposed_changes(asked->object, context.output);
+  context.output.flush();
+  const auto is_meant =
+      agreed(command.has_yes,
+             "This signs decision " + grouped(number_field(asked->object, "number")) +
+                 ". A signature cannot be taken back.",
+             "starling approve " + escaped(hash) + (command.is_forced ? " --force" : ""));
+  if (!is_meant) return std::unexpected(is_meant.error());
+  if (!*is_meant) return Exit::no;
+  // With --yes nobody has read the changes, so the typed digits alone must name the decision.
+  std::vector<std::string> words{"STARLING", "APPROVE", command.has_yes ? command.hash : hash};
+  if (command.is_forced) words.emplace_back("FORCE");
+  const auto reply = ask(context.access, words);
+  if (!reply) return std::unexpected(reply.error());
+  return await_quorum(hash, context);
+}
+
+}
