@@ -133,9 +133,8 @@ class Collections(FixedKeys):
         if lot < 0.03:
             self.delete(client, client.new("del", key), ["DEL", key])
         elif lot < 0.06:
-            delete = client.new("del", key)
-            if replies := client.call([delete, *writes], ["DEL", key], *puts):
-                delete.wrote = replies[0] == 1
+            # A replacement ends the older elements of other hosts even if DEL finds nothing.
+            client.call([client.new("del", key), *writes], ["DEL", key], *puts)
         elif lot < 0.35:
             self.delete(client, client.new("del", key, element=names[0]), remove(self.name, key, names[0]))
         else:

@@ -8,6 +8,7 @@ import pathlib
 import random
 import resource
 import signal
+import socket
 import stat
 import subprocess
 import sys
@@ -342,8 +343,13 @@ def redis_server(folder, *options):
     path = folder / "socket"
     server = subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", path, "--dir", folder, "--save", "",
                                *options], stdout=subprocess.DEVNULL)
+
+    def listens():  # The file is there a moment earlier.
+        with socket.socket(socket.AF_UNIX) as probe:
+            return probe.connect_ex(str(path)) == 0
+
     try:
-        wait_until(path.exists, 10, "redis-server answers")
+        wait_until(listens, 10, "redis-server answers")
         yield path
     finally:
         server.terminate()

@@ -1,7 +1,8 @@
-"""Commands with thousands of arguments wait for memory, and their clients get all replies."""
+"""Commands with many or large arguments wait for memory, and their clients get all replies."""
 import concurrent.futures
 import contextlib
 import pathlib
+import re
 import socket
 import sys
 import tempfile
@@ -14,6 +15,7 @@ from resp import Connection  # noqa: E402
 CLIENTS = 60  # Their commands together take twice the memory of clients.
 FIELDS = 5000
 PAIRS = b"".join(b"$100\r\n%0100d\r\n$1\r\n1\r\n" % number for number in range(FIELDS))
+LARGE = bytes(700_000)
 checks = Checks()
 
 
@@ -26,6 +28,19 @@ def reply_to_hset(port, key):
         connection.sendall(start_of_hset(key, FIELDS) + PAIRS)
         connection.shutdown(socket.SHUT_WR)
         return connection.makefile("rb").read()
+
+
+def swap(port, key):
+    with Connection(port, 60) as client:
+        client.command("SET", key, LARGE)
+        return client.command("GETSET", key, LARGE) == LARGE
+
+
+def is_answered(client):
+    try:
+        return bool(client.receive())
+    except ConnectionError:
+        return False
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
@@ -47,4 +62,27 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
         with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
             replies = pool.map(reply_to_hset, [port] * CLIENTS, (b"hash:%d" % number for number in range(CLIENTS)))
             equal(set(replies), {b":%d\r\n" % FIELDS})
+    with checks.case("large arguments leave memory for the answers to their commands"):
+        with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
+            assert all(pool.map(swap, [port] * CLIENTS, range(CLIENTS)))
+    with checks.case("transactions that hold the memory for each other's answers do not wait for ever"), contextlib.ExitStack() as stack:
+        clients = []
+        while int(re.search(rb"client_buffers_bytes:(\d+)", cluster.nodes[0].redis("INFO"))[1]) < 21 << 20:
+            clients.append(stack.enter_context(Connection(port, 60)))
+            clients[-1].pipeline([("MULTI",), ("GET", 0), *[("SET", "k", bytes(10_000))] * 30])
+        for client in clients:
+            client.send([("EXEC",)])
+        with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+            assert sum(pool.map(is_answered, clients)) > len(clients) / 2
+    with checks.case("a read that lacks memory holds up no smaller command"), Connection(port, 60) as idle, Connection(port, 60) as reader:
+        idle.pipeline([("MULTI",), *[("SET", "k", bytes(10_000))] * 700])
+        reader.send([("PING",), ("MGET", *range(11))])
+        reader.receive()
+        assert swap(port, 20)
+        idle.command("DISCARD")
+        equal(len(reader.receive()), 11)
+    with checks.case("a large argument closes no transaction while there is memory for both"), Connection(port, 60) as client:
+        client.pipeline([("MULTI",), *[("SET", "k", bytes(10_000))] * 820])
+        cluster.nodes[0].redis("SET", "other", LARGE)
+        equal(len(client.command("EXEC")), 820)
 checks.end()

@@ -73,8 +73,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             cluster.wait_equal([a.name, b.name])
             a.stop()  # Its log of rumours ends with the process.
             a.start().wait_ready()
+            cluster.wait_linked([a.name, b.name])  # Without a link, its last seconds count as a gap.
             equal(points(a)["release"]["here"], "exact")
-            cluster.wait_linked([a.name, b.name])
             b.cli("undo", "k", "--since", "release", "--yes", check=True)
             equal(b.redis("GET", "k"), b"second")
             cluster.heal()

@@ -48,6 +48,14 @@ def main(folder):
             contains(done.stderr, "there is no specification", "starling spec list")
             equal(a.redis("DBSIZE"), 2000)
 
+        with checks.case("a second trial of the same document does not show the answers to the first"):
+            document.write_text('id = "DISK"\n[check.disk]\nmin = "1%"\n')
+            wait_until(lambda: a.cli("spec", "test", document).stdout.count("would follow it") == 3, 30, "three answers")
+            c.stop()
+            assert a.cli("spec", "test", document).stdout.count("would follow it") <= 2
+            c.start().wait_ready()
+            cluster.wait_linked()
+
         with checks.case("the sample is tried on every member, applied, and followed by all"):
             document.write_text(sample)
             wait_until(lambda: a.cli("spec", "test", document).returncode == 0, 30,
@@ -80,6 +88,9 @@ def main(folder):
                        lambda: f"three refusals: {members(a)}")
             follow(cluster, 1)
             contains(a.cli("spec", "show", ID).stdout, "keeps version 2 out: disk")
+            contains(a.cli("spec", "list").stdout, "0 of 3")
+            contains(a.cli("doctor").stdout, f"keeps version 2 of {ID} out")
+            wait_until(lambda: a.cli("health", "--spec").returncode == 2, 30, "health names the newest version")
             for node in cluster.nodes:
                 node.redis("SET", f"still:{node.name}", "serving")
 
@@ -98,6 +109,7 @@ def main(folder):
 
         with checks.case("a restarted node goes on under the version that it followed"):
             c.kill()
+            wait_until(lambda: members(a)["edge-c"]["result"] != "pass", 40, "a silent member does not count", 0.3)
             c.start().wait_ready()
             wait_until(lambda: rules(c).get(ID, {}).get("here"), 40, lambda: f"a standing: {rules(c)}")
             equal(rules(c)[ID]["here"]["version"], 3)

@@ -88,12 +88,18 @@ def history_beside_0_2(folder, former_programs):
             old.redis("SET", "k", "v")
             cluster.wait_equal()
             contains(new.cli("points", "add", "before").stdout, "on 1 of 2 members", f"{old.name} is too old")
+            contains(new.cli("voters", "propose").stderr, f"{old.name} is too old")
             old.redis("DEL", "k")
             cluster.wait_equal()
             new.cli("undo", "k", "--since", "before", "--yes", check=True)
             contains(new.cli("history", "erase", "--everything", "--yes").stdout, "on 1 of 2 members", f"{old.name} is too old")
             cluster.wait_equal()
             equal(old.redis("GET", "k"), b"v")
+        with checks.case("a member of 0.2 is a second host, and both releases read the other's survey"), new.connect() as client:
+            client.command("STARLING", "ACK", 2)
+            client.command("SET", "k", "w")
+            contains(new.cli("pairs", "plan").stdout, "1 of 2 members", f"{old.name}  is too old")
+            old.cli("survey", check=True)
 
 
 def upgrade(cluster):

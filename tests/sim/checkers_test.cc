@@ -9,6 +9,7 @@
 #include "sim/leaks.h"
 #include "sim/sibling_book.h"
 #include "sim/stamp_book.h"
+#include "support/writes.h"
 
 namespace starling::sim::checkers_test {
 namespace {
@@ -31,7 +32,7 @@ core::Record tombstone_at(const core::Stamp& stamp) { return {{stamp, 0, true, 0
 
 ports::Batch batch_of(core::Bytes name, core::Record record) {
   ports::Batch batch;
-  batch.records.push_back({std::move(name), std::nullopt, std::move(record)});
+  batch.records.add_write(std::move(name), std::nullopt, std::move(record));
   return batch;
 }
 
@@ -121,11 +122,11 @@ TEST_CASE("a journal must have the loser exactly if the winner had not seen it")
     const auto loser = value_at(at(1), 1);
     const auto winner = value_at(at(2, node_b), 2);
     ConflictBook book;
-    auto batch = batch_of(key, winner);
-    batch.records.front().is_ours = true;
-    if (is_seen) batch.records.front().before = loser.head;
+    ports::Batch batch;
+    batch.records.add_write(key, is_seen ? std::optional{loser.head} : std::nullopt, winner)
+        .is_ours = true;
     book.on_batch(1, batch, {});
-    batch.records = {{key, loser.head, winner}};
+    batch.records = testing::change_list({{key, loser.head, winner}});
     if (is_journaled) batch.conflicts = {{key, loser, winner}};
     book.on_batch(0, batch, {});
     return broken(book.violations());
@@ -143,7 +144,7 @@ TEST_CASE("of two writes to a key in one batch, only the last one must be presen
   story.history.ran(first);
   story.history.ran(second);
   auto batch = batch_of(key, value_at(at(1), first));
-  batch.records.push_back({key, std::nullopt, value_at(at(2), second)});
+  batch.records.add_write(key, std::nullopt, value_at(at(2), second));
   story.history.on_batch(0, batch);
   story.history.acknowledged(first, 1);
   story.history.acknowledged(second, 1);
@@ -372,8 +373,8 @@ TEST_CASE("a host that all members have shut out reads nothing that is written l
   using std::chrono_literals::operator""s;
   const core::Instant noon{};
   const auto write = [](const core::Stamp& stamp, bool is_ours) {
-    auto batch = batch_of(key, value_at(stamp, 1));
-    batch.records.front().is_ours = is_ours;
+    ports::Batch batch;
+    batch.records.add_write(key, {}, value_at(stamp, 1)).is_ours = is_ours;
     return batch;
   };
   Leaks leaks;

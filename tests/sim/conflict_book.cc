@@ -8,6 +8,7 @@
 #include "core/limits.h"
 #include "sim/sibling_book.h"
 #include "sim/type_book.h"
+#include "support/writes.h"
 #include "types/element.h"
 
 namespace starling::sim {
@@ -21,7 +22,7 @@ void ConflictBook::on_new_disk(std::size_t host, const Contents& contents) {
   std::erase_if(floors_, is_of_host);
   ports::Batch all;
   for (const auto& [key, record] : contents) {
-    all.records.push_back({key, {}, record});
+    all.records.add_write(key, {}, record);
     on_new_disks_.insert({key, record.head.stamp});
   }
   on_batch(host, without_ruled_keys(std::move(all)), {});
@@ -32,16 +33,15 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
   // The clock of the node may be ahead of that of its host.
   auto& newest_here = clocks_[host];
   newest_here = std::max(newest_here, now);
-  for (const auto& change : batch.records) {
+  for (const auto& change : testing::writes_of(batch)) {
     newest_here = std::max(newest_here, change.after.head.made().hlc);
   }
   const auto soon_ms = newest_here.ms() + 1000;
   for (const auto& [key, head] : batch.removals) {
     if (core::is_element(key)) swept_[{key, host}].insert(head.stamp);
   }
-  for (const auto& change : batch.records) {
-    const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours,
-                 may_end_elements] = change;
+  for (const auto& change : testing::writes_of(batch)) {
+    const auto& [key, before, after, before_bytes, is_before_unreadable, is_ours] = change;
     const auto& head = after.head;
     if (core::is_share(key)) continue;  // Its versions join.
     const bool is_harmless = is_no_loss(host, change, soon_ms);
@@ -122,7 +122,7 @@ bool ConflictBook::has_seen_effect(const Write& later, const core::Stamp& delete
 }
 
 // TypeBook checks what deletes and TTLs end.
-bool ConflictBook::is_no_loss(std::size_t host, const ports::RecordChange& change,
+bool ConflictBook::is_no_loss(std::size_t host, const testing::Write& change,
                               std::uint64_t now_ms) {
   if (!core::is_element(change.key) || !change.before) return false;
   const auto key = core::split_element(change.key);

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "sim/checkers.h"
+#include "support/writes.h"
 
 namespace starling::sim {
 
@@ -38,7 +39,7 @@ class ConflictBook {
   // The writer had not seen this delete, but a later one, or what its host then wrote to the key.
   bool has_seen_effect(const Write& later, const core::Stamp& deleted) const;
   // The element that the change replaces had ended, or differs in nothing but its generation.
-  bool is_no_loss(std::size_t host, const ports::RecordChange& change, std::uint64_t now_ms);
+  bool is_no_loss(std::size_t host, const testing::Write& change, std::uint64_t now_ms);
 
   std::map<Write, std::set<core::Stamp>> seen_;  // The writes that each write replaced directly.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> newest_;  // By key and writing host.

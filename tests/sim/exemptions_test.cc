@@ -110,7 +110,7 @@ TEST_CASE("a value that returns after its tombstone was purged must be listed") 
   const core::Record value{{.stamp = {{10}, {1}}}, "v"};
   const core::Record tombstone{{.stamp = {{20}, {1}}, .tombstone = true}};
   ports::Batch batch;
-  batch.records.push_back({key, {}, value});
+  batch.records.add_write(key, {}, value);
   JoinBook book;
   book.on_batch(0, batch, {});
   batch.removals.push_back({key, tombstone.head});

@@ -9,6 +9,7 @@
 #include "core/little_endian.h"
 #include "replica/state/max_ttl.h"
 #include "sim/checkers.h"
+#include "support/writes.h"
 #include "transport/limits.h"
 #include "transport/link_pool.h"
 #include "wire/codec.h"
@@ -147,6 +148,11 @@ void Fleet::erase(std::size_t host, std::size_t key) {
        [key](node::RecordAccess& records) { records.erase(numbered_key(key)); });
 }
 
+void Fleet::write_document(std::size_t host, const std::string& name, const core::Bytes& value) {
+  const auto key = core::encode_key(name, core::documents);
+  call(host, key, [key, value](node::RecordAccess& records) { records.put(key, value, 0); });
+}
+
 void Fleet::set_max_ttl(std::size_t host, std::uint64_t seconds) {
   const auto key = replica::max_ttl_document(0, {seconds});
   call(host, key, [key](node::RecordAccess& records) { records.put(key, {}, 0); });
@@ -223,7 +229,7 @@ std::vector<std::string> Fleet::audit() {
 }
 
 void Fleet::on_batch(std::size_t, const ports::Batch& changes) {
-  for (const auto& change : changes.records) {
+  for (const auto& change : testing::writes_of(changes)) {
     const auto& head = change.after.head;
     if (change.is_ours) {
       last_stamp_ = std::max(last_stamp_, head.stamp.hlc);

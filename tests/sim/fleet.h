@@ -51,6 +51,7 @@ class Fleet final : private Receiver, private Surroundings {
   void write(std::size_t host, std::size_t key);
   void erase(std::size_t host, std::size_t key);
   void write_large(std::size_t host, std::size_t key, std::size_t bytes);
+  void write_document(std::size_t host, const std::string& name, const core::Bytes& value);
   // Of the database that these keys are in.
   void set_max_ttl(std::size_t host, std::uint64_t seconds);
   // The answers to the event, if it has an asker from reply_to(), are added to `replies`.

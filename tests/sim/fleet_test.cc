@@ -24,8 +24,8 @@ void play(std::string_view name, SceneOptions options) {
 }
 
 TEST_CASE("scenes meet their bars with 100 nodes") {
-  for (const auto* name :
-       {"idle", "writes", "deaths", "region", "deletes", "away", "join", "restart", "nat"}) {
+  for (const auto* name : {"idle", "writes", "deaths", "region", "deletes", "away", "join",
+                           "restart", "nat", "decision"}) {
     play(name, {{.hosts = 100}, {}, 500});
   }
   play("writes", {{.hosts = 100, .loss_per_1000 = 100}});

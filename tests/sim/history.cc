@@ -6,6 +6,7 @@
 #include "core/assert.h"
 #include "core/key.h"
 #include "core/prng.h"
+#include "support/writes.h"
 
 namespace starling::sim {
 namespace {
@@ -108,7 +109,7 @@ void History::on_new_disk(std::size_t host) {
 
 // A batch may change one key several times. The last change wins.
 void History::on_batch(std::size_t host, const ports::Batch& batch) {
-  for (const auto& change : batch.records) {
+  for (const auto& change : testing::writes_of(batch)) {
     const auto running = running_.find({host, change.key});
     if (running == running_.end()) continue;
     const auto& head = change.after.head;
@@ -124,7 +125,7 @@ void History::on_batch(std::size_t host, const ports::Batch& batch) {
       write.may_go = core::purgeable_from(head);
     }
   }
-  for (const auto& change : batch.records) running_.erase({host, change.key});
+  for (const auto& change : testing::writes_of(batch)) running_.erase({host, change.key});
 }
 
 void History::on_down(std::size_t host, std::uint64_t batches_left) {

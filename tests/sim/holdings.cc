@@ -9,6 +9,7 @@
 #include "membership/roster.h"
 #include "node/api/options.h"
 #include "sim/checkers.h"
+#include "support/writes.h"
 #include "types/element.h"
 
 namespace starling::sim {
@@ -18,7 +19,7 @@ std::string text_of(const core::Bytes& key, const Rank& rank) {
   return text_of_key(key) + " of " + rank_text(rank);
 }
 
-Holdings::Version version_of(const ports::RecordChange& change) {
+Holdings::Version version_of(const testing::Write& change) {
   const auto& head = change.after.head;
   Holdings::Version version{Rank{head}, core::purgeable_from(head), head};
   if (core::is_element(change.key)) {
@@ -32,8 +33,8 @@ Holdings::Version version_of(const ports::RecordChange& change) {
 
 void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Batch& changes) {
   for (const auto& removal : changes.removals) remove(node, batch, removal, changes);
-  for (const auto& one : changes.records) check_not_dead(node, one);
-  for (const auto& one : changes.records) change(node, batch, one);
+  for (const auto& one : testing::writes_of(changes)) check_not_dead(node, one);
+  for (const auto& one : testing::writes_of(changes)) change(node, batch, one);
   for (const auto& key : changes.rescues_dropped) nodes_[node].rescued.erase(key);
   for (const auto& [key, record] : changes.rescues) {
     auto& aside = nodes_[node].rescued[key];
@@ -67,7 +68,7 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
   }
 }
 
-void Holdings::check_not_dead(core::NodeId id, const ports::RecordChange& change) {
+void Holdings::check_not_dead(core::NodeId id, const testing::Write& change) {
   const auto& node = nodes_[id];
   const auto version = version_of(change);
   if (version.head.tombstone || version.head.expiry_ms == types::Share::taken_expiry_ms ||
@@ -111,12 +112,12 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
   // The element that has replaced a tombstone may have been dead before the store got it.
   const Version element{
       rank, {}, head, node.newest.contains(key) ? node.newest.at(key).generation : core::Stamp{}};
-  const auto ends_it = [&](const ports::RecordChange& base) {
-    return is_dead({{base.key, {{}, {}, base.after.head}}}, node.horizon, key, element);
+  const auto ends_it = [&](const ports::Change& base) {
+    return is_dead({{core::Bytes{base.key}, {{}, {}, base.after}}}, node.horizon, key, element);
   };
   const bool is_swept =
       core::is_element(key) && (is_dead(node.newest, node.horizon, key, element) ||
-                                std::ranges::any_of(changes.records, ends_it));
+                                std::ranges::any_of(changes.records.writes(), ends_it));
   if (has_passed(node.horizon, head)) {
     if (has_passed(node.completeness, head)) {
       node.purged.insert(key);
@@ -169,7 +170,7 @@ bool Holdings::was_known_elsewhere(core::NodeId id, const ports::Removal& remova
   });
 }
 
-void Holdings::change(core::NodeId id, std::uint64_t batch, const ports::RecordChange& change) {
+void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write& change) {
   auto& node = nodes_[id];
   const auto& head = change.after.head;
   const auto version = version_of(change);

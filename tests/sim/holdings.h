@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "sim/history.h"
+#include "support/writes.h"
 
 namespace starling::sim {
 
@@ -119,14 +120,14 @@ class Holdings {
   static void take_out(Node& node, const core::Bytes& key, Exemption why);
   void remove(core::NodeId id, std::uint64_t batch, const ports::Removal& removal,
               const ports::Batch& changes);
-  void change(core::NodeId id, std::uint64_t batch, const ports::RecordChange& change);
+  void change(core::NodeId id, std::uint64_t batch, const testing::Write& change);
   void set_horizon(core::NodeId id, core::Hlc horizon);
   void check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc former);
   // All hosts that ran under this id: any of them may have sent its acknowledgements.
   std::vector<const Node*> holders_of(core::NodeId id) const;
   bool was_dropped(core::NodeId id, const ports::Removal& removal) const;
   bool was_known_elsewhere(core::NodeId id, const ports::Removal& removal) const;
-  void check_not_dead(core::NodeId id, const ports::RecordChange& change);
+  void check_not_dead(core::NodeId id, const testing::Write& change);
   // A delete or TTL among `versions` has ended this element or share for good.
   static bool is_dead(const Versions& versions, core::Hlc horizon, const core::Bytes& key,
                       const Version& version);

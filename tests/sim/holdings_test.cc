@@ -44,7 +44,7 @@ struct Pair {
   }
   void hold(core::NodeId node, core::Record record, bool is_synced = true) {
     ports::Batch batch;
-    batch.records.push_back({key, std::nullopt, std::move(record)});
+    batch.records.add_write(key, std::nullopt, std::move(record));
     write(node, batch, is_synced);
   }
   void set(core::NodeId node, Meta meta, std::uint64_t ms) {
@@ -298,7 +298,7 @@ TEST_CASE("an older share may follow a purged one only if its whole sum is taken
   Pair pair;
   const auto hold = [&](core::NodeId node, const core::RecordHead& head) {
     ports::Batch batch;
-    batch.records.push_back({share, std::nullopt, {head}});
+    batch.records.add_write(share, std::nullopt, {head});
     pair.write(node, batch);
   };
   for (const auto node : {node_a, node_b}) {

@@ -94,10 +94,15 @@ void Host::start() {
   node_options.series = merkle::value_hash(node_options.name);
   node_options.address = address();
   node_options.site = options_.site;
+  node_options.pairs.answers_alone = knobs_.pairs.answers_alone;
   // Small, so that thousands of hosts fit into memory.
   node_options.sketch_cells = config::limits::sketch_cells_least;
   node_options.horizon_step_seconds = knobs_.horizon_step_seconds;
   node_options.recent_records_bytes = knobs_.recent_records_bytes;
+  if (knobs_.has_streams) {
+    node_options.outline_records = 2;
+    node_options.stored_keys_bytes = 1400;
+  }
   node_options.history = {has_history(), knobs_.history.busy_rows};
   follow_ledger(identity.persisted.ledger);
   if (has_history() && identity.persisted.ledger.empty())
@@ -339,6 +344,7 @@ void Host::take_turn() {
 
 // As a connection does it: the answer of a call that has run waits here.
 void Host::run(node::LocalCall& call) {
+  if (knobs_.pairs.is_on && call.ack == node::Ack::durable) ask_for_second_host(call);
   call.before_waiting = [](node::LocalCall&, bool) {};
   call.takes_ran = true;
   call.reply_to.answer = [this, answer = call.reply_to.answer,
@@ -353,9 +359,27 @@ void Host::run(node::LocalCall& call) {
   if (auto ran = process_->node.run(call, now())) call.reply_to.answer(*std::move(ran));
 }
 
+// An unconfirmed write must be durable, too. So its client hears an answer, and demands that.
+void Host::ask_for_second_host(node::LocalCall& call) {
+  call.ack =
+      knobs_.pairs.has_sites && prng_.chance(1, 2) ? node::Ack::two_sites : node::Ack::two_hosts;
+  call.reply_to.answer = [this, ack = call.ack,
+                          tell = call.reply_to.answer](node::LocalReply reply) {
+    const auto* const answer = std::get_if<node::Answer>(&reply);
+    if (answer != nullptr && answer->written != core::Hlc{})
+      around_.on_confirmed(index(), ack, answer->written);
+    const auto* const refused = std::get_if<node::Refused>(&reply);
+    if (refused != nullptr && refused->why == node::Refusal::unconfirmed) reply = node::Answer{};
+    tell(std::move(reply));
+  };
+}
+
 void Host::perform(node::AnswersDue&& effect) {
   auto& waiting = process_->answers[effect.ack];
   for (; !waiting.empty() && waiting.front().first <= effect.turn; waiting.pop_front()) {
+    if (effect.is_unconfirmed && waiting.front().first == effect.turn) {
+      waiting.front().second.reply = node::Refused{node::Refusal::unconfirmed};
+    }
     perform(std::move(waiting.front().second));
   }
 }
@@ -385,7 +409,7 @@ void Host::perform(node::WriteBatch&& effect) {
       process_->store.write(effect.changes).value() == ports::WriteOutcome::written) {
     outdated_bytes_ += effect.changes.bytes;
     log_versions(effect.changes);
-    process_->node.handle(node::Written{effect.batch, std::move(effect.changes.records)}, now());
+    process_->node.handle(node::Written{effect.batch}, now());
     return;
   }
   on_worker([this, effect = std::move(effect)]() mutable { write_patiently(std::move(effect)); });
@@ -443,7 +467,7 @@ void Host::write_patiently(node::WriteBatch&& effect) {
   outdated_bytes_ += effect.changes.bytes;
   STARLING_ASSERT(process_->store.write_patiently(effect.changes).has_value());
   log_versions(effect.changes);
-  deliver(node::Written{effect.batch, std::move(effect.changes.records)});
+  deliver(node::Written{effect.batch});
 }
 
 // As Assembly::probe_store does.

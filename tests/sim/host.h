@@ -48,6 +48,8 @@ class Surroundings {
   virtual void on_batch(std::size_t host, const ports::Batch& changes) = 0;
   virtual void on_synced(std::size_t host) = 0;
   virtual void on_event(std::size_t host, const node::Event& event) = 0;
+  // The node answers a write that has asked for a second host.
+  virtual void on_confirmed(std::size_t, node::Ack, core::Hlc) {}
   // The node has taken this snapshot to read its history.
   virtual void on_past(std::size_t, const node::ListPast::Question&, const ports::Snapshot&) {}
 };
@@ -100,6 +102,7 @@ class Host {
   // The id of the last process, or of the data directory that has replaced its own.
   core::NodeId id() const { return id_; }
   std::size_t index() const { return options_.index; }
+  const std::string& site() const { return options_.site; }
   // What it knows of its own address.
   membership::Address address() const;
   // Where others see it: its address, or that of its router.
@@ -206,6 +209,7 @@ class Host {
   void take_turn();
   // As resp/connection does. False: the call must wait.
   void run(node::LocalCall& call);
+  void ask_for_second_host(node::LocalCall& call);
   void arm_timer();
 
   void perform(node::WriteBatch&& effect);

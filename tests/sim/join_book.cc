@@ -3,6 +3,7 @@
 #include <format>
 
 #include "sim/checkers.h"
+#include "support/writes.h"
 
 namespace starling::sim {
 
@@ -11,7 +12,7 @@ void JoinBook::on_batch(std::size_t host, const ports::Batch& batch, core::Hlc p
   for (const auto& [key, head] : batch.removals) {
     if (head.tombstone && has_passed(purge_bound, head)) keys[key].purged = head.stamp;
   }
-  for (const auto& change : batch.records) {
+  for (const auto& change : testing::writes_of(batch)) {
     auto& key = keys[change.key];
     const auto& head = change.after.head;
     const auto purged = std::exchange(key.purged, {});

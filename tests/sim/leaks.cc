@@ -2,12 +2,14 @@
 
 #include <format>
 
+#include "support/writes.h"
+
 namespace starling::sim {
 
 void Leaks::on_batch(std::size_t host, const ports::Batch& changes, core::Instant now,
                      bool is_forgotten) {
   const auto barred = shut_out_.find(host);
-  for (const auto& change : changes.records) {
+  for (const auto& change : testing::writes_of(changes)) {
     const auto made = Rank{change.after.head}.made();
     if (change.is_ours) {
       written_.try_emplace(made, host, now, is_forgotten);

@@ -192,7 +192,11 @@ class UndoJudge {
     Writes gone = 0;
     std::map<core::Hlc, const Version*> sums;
     for (const auto* one : versions) {
-      if (one->head.made().hlc <= start) gone |= one->taken;
+      // The write that belongs to a take may have gone to a rescue list.
+      const auto& made = one->head.made();
+      const bool is_only_take =
+          one->taken == one->amount && made.hlc != one->added_at && !order_.selects(made);
+      if (made.hlc <= start || (is_only_take && one == versions.back())) gone |= one->taken;
       if (one->head.stamp.hlc <= start) {
         std::erase_if(sums, [&](auto& sum) { return sum.second->head.stamp != one->head.stamp; });
       }

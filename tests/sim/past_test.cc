@@ -101,12 +101,22 @@ TEST_CASE("runs with history that once broke a promise") {
       {56430299,
        2},  // A field with a TTL is written into a generation that a selected TTL has ended.
       {56430606, 3},  // A record is found corrupt while its leaf is listed for a split.
+      {56440128, 2},  // A frozen node refuses a single write, which then loses.
+      {56440053, 8},  // Only a later write stays, in a generation with a selected TTL.
+      {56450706, 3},  // A node that was declared complete after damage ignores rumours of elements.
   };
   for (const auto& [seed, hosts] : runs) {
     const auto outcome =
         World{make_plan({.seed = seed, .hosts = hosts, .has_history = true}), false}.run();
     for (const auto& violation : outcome.violations) FAIL_CHECK(seed, ": ", violation.detail);
   }
+}
+
+TEST_CASE("the promises of anchors are checked") {
+  const auto outcome = World{make_plan({.seed = 1, .hosts = 3, .has_history = true}), false}.run();
+  CHECK(outcome.violations.empty());
+  CHECK(outcome.stats.anchored_keys > 0);
+  CHECK(outcome.stats.roots_found > 0);
 }
 
 TEST_CASE("the judge of an undo accepts one sum: that of the increments which are not selected") {

@@ -19,7 +19,9 @@ using namespace std::chrono_literals;
 // second.
 constexpr std::int64_t busy_hosts = 6;
 
+// In a short plan, `high` can lie below `low`. It then wins.
 core::Duration between(core::Prng& prng, core::Duration low, core::Duration high) {
+  low = std::min(low, high);
   return low + core::Duration{static_cast<std::int64_t>(
                    prng.below(static_cast<std::uint64_t>((high - low).count()) + 1))};
 }
@@ -118,8 +120,9 @@ Fault make_fault(core::Prng& prng, const Plan& plan) {
   const auto longest = fault.kind == FaultKind::pause ? core::Duration{8s} : core::Duration{25s};
   fault.lasts = std::min(between(prng, 200ms, longest), plan.trouble - fault.from);
   if (fault.kind == FaultKind::away) {
-    fault.from = between(prng, 3s, 8s);
-    fault.lasts = between(prng, plan.trouble / 2, plan.trouble) - fault.from;
+    fault.from = std::min(between(prng, 3s, 8s), plan.trouble - 2s);
+    fault.lasts =
+        std::max<core::Duration>(between(prng, plan.trouble / 2, plan.trouble) - fault.from, 200ms);
   }
   if (fault.kind == FaultKind::stuck_link) {
     fault.lasts = between(prng, 2s, plan.trouble - fault.from);
@@ -446,6 +449,13 @@ Plan make_plan(const PlanOptions& options) {
   if (options.is_steady) add_steady_writes(core::Prng{options.seed}.fork("steady"), plan);
   if (options.has_history)
     plan.knobs.history = history_knobs(core::Prng{options.seed}.fork("history"), plan.hosts);
+  plan.knobs.has_streams = options.has_streams;
+  if (options.has_pairs) {
+    auto dice = core::Prng{options.seed}.fork("pairs");
+    plan.knobs.pairs = {true, dice.chance(1, 4), dice.chance(1, 2)};
+    // A new key ends the links of its host, which is then alone for a moment.
+    if (plan.is_calm) plan.changes_keys = false;
+  }
   return plan;
 }
 
@@ -480,6 +490,11 @@ std::string Plan::text() const {
         std::format("  history: {} KiB, busy from {} rows, {} restore points{}\n",
                     past.bytes_max / 1024, past.busy_rows, past.points,
                     past.host_without ? std::format(", off on host {}", *past.host_without) : "");
+  }
+  if (knobs.pairs.is_on) {
+    text += std::format("  pairs: {}, a host that is alone {}\n",
+                        knobs.pairs.has_sites ? "two sites" : "no sites",
+                        knobs.pairs.answers_alone ? "answers" : "refuses");
   }
   if (steady) {
     text += std::format("  steady writes: host {} overwrites one of {} keys in {:.0f} ms",

@@ -80,6 +80,14 @@ struct HistoryKnobs {
   std::int64_t later_ms = 0;  // Moves all clocks, so that a full hour or midnight lies in the run.
 };
 
+// The writes that would be durable ask for a second host.
+struct PairKnobs {
+  bool is_on = false;
+  bool answers_alone = false;
+  bool has_sites =
+      false;  // Hosts alternate between two sites, and half of these writes ask for both.
+};
+
 struct Knobs {
   std::uint64_t loss_per_1000 = 0;  // Of datagrams.
   std::uint64_t duplicates_per_1000 = 0;
@@ -104,6 +112,9 @@ struct Knobs {
   std::size_t recent_records_bytes = 0;
   core::Duration typed_think_time{};  // Of the clients that use typed keys; zero: there are none.
   HistoryKnobs history{};
+  PairKnobs pairs{};
+  // A few hundred records are enough for streams, and to fill the filter of stored keys.
+  bool has_streams = false;
 };
 
 struct PlanOptions {
@@ -115,6 +126,8 @@ struct PlanOptions {
   bool is_steady = false;
   bool is_star = false;
   bool has_history = false;  // Its batches shift the timing, so a seed has another run with it.
+  bool has_pairs = false;    // Likewise.
+  bool has_streams = false;  // Likewise.
 };
 
 // Clients go on writing after the faults, and the hosts must make progress meanwhile.

@@ -6,6 +6,8 @@
 #include <format>
 #include <set>
 
+#include "support/voting_host.h"
+
 namespace starling::sim {
 namespace {
 
@@ -421,6 +423,76 @@ SceneReport offices(const SceneOptions& options) {
   return stage.end();
 }
 
+// Gives each host a policy::Voting, which looks at its node's documents once a second, as in the
+// daemon. The first seven hosts are voters. Signatures have their real size, but take no time.
+class Electorate {
+ public:
+  explicit Electorate(Fleet& fleet) : fleet_{fleet} {
+    policy::Decision first{.number = 1};
+    policy::Keys keys;
+    for (std::size_t host = 0; host < 7; ++host) {
+      first.voters[fleet.host(host).key()] = 1;
+      keys.insert(fleet.host(host).key());
+    }
+    const auto record = policy::signed_by(first, keys).record();
+    for (std::size_t host = 0; host < fleet.size(); ++host) {
+      auto& one = hosts.emplace_back(fleet.host(host).key());
+      one.signature_bytes = identity::public_key_bytes + identity::signature_bytes;
+      one.voting.on_welcome(one, record);
+    }
+  }
+
+  void step(std::size_t host) {
+    if (!fleet_.host(host).is_up()) return;
+    for (const auto& one : fleet_.host(host).everything().records)
+      hosts[host].records[core::decode_key(one.key).value()] = one.record.value;
+    for (const auto& [key, value] : hosts[host].step(fleet_.now()))
+      fleet_.write_document(host, key, value);
+  }
+
+  std::optional<core::Duration> run_until(const std::function<bool()>& holds) {
+    return fleet_.run_until(
+        [&] {
+          for (auto host = ++quarters_ % 4; host < hosts.size(); host += 4) step(host);
+          return holds();
+        },
+        1min);
+  }
+
+  std::vector<policy::VotingHost> hosts;
+
+ private:
+  Fleet& fleet_;
+  std::size_t quarters_ = 0;
+};
+
+SceneReport decision(const SceneOptions& options) {
+  Stage stage{options};
+  auto& fleet = stage.fleet;
+  stage.begin(options.hosts);
+  Electorate electorate{fleet};
+  for (std::size_t host = 2; host < options.hosts; host += 3) fleet.lose_power(host);
+  stage.time("all know which hosts are off after",
+             fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 10min));
+  auto& proposer = electorate.hosts[0];
+  policy::Decision draft = *proposer.voting.followed();
+  draft.documents["spec/EDGE/1"].text = core::Bytes(2'000, 's');
+  const auto hash = proposer.voting.propose(proposer, draft, false).value().hash;
+  electorate.step(0);
+  for (const std::size_t host : {1U, 3U}) {
+    auto& voter = electorate.hosts[host];
+    electorate.run_until([&] { return voter.voting.approve(voter, hash).has_value(); });
+    electorate.step(host);
+  }
+  const auto lags = [&](Host& host) {
+    return electorate.hosts[host.index()].followed_hash() != hash;
+  };
+  stage.time("all that are on follow, after the last approval",
+             electorate.run_until([&] { return fleet.count(lags) == 0; }), 5);
+  stage.converge("roots are equal after that", 1min);
+  return stage.end();
+}
+
 constexpr Scene all_scenes[] = {
     {"idle", "nothing happens", idle},
     {"writes", "20 hosts write, together 10 records a second", writes},
@@ -434,6 +506,8 @@ constexpr Scene all_scenes[] = {
     {"nat", "four of five hosts cannot be dialled", nat},
     {"shops", "two offices; a third of the shops is off; an outage; one office dies", shops},
     {"offices", "two offices write, with and without a path between them", offices},
+    {"decision", "three persons approve; a third of the hosts and two of seven voters are off",
+     decision},
 };
 
 }

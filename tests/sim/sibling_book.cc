@@ -7,6 +7,7 @@
 
 #include "core/key.h"
 #include "core/siblings.h"
+#include "support/writes.h"
 
 namespace starling::sim {
 namespace {
@@ -30,7 +31,9 @@ bool is_ruled(const core::Bytes& key) {
 
 ports::Batch without_siblings(const ports::Batch& batch) {
   auto rest = batch;
-  std::erase_if(rest.records, [](const auto& change) { return is_sibling(change.key); });
+  auto writes = testing::writes_of(batch);
+  if (std::erase_if(writes, [](const auto& change) { return is_sibling(change.key); }) > 0)
+    rest.records = testing::change_list(writes);
   std::erase_if(rest.removals, [](const auto& removal) { return is_sibling(removal.key); });
   return rest;
 }
@@ -50,7 +53,9 @@ void add_siblings(Rescued& safe, const Contents& contents) {
 }
 
 ports::Batch without_ruled_keys(ports::Batch batch) {
-  std::erase_if(batch.records, [](const auto& change) { return is_ruled(change.key); });
+  auto writes = testing::writes_of(batch);
+  std::erase_if(writes, [](const auto& change) { return is_ruled(change.key); });
+  batch.records = testing::change_list(writes);
   std::erase_if(batch.conflicts, [](const auto& conflict) { return is_ruled(conflict.key); });
   return batch;
 }
@@ -73,7 +78,7 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
   const auto is_own_write = [](const auto& change) {
     return change.is_ours && is_ruled(change.key);
   };
-  auto before = std::ranges::any_of(batch.records, is_own_write)
+  auto before = std::ranges::any_of(testing::writes_of(batch), is_own_write)
                     ? held
                     : std::map<core::Bytes, core::Stamp>{};
   for (const auto& removal : batch.removals) held.erase(removal.key);
@@ -81,7 +86,7 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
     if (is_ruled(conflict.key))
       journaled_[{conflict.key, conflict.record.head.stamp}] = conflict.winner.head.stamp;
   }
-  for (const auto& change : batch.records) {
+  for (const auto& change : testing::writes_of(batch)) {
     const core::Bytes key{core::key_for_users(change.key)};
     if (!is_ruled(key)) continue;
     const auto& head = change.after.head;

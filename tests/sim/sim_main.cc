@@ -4,6 +4,7 @@
 //
 //   starling_sim --seed N [--runs N] [--minutes M] [--nodes N|A-B] [--seconds S] [--verbose]
 //   starling_sim --scene NAME --nodes N: a large cluster, see scenes.h
+//   starling_sim --votes --seed N [--runs N]: decisions under attack, see votes.h
 
 #include <sys/resource.h>
 
@@ -17,6 +18,7 @@
 
 #include "core/limits.h"
 #include "sim/scenes.h"
+#include "sim/votes.h"
 #include "sim/world.h"
 #include "support/guards.h"
 
@@ -47,12 +49,15 @@ int usage() {
       "                    [--minutes M]: begins no further run after this time\n"
       "                    [--steady]: writers never pause, and progress is judged meanwhile\n"
       "                    [--star]: two offices, and sites of one to three hosts behind routers\n"
+      "                    [--pairs]: a third of the writes wait for a second host\n"
+      "                    [--streams]: small ranges are streamed, and stored keys have a filter\n"
       "                    [--no-history]: hosts keep none, and nothing is undone\n"
       "                    [--show EXEMPTION]: also prints the runs that use it\n"
       "                    [--only TEXT]: only the runs whose plan contains this text\n"
       "       starling_sim --scene NAME [--nodes 10..5120] [--seed N] [--seconds S] [--loss "
       "PERCENT]\n"
       "                    [--records N] [--hosts-per-site N]\n"
+      "       starling_sim --votes --seed N [--runs N]: decisions against a lying voter\n"
       "scenes:\n",
       stderr);
   for (const auto& scene : starling::sim::scenes()) {
@@ -110,6 +115,26 @@ bool run(starling::sim::PlanOptions options, const Series& series) {
   return has_passed;
 }
 
+bool run_votes(std::uint64_t first, std::uint64_t runs) {
+  std::uint64_t failed = 0;
+  std::uint64_t decisions = 0;
+  std::uint64_t anew = 0;
+  for (auto seed = first; seed - first < runs; ++seed) {
+    const auto outcome = starling::sim::play_votes(seed);
+    decisions += outcome.decisions;
+    if (outcome.has_begun_anew) ++anew;
+    if (!outcome.broken.empty()) ++failed;
+    for (const auto& promise : outcome.broken)
+      std::puts(std::format("seed {} VIOLATED: {}", seed, promise).c_str());
+  }
+  std::puts(std::format("{}: {} of {} runs broke a promise (seeds {} to {}); {} decisions under "
+                        "attack; {} runs needed --anew",
+                        failed == 0 ? "passed" : "FAILED", failed, runs, first, first + runs - 1,
+                        decisions, anew)
+                .c_str());
+  return failed == 0;
+}
+
 // Reads "A-B".
 bool set_hosts(starling::sim::PlanOptions& options, std::string_view range) {
   const auto dash = range.find('-');
@@ -144,6 +169,7 @@ int main(int count, char** arguments) {
   starling::sim::SceneOptions of_scene;
   Series series;
   bool needs_scene = false;
+  bool plays_votes = false;
   for (int i = 1; i < count; ++i) {
     const std::string_view name = arguments[i];
     if (name == "--verbose") {
@@ -152,6 +178,18 @@ int main(int count, char** arguments) {
     }
     if (name == "--no-history") {
       options.has_history = false;
+      continue;
+    }
+    if (name == "--votes") {
+      plays_votes = true;
+      continue;
+    }
+    if (name == "--streams") {
+      options.has_streams = true;
+      continue;
+    }
+    if (name == "--pairs") {
+      options.has_pairs = true;
       continue;
     }
     if (name == "--star") {
@@ -215,6 +253,7 @@ int main(int count, char** arguments) {
       return usage();
     }
   }
+  if (plays_votes) return run_votes(options.seed, series.runs.value_or(1)) ? 0 : 1;
   if (scene != nullptr) return of_scene.hosts < 10 ? usage() : play(*scene, of_scene) ? 0 : 1;
   if (needs_scene || options.hosts > starling::sim::plan_hosts_max) return usage();
   return run(options, series) ? 0 : 1;

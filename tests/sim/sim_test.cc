@@ -212,6 +212,18 @@ TEST_CASE("a healthy cluster corrects nothing in a day" * doctest::test_suite("l
   CHECK(outcome.stats.corrections == 0);
 }
 
+TEST_CASE("in a short plan, too, each fault begins in time and ends after it has begun") {
+  using namespace std::chrono_literals;
+  for (std::uint64_t seed = 1; seed <= 500; ++seed) {
+    const auto plan = make_plan({.seed = seed, .trouble = std::chrono::seconds{7 + seed % 8}});
+    for (const auto& fault : plan.faults) {
+      REQUIRE(fault.from >= 0s);
+      REQUIRE(fault.from <= plan.trouble);
+      REQUIRE(fault.lasts >= 0s);
+    }
+  }
+}
+
 TEST_CASE("plans draw each size of their range, and naming the drawn size gives the same plan") {
   std::set<std::size_t> sizes;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {

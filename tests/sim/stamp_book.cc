@@ -4,6 +4,7 @@
 #include <format>
 
 #include "core/key.h"
+#include "support/writes.h"
 
 namespace starling::sim {
 namespace {
@@ -20,7 +21,7 @@ void StampBook::on_batch(std::size_t host, core::NodeId id, std::uint64_t batch,
                          const ports::Batch& changes) {
   // The changes within one batch are not sorted by stamp.
   auto newest = newest_[host];
-  for (const auto& change : changes.records) {
+  for (const auto& change : testing::writes_of(changes)) {
     const auto& head = change.after.head;
     const Issued issued{batch, head.made(), content_of(change.key, head)};
     if (head.made().origin != id || (shared_.contains(id) && !change.is_ours)) {

@@ -6,6 +6,7 @@
 #include <format>
 
 #include "core/key.h"
+#include "support/writes.h"
 
 namespace starling::sim {
 namespace {
@@ -29,8 +30,7 @@ types::Share share_in(core::BytesView key, const core::Record& record) {
 }
 
 // A host that has stored `change` has no more need of `record`.
-bool supersedes(const ports::RecordChange& change, core::BytesView place,
-                const core::Record& record) {
+bool supersedes(const testing::Write& change, core::BytesView place, const core::Record& record) {
   const auto& head = change.after.head;
   if (change.key != place) {
     return !core::is_element(change.key) && record.head.stamp < head.stamp &&
@@ -256,7 +256,7 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
     }
     for (auto& entry : found->second.entries) entry.is_removed |= entry.stamp == head.stamp;
   }
-  for (const auto& change : changes.records) {
+  for (const auto& change : testing::writes_of(changes)) {
     if (!keys_.contains(core::key_for_users(change.key))) continue;
     changed.emplace(core::key_for_users(change.key));
     on_record(host, batch, change);
@@ -298,7 +298,7 @@ void TypeBook::on_set_aside(std::size_t host, const core::Bytes& place,
   }
 }
 
-void TypeBook::on_record(std::size_t host, std::uint64_t batch, const ports::RecordChange& change) {
+void TypeBook::on_record(std::size_t host, std::uint64_t batch, const testing::Write& change) {
   auto& [name, key] = *keys_.find(core::key_for_users(change.key));
   key.stamps[host][change.key] = change.after.head.stamp;
   bool is_own = change.is_ours;

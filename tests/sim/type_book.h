@@ -23,6 +23,7 @@
 #include "sim/checkers.h"
 #include "sim/history.h"
 #include "sim/plan.h"
+#include "support/writes.h"
 #include "types/element.h"
 
 namespace starling::sim {
@@ -202,7 +203,7 @@ class TypeBook {
   Violations check_values(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
   Violations check_losers(const core::Bytes& key, const KeyView& view, const Judge& judge) const;
 
-  void on_record(std::size_t host, std::uint64_t batch, const ports::RecordChange& change);
+  void on_record(std::size_t host, std::uint64_t batch, const testing::Write& change);
   void on_own_record(Entry& entry, const Piece& piece);
   void on_conflict(const ports::Kept& conflict);
   void check_staying(std::size_t host, Key& key);

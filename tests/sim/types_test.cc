@@ -6,6 +6,7 @@
 #include "sim/holdings.h"
 #include "sim/metadata_check.h"
 #include "sim/type_book.h"
+#include "support/writes.h"
 #include "types/key_metadata.h"
 
 namespace starling::sim::types_test {
@@ -59,7 +60,8 @@ struct Story {
   }
   void store(std::size_t host, const ports::KeyedRecord& one, bool is_ours = false) {
     ports::Batch batch;
-    batch.records = {{.key = one.key, .before = {}, .after = one.record, .is_ours = is_ours}};
+    batch.records = testing::change_list(
+        {{.key = one.key, .before = {}, .after = one.record, .is_ours = is_ours}});
     book.on_batch(host, ms, batch, {});
     book.on_synced(host, ms);
   }
@@ -238,12 +240,13 @@ TEST_CASE(
   const core::NodeId node{1};
   const core::Record element{{.stamp = stamp_of(5)}};
   ports::Batch write;
-  write.records = {{field_key, {}, element}};
+  write.records = testing::change_list({{field_key, {}, element}});
   ports::Batch removal;
   removal.removals = {{field_key, element.head}};
   const auto violation_after = [&](std::uint64_t deleted_at_ms, const ports::Batch& last) {
     ports::Batch erase;
-    erase.records = {{base, {}, {{.stamp = stamp_of(deleted_at_ms), .tombstone = true}}}};
+    erase.records =
+        testing::change_list({{base, {}, {{.stamp = stamp_of(deleted_at_ms), .tombstone = true}}}});
     Holdings holdings;
     std::uint64_t number = 0;
     for (const auto& batch : {write, erase, removal, last})

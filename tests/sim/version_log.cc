@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "merkle/hash.h"
+#include "support/writes.h"
 
 namespace starling::sim {
 namespace {
@@ -75,7 +76,7 @@ const Places& Versions::of(core::BytesView key) const {
 // A record that arrives and loses is never stored: only its row shows that the node has taken it.
 // Such a row is checked when a cut is compared with the versions of the writers.
 void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, std::uint64_t process) {
-  for (const auto& change : changes.records) {
+  for (const auto& change : testing::writes_of(changes)) {
     entries_.push_back({batch, {change.key, change.after}});
     entries_.back().version.is_own = change.is_ours;
     entries_.back().version.process = process;

@@ -9,6 +9,7 @@
 
 #include "membership/roster.h"
 #include "node/api/options.h"
+#include "support/writes.h"
 #include "transport/link_pool.h"
 #include "wire/codec.h"
 
@@ -29,8 +30,10 @@ std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uin
 }
 
 std::string Outcome::repeat() const {
-  return std::format("tools/dev sim --seed {} --nodes {}{}{}{}", plan.seed, plan.hosts,
+  return std::format("tools/dev sim --seed {} --nodes {}{}{}{}{}{}", plan.seed, plan.hosts,
                      plan.is_star ? " --star" : "", plan.steady ? " --steady" : "",
+                     plan.knobs.pairs.is_on ? " --pairs" : "",
+                     plan.knobs.has_streams ? " --streams" : "",
                      plan.knobs.history.is_on ? "" : " --no-history");
 }
 
@@ -50,6 +53,9 @@ std::string Outcome::text() const {
   if (plan.steady) {
     text += std::format("  {} versions skipped, {} proofs without equal roots\n",
                         stats.versions_skipped, stats.coverage_proofs);
+  }
+  if (plan.knobs.pairs.is_on) {
+    text += std::format("  {} calls confirmed by a second host\n", stats.confirmed_by_pair);
   }
   for (const auto& violation : violations) {
     text += std::format("  VIOLATED {}: {}\n", violation.invariant, violation.detail);
@@ -80,6 +86,7 @@ World::World(Plan plan, bool story)
     static_cast<void>(prng_.below(plan_.hosts - 1));  // So that known seeds keep their runs.
     options.skew_ms = static_cast<std::int64_t>(prng_.below(2 * skew + 1)) - plan_.knobs.skew_ms;
     options.is_behind_nat = plan_.behind_nat.contains(i);
+    if (plan_.knobs.pairs.has_sites) options.site = i % 2 == 0 ? "east" : "west";
     Surroundings& around = *this;
     auto& hosts = i < plan_.hosts + plan_.spares ? hosts_ : thieves_;
     hosts.push_back(std::make_unique<Host>(options, plan_.knobs, timeline_, around,
@@ -185,6 +192,10 @@ void World::start(std::size_t host) {
   if (!points_.empty()) hosts_[host]->deliver(node::HistoryRules{points_, {}});
   const auto contents = contents_of(host);
   siblings_.on_start(host, contents);
+  if (plan_.knobs.pairs.is_on) {
+    pairs_.on_start(host, at(host).batches_written(), at(host).everything());
+    pairs_.on_synced(host, at(host).batches_synced());
+  }
   conflicts_.on_start(host, contents);
   typed_.book().on_start(host, contents);
   next_batch_[host] = hosts_[host]->batches_written() + 1;
@@ -472,7 +483,7 @@ void World::keep_rules() {
     auto& corrector = correctors_.try_emplace(host, submit).first->second;
     policy::Documents book;
     book.specifications[rules.id][rules.version].specification = rules;
-    corrector.set_documents(book, status->id);
+    corrector.set_documents(book, {});
     policy::Facts facts{.node = *status, .now = hosts_[host]->wall()};
     const auto acts = corrector.on_time(facts, timeline_.time());
     for (const auto& act : acts.value()) {
@@ -907,7 +918,9 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
     if (doomed_.contains(host)) {
       timeline_.after(0s, [this, host] { take_down(host, FaultKind::power_loss); });
     }
-    if (const auto* refused = std::get_if<node::Refused>(&reply)) {
+    const auto* const refused = std::get_if<node::Refused>(&reply);
+    const bool may_be_alone = plan_.knobs.pairs.is_on && !plan_.knobs.pairs.answers_alone;
+    if (refused != nullptr && !(may_be_alone && refused->why == node::Refusal::alone)) {
       add({{"a host works without the network",
             std::format("host {} refuses a call (replica::Refusal {})", host,
                         std::to_underlying(refused->why)),
@@ -977,7 +990,7 @@ void World::log_records(std::size_t host, const ports::Batch& changes) {
                      head.tombstone ? "a tombstone" : std::format("expiry {}", head.expiry_ms)));
   };
   for (const auto& [key, head] : changes.removals) log("removes", key, head);
-  for (const auto& one : changes.records)
+  for (const auto& one : testing::writes_of(changes))
     log(one.is_ours ? "writes" : "takes", one.key, one.after.head);
   for (const auto& [key, record] : changes.rescues) log("sets aside", key, record.head);
   for (const auto& one : changes.conflicts) log("journals", one.key, one.record.head);
@@ -986,10 +999,11 @@ void World::log_records(std::size_t host, const ports::Batch& changes) {
 void World::on_batch(std::size_t host, const ports::Batch& everything) {
   const bool is_forgotten =
       retired_.contains(at(host).id()) || forgotten_with_expelled_.contains(at(host).id());
+  if (plan_.knobs.pairs.is_on) pairs_.on_batch(host, at(host).batches_written() + 1, everything);
   leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
   if (is_thief(host)) return;
   siblings_.on_batch(host, everything);
-  for (const auto& change : everything.records) {
+  for (const auto& change : everything.records.writes()) {
     if (core::space_of(change.key) == core::siblings)
       holdings_.on_sibling(core::key_for_users(change.key));
   }
@@ -1017,7 +1031,23 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
                       core::hlc_of(hosts_[host]->wall()), horizon);
 }
 
+void World::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) {
+  const bool needs_site = ack == node::Ack::two_sites;
+  if (plan_.knobs.pairs.answers_alone) {
+    const auto pairs = at(host).status(node::Node::Members::none)->pairs;
+    if ((needs_site ? pairs.two_sites : pairs.two_hosts).state != node::PairStatus::State::ready)
+      return;
+  }
+  std::vector<std::size_t> others;
+  for (std::size_t other = 0; other < links_.size(); ++other) {
+    if (needs_site ? at(other).site() != at(host).site() : other != host) others.push_back(other);
+  }
+  ++outcome_.stats.confirmed_by_pair;
+  add(pairs_.on_confirmed(host, ack, written, others));
+}
+
 void World::on_synced(std::size_t host) {
+  pairs_.on_synced(host, at(host).batches_synced());
   if (is_thief(host)) return;
   holdings_.on_synced(book_of(host), hosts_[host]->batches_synced());
   stamps_.on_synced(host, hosts_[host]->batches_synced());

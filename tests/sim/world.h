@@ -27,12 +27,14 @@
 #include "sim/leaks.h"
 #include "sim/metadata_check.h"
 #include "sim/network.h"
+#include "sim/pair_book.h"
 #include "sim/plan.h"
 #include "sim/sibling_book.h"
 #include "sim/stamp_book.h"
 #include "sim/timeline.h"
 #include "sim/trace.h"
 #include "sim/typed_clients.h"
+#include "sim/witnesses.h"
 #include "wire/hello.h"
 
 namespace starling::sim {
@@ -42,6 +44,7 @@ struct UndoOrder;
 struct RunStats {
   std::uint64_t acknowledged = 0;
   std::uint64_t refused = 0;
+  std::uint64_t confirmed_by_pair = 0;
   std::uint64_t may_be_lost = 0;  // Acknowledged `fast`, and lost with the power before a sync.
   std::uint64_t records = 0;      // On each host, at the end.
   std::uint64_t sessions_repaired = 0;
@@ -68,6 +71,8 @@ struct RunStats {
   std::uint64_t keys_changed = 0;
   std::uint64_t deletes_undone = 0;  // By joins.
   std::uint64_t ids_changed = 0;
+  std::uint64_t anchored_keys = 0;        // Compared with another reading of the same versions.
+  std::uint64_t roots_found = 0;          // Signed roots, after a power loss.
   std::uint64_t cuts_of_writers = 0;      // Past cuts that were judged by all versions ever made.
   std::uint64_t cuts_under_load = 0;      // At a step above a second.
   std::uint64_t cuts_beyond_seconds = 0;  // Their host had dropped the rows of those seconds.
@@ -120,6 +125,7 @@ class World final : private Receiver, private Surroundings {
   void on_notice(std::size_t host, const core::Notice& notice) override;
   void on_batch(std::size_t host, const ports::Batch& changes) override;
   void on_synced(std::size_t host) override;
+  void on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) override;
   void on_event(std::size_t host, const node::Event& event) override;
   void on_past(std::size_t host, const node::ListPast::Question& question,
                const ports::Snapshot& store) override;
@@ -354,6 +360,7 @@ class World final : private Receiver, private Surroundings {
   std::vector<Outsider> outsiders_;
   core::Prng attacks_;
   core::Prng past_ = prng_.fork("past");
+  Witnesses witnesses_{core::Prng{past_}.fork("witnesses")};
   std::vector<core::Cut> points_;
   // By host: as of its last answer.
   std::map<std::size_t, std::pair<history::Circumstances, history::Reach>> past_of_;
@@ -366,6 +373,7 @@ class World final : private Receiver, private Surroundings {
   StampBook stamps_;
   ConflictBook conflicts_;
   JoinBook joins_;
+  PairBook pairs_;
   SiblingBook siblings_;
   Holdings holdings_;
   Leaks leaks_;

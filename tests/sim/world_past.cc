@@ -220,6 +220,9 @@ void World::on_past(std::size_t host, const node::ListPast::Question& question,
     outcome_.stats.cuts_under_load += node.ledger.step_at(cut) > 1;
     outcome_.stats.cuts_beyond_seconds += cut < reach.front();
   }
+  add(witnesses_.look_at({host, store, node, hosts_[host]->versions()}));
+  outcome_.stats.anchored_keys = witnesses_.keys_compared;
+  outcome_.stats.roots_found = witnesses_.roots_found;
 }
 
 void World::judge_cut(std::size_t host, const node::ListPast::Question& question,
@@ -244,7 +247,11 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
     const auto follows_from = [&](const Places& known) {
       const auto left = view_at(key, known, up_to, wall_ms, expired);
       const auto whole = view_at(key, known, up_to, wall_ms);
-      return view == whole || view == left ||
+      // An expired field has a row if it was removed with its generation.
+      const bool has_some =
+          view.values != whole.values && std::ranges::includes(whole.values, view.values) &&
+          std::ranges::includes(view.values, left.values) && view.values != left.values;
+      return view == whole || view == left || has_some ||
              (answer->expired_since.contains(key) && left != whole &&
               std::ranges::includes(left.values, view.values));
     };

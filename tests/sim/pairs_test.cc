@@ -1,0 +1,84 @@
+// Writes on two hosts: the promise under faults, and the partners of large clusters.
+
+#include <doctest/doctest.h>
+
+#include "core/key.h"
+#include "sim/fleet.h"
+#include "sim/world.h"
+
+namespace starling::sim::pairs_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_CASE("the book of pairs demands a sync on both hosts") {
+  const auto is_kept_after = [](const std::vector<std::size_t>& synced) {
+    PairBook book;
+    ports::Batch batch;
+    auto& change = batch.records.add_write(core::encode_key("k"), {}, {{.stamp = {{7}, {1}}}});
+    for (std::size_t host = 0; host < 3; ++host) {
+      change.is_ours = host == 0;
+      book.on_batch(host, 1, batch);
+    }
+    for (const auto host : synced) book.on_synced(host, 1);
+    return book.on_confirmed(0, node::Ack::two_sites, {7}, {1}).empty();
+  };
+  CHECK(is_kept_after({0, 1}));
+  CHECK_FALSE(is_kept_after({0, 2}));
+  CHECK_FALSE(is_kept_after({1, 2}));
+}
+
+TEST_CASE("pairs: no write is confirmed without two durable holders") {
+  std::uint64_t confirmed = 0;
+  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+    const auto outcome =
+        World{make_plan({.seed = seed, .hosts = 3, .has_pairs = true}), false}.run();
+    INFO(outcome.text(), outcome.repeat());
+    CHECK(outcome.violations.empty());
+    confirmed += outcome.stats.confirmed_by_pair;
+  }
+  CHECK(confirmed > 500);
+}
+
+TEST_CASE("streams and the filter of stored keys lose no write, confirmed by a pair or not") {
+  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+    const auto outcome =
+        World{
+            make_plan({.seed = seed, .hosts = 3, .has_pairs = seed % 2 == 0, .has_streams = true}),
+            false}
+            .run();
+    INFO(outcome.text(), outcome.repeat());
+    CHECK(outcome.violations.empty());
+  }
+}
+
+TEST_CASE("pairs: runs that once failed") {
+  const std::pair<std::uint64_t, std::size_t> runs[] = {
+      {56470585, 3},  // The second host joins after an earlier delete was purged.
+      {56470043, 5},  // A second undo meets increments that the first one has left.
+  };
+  for (const auto& [seed, hosts] : runs) {
+    const auto outcome =
+        World{make_plan({.seed = seed, .hosts = hosts, .has_history = true, .has_pairs = true}),
+              false}
+            .run();
+    INFO(outcome.text(), outcome.repeat());
+    CHECK(outcome.violations.empty());
+  }
+}
+
+TEST_CASE("pairs: every host finds a partner at another site") {
+  FleetOptions options;
+  SUBCASE("all but one host share a site") { options = {.hosts = 20, .hosts_per_site = 19}; }
+  SUBCASE("shops behind routers") { options = {.hosts = 12, .hosts_per_site = 2, .offices = 2}; }
+  Fleet fleet{options};
+  fleet.found(options.hosts);
+  fleet.run_for(3min);  // Links that nobody wants have closed by then.
+  const auto is_paired = [](Host& host) {
+    return host.status()->pairs.pairing == node::Pairing::other_site;
+  };
+  CHECK(fleet.count(is_paired) == options.hosts);
+}
+
+}
+}
