@@ -8,6 +8,7 @@
 soak_parts() {
   cat <<'TEXT'
 model      computing  10  fresh random walks of the model of deletes
+properties computing   5  the laws of codecs, merges and the index, with fresh inputs
 power      computing  30  a power loss at every step of the work of 200 stores
 scenes     computing   3  simulations of 1,250 hosts, of halves that unite, and of a whole day
 large      computing  15  fresh simulations of 9 to 100 hosts
@@ -46,6 +47,10 @@ soak_steps() {
   case $1 in
     model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*,in a chain*'|" |
       sed '1a tools/dev test suite model --test-suite=long' ;;
+    properties)
+      echo "RC_PARAMS='seed=$seed max_success=2000' tools/dev test unit wire resp"
+      echo "RC_PARAMS=seed=$seed tools/dev test suite property -sfe='*/power_test.cc'"
+      ;;
     power)
       seq -w 0 5 195 | sed "s|.*|STARLING_POWER_SEED=$seed& STARLING_POWER_WORKLOADS=5 STARLING_POWER_CUTS=all \
 tools/dev test suite property -sf='*/power_test.cc'|"
@@ -129,7 +134,7 @@ build_for_soak() {
   parts_of . | while read -r part _; do
     case $part in
       model) echo release starling_model_test ;;
-      power) echo release starling_property_test ;;
+      power | properties) echo release starling_property_test ;;
       scenes) echo release starling_sim_test ;;
       sim | pairs | votes | steady | stars | large) echo release starling_sim ;;
       sim-asan) echo asan starling_sim ;;
@@ -186,7 +191,7 @@ soak_part() {
 
 summary_of() { grep -vE '^(tools/dev: (running|building)|\[doctest\] Status|$)' "$1" | tail -n 1 | tr -s ' '; }
 
-soak_row() { printf '%-9s %-9s %9s %7s  %.120s\n' "$@"; }
+soak_row() { printf '%-10s %-9s %9s %7s  %.120s\n' "$@"; }
 
 tell_soak() {
   {

@@ -27,7 +27,9 @@
 namespace starling::wire {
 
 inline std::uint64_t any_number() {
+  // arbitrary() sets the highest bits only in the last few runs, and those bits meet the limits.
   return *rc::gen::oneOf(rc::gen::arbitrary<std::uint64_t>(),
+                         rc::gen::resize(rc::kNominalSize, rc::gen::arbitrary<std::uint64_t>()),
                          rc::gen::inRange<std::uint64_t>(0, 4));
 }
 inline bool any_bool() { return *rc::gen::arbitrary<bool>(); }
@@ -163,6 +165,7 @@ class Draw {
   static void mend(gossip::Rumours& rumours) {
     rumours.first_sequence = (rumours.first_sequence >> 1) | 1;
   }
+  static void mend(gossip::Thinned& thinned) { thinned.skipped %= std::uint64_t{1} << 62; }
   static void mend(membership::PartHashes& parts) {
     if (!parts.empty()) parts.resize(membership::part_count);
   }
