@@ -28,7 +28,7 @@ std::string governing_key(const std::string& key) {
   return parts[4] == "0" ? limit : limit + "/" + std::string{parts[4]};
 }
 
-// Visits the live records with this prefix, however many there are.
+// Visits the live records with this prefix, until `visit` returns false.
 core::Result<void> visit_kind(const ports::Store& store, const char* prefix, std::uint64_t now_ms,
                               const auto& visit) {
   const auto snapshot = store.snapshot();
@@ -38,7 +38,7 @@ core::Result<void> visit_kind(const ports::Store& store, const char* prefix, std
     if (!listing) return std::unexpected(listing.error());
     for (const auto& [encoded, record, bytes] : listing->records) {
       const auto key = core::decode_key(encoded);
-      if (key && record.head.is_live(now_ms)) visit(*key, record.value);
+      if (key && record.head.is_live(now_ms) && !visit(*key, record)) return {};
     }
     rest.begin = listing->covered.end;
   }
@@ -51,13 +51,14 @@ core::Result<std::set<std::string>> decided_limits(const ports::Store& store,
                                                    std::uint64_t now_ms) {
   std::set<std::string> keys;
   const auto done =
-      visit_kind(store, "decision/", now_ms, [&](const auto&, const core::Bytes& value) {
-        const auto parts = policy::unpack(value);
+      visit_kind(store, "decision/", now_ms, [&](const auto&, const core::Record& record) {
+        const auto parts = policy::unpack(record.value);
         const auto decision = parts.empty() ? std::nullopt : policy::decode_decision(parts.front());
-        if (!decision) return;
+        if (!decision) return true;
         for (const auto& [key, document] : decision->documents) {
           if (keys.size() < documents_max && is_max_ttl(key)) keys.insert(key);
         }
+        return keys.size() < documents_max;
       });
   if (!done) return std::unexpected(done.error());
   return keys;
@@ -69,22 +70,15 @@ core::Result<std::map<std::string, core::Record>> read_kind(const ports::Store& 
                                                             const char* prefix,
                                                             std::uint64_t now_ms) {
   // Only live records count for the limits: expired ones stay while a member is away.
-  const auto snapshot = store.snapshot();
   std::map<std::string, core::Record> records;
   std::size_t live_bytes = 0;
-  for (auto rest = core::range_of_prefix(prefix, core::documents); !rest.is_empty();) {
-    auto listing =
-        snapshot->list(rest, {ports::Want::values, documents_max, core::limits::listing_bytes_max});
-    if (!listing) return std::unexpected(listing.error());
-    for (auto& [encoded, record, bytes] : listing->records) {
-      const auto key = core::decode_key(encoded);
-      if (!key || !record.head.is_live(now_ms)) continue;
-      records.emplace(*key, std::move(record));
-      live_bytes += bytes;
-      if (records.size() == documents_max || live_bytes >= documents_bytes_max) return records;
-    }
-    rest.begin = listing->covered.end;
-  }
+  const auto keep = [&](const std::string& key, const core::Record& record) {
+    records.emplace(key, record);
+    live_bytes += record.value.size();
+    return records.size() < documents_max && live_bytes < documents_bytes_max;
+  };
+  if (auto done = visit_kind(store, prefix, now_ms, keep); !done)
+    return std::unexpected(done.error());
   return records;
 }
 
@@ -125,12 +119,14 @@ core::Result<policy::DocumentChanges> unapproved_records(const ports::Store& sto
   policy::DocumentChanges removals;
   const auto decided = decided_limits(store, now_ms);
   if (!decided) return std::unexpected(decided.error());
-  const auto judge = [&](const std::string& key, const core::Bytes& value) {
+  const auto judge = [&](const std::string& key, const core::Record& record) {
+    if (removals.size() == documents_max) return false;
     const auto governing = governing_key(key);
-    if (removals.size() == documents_max || decision.documents.contains(governing)) return;
-    const bool is_firm = is_max_ttl(key) && value.empty();
+    if (decision.documents.contains(governing)) return true;
+    const bool is_firm = is_max_ttl(key) && record.value.empty();
     if (is_last || is_firm || (key.starts_with("life/") && !decided->contains(governing)))
       removals[key] = std::nullopt;
+    return true;
   };
   for (const auto* prefix : governed_prefixes) {
     if (auto done = visit_kind(store, prefix, now_ms, judge); !done)
