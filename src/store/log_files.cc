@@ -14,6 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "core/little_endian.h"
+
 namespace starling::store {
 namespace {
 
@@ -175,5 +177,26 @@ class LogFileSystem final : public rocksdb::FileSystemWrapper {
 std::unique_ptr<rocksdb::Env> with_logs_ahead(rocksdb::Env& env) {
   return rocksdb::NewCompositeEnv(std::make_shared<LogFileSystem>(env.GetFileSystem()));
 }
+
+// RocksDB chooses its code for CRC-32C when it is compiled. A build for all amd64 processors uses
+// tables, and spends five instructions on each byte of the log. So the linker sends its calls here
+// (tools/cmake/settings.cmake), where the processor's instruction is used if there is one.
+#ifdef STARLING_ROCKSDB_CRC
+using ExtendCrc = std::uint32_t(std::uint32_t crc, const char* data, std::size_t bytes);
+ExtendCrc extend_crc_by_tables asm("__real_" STARLING_ROCKSDB_CRC);
+ExtendCrc extend_crc asm("__wrap_" STARLING_ROCKSDB_CRC);
+
+[[gnu::target("crc32")]] std::uint32_t extend_crc(std::uint32_t crc, const char* data,
+                                                  std::size_t bytes) {
+  if (__builtin_cpu_supports("sse4.2")) {
+    std::uint64_t state = ~crc;
+    for (; bytes >= sizeof state; data += sizeof state, bytes -= sizeof state) {
+      state = __builtin_ia32_crc32di(state, core::little_endian_at({data, sizeof state}));
+    }
+    crc = ~static_cast<std::uint32_t>(state);
+  }
+  return extend_crc_by_tables(crc, data, bytes);
+}
+#endif
 
 }

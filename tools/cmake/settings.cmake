@@ -99,6 +99,11 @@ if(STARLING_SANITIZE STREQUAL thread)  # TSan must see the atomics of RocksDB. t
 elseif(EXISTS ${release_rocksdb} AND NOT STARLING_SANITIZE)
   set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "${release_rocksdb};$<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-l:liblz4.a,lz4>")
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${release_rocksdb})  # It may go away.
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)  # See src/store/log_files.cc.
+    set(crc _ZN7rocksdb6crc32c6ExtendEjPKcm)  # rocksdb::crc32c::Extend
+    target_compile_definitions(PkgConfig::rocksdb INTERFACE STARLING_ROCKSDB_CRC="${crc}")
+    target_link_options(PkgConfig::rocksdb INTERFACE LINKER:--wrap=${crc},--undefined=__wrap_${crc})
+  endif()
 else()
   target_compile_definitions(PkgConfig::rocksdb INTERFACE STARLING_ROCKSDB_IS_DEBUG_BUILD)
 endif()
