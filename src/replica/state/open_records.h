@@ -21,7 +21,7 @@ class OpenRecords {
   enum class Caching : std::uint8_t {
     wanted,    // The cache gets the record when it is closed.
     cached,    // It has come from the cache, and has not changed.
-    needless,  // The filter of stored keys has denied it, and no client has written it since.
+    needless,  // The filter of stored keys has denied it, and it is not worth an eviction.
   };
   struct Use {
     std::uint64_t batch = 0;  // The newest batch that changes the record.

@@ -171,6 +171,10 @@ bool RecentRecords::still_has(const HashedKey& key) {
   return place != Set::places && bytes_ <= bytes_max_ && set.bytes[place] <= bytes_max_ / share_max;
 }
 
+bool RecentRecords::has_room_for(const HashedKey& key) {
+  return !sets_.empty() && bytes_ < bytes_max_ / 8 * 7 && set_of(key.hash).tags.back() == 0;
+}
+
 void RecentRecords::forget(const HashedKey& key) {
   if (sets_.empty()) return;
   auto& set = set_of(key.hash);

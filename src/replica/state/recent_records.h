@@ -42,6 +42,8 @@ class RecentRecords {
   void keep(const HashedKey& key, const ports::ReadResult& stored);
   // For a record that find() has given and that has not changed: true if keep() would do nothing.
   bool still_has(const HashedKey& key);
+  // Whether keep() of another small record would evict nothing.
+  bool has_room_for(const HashedKey& key);
   void forget(const HashedKey& key);
 
   // Size of the cached records, without the table.

@@ -392,8 +392,10 @@ void RecordTable::note_change(Entry& entry, const ports::Change& change) {
   if (change.kind == ChangeKind::loser) return;
   use.batch = open_batch_;
   use.place = static_cast<std::uint32_t>(changed_.size() - 1);
-  // New records of peers stay out of the cache: a repair would evict all that clients use.
-  if (change.is_ours || use.caching == Caching::cached) use.caching = Caching::wanted;
+  // New records of peers take only free room in the cache: a repair would evict all that clients
+  // use.
+  if (change.is_ours || use.caching != Caching::needless || recent_.has_room_for(entry.hashed()))
+    use.caching = Caching::wanted;
   if (removes_from_index(change)) add_live(live_moving_, change.key, *change.before, minus_one);
   if (adds_to_index(change)) add_live(live_moving_, change.key, change.after, 1);
 }
