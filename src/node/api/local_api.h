@@ -196,6 +196,8 @@ class RecordAccess {
   // The value of the live string, which must be there, for a put() that changes a part of it.
   // Copies it only if the body has not changed it yet.
   virtual core::Bytes take_value(core::BytesView key) = 0;
+  // An empty string. Its memory may save a caller that gives its value to put() an allocation.
+  virtual core::Bytes take_spare_buffer() = 0;
   // Replaces the key, whatever its type. `expiry_ms` 0: it never expires. If the expiry has passed
   // already, the record is written as given and reads as absent on all nodes.
   virtual void put(core::BytesView key, core::Bytes value, std::uint64_t expiry_ms) = 0;

@@ -52,6 +52,7 @@ class CallAccess final : public RecordAccess {
 
   const core::Record* get(core::BytesView key) override;
   core::Bytes take_value(core::BytesView key) override;
+  core::Bytes take_spare_buffer() override { return transaction_.take_spare_buffer(); }
   void put(core::BytesView key, core::Bytes value, std::uint64_t expiry_ms) override;
 
   Collection& collection(core::BytesView key) override {

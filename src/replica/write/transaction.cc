@@ -22,6 +22,7 @@ using ports::Want;
 constexpr std::size_t few_slots = 8;  // Searched one by one.
 constexpr std::size_t ranges_wanted_bytes_max = 2 * 1024 * 1024;
 constexpr std::size_t read_bytes_kept_max = 64 * 1024;
+constexpr std::size_t spare_value_bytes_max = 128;
 
 bool is_there(const ports::ReadResult& stored) {
   return stored.presence == Presence::found && !stored.record.head.tombstone;
@@ -539,6 +540,12 @@ core::Hlc Transaction::apply() {
   const auto written = own_.empty() ? core::Hlc{} : made(own_.back());
   for (auto* const slot : own_) {
     writer_.store_own(slot->pin, std::move(slot->after.record), slot->how == How::written);
+  }
+  if (element_slots_ == 0 && !own_.empty()) {
+    // Moving a string usually leaves it the memory of its target.
+    auto& left = own_.back()->after.record.value;
+    left.clear();
+    if (left.capacity() <= spare_value_bytes_max) spare_value_.swap(left);
   }
   if (element_slots_ > 0) {
     for (auto& [pin, how, after, bytes, is_deferred] : slots_) {

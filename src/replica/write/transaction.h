@@ -13,6 +13,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "core/function_ref.h"
@@ -128,6 +129,8 @@ class Transaction {
   void write_stamped(core::BytesView key, core::Record record);
   // The value that write() was given in this run, for the next write(); none: there was no write.
   std::optional<core::Bytes> take_written_value(core::BytesView key);
+  // An empty string, perhaps with the memory of a small value that an earlier run has replaced.
+  core::Bytes take_spare_buffer() { return std::move(spare_value_); }
   // Changes the expiry that write() was given in this run. False: there was no write.
   bool set_written_expiry(core::BytesView key, std::uint64_t expiry_ms);
   // Notes a delete of a key that is absent. It writes a tombstone only if elements follow in this
@@ -218,6 +221,7 @@ class Transaction {
   // Most runs use one collection, and need no allocation for it.
   Collections::node_type spare_collection_;
   Collection::Buffers spare_buffers_;
+  core::Bytes spare_value_;
 };
 
 }

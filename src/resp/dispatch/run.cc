@@ -77,7 +77,10 @@ node::Collection* DataCall::open(std::size_t index, types::Type type) {
 
 core::Bytes DataCall::take_argument(std::size_t index) {
   auto& argument = request.arguments[index];
-  return records.runs_once() ? std::move(argument) : argument;
+  if (!records.runs_once()) return argument;
+  auto taken = records.take_spare_buffer();
+  taken.swap(argument);  // The parser uses the memory of the arguments again.
+  return taken;
 }
 
 core::Bytes DataCall::take_value(std::size_t index) {

@@ -80,6 +80,7 @@ class FakeNode final : public node::RecordAccess {
   const core::Record* get(core::BytesView key) override;
   core::Stamp last_change(core::BytesView key) override;
   core::Bytes take_value(core::BytesView key) override { return get(key)->value; }
+  core::Bytes take_spare_buffer() override { return {}; }
   void put(core::BytesView key, core::Bytes value, std::uint64_t expiry_ms) override;
   bool amend(core::BytesView key, std::uint64_t expiry_ms) override;
   bool erase(core::BytesView key) override;
