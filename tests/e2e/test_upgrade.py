@@ -102,6 +102,24 @@ def history_beside_0_2(folder, former_programs):
             old.cli("survey", check=True)
 
 
+def fill_across_releases(folder, former_programs):
+    cluster = Cluster(folder, 3, bin_folder=former_programs)
+    old, new, last = cluster.nodes
+    try:
+        if old.start().wait_ready().status()["version"].startswith("0.1."):
+            return  # It has another protocol.
+        with old.connect(120) as client:
+            client.pipeline([*(("MSET", *range(first, first + 1000)) for first in range(0, 60_000, 1000)), ("SELECT", 1), *TYPED, *TYPED_LATER])
+        for giver, taker, cluster.bin_folder in (old, new, Cluster(folder).bin_folder), (new, last, pathlib.Path(former_programs)):
+            with checks.case(f"an empty node of {taker.start().wait_ready().status()['version']} is filled by one of {giver.status()['version']}"):
+                taker.cli("join", giver.invitation(), check=True, timeout=300)
+                cluster.wait_equal([giver, taker], timeout=300)
+                equal((taker.redis("DBSIZE"), contents(taker.redis_port, 1)), (30_000, TYPED_CONTENTS))
+                giver.stop()
+    finally:
+        cluster.destroy()
+
+
 def upgrade(cluster):
     a, b, c = checks.nodes = cluster.nodes
     release, protocol = a.status()["version"], a.members()[b.name]["protocol"]
@@ -155,6 +173,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
             former = subprocess.check_output([TOP / "tools/release/build-former", former], text=True).strip()
         roll(checks, pathlib.Path(scratch, "c"), former)
         history_beside_0_2(pathlib.Path(scratch, "mixed"), former)
+        fill_across_releases(pathlib.Path(scratch, "filled"), former)
         checks.end()
     if sys.argv[1:2] == ["--keep"]:
         keep_store(pathlib.Path(scratch, "kept"), sys.argv[2])
