@@ -376,9 +376,16 @@ void TypeBook::on_conflict(const ports::Kept& conflict) {
                          Exemption::false_delete_conflict});
 }
 
-void TypeBook::on_rot(core::BytesView place) {
+void TypeBook::on_rot(std::size_t host, core::BytesView place, const core::Record& record) {
   const auto found = keys_.find(core::key_for_users(place));
-  if (found != keys_.end()) found->second.is_corrupt = true;
+  if (found == keys_.end()) return;
+  found->second.is_corrupt = true;
+  for (auto& entry : found->second.entries) {
+    if (!is_in(entry, place, record)) continue;
+    entry.stored_by.reset(host);
+    entry.kept_by.reset(host);
+    std::erase_if(unsynced_[host], [&](const auto& one) { return one.second == &entry; });
+  }
 }
 
 bool TypeBook::has_stray_write(core::BytesView place) const {

@@ -104,7 +104,8 @@ class TypeBook {
   void on_set_aside(std::size_t host, const core::Bytes& place, const core::Record& record);
   void on_synced(std::size_t host, std::uint64_t batches);
   void on_down(std::size_t host, std::uint64_t batches_left);
-  void on_rot(core::BytesView place);
+  // The host does not hold this record until it stores a good copy.
+  void on_rot(std::size_t host, core::BytesView place, const core::Record& record);
   void set_behind(std::size_t host, bool is_behind) { behind_[host] = is_behind; }
   // The host loses all that it has stored so far.
   void on_disk_lost(std::size_t host);

@@ -95,6 +95,18 @@ TEST_CASE("a field must have its last value, and a delete of its key ends it") {
   CHECK(story.judge(hash(2)) == "order of stamps");
 }
 
+TEST_CASE("a write may be lost only while each copy is corrupt or on a lost disk") {
+  Story story;
+  const auto write = story.run(0, {base, Act::put, field, 1});
+  story.store(1, write);
+  story.book.on_rot(1, write.key, write.record);
+  CHECK(story.judge({}) == "order of stamps");
+  story.book.on_disk_lost(0);
+  CHECK(story.judge({}) == "lost_disk");
+  story.store(1, write);
+  CHECK(story.judge({}) == "order of stamps");
+}
+
 TEST_CASE("a removed member must not come back") {
   Story story;
   story.run(0, {base, Act::put, {Type::set, "m"}, 1});

@@ -443,7 +443,7 @@ void World::rot(std::size_t host) {
     rotten_.emplace_back(host, key);
     holdings_.on_rot(book_of(host), key);
     siblings_.on_rot(host, key);
-    typed_.book().on_rot(key);
+    typed_.book().on_rot(host, key, ours.at(key));
     clients_.read(host, key);
     return;
   }
