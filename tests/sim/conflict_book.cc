@@ -168,19 +168,20 @@ Violations ConflictBook::violations() const {
   Violations violations;
   for (const auto& [loser, winner] : expected_) {
     if (equalled_by_.contains(loser) && equalled_by_.at(loser) > winner) continue;
-    // An old disk can bring back a write whose successor has lost, and is in a journal.
+    if (journaled_.contains(loser)) continue;
     const auto stands_for_it = [&](const Write& other) {
       return other.first == loser.first && has_seen(other, loser.second);
     };
-    if (journaled_.contains(loser) ||
-        (on_new_disks_.contains(loser) && std::ranges::any_of(journaled_, stands_for_it)))
-      continue;
+    const bool is_replaced = std::ranges::any_of(journaled_, stands_for_it);
+    // An old disk can bring back a write whose successor has lost, and is in a journal.
+    if (is_replaced && on_new_disks_.contains(loser)) continue;
+    const auto excuse = stale_.contains(loser) ? Exemption::deleted_meanwhile
+                                               : excuse_if(is_replaced, Exemption::replaced_loser);
     violations.push_back(
         {"no loser in silence",
          std::format("{} of {} lost to {}, which had not seen it", text_of_key(loser.first),
                      stamp_text(loser.second), stamp_text(winner)),
-         excuse_if(stale_.contains(loser), Exemption::deleted_meanwhile), loser.first, loser.second,
-         winner});
+         excuse, loser.first, loser.second, winner});
   }
   for (const auto& [loser, winner] : false_ones_) {
     const auto usual =

@@ -138,7 +138,11 @@ bool VersionLog::has_returned(core::BytesView key) const {
   return std::ranges::any_of(removed_, [&](const Entry& purged) {
     return core::key_for_users(purged.version.place) == key &&
            std::ranges::any_of(entries_, [&](const Entry& taken) {
-             return taken.batch > purged.batch && taken.version.is_new &&
+             // New increments can join a share that is still stored.
+             const bool adds = core::is_share(taken.version.place) &&
+                               taken.version.amount != taken.version.taken &&
+                               continues_generation(taken.version, purged.version);
+             return taken.batch > purged.batch && (taken.version.is_new || adds) &&
                     core::key_for_users(taken.version.place) == key &&
                     (taken.version.head.stamp.hlc <= core::purgeable_from(purged.version.head) ||
                      continues_generation(taken.version, purged.version));
