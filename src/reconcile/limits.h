@@ -26,6 +26,9 @@ inline constexpr std::size_t batch_bytes_least = 4 * 1024;
 // asked for at a time, so the stream does not wait for a round trip after each batch.
 inline constexpr std::uint16_t outline_records = 512;
 inline constexpr std::size_t outlines_per_answer_max = 128;
+// A stream has no cut, so it follows keys that are being appended. It gives up after this many
+// records beyond its outline. The last leaf of a part has hardly ever as many.
+inline constexpr std::size_t stream_surplus_max = 1024;
 // A part is streamed if this node has at most one record there for this many of the peer. These
 // few cross the link needlessly, which costs less than the items of all.
 inline constexpr std::size_t streamed_for_each_own = 16;

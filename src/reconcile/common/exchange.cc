@@ -8,6 +8,7 @@
 #include "core/limits.h"
 #include "reconcile/common/division.h"
 #include "reconcile/common/size.h"
+#include "reconcile/limits.h"
 
 namespace starling::reconcile {
 namespace {
@@ -130,11 +131,19 @@ core::Result<std::vector<core::Range>> Pulls::on_reply(const PullReply& reply) {
     rest.wanted.range.begin = reply.records.back().key + '\0';
     auto& keys = rest.wanted.keys;
     if (rest.streamed > 0) {
-      rest.streamed -= std::min(at->key, rest.streamed - 1);
+      const auto expected = std::min(at->key, rest.streamed - 1);
+      rest.streamed -= expected;
+      rest.surplus += at->key - expected;
     } else {
       keys.erase(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(at->key));
     }
-    if (rest.records() > 0 && !rest.wanted.range.is_empty()) wait_first(std::move(rest));
+    if (rest.records() == 0 || rest.wanted.range.is_empty()) return to_list;
+    if (rest.surplus > limits::stream_surplus_max) {
+      was_outgrown_ = true;
+      to_list.push_back(std::move(rest.wanted.range));
+    } else {
+      wait_first(std::move(rest));
+    }
   }
   return to_list;
 }

@@ -26,6 +26,7 @@ class Pulls {
     Wanted wanted;
     std::uint64_t round = 0;
     std::size_t streamed = 0;  // Not 0: all records of the range are wanted, about this many.
+    std::size_t surplus = 0;   // The records that its stream has brought beyond that estimate.
 
     std::size_t records() const { return streamed + wanted.keys.size(); }
   };
@@ -36,9 +37,11 @@ class Pulls {
   std::optional<Pull> take_question(std::uint32_t request);
 
   // The rest of an incomplete answer is asked for again. Returns the ranges that the peer does not
-  // stream; they must be listed. An error changes nothing.
+  // stream, or that have outgrown their outlines; they must be listed. An error changes nothing.
   core::Result<std::vector<core::Range>> on_reply(const PullReply& reply);
 
+  // A range has grown faster than its stream. Another stream of it might never end, either.
+  bool was_outgrown() const { return was_outgrown_; }
   bool has_full_batch() const { return keys_waiting_ >= keys_per_question(); }
   // The estimated size of the next answer, based on the last one.
   std::uint64_t expected_bytes() const;
@@ -69,6 +72,7 @@ class Pulls {
   std::size_t keys_waiting_ = 0;
   std::map<std::uint32_t, Question> questions_;
   std::uint64_t rounds_ = 0;
+  bool was_outgrown_ = false;
   std::size_t record_bytes_ = 1024;  // The average record size in the last answer.
   std::size_t batch_bytes_ = core::limits::batch_bytes_max;
 };

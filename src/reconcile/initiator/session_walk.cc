@@ -283,7 +283,7 @@ void Session::ask_divisions(core::Instant now, Effects& effects) {
     list_size_.on_begun(now);
     ++requests_;
     question->session = options_.id;
-    question->outline_records = outline_records();
+    if (!pulls_.was_outgrown()) question->outline_records = outline_records();
     say(std::move(*question), now, effects);
   }
 }

@@ -112,6 +112,21 @@ TEST_CASE("a wish is never split, so the ranges of a question never overlap") {
   CHECK(pulls.take_question(3)->wanted.at(0).keys.size() == 300);
 }
 
+TEST_CASE("a stream does not follow appended keys for ever: the rest of its range is listed") {
+  Pulls pulls{pair_key()};
+  pulls.want({.wanted = {.range = {numbered_key(0), numbered_key(9000)}}, .streamed = 100});
+  std::vector<core::Range> to_list;
+  std::uint32_t sent = 0;
+  for (; sent < 2000 && pulls.take_question(sent); ++sent) {
+    CHECK_FALSE(pulls.was_outgrown());
+    auto reply = reply_with(sent, {sent});
+    reply.is_complete = false;
+    to_list = pulls.on_reply(reply).value();
+  }
+  CHECK(pulls.was_outgrown());
+  CHECK(to_list == std::vector<core::Range>{{numbered_key(sent - 1) + '\0', numbered_key(9000)}});
+}
+
 TEST_CASE("offers are batched by size, and one that is too large is sent alone") {
   Pushes pushes;
   for (std::uint64_t i = 0; i < 5; ++i) pushes.offer({numbered_key(i), 100'000, 1});
