@@ -693,6 +693,8 @@ resp::RespSettings Assembly::Inside::resp_settings() const {
   options.has_site = !settings.peers.site.empty();
   options.password = settings.resp.password;
   options.allow_flush = settings.resp.allow_flush;
+  options.sentinel_name = settings.resp.sentinel_name;
+  options.answers_cluster = settings.resp.answer_cluster;
   options.trusts_clients = settings.resp.insecure_clients;
   options.version = version;
   return options;
@@ -833,6 +835,7 @@ Outlets Assembly::Inside::outlets() {
     keep_to_memory();
   };
   outlets.give_up = [this](const core::Error& error) { give_up(error); };
+  outlets.may_answer_early = [this] { return !clients || !clients->has_caching_clients(); };
   if (is_backup_reader) {
     outlets.datagram = [](node::SendDatagram&&) {};
     outlets.dial = [](node::Dial&&) {};
@@ -1214,6 +1217,7 @@ views::Measurements Assembly::Inside::measure() const {
   daemon.commands = served.commands;
   daemon.client_bytes = {served.bytes_in, served.bytes_out};
   daemon.rejected = {served.rejected.begin(), served.rejected.end()};
+  daemon.unsupported = served.unsupported.recent(loop.now().instant);
   if (admin) daemon.http_refused = admin->refused();
   daemon.certificate_ends = certificate_ends;
   daemon.uncertified_address = uncertified_address;

@@ -87,6 +87,7 @@ core::Result<void> Driver::write_on_worker(const ports::Batch& changes) {
 
 void Driver::on_written(node::Written written) {
   written_ = written;
+  if (!outlets_.may_answer_early()) return;
   are_answers_due_ = true;
   outlets_.answers_due({node::Ack::fast, batch_turn_});
 }

@@ -41,6 +41,8 @@ struct Outlets {
   std::function<void()> turn_ended = [] {};
   // The store has failed, and nothing may be acknowledged any more.
   std::function<void(core::Error)> give_up;
+  // False: answers must not leave before the KeysChanged of their batch.
+  std::function<bool()> may_answer_early = [] { return true; };
 };
 
 class Driver {

@@ -237,6 +237,16 @@ constexpr std::array table{
         "TTL always allows FLUSHDB",
         [](const Written& value, Settings& to) { return put_boolean(value, to.resp.allow_flush); },
         true},
+    Setting{"resp", "sentinel_name", Shape::text, "", "a name such as \"mymaster\"",
+            "Answer clients that ask a Redis Sentinel for the primary of this name, with this node",
+            [](const Written& value, Settings& to) {
+              return put_name(value, to.resp.sentinel_name) || value.text.empty();
+            }},
+    Setting{"resp", "answer_cluster", Shape::boolean, "false", "true or false",
+            "Answer clients of Redis Cluster that this node has all slots",
+            [](const Written& value, Settings& to) {
+              return put_boolean(value, to.resp.answer_cluster);
+            }},
 
     Setting{"admin", "listen", Shape::text, "127.0.0.1:7380",
             "an address with a port, such as \"127.0.0.1:7380\"",

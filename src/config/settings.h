@@ -36,6 +36,8 @@ struct RespOptions {
   identity::Certificate certificate;  // The contents of both files. The key is never printed.
   bool insecure_clients = false;
   bool allow_flush = false;
+  std::string sentinel_name;
+  bool answer_cluster = false;
 };
 
 struct AdminOptions {

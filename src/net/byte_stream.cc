@@ -305,6 +305,8 @@ bool ByteStream::has_peer_closed() const {
 
 const std::string& ByteStream::peer() const { return inside_->peer; }
 
+std::string ByteStream::local() const { return local_address(inside_->socket.number()).to_text(); }
+
 std::optional<core::Duration> ByteStream::round_trip() const {
   const auto kernel = inside_->ask_kernel();
   if (!kernel) return std::nullopt;

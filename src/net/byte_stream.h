@@ -80,6 +80,8 @@ class ByteStream {
   bool has_peer_closed() const;
 
   const std::string& peer() const;
+  // Of a TCP stream: the address and port of this end.
+  std::string local() const;
   // Measured by the kernel; none for unix sockets.
   std::optional<core::Duration> round_trip() const;
   // True if the kernel has retransmitted data at least three times without an acknowledgement. It

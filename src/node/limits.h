@@ -206,4 +206,12 @@ inline constexpr auto coherence_resolution = 2ms;
 // Twice the hours that count, so that a clock that was wrong for a while pushes none of them out.
 inline constexpr std::size_t coherence_hours_max = 50;
 
+// The keys that one script may have listed: some 40,000 short ones, out of a million, in as many
+// listings as each write can be compared with. Other large calls wait meanwhile.
+inline constexpr std::size_t key_listings_bytes_max = 4 * 1024 * 1024;
+inline constexpr std::size_t key_listings_looked_at_max = 1'000'000;
+inline constexpr std::size_t key_listings_max = 128;
+// One step of SCAN in a script ends after this many records, even if none has matched.
+inline constexpr std::size_t key_listing_looked_at_max = 32 * 1024;
+
 }

@@ -383,7 +383,8 @@ void Node::on(DiskMeasured&& event) {
 
 void Node::on(Listen&& event) {
   publications_.set_interest(event.to_publications);
-  replica_.set_observed(event.to_changes);
+  replica_.set_observed(event.to_changes || event.to_touched);
+  shared_.key_changes.listen(event);
 }
 
 void Node::on(Combine&& event) {

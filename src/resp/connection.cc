@@ -12,6 +12,7 @@
 #include "core/assert.h"
 #include "core/limits.h"
 #include "resp/dispatch/command_table.h"
+#include "resp/dispatch/monitor_feed.h"
 #include "resp/dispatch/operations.h"
 #include "resp/dispatch/parts.h"
 #include "resp/dispatch/run.h"
@@ -118,6 +119,7 @@ Connection::Connection(Service& service, Via via, std::string peer, std::string 
 
 Connection::~Connection() {
   service_.subscriptions.remove_all(session_.id);
+  service_.tracking.switch_off(session_.id);
   service_.sessions.erase(session_.id);
   service_.buffered_bytes -= session_.held_bytes;
 }
@@ -233,7 +235,7 @@ ParserLimits Connection::parser_limits() const {
           .command_bytes_max = std::min(service_.settings.command_bytes_max(), memory_bytes_max),
           .memory_bytes_max = memory_bytes_max,
           .is_trusted = session_.is_authenticated,
-          .takes_inline = session_.via == Via::unix_socket,
+          .takes_any_line = session_.via == Via::unix_socket,
           .keys_bytes_max = service_.settings.buffer_bytes_max / 4,
           .takes_long = reservation_.may_read()};
 }
@@ -255,10 +257,11 @@ void Connection::execute(Arguments arguments) {
   note_command();
   std::string complaint;
   const auto* command = resolve(arguments, complaint);
-  if (!complaint.empty()) return reject(command, complaint);
+  if (!complaint.empty()) return refuse_unresolved(command, arguments, std::move(complaint));
   session_.last_command = command;
   Request request{command, std::move(arguments), session_.protocol,
                   service_.settings.value_bytes_max, session_.database};
+  request.tracked_for = service_.tracker_of(session_);
   const std::size_t cost_of_key = command->has(flag_write) ? 4 : 1;
   const auto keys = keys_or_one(request);
   // EXEC runs in one piece what was queued. So only few large transactions share a turn.
@@ -290,6 +293,8 @@ void Connection::execute(Arguments arguments) {
     if (bytes > bytes_max) return reject(command, texts::too_many_keys(keys * bytes_max / bytes));
     if (!service_.has_room(bytes - counted)) return reject(command, texts::out_of_memory);
   }
+  if (service_.subscriptions.has_monitors())
+    show_to_monitors(service_, request, session_.peer_address);
   if (is_queued) return queue(std::move(request), bytes);
   running_bytes_ = bytes;
   if (session_.transaction) running_bytes_ += session_.transaction->bytes;  // EXEC runs them.
@@ -302,6 +307,8 @@ void Connection::execute(Arguments arguments) {
 }
 
 void Connection::note_command() {
+  if (session_.has_opted && !session_.transaction)
+    session_.has_opted = session_.last_command->name.starts_with("client|");
   ++service_.clients.commands;
   skips_reply_ = session_.replies == Session::Replies::skip_next;
   if (skips_reply_) session_.replies = Session::Replies::on;
@@ -310,7 +317,7 @@ void Connection::note_command() {
 // The row of the command. `complaint` is set if the command is unknown or not allowed now.
 const Command* Connection::resolve(const Arguments& arguments, std::string& complaint) const {
   const auto* command = command_called(arguments[0]);
-  if (command == nullptr || command->is_subcommand()) {
+  if (command == nullptr || command->is_subcommand() || !command->exists_with(service_.settings)) {
     complaint = complaint_about(arguments);
     return nullptr;
   }
@@ -337,6 +344,21 @@ const Command* Connection::resolve(const Arguments& arguments, std::string& comp
   return command;
 }
 
+// On TCP, a plain line that is no command may begin a request of another protocol. An attacker may
+// have chosen its later lines, so none of them runs.
+void Connection::refuse_unresolved(const Command* command, const Arguments& arguments,
+                                   std::string complaint) {
+  const bool is_command = command != nullptr && command->takes(arguments.size());
+  if (!is_command && parser_.was_inline() && session_.via == Via::tcp) {
+    session_.is_closing = true;
+    ++service_.clients.rejected["protocol"];
+    complaint += "; such an inline command ends the connection";
+  } else if (command == nullptr && session_.is_authenticated) {
+    service_.note_unsupported(arguments);
+  }
+  reject(command, complaint);
+}
+
 // An unauthenticated TCP client may be any process of this host.
 bool Connection::is_operator() const {
   return session_.via == Via::unix_socket || service_.settings.password.has_value() ||
@@ -346,6 +368,7 @@ bool Connection::is_operator() const {
 void Connection::reject(const Command* command, core::BytesView complaint) {
   service_.turn_shares.charge(used_, 1);
   if (session_.transaction) session_.transaction->is_doomed = true;
+  session_.has_opted = false;
   if (command != nullptr) ++service_.statistics_of(*command).rejected;
   ++service_.clients.rejected[command == nullptr ? "unknown" : "refused"];
   ++service_.clients.errors[std::string{complaint.substr(0, complaint.find(' '))}];
@@ -488,8 +511,13 @@ void Connection::run_call(node::LocalCall call, const Caller& caller) {
   answer_when_due(*ran, call.ack, std::move(ran->bytes));
 }
 
+void Connection::note_written(const node::Answer& answer) {
+  session_.written = std::max(session_.written, answer.written);
+  if (service_.tracking.clients() > 0) service_.tracking.on_answered(session_.id, answer);
+}
+
 void Connection::answer_when_due(const node::Ran& ran, node::Ack ack, core::Bytes bytes) {
-  session_.written = std::max(session_.written, ran.written);
+  note_written(ran);
   if (ran.turn == 0) return answer(std::move(bytes));
   const auto awaited = ack_awaited(ran, ack);
   // Answers that are due together share a slot.
@@ -574,7 +602,7 @@ void Connection::on_reply(std::uint64_t ticket, node::LocalReply answered) {
   if (slot == slots_.end() || slot->ticket != ticket || slot->is_done) return;
   service_.turn_shares.charge(used_, take_work_cost());
   if (const auto* answer = std::get_if<node::Answer>(&answered)) {
-    session_.written = std::max(session_.written, answer->written);
+    note_written(*answer);
   } else if (const auto* refused = std::get_if<node::Refused>(&answered)) {
     session_.written = std::max(session_.written, refused->written);
   }
@@ -588,7 +616,7 @@ void Connection::on_reply(std::uint64_t ticket, node::LocalReply answered) {
   } else if (auto* answer = std::get_if<node::Answer>(&answered)) {
     fill(*slot, std::move(answer->bytes), true);
   } else if (auto* ran = std::get_if<node::Ran>(&answered)) {
-    session_.written = std::max(session_.written, ran->written);
+    note_written(*ran);
     slot->ack = ack_awaited(*ran, slot->ack);
     slot->turn = ran->turn;
     slot->answers = 1;

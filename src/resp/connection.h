@@ -140,6 +140,7 @@ class Connection {
   void note_command();
   void execute(Arguments arguments);
   const Command* resolve(const Arguments& arguments, std::string& complaint) const;
+  void refuse_unresolved(const Command* command, const Arguments& arguments, std::string complaint);
   bool is_operator() const;
   void reject(const Command* command, core::BytesView complaint);
   // `bytes`: the memory that the command needs from now until it has run.
@@ -157,6 +158,7 @@ class Connection {
   void run_command(Request& request, const Caller& caller);
   void run_call(node::LocalCall call, const Caller& caller);
   void block_for(node::LocalCall& call, const Caller& caller);
+  void note_written(const node::Answer& answer);
   // `ack`: as the call was given to the node.
   void answer_when_due(const node::Ran& ran, node::Ack ack, core::Bytes bytes);
   // The keys of the commands that follow the present one, as far as they have arrived.

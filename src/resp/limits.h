@@ -38,6 +38,17 @@ inline constexpr std::size_t patterns_max = 1'000;
 inline constexpr std::size_t subscribers_per_turn = 256;
 inline constexpr std::size_t delivered_bytes_per_turn = 1024 * 1024;
 
+// MONITOR shortens what is longer, so that large values do not fill the queue of messages.
+inline constexpr std::size_t monitored_word_bytes_max = 1024;
+inline constexpr std::size_t monitored_line_bytes_max = 8 * 1024;
+
+// ---- client-side caching ------------------------------------------------------------------------
+// Different prefixes of all clients. Each changed key is compared with all of them.
+inline constexpr std::size_t tracked_prefixes_max = 1'000;
+inline constexpr std::size_t tracked_prefix_bytes_max = 4 * 1024;  // Of one client: some eighty.
+// Writes of clients with NOLOOP that the store has not taken yet. Older ones are reported to them.
+inline constexpr std::size_t tracked_own_writes_max = 8 * 1024;
+
 // ---- clients ----------------------------------------------------------------------------------
 // For one command; same as Redis. The memory for them is limited, too.
 inline constexpr std::size_t arguments_max = 1024 * 1024;
@@ -118,6 +129,8 @@ inline constexpr std::size_t keys_looked_at_max = 1'000'000;
 inline constexpr std::size_t diff_entries_default = 100;  // STARLING DIFF in one reply.
 inline constexpr std::size_t diff_entries_max = 10'000;
 inline constexpr std::size_t client_name_bytes_max = 256;
+// The unsupported commands that `doctor` names, in one line.
+inline constexpr std::size_t unsupported_names_max = 12;
 // A script holds up all other clients while it runs: 5 million steps of Lua take some 40 ms. They
 // suffice for more than 10,000 commands.
 inline constexpr std::uint64_t script_steps_default = 5'000'000;

@@ -103,11 +103,12 @@ struct RespServer::Inside {
           if (clients.size() >= service.settings.clients_max + reserve) {
             return turn_away(std::move(stream), is_encrypted);
           }
+          const auto dialled = via == Via::tcp ? stream->local() : local;
           auto tls = is_encrypted ? encryption->tls.accept() : nullptr;
           auto* const workers = is_encrypted ? &encryption->workers : nullptr;
           welcome(std::make_unique<identity::SecureStream>(std::move(tls), std::move(stream),
                                                            workers, traffic),
-                  via, local);
+                  via, dialled);
         };
   }
 
@@ -148,7 +149,7 @@ struct RespServer::Inside {
   // In steps, so that the node hears nothing of ordinary commands.
   std::size_t bytes_held() const {
     const auto step = service.settings.buffer_bytes_max / 8 + 1;
-    return service.buffered_bytes / step * step;
+    return (service.buffered_bytes + service.tracking.bytes()) / step * step;
   }
 
   // The node makes room before the next command runs. It takes the room back a second later.
@@ -183,6 +184,7 @@ struct RespServer::Inside {
     // This may run twice at the end of a turn, see EventLoop::on_turn_end.
     if (!service.turn_shares.is_unused()) service.turn_shares.begin_turn(touched.size());
     service.subscriptions.begin_turn();
+    service.tracking.deliver([this](auto id, const auto& keys) { return invalidate(id, keys); });
     for (const auto id : std::exchange(touched, {})) {
       if (auto* const client = find(id)) settle(*client);
     }
@@ -200,6 +202,31 @@ struct RespServer::Inside {
     if (can_read_values() || service.subscriptions.has_messages() || bytes_held() > told_bytes)
       next_turn.signal();
     closed.clear();
+  }
+
+  // False: the receiver has much left to read.
+  bool invalidate(node::ClientId id, const Tracking::Invalidation& invalidation) {
+    const auto& options = *service.tracking.options_of(id);
+    const bool is_redirected = options.redirect.value != 0;
+    auto* const target = is_redirected ? find(options.redirect.value) : nullptr;
+    auto& client = target != nullptr ? *target : *find(id.value);
+    const auto& session = client.connection.session();
+    const bool takes_messages =
+        session.protocol == Protocol::resp3 || (target != nullptr && session.subscriptions > 0);
+    if (!takes_messages || client.is_finishing) return true;
+    client.connection.set_undelivered(client.queued_bytes());
+    if (client.connection.holds_up_messages()) return false;
+    if (is_redirected && target == nullptr) {
+      Reply notice{session.protocol};
+      notice.push(2);
+      notice.bulk("tracking-redir-broken");
+      notice.count(options.redirect.value);
+      client.connection.push(notice.view());
+    } else {
+      client.connection.push(invalidation.encode(session.protocol, options));
+    }
+    touch(client);
+    return true;
   }
 
   void settle(Client& client) {
@@ -311,7 +338,8 @@ struct RespServer::Inside {
       gone.push_back({id});
       next_turn.signal();
     }
-    if (found->second->connection.session().subscriptions > 0) next_turn.signal();
+    if (connection.session().subscriptions > 0 || service.tracking.options_of({id}) != nullptr)
+      next_turn.signal();
     found->second->stream->close();
     closed.push_back(std::move(found->second->stream));
     at_turn_end.request();
@@ -464,7 +492,7 @@ RespServer::~RespServer() = default;
 core::Result<void> RespServer::listen_on(const net::SocketAddress& address,
                                          std::optional<Encryption> encryption) {
   auto listener = net::Listener::on_tcp(inside_->loop, address, stream_limits,
-                                        inside_->acceptor(Via::tcp, address.to_text(), encryption));
+                                        inside_->acceptor(Via::tcp, {}, encryption));
   if (!listener) return std::unexpected(listener.error());
   auto& tcp_port = inside_->service.settings.tcp_port;
   if (tcp_port == 0) tcp_port = (*listener)->address().port();
@@ -524,6 +552,7 @@ void RespServer::on_published(const node::Published& message) {
 
 void RespServer::on_keys_changed(const node::KeysChanged& changed) {
   inside_->service.key_events.on_changed(changed);
+  inside_->service.tracking.on_changed(changed);
   inside_->at_turn_end.request();
 }
 
@@ -544,6 +573,7 @@ bool RespServer::is_drained() const {
 }
 
 const ClientStatistics& RespServer::statistics() const { return inside_->service.clients; }
+bool RespServer::has_caching_clients() const { return inside_->service.tracking.clients() > 0; }
 std::size_t RespServer::clients() const { return inside_->clients.size(); }
 std::size_t RespServer::buffered_bytes() const { return inside_->service.buffered_bytes; }
 

@@ -59,6 +59,8 @@ class RespServer {
   bool is_drained() const;
 
   const ClientStatistics& statistics() const;
+  // Such a client would miss its own write if the reply came before the invalidation.
+  bool has_caching_clients() const;
   std::size_t clients() const;
   std::size_t buffered_bytes() const;
 

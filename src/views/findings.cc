@@ -460,6 +460,16 @@ HealthFinding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
       "voters trust HASH"};
 }
 
+// Some libraries hide the error, so the application may fail in silence.
+HealthFinding unsupported_commands(const Named& commands) {
+  std::string list;
+  for (const auto& [name, count] : commands)
+    list += (list.empty() ? "" : ", ") + name + " (" + plural(count, "time", "times") + ")";
+  return {"commands", Level::warning, "refused as unsupported in the last hour: " + list,
+          "starling redis COMMAND says why; to clear this list and the statistics of clients: "
+          "starling redis CONFIG RESETSTAT"};
+}
+
 HealthFinding identity(const Measurements& from) {
   const auto& status = from.node;
   if (from.daemon.is_restored) {
@@ -547,6 +557,8 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   }
   if (const auto& anchors = from.daemon.anchors; anchors && !anchors->problem.empty())
     findings.push_back({"anchors", Level::warning, anchors->problem, anchors->advice});
+  if (!from.daemon.unsupported.empty())
+    findings.push_back(unsupported_commands(from.daemon.unsupported));
   if (from.daemon.voters) findings.push_back(voters(*from.daemon.voters, facts));
   if (auto pairs = pairs_finding(status)) findings.push_back(*std::move(pairs));
   if (const auto lost = lost_points(status.history).size(); lost > 0) {

@@ -60,7 +60,8 @@ struct Daemon {
   std::uint64_t connections = 0;
   std::uint64_t commands = 0;
   Traffic client_bytes;
-  Named rejected;  // Commands, connections and messages, by reason.
+  Named rejected;     // Commands, connections and messages, by reason.
+  Named unsupported;  // Commands that this node does not have, and has refused in the last hour.
   std::uint64_t http_refused = 0;
   // When the certificate shown to clients expires; none if there is no certificate.
   std::optional<core::WallTime> certificate_ends;

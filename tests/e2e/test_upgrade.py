@@ -113,7 +113,7 @@ def fill_across_releases(folder, former_programs):
         for giver, taker, cluster.bin_folder in (old, new, Cluster(folder).bin_folder), (new, last, pathlib.Path(former_programs)):
             with checks.case(f"an empty node of {taker.start().wait_ready().status()['version']} is filled by one of {giver.status()['version']}"):
                 taker.cli("join", giver.invitation(), check=True, timeout=300)
-                cluster.wait_equal([giver, taker], timeout=300)
+                cluster.wait_equal([giver.name, taker.name], timeout=300)
                 equal((taker.redis("DBSIZE"), contents(taker.redis_port, 1)), (30_000, TYPED_CONTENTS))
                 giver.stop()
     finally:

@@ -28,7 +28,8 @@ NEVER_QUEUED = ("quit", "reset")  # They run at once after MULTI, as in Redis.
 GROUPS = {"string": "Strings and counters", "generic": "Keys", "hash": "Hashes", "set": "Sets", "sorted-set": "Sorted sets",
           "geo": "Geospatial indexes", "transactions": "Transactions", "scripting": "Scripts", "pubsub": "Publish and subscribe",
           "connection": "Connection", "server": "Server", "list": "Lists", "stream": "Streams", "bitmap": "Bitmaps",
-          "hyperloglog": "HyperLogLogs", "cluster": "Redis Cluster", "starling": "Commands of Starling"}
+          "hyperloglog": "HyperLogLogs", "cluster": "Redis Cluster", "sentinel": "Redis Sentinel",
+          "starling": "Commands of Starling"}
 
 COMMANDS = """\
 Every command of Redis 8.0, without those of modules. A command **works** as in Redis, works but **differs** in the way that
@@ -51,7 +52,8 @@ its row says, or is **refused** with an error. Try one with `starling redis COMM
 - A node refuses writes while its clock is wrong, its disk is almost full, or a rule of the fleet forbids them.
 - Fields and members come in the byte order of their names, not in the order of insertion or of numbers.
 - An expiry must lie before the year 10889.
-- Inline commands other than `PING` work only on the unix socket.
+- Over TCP, an inline command ends the connection if it is unknown, has the wrong number of arguments, or has control bytes.
+- The commands of Sentinel and Cluster exist only [with their settings](../applications/clients.md#sentinel-cluster-and-health-checks).
 """
 SETTINGS = """\
 `starlingd` reads its settings from the file given with `--config`, from the environment, and from flags. Flags override the
@@ -193,7 +195,7 @@ def pages():
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         with redis_server(pathlib.Path(folder, "redis")) as (port, _), Connection(port) as redis:
             theirs = commands_of(redis.command)
-        with Cluster(pathlib.Path(folder, "c"), 1) as cluster:
+        with Cluster(pathlib.Path(folder, "c"), 1, {"resp.answer_cluster": True}) as cluster:
             return {FOLDER / "commands.md": commands_page(cluster.nodes[0], theirs),
                     FOLDER / "cli.md": cli_page(cluster.binary("starling")),
                     FOLDER / "settings.md": settings_page(cluster.binary("starlingd")),

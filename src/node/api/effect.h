@@ -101,11 +101,17 @@ struct KeysChanged {
     types::Type type = types::Type::string;  // Of the elements or shares that have changed.
   };
   std::vector<Change> changes;
+  // Every key that may read differently, also where Redis would have no event. See Listen.
+  struct Touched {
+    core::Bytes key;           // Encoded.
+    core::Hlc written_here{};  // The stamp of the change; zero unless this node has made it.
+  };
+  std::vector<Touched> touched{};
   // Other keys may read differently, too: the rules for conflicts have changed, or too many keys
   // have expired.
   bool has_more = false;
 
-  bool is_empty() const { return changes.empty() && !has_more; }
+  bool is_empty() const { return changes.empty() && touched.empty() && !has_more; }
 };
 
 // An answer to an application: call `answer` with it. Answers may come in another order than the

@@ -169,6 +169,7 @@ struct Publish {
 struct Listen {
   bool to_publications = false;  // See Published.
   bool to_changes = false;       // See KeysChanged.
+  bool to_touched = false;       // See KeysChanged::touched.
   friend bool operator==(const Listen&, const Listen&) = default;
 };
 

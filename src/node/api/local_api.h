@@ -53,6 +53,8 @@ struct Answer {
   // The newest stamp of the call; zero: it wrote nothing. A write that waits for a second host
   // and has changed nothing has the newest stamp of this process.
   core::Hlc written{};
+  // All stamps of this node above this one, up to `written`, are of the call. None: unknown.
+  std::optional<core::Hlc> written_after{};
 };
 // The body of a call has run, and the caller holds the answer. The caller may send it only when the
 // records that the body read or wrote are safe: see AnswersDue.
@@ -136,7 +138,23 @@ struct ReplyTo {
 using replica::Collection;
 using replica::KeyState;
 
+class KeyListings;
 class RecordAccess;
+
+// The first keys of a range that match a pattern.
+struct KeyQuery {
+  core::Range range;  // Not empty.
+  core::Bytes pattern;
+  // It runs beside writes, so it must be quick. In doubt it returns true.
+  bool (*may_match)(core::BytesView pattern, core::BytesView key);
+  std::size_t count;  // About this many; at least 1.
+};
+struct KeyPage {
+  // In order. Every matching key that exists is among them, but so may be any other key.
+  std::vector<core::Bytes> keys{};
+  core::Bytes end{};          // Of the part of the range that the page covers.
+  bool has_too_many = false;  // The call has listed more than it may, and the page is empty.
+};
 
 // The result of one part of a call that is too large for one run: see node/calls/split_call.h.
 struct CallPart {
@@ -206,6 +224,10 @@ class RecordAccess {
   // Valid until the body ends. The key is in one of the databases.
   virtual Collection& collection(core::BytesView key) = 0;
 
+  // ---- ranges of keys
+  // None, and lacks_records() is true: the keys must be listed first.
+  virtual std::optional<KeyPage> list_keys(const KeyQuery& query) = 0;
+
   // ---- the call as a whole
   // Returns why a change would be refused now; none if it would be accepted. Meant for calls with
   // `asks_first`. `needs_room`: as in CallTerms.
@@ -267,6 +289,7 @@ struct LocalCall : CallTerms {
   bool takes_ran = false;
 
   std::shared_ptr<replica::HeldRuns> held{};  // Cached ranges, kept while the call waits.
+  std::weak_ptr<KeyListings> listings{};      // A part of `held`.
   std::uint64_t work_dropped = 0;             // The work of its runs that lacked records.
   bool is_part = false;                       // It is one part of a split call.
 };
@@ -289,6 +312,7 @@ struct LocalScan {
   // Scanned::cursor of an earlier answer of any node: the range begins there. If that boundary has
   // gone since, the range begins as given: keys may then be listed again, but none is left out.
   std::uint64_t cursor = 0;
+  bool is_of_node = false;  // The node scans for a call, and takes the answer without an effect.
 };
 
 // Compares two nodes, read-only. Answered by diff::Page; the last page has the summary.

@@ -5,6 +5,7 @@
 
 #include "core/assert.h"
 #include "core/siblings.h"
+#include "node/calls/key_listings.h"
 
 namespace starling::node {
 namespace {
@@ -23,6 +24,7 @@ void CallAccess::begin(const LocalCall& call, std::size_t added_bytes_max) {
   call_ = &call;
   is_dropped_ = is_postponed_ = is_locked_out_ = false;
   runs_once_.reset();
+  unlisted_.reset();
   added_.clear();
   added_bytes_ = 0;
   added_bytes_max_ = added_bytes_max;
@@ -65,6 +67,22 @@ bool CallAccess::add_key(core::BytesView key) {
 }
 
 // ---- reading ------------------------------------------------------------------------------------
+
+std::optional<KeyPage> CallAccess::list_keys(const KeyQuery& query) {
+  const auto listings = call_->listings.lock();
+  auto page = listings ? listings->page(query) : std::nullopt;
+  if (!page) {
+    // A run that lacks records may have gone astray, and ask for anything.
+    if (!lacks_records()) unlisted_ = query;
+    transaction_.lack_listing();
+    return std::nullopt;
+  }
+  auto& keys = page->keys;
+  transaction_.add_used_keys({query.range.begin, page->end}, keys);
+  std::ranges::sort(keys);
+  keys.erase(std::ranges::unique(keys).begin(), keys.end());
+  return page;
+}
 
 const core::Record* CallAccess::base_of(core::BytesView key, Want want) {
   check_lock(key);

@@ -35,6 +35,8 @@ class CallAccess final : public RecordAccess {
   bool is_locked_out() const { return is_locked_out_; }
   bool has_plan() const { return plan_.has_value(); }
   SplitPlan take_plan() { return *std::exchange(plan_, std::nullopt); }
+  // The listing that the last run has lacked.
+  std::optional<KeyQuery> take_unlisted() { return std::exchange(unlisted_, std::nullopt); }
 
   bool add_key(core::BytesView key) override;
   bool lacks_records() const override { return transaction_.lacks_records(); }
@@ -59,6 +61,8 @@ class CallAccess final : public RecordAccess {
     check_lock(key);
     return transaction_.collection(key);
   }
+
+  std::optional<KeyPage> list_keys(const KeyQuery& query) override;
 
   std::optional<Refused> refusal(bool needs_room) const override;
   void drop() override { is_dropped_ = true; }
@@ -92,6 +96,7 @@ class CallAccess final : public RecordAccess {
   bool is_postponed_ = false;
   bool is_locked_out_ = false;
   std::optional<SplitPlan> plan_;
+  std::optional<KeyQuery> unlisted_;
   mutable std::optional<bool> runs_once_;
   std::vector<core::Bytes> added_;  // Keys with values that the call has not named.
   std::size_t added_bytes_ = 0;

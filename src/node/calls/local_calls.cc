@@ -138,6 +138,7 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, std::size_t value_byte
   if (must_wait || access_.is_dropped()) {
     transaction.drop();
   } else {
+    answer.written_after = replica_.writer.last_stamp();
     answer.written = commit(call);
   }
   return must_wait ? Outcome::must_wait : Outcome::has_run;
@@ -241,8 +242,13 @@ void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
   }
   auto held = call.held;
   // While it waits for other calls, it keeps no more than its client has been charged with.
-  const bool has_room =
-      added_bytes + found_bytes + lacks.ranges_bytes <= unasked_bytes_max || loader.take_room(held);
+  const bool is_small = added_bytes + found_bytes + lacks.ranges_bytes <= unasked_bytes_max;
+  auto unlisted = access_.take_unlisted();
+  const bool has_room = (is_small && !unlisted) || loader.take_room(held);
+  if (has_room && unlisted) {
+    begin_listing(call, *std::move(unlisted));
+    return list_keys(suspend(std::move(call)));
+  }
   if (!has_room || lacks.count) {
     call.keys.resize(known_keys);
     std::erase_if(call.keys, is_added);
@@ -312,8 +318,10 @@ bool LocalCalls::may_read(const LocalCall& call, std::size_t bytes) const {
 void LocalCalls::read_values(LocalCall call, std::size_t bytes) {
   // A released call may still hold the memory that the others wait for.
   const bool is_next = for_values_.empty() || value_bytes_ == 0;  // See on_time().
+  // A call would lose its listings in the queue, and its place in the queue while it lists again.
+  const bool skips_queue = is_released(call) || !call.listings.expired();
   const bool may_go_on =
-      is_released(call) ? !call.may_hold || call.may_hold(bytes) : is_next && may_read(call, bytes);
+      skips_queue ? !call.may_hold || call.may_hold(bytes) : is_next && may_read(call, bytes);
   if (may_go_on) return run_when_readable(std::move(call), bytes);
   call.must_wait = true;
   call.held.reset();  // Other calls may need that memory first.

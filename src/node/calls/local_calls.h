@@ -74,6 +74,10 @@ class LocalCalls {
   void list_siblings(Scan scan);
   void list_bases(Scan scan);
   Scanned result_of(Scan scan, ports::Listing bases) const;
+  // Requires that the call has the room of the range loader, so only one call has listings.
+  void begin_listing(LocalCall& call, KeyQuery query);
+  // Runs the suspended call again when its last listing is long enough.
+  void list_keys(std::uint64_t suspended);
 
   Outcome run_at_once(LocalCall& call, Ran& ran);
   // Schedules AnswersDue for a call that has run in this turn. Returns the number for Ran::turn.

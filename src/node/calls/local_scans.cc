@@ -2,9 +2,12 @@
 // elements.
 
 #include <algorithm>
+#include <memory>
 #include <utility>
+#include <variant>
 
 #include "core/limits.h"
+#include "node/calls/key_listings.h"
 #include "node/calls/local_calls.h"
 #include "node/limits.h"
 
@@ -107,7 +110,10 @@ void LocalCalls::list_bases(Scan scan) {
                     scans_paused_.pop_front();
                   }
                   auto answer = scan.call.reply_to.answer;
-                  out_.at_once(Reply{answer, result_of(std::move(scan), std::move(listing))});
+                  const bool is_of_node = scan.call.is_of_node;
+                  auto scanned = result_of(std::move(scan), std::move(listing));
+                  is_of_node ? answer(std::move(scanned))
+                             : out_.at_once(Reply{answer, std::move(scanned)});
                 });
 }
 
@@ -143,6 +149,36 @@ Scanned LocalCalls::result_of(Scan scan, ports::Listing bases) const {
     scanned.cursor = index.cursor_of(end);
   }
   return scanned;
+}
+
+void LocalCalls::begin_listing(LocalCall& call, KeyQuery query) {
+  auto listings = call.listings.lock();
+  if (!listings) {
+    call.listings = listings = std::make_shared<KeyListings>();
+    call.held->parts.push_back(listings);
+    storage_.records.watch_keys([weak = call.listings](core::BytesView key) {
+      const auto watching = weak.lock();
+      if (watching) watching->on_written(key);
+      return watching != nullptr;
+    });
+  }
+  listings->begin(std::move(query));
+}
+
+void LocalCalls::list_keys(std::uint64_t suspended) {
+  auto rest = suspended_.at(suspended).listings.lock()->rest();
+  if (rest.is_empty()) return run_when_readable(*wake(suspended));
+  const auto on_scanned = [this, suspended](LocalReply reply) {
+    const auto call = suspended_.find(suspended);
+    if (call == suspended_.end()) return;  // The client has left.
+    call->second.listings.lock()->on_scanned(std::get<Scanned>(std::move(reply)));
+    list_keys(suspended);
+  };
+  ++scans_;
+  begin_scan({.reply_to = {.answer = on_scanned},
+              .range = std::move(rest),
+              .records = core::limits::scan_records_max,
+              .is_of_node = true});
 }
 
 }

@@ -8,7 +8,22 @@
 
 namespace starling::node {
 
+void KeyChanges::touch(core::BytesView record, core::Hlc written_here) {
+  if (!wanted_.to_touched) return;
+  const auto key = core::key_for_users(record);
+  if (core::space_of(key) < core::databases)
+    changed_.touched.push_back({core::Bytes{key}, written_here});
+}
+
 void KeyChanges::on_changed(const ports::Change& change) {
+  if (!change.is_write()) {
+    // A node that is behind drops live records, or sets them aside, without any write.
+    const bool was_live = change.before->is_live(replica_.written_since_ms());
+    if (was_live && !change.after.stamp.origin) touch(change.key);
+    return;
+  }
+  touch(change.key, change.is_ours ? change.after.made().hlc : core::Hlc{});
+  if (!wanted_.to_changes) return;
   const core::Bytes key{change.key};
   const auto& before = change.before;
   const auto& after = change.after;
@@ -150,6 +165,8 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
 }
 
 void KeyChanges::on_expired(const core::Bytes& key) {
+  touch(key);
+  if (!wanted_.to_changes) return;
   if (core::is_element(key)) {
     const core::Bytes base{core::key_for_users(key)};
     return storage_.when_readable({base, core::metadata_key(base)}, ports::Want::heads, key.size(),

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "node/api/effect.h"
+#include "node/api/event.h"
 #include "replica/replica.h"
 
 namespace starling::node {
@@ -19,7 +20,8 @@ class KeyChanges {
   KeyChanges(replica::Replica& replica, replica::Clock& clock)
       : replica_{replica}, storage_{replica.storage}, clock_{clock} {}
 
-  // The store has this change of a record.
+  void listen(const Listen& wanted) { wanted_ = wanted; }
+  // The store has this write or removal of a record.
   void on_changed(const ports::Change& change);
   void on_expired(const core::Bytes& key);
   // Any key may read differently now.
@@ -31,6 +33,7 @@ class KeyChanges {
  private:
   using How = KeysChanged::How;
 
+  void touch(core::BytesView record, core::Hlc written_here = {});
   void on_string(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                  const core::RecordHead& after);
   void on_base_tombstone(const ports::Change& change);
@@ -49,6 +52,7 @@ class KeyChanges {
   replica::Replica& replica_;
   replica::Storage& storage_;
   replica::Clock& clock_;
+  Listen wanted_;
   KeysChanged changed_;
   std::set<core::Bytes> shrunk_;    // Keys that have lost an element, which may have been the last.
   std::set<core::Bytes> replaced_;  // Keys whose replacement came later than its elements.

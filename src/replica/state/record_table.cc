@@ -405,6 +405,7 @@ void RecordTable::change(Entry& entry, core::Record&& after, bool is_ours) {
   auto& [presence, record, bytes_left_out] = entry.stored;
   const bool is_new = presence == ports::Presence::absent;
   if (is_new && core::space_of(key) == core::siblings) siblings_.add(key);
+  if (key_watch_ && !key_watch_(core::key_for_users(key))) key_watch_ = nullptr;
   if (!missing_.empty()) missing_.erase(key);
   if (entry.use.batch == open_batch_) {
     STARLING_ASSERT(changed_[entry.use.place] == &entry);

@@ -141,6 +141,10 @@ class RecordTable {
   // Ends the watch, and puts the listing into the cache.
   RangeCache::Runs fill_range(std::list<RangeWatch>::iterator watch, const ports::Listing& listing);
 
+  // Reports the base record of each key that is written from now on, until `watch` returns false.
+  // It replaces the former watch.
+  void watch_keys(std::function<bool(core::BytesView)> watch) { key_watch_ = std::move(watch); }
+
   // Returns the changes of the turn. The index takes them over in on_written(batch).
   ports::Batch take_batch(std::uint64_t batch);
   // Takes at most `changes_max` changes into the index. False: call it again for the others.
@@ -238,6 +242,7 @@ class RecordTable {
   RangeCache ranges_;
   std::size_t ranges_bytes_max_ = 0;
   std::list<RangeWatch> range_watches_;
+  std::function<bool(core::BytesView)> key_watch_;
   std::uint64_t bytes_written_ = 0;
   core::BySpace live_;           // Those of database 0 are not counted, see live_records().
   core::BySpace live_moving_{};  // The amounts that the waiting changes will add.

@@ -219,6 +219,17 @@ Collection& Transaction::collection(core::BytesView base) {
   return *collections_.insert(std::move(node)).position->second;
 }
 
+void Transaction::add_used_keys(const core::Range& range, std::vector<core::Bytes>& keys) {
+  const auto add = [&](const auto& sorted) {
+    for (auto at = sorted.lower_bound(range.begin); at != sorted.end() && at->first < range.end;
+         ++at) {
+      keys.emplace_back(at->first);
+    }
+  };
+  add(slots_by_key());
+  add(collections_);
+}
+
 // ---- ranges -------------------------------------------------------------------------------------
 
 // The run with the first rows of `rest`. Null: it is lacking.

@@ -116,6 +116,10 @@ class Transaction {
   }
   // Marks the key as lacking. This run will be dropped, and the next one waits for the key.
   void lack(core::BytesView key);
+  // The same for a listing of keys, which the caller makes.
+  void lack_listing() { has_lacks_ = true; }
+  // Appends the base records in `range` whose keys the run may have changed.
+  void add_used_keys(const core::Range& range, std::vector<core::Bytes>& keys);
 
   // ---- changing ---------------------------------------------------------------------------------
   // A new stamp of this node.

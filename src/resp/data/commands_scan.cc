@@ -264,30 +264,111 @@ bool parse_scan_option(const Arguments& words, std::size_t at, ScanOptions& opti
   return false;
 }
 
-}
-
-std::unique_ptr<Operation> scan(Caller caller, Request& request, Reply& reply) {
+// None: an error has been written.
+std::optional<ScanOptions> parse_scan(const Request& request, const Cursors& cursors,
+                                      Reply& reply) {
   const auto& words = request.arguments;
   const auto cursor = parse_unsigned(words[1]);
+  if (!cursor || words.size() % 2 != 0) {
+    reply.error(cursor ? texts::syntax : texts::invalid_cursor);
+    return std::nullopt;
+  }
   ScanOptions options;
-  if (!cursor) return refuse(reply, texts::invalid_cursor);
   for (std::size_t at = 2; at < words.size(); at += 2) {
-    if (at + 1 == words.size()) return refuse(reply, texts::syntax);
-    if (!parse_scan_option(words, at, options, reply)) return nullptr;
+    if (!parse_scan_option(words, at, options, reply)) return std::nullopt;
   }
   options.range = core::range_of_prefix(literal_prefix(options.pattern), request.database);
-  if (const auto rest = caller.service.cursors.find(*cursor)) {
+  if (const auto rest = cursors.find(*cursor)) {
     options.range.begin = std::clamp(rest->begin, options.range.begin, options.range.end);
   } else {
     options.cursor = *cursor;
   }
-  if (options.type == types::Type::none) {  // No key has the type that TYPE names.
+  return options;
+}
+
+// ---- in scripts ---------------------------------------------------------------------------------
+
+bool may_match(core::BytesView pattern, core::BytesView key) {
+  auto steps = limits::match_steps_free + 4 * key.size();
+  return matches_glob_within(pattern, core::decode_key(key).value_or(""), steps).value_or(true);
+}
+
+// Adds the next page to `found`, and moves the range behind it. False: the command cannot go on.
+bool take_key_page(DataCall& call, ScanOptions& options, std::vector<core::Bytes>& found) {
+  constexpr std::size_t count_least = 100;  // Each page takes a place among the cursors.
+  auto page = call.records.list_keys(
+      {options.range, options.pattern, may_match, std::max(options.count, count_least)});
+  if (!page) return false;
+  if (page->has_too_many) {
+    call.is_stopped = true;
+    call.reply.error(
+        "ERR the script lists too many keys, and has changed nothing; let the client call SCAN, or "
+        "make one step of SCAN in each script");
+    return false;
+  }
+  for (auto& key : page->keys) found.push_back(std::move(key));
+  options.range.begin = std::move(page->end);
+  return true;
+}
+
+// A run that lacks records takes each match for a key, so that the script finds what else it needs.
+void reply_existing(DataCall& call, const ScanOptions& options,
+                    const std::vector<core::Bytes>& found) {
+  std::vector<core::Bytes> names;
+  for (const auto& key : found) {
+    auto name = core::decode_key(key).value_or("");
+    std::size_t steps_left = SIZE_MAX;
+    const bool matches = matches_glob_within(options.pattern, name, steps_left) == true;
+    const auto steps = SIZE_MAX - steps_left + limits::match_steps_free + key.size();
+    if (!call.records.spend(steps / limits::match_steps_per_work)) break;
+    if (!matches) continue;
+    const auto type = call.records.describe(key).type;
+    const bool is_wanted = type != types::Type::none && type == options.type.value_or(type);
+    if (is_wanted || call.records.lacks_records()) names.push_back(std::move(name));
+  }
+  call.reply.array(names.size());
+  for (const auto& name : names) call.reply.bulk(name);
+}
+
+void keys_in_script(DataCall& call) {
+  const auto& pattern = call.argument(1);
+  if (pattern.size() > limits::pattern_bytes_max) return call.reply.error(texts::pattern_too_long);
+  ScanOptions options{
+      .range = core::range_of_prefix(literal_prefix(pattern), call.request.database),
+      .pattern = pattern,
+      .count = core::limits::call_records_max,
+      .type = {}};
+  std::vector<core::Bytes> found;
+  while (!options.range.is_empty()) {
+    if (!take_key_page(call, options, found)) return;
+  }
+  reply_existing(call, options, found);
+}
+
+}
+
+void scan_in_script(DataCall& call) {
+  if (call.request.command->name == "keys") return keys_in_script(call);
+  auto options = parse_scan(call.request, call.service.cursors, call.reply);
+  if (!options) return;
+  const auto& rest = options->range;
+  std::vector<core::Bytes> found;
+  if (!rest.is_empty() && !take_key_page(call, *options, found)) return;
+  call.reply.array(2);
+  call.reply.bulk(std::to_string(rest.is_empty() ? 0 : call.service.cursors.remember(rest)));
+  reply_existing(call, *options, found);
+}
+
+std::unique_ptr<Operation> scan(Caller caller, Request& request, Reply& reply) {
+  auto options = parse_scan(request, caller.service.cursors, reply);
+  if (!options) return nullptr;
+  if (options->type == types::Type::none) {  // No key has the type that TYPE names.
     reply.array(2);
     reply.bulk("0");
     reply.array(0);
     return nullptr;
   }
-  return std::make_unique<ScanOperation>(caller, std::move(options));
+  return std::make_unique<ScanOperation>(caller, *std::move(options));
 }
 
 std::unique_ptr<Operation> keys(Caller caller, Request& request, Reply& reply) {

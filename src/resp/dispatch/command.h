@@ -143,6 +143,8 @@ enum Flag : std::uint32_t {
   flag_listens = 1 << 17,    // Also works on a connection of RESP2 that has subscribed.
   flag_elements = 1 << 18,   // Uses elements or shares, so it may run again.
   flag_copies = 1 << 19,     // Replaces a key by a copy of another one.
+  flag_sentinel = 1 << 20,   // Exists only with the setting sentinel_name.
+  flag_cluster = 1 << 21,    // Exists only with the setting answer_cluster.
 };
 
 // Which arguments are keys, in the form that COMMAND reports: a negative `last` counts from the
@@ -168,6 +170,10 @@ struct Command {
   bool has(Flag flag) const { return (flags & flag) != 0; }
   // Refused while the disk is full.
   bool needs_room() const { return has(flag_denyoom) || has(flag_rewrites); }
+  bool exists_with(const RespSettings& settings) const {
+    return has(flag_sentinel) ? !settings.sentinel_name.empty()
+                              : !has(flag_cluster) || settings.answers_cluster;
+  }
   bool is_subcommand() const { return name.find('|') != std::string_view::npos; }
   bool takes(std::size_t arguments) const {
     return arity >= 0 ? arguments == static_cast<std::size_t>(arity)

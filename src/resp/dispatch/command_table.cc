@@ -25,7 +25,8 @@ std::vector<Command> make_table() {
         commands::counter_rows,       commands::hash_rows,       commands::field_expiry_rows,
         commands::set_rows,           commands::sorted_set_rows, commands::range_rows,
         commands::combine_rows,       commands::random_rows,     commands::element_scan_rows,
-        commands::copy_rows,          commands::geo_rows}) {
+        commands::copy_rows,          commands::geo_rows,        commands::tracking_rows,
+        commands::topology_rows}) {
     std::ranges::copy(rows(), std::back_inserter(all));
   }
   // The subcommands of one container may come from several files.
@@ -72,7 +73,7 @@ std::span<const Command> command_table() {
 }
 
 const Command* find_command(core::BytesView name) {
-  std::array<char, 32> lower;  // Longer than the name of any command.
+  std::array<char, 40> lower;  // Longer than the name of any command.
   if (name.size() > lower.size()) return nullptr;
   std::ranges::transform(name, lower.begin(), core::to_lower);
   const auto found = directory().find(std::string_view{lower.data(), name.size()});

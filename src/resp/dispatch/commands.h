@@ -13,12 +13,15 @@ using Group = Rows();
 Group connection_rows, client_rows, string_rows, key_rows, scan_rows, transaction_rows, pubsub_rows,
     script_rows, server_rows, introspection_rows, starling_rows, membership_rows, why_rows,
     conflicts_rows, rescue_rows, past_rows, points_rows, anchors_rows, verify_rows, max_ttl_rows,
-    votes_rows;
+    votes_rows, tracking_rows, topology_rows;
 Group counter_rows, hash_rows, field_expiry_rows, set_rows, sorted_set_rows, range_rows,
     combine_rows, random_rows, element_scan_rows, copy_rows, geo_rows;
 
 // The handler of every subcommand HELP.
 void container_help(Caller caller, const Request& request, Reply& reply);
+void always_ok(Caller caller, const Request& request, Reply& reply);
+// SCAN and KEYS within one run of a script. The reply may be empty if records are lacking.
+void scan_in_script(DataCall& call);
 
 // Frequent flags and positions of keys.
 inline constexpr unsigned flags_reads = flag_readonly | flag_fast;

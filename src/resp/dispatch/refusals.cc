@@ -1,7 +1,10 @@
 #include "resp/dispatch/refusals.h"
 
 #include <algorithm>
+#include <chrono>
 #include <string_view>
+
+#include "resp/limits.h"
 
 namespace starling::resp {
 namespace {
@@ -9,6 +12,14 @@ namespace {
 // A Redis server without cluster mode answers them with an error. valkey-cli sends READONLY and
 // accepts only that exact text.
 constexpr std::string_view cluster_commands = " asking cluster readonly readwrite ";
+
+// Libraries and tools send these to learn what the server is, and expect that it may refuse.
+constexpr std::string_view probes = " sentinel client|capa client|maint_notifications ";
+
+// Other commands of Redis that applications may send, and the prefixes of popular modules.
+constexpr std::string_view unimplemented =
+    " bitfield_ro debug lcs replconf sort sort_ro waitaof xackdel xdelex xsetid"
+    " bf. cf. cl. cms. ft. json. tdigest. topk. ts. ";
 
 // The commands of lists, streams, bitmaps and HyperLogLogs.
 constexpr std::string_view other_types =
@@ -27,12 +38,11 @@ struct Alternative {
 constexpr Alternative alternatives[] = {
     {" bgrewriteaof bgsave lastsave save ",
      "every write is on disk already; for a copy of the store use STARLING BACKUP DIRECTORY"},
-    {" failover psync replicaof role slaveof sync ",
+    {" failover psync replicaof slaveof sync ",
      "there is no primary; to join a cluster, use STARLING INVITE there and STARLING JOIN here"},
     {" config|rewrite ", "settings are read from starling.toml when the node starts"},
     {" memory|doctor memory|malloc-stats memory|stats ", "use INFO memory"},
     {" shutdown ", "stop the service, for instance with systemctl stop starlingd"},
-    {" monitor ", "use INFO commandstats and CLIENT LIST"},
     {" fcall fcall_ro function|delete function|dump function|load function|restore function|stats ",
      "functions are not kept; send scripts with EVAL or SCRIPT LOAD"},
     {" acl ", "there is one user; set its password with [resp] password_file"},
@@ -65,6 +75,39 @@ std::optional<std::string> why_unsupported(core::BytesView name) {
       return "ERR '" + lower + "' is not supported: " + std::string{text};
   }
   return std::nullopt;
+}
+
+void UnsupportedCommands::note(core::BytesView command, core::Instant now) {
+  std::string name{command.substr(0, 32)};
+  std::ranges::transform(name, name.begin(), core::to_lower);
+  if (is_among(cluster_commands, name) || is_among(probes, name)) return;
+  // Any other word may be a password that was typed in the wrong place.
+  const auto dot = name.find('.');
+  const bool is_known = name.contains('|') || why_unsupported(name) ||
+                        is_among(unimplemented, dot == name.npos ? name : name.substr(0, dot + 1));
+  if (!is_known || name.find_first_not_of("abcdefghijklmnopqrstuvwxyz._-|") != name.npos)
+    name = "unknown commands";
+  std::ranges::replace(name, '|', ' ');
+  std::erase_if(by_name_, [&](const auto& one) { return one.second.is_old(now); });
+  if (by_name_.size() == limits::unsupported_names_max && !by_name_.contains(name)) {
+    const auto last_at = [](const auto& one) { return one.second.last_at; };
+    by_name_.erase(std::ranges::min_element(by_name_, {}, last_at));
+  }
+  auto& seen = by_name_[name];
+  ++seen.count;
+  seen.last_at = now;
+}
+
+views::Named UnsupportedCommands::recent(core::Instant now) const {
+  views::Named commands;
+  for (const auto& [name, seen] : by_name_) {
+    if (!seen.is_old(now)) commands.emplace_back(name, seen.count);
+  }
+  return commands;
+}
+
+bool UnsupportedCommands::Seen::is_old(core::Instant now) const {
+  return now - last_at > std::chrono::hours{1};
 }
 
 }

@@ -2,14 +2,36 @@
 // Error texts for commands of Redis that Starling does not support. They give the reason, or name
 // what to use instead.
 
+#include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
 #include "core/bytes.h"
+#include "core/time.h"
+#include "views/measurements.h"
 
 namespace starling::resp {
 
 // The error text for a command name, ignoring case; none when there is no specific reason.
 std::optional<std::string> why_unsupported(core::BytesView name);
+
+// The commands that clients have sent in vain, for `starling doctor`.
+class UnsupportedCommands {
+ public:
+  // `command`: a name, or "container|subcommand".
+  void note(core::BytesView command, core::Instant now);
+  // Those of the last hour. A count begins again after an hour without that command.
+  views::Named recent(core::Instant now) const;
+
+ private:
+  struct Seen {
+    std::uint64_t count = 0;
+    core::Instant last_at{};
+
+    bool is_old(core::Instant now) const;
+  };
+  std::map<std::string, Seen> by_name_;
+};
 
 }

@@ -162,6 +162,11 @@ bool run(Request& request, node::RecordAccess& records, Service& service, Reply&
          const core::Bytes* key, PartRoom* room) {
   const auto before = reply.size();
   const auto messages = service.subscriptions.held();
+  if (request.tracked_for.value != 0 && request.command->has(flag_readonly)) {
+    for_each_key(*request.command, request.arguments, [&](std::size_t index) {
+      service.tracking.on_read(request.tracked_for, request.arguments[index]);
+    });
+  }
   DataCall call{records, request, reply, service, key, room};
   const bool has_rows = request.command->has(flag_elements);
   const auto rows = has_rows ? records.rows_used() : 0;

@@ -22,10 +22,19 @@ Service::~Service() = default;
 
 void Service::report_interest() {
   const node::Listen wanted{.to_publications = !subscriptions.is_empty(),
-                            .to_changes = key_events.is_on()};
+                            .to_changes = key_events.is_on(),
+                            .to_touched = tracking.clients() > 0};
   if (wanted == told_) return;
   told_ = wanted;
   world.submit(wanted);
+}
+
+void Service::note_unsupported(const Arguments& arguments) {
+  const auto* const known = find_command(arguments[0]);
+  auto name = arguments[0].substr(0, std::min<std::size_t>(arguments[0].find('|'), 32));
+  if (known && known->has(flag_container) && known->exists_with(settings) && arguments.size() > 1)
+    name += "|" + arguments[1].substr(0, 32);
+  clients.unsupported.note(name, world.now().instant);
 }
 
 bool Service::reserve_answer(node::ClientId client, std::size_t bytes) {

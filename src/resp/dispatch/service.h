@@ -27,9 +27,11 @@
 #include "resp/dispatch/cursors.h"
 #include "resp/dispatch/key_events.h"
 #include "resp/dispatch/rates.h"
+#include "resp/dispatch/refusals.h"
 #include "resp/dispatch/reservation.h"
 #include "resp/dispatch/session.h"
 #include "resp/dispatch/subscriptions.h"
+#include "resp/dispatch/tracking.h"
 #include "resp/dispatch/turn_shares.h"
 #include "resp/limits.h"
 #include "views/measurements.h"
@@ -50,6 +52,8 @@ struct RespSettings {
   bool has_site = false;
   std::optional<std::string> password;
   bool allow_flush = false;
+  std::string sentinel_name;  // Empty: there is no command SENTINEL.
+  bool answers_cluster = false;
   bool trusts_clients = false;  // Clients may change node and cluster without a password.
   std::uint16_t tcp_port = 0;   // 0: that of the first address to listen on.
   std::string version;
@@ -152,6 +156,7 @@ struct ClientStatistics {
   std::uint64_t keyspace_misses = 0;
   std::map<std::string, std::uint64_t, std::less<>> rejected;  // By reason: a few fixed words.
   std::map<std::string, std::uint64_t, std::less<>> errors;    // By code: ERR, NOAUTH, …
+  UnsupportedCommands unsupported;
 };
 
 class Service {
@@ -211,6 +216,17 @@ class Service {
   std::uint64_t& due(node::Ack ack) { return due_[std::to_underlying(ack)]; }
   Subscriptions subscriptions;
   KeyEvents key_events{subscriptions};
+  // It shrinks only when keys change, so it is no part of `buffered_bytes`, for which commands
+  // wait. The caches of the node make room for it.
+  Tracking tracking{settings.buffer_bytes_max / 6};
+  // For Request::tracked_for.
+  node::ClientId tracker_of(const Session& session) const {
+    const bool tracks =
+        tracking.clients() > 0 && tracking.tracks_read(session.id, session.has_opted);
+    return tracks ? session.id : node::ClientId{};
+  }
+  // `arguments` name a command or subcommand that does not exist.
+  void note_unsupported(const Arguments& arguments);
   // Reports to the node what the clients subscribe to, if that has changed. Do not call it at the
   // end of a turn.
   void report_interest();

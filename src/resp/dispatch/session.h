@@ -25,7 +25,7 @@ namespace starling::resp {
 struct Command;
 
 // How a client is connected. The file mode of the unix socket controls access to it, so clients
-// need no password there and may send inline commands.
+// need no password there.
 enum class Via : std::uint8_t { tcp, unix_socket };
 
 // One command with its arguments, as the client sent it.
@@ -37,6 +37,7 @@ struct Request {
   core::Space database = 0;
   // Drawn by the request's first run, so that later runs make the same random choices.
   std::uint64_t seed = 0;
+  node::ClientId tracked_for{};  // This client may cache what the command reads; zero: none does.
 
   // Encodes the argument at `index`, which is a key.
   core::Bytes key(std::size_t index) const { return core::encode_key(arguments[index], database); }
@@ -89,6 +90,7 @@ struct Session : Choices {
   core::Instant unproven_since{};  // Since when the client has lacked a required password.
   bool is_closing = false;         // Closes after the replies so far.
 
+  bool has_opted = false;     // CLIENT CACHING applies to the next command or transaction.
   bool has_compared = false;  // The node may hold an open comparison for this connection.
 
   // The newest stamp among the answered writes of this connection.

@@ -36,6 +36,7 @@ class SlicedCommand final : public AskingOperation {
                   request_.protocol,
                   request_.value_bytes_max,
                   request_.database};
+    slice.tracked_for = request_.tracked_for;
     for (; next_ < end; ++next_) slice.arguments.push_back(std::move(words[next_]));
     auto call = make_call(service_, session_, std::move(slice));
     call.reply_to = reply_to_;

@@ -45,7 +45,7 @@ bool Subscriptions::remove(node::ClientId client, Kind kind, core::BytesView nam
 }
 
 void Subscriptions::remove_all(node::ClientId client) {
-  for (const auto kind : {Kind::channel, Kind::pattern, Kind::shard_channel}) {
+  for (const auto kind : {Kind::channel, Kind::pattern, Kind::shard_channel, Kind::monitor}) {
     for (const auto& name : Names{names_of(client, kind)}) remove(client, kind, name);
   }
 }
@@ -75,7 +75,10 @@ std::size_t Subscriptions::held_bytes(node::ClientId client) const {
   return found == clients_.end() ? 0 : found->second.bytes;
 }
 
-bool Subscriptions::is_empty() const { return clients_.empty(); }
+bool Subscriptions::is_empty() const {
+  return listeners(Kind::channel).empty() && listeners(Kind::pattern).empty() &&
+         listeners(Kind::shard_channel).empty();
+}
 
 // ---- publishing ---------------------------------------------------------------------------------
 
@@ -91,6 +94,10 @@ std::size_t Subscriptions::Message::clients() const {
 
 core::Bytes Subscriptions::Message::encode(const Audience& audience, Protocol protocol) const {
   Reply reply{protocol};
+  if (kind == Kind::monitor) {
+    reply.simple(text);
+    return reply.take();
+  }
   reply.push(audience.is_of_pattern ? 4 : 3);
   reply.bulk(audience.is_of_pattern        ? "pmessage"
              : kind == Kind::shard_channel ? "smessage"
@@ -155,6 +162,13 @@ std::optional<std::size_t> Subscriptions::hold(Kind kind, core::BytesView channe
   return held_.back().clients();
 }
 
+void Subscriptions::hold_for_monitors(core::BytesView line) {
+  // Half of the room stays for the messages of applications.
+  if (waiting_bytes_ > limits::publications_queued_max / 2)
+    return miss(listeners(Kind::monitor).begin()->second);
+  hold(Kind::monitor, {}, line);
+}
+
 void Subscriptions::drop(std::size_t count) {
   for (; held_.size() > count; held_.pop_back()) waiting_bytes_ -= held_.back().bytes();
 }
@@ -162,7 +176,8 @@ void Subscriptions::drop(std::size_t count) {
 void Subscriptions::release(const std::function<void(node::Event)>& tell) {
   for (auto& message : std::exchange(held_, {})) {
     waiting_bytes_ -= message.bytes();
-    tell(node::Publish{message.channel, message.text, message.kind == Kind::shard_channel});
+    if (message.kind != Kind::monitor)
+      tell(node::Publish{message.channel, message.text, message.kind == Kind::shard_channel});
     if (!message.to.empty()) enqueue(std::move(message));
   }
 }

@@ -26,7 +26,8 @@ namespace starling::resp {
 
 class Subscriptions {
  public:
-  enum class Kind : std::uint8_t { channel, pattern, shard_channel };
+  // A client of MONITOR has subscribed to the empty name of that kind.
+  enum class Kind : std::uint8_t { channel, pattern, shard_channel, monitor };
   using Names = std::set<core::Bytes, std::less<>>;
 
   // False if nothing changed: the client was already subscribed (add), or was not (remove).
@@ -54,7 +55,9 @@ class Subscriptions {
   // The audiences by name, over all clients. Each is shared with the messages that wait for it.
   using Listeners = std::map<core::Bytes, std::shared_ptr<Audience>, std::less<>>;
   const Listeners& listeners(Kind kind) const { return listeners_[static_cast<std::size_t>(kind)]; }
+  // Monitors do not count.
   bool is_empty() const;
+  bool has_monitors() const { return !listeners(Kind::monitor).empty(); }
   // True if a client has subscribed to keyspace events by name.
   bool has_event_names() const { return event_names_ > 0; }
 
@@ -64,6 +67,8 @@ class Subscriptions {
   // The same for a body that the node runs. The body may still fail or run again, so the message
   // is held until release(). drop() takes back all but the first `count` of those held.
   std::optional<std::size_t> hold(Kind kind, core::BytesView channel, core::BytesView text);
+  // If there is no room, the monitors are disconnected. Requires has_monitors().
+  void hold_for_monitors(core::BytesView line);
   std::size_t held() const { return held_.size(); }
   void drop(std::size_t count);
   // `tell` gets each message, for the subscribers of the other members.
@@ -96,7 +101,7 @@ class Subscriptions {
 
  private:
   struct Client {
-    std::array<Names, 3> names;
+    std::array<Names, 4> names;
     std::size_t bytes = 0;
   };
   using Audiences = std::vector<std::shared_ptr<Audience>>;
@@ -124,7 +129,7 @@ class Subscriptions {
   node::ClientId end_of_group() const;
   void deliver(const Message& message, node::ClientId last, const Outlet& outlet) const;
 
-  std::array<Listeners, 3> listeners_;
+  std::array<Listeners, 4> listeners_;
   std::map<node::ClientId, Client> clients_;
   std::size_t event_names_ = 0;
   std::uint64_t published_ = 0;

@@ -1070,7 +1070,7 @@ constexpr Number redis_numbers[] = {{"LOG_DEBUG", 0},  {"LOG_VERBOSE", 1},
                                     {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},
                                     {"REPL_NONE", 0},  {"REPL_AOF", 1},
                                     {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2},
-                                    {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", 0x00070204}};
+                                    {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", 0x00080000}};
 
 // Leaves the table that a library returns, or the global variable that it sets.
 void open(lua_State* lua, lua_CFunction opener, const char* name) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "core/assert.h"
@@ -17,21 +18,28 @@ constexpr std::size_t crlf_bytes = 2;
 constexpr std::size_t usual_arguments = 4;
 // The largest argument of Redis. A larger one violates the protocol and ends the connection.
 constexpr std::size_t skipped_bytes_max = 512 * 1024 * 1024;
+constexpr std::string_view control_bytes =
+    "control bytes in an inline command; is the client set up for TLS or the PROXY protocol?";
 
 // A byte as Redis shows it in an error.
 std::string shown(char byte) {
   return (byte >= ' ' && byte <= '~') ? std::string(1, byte) : std::string("?");
 }
 
-// Whether the line that starts with these bytes can still become a plain PING. Health checks of
-// load balancers send it. Any other plain line may be a request of a browser.
-bool may_be_ping(core::BytesView partial_line, core::BytesView input) {
-  constexpr std::string_view ping = "ping";
-  auto line = core::Bytes{partial_line}.append(input.substr(0, ping.size() + crlf_bytes));
-  line.resize(std::min(line.find('\n'), line.size()));
-  if (line.ends_with('\r')) line.pop_back();
-  return line.size() <= ping.size() &&
-         core::equals_ignoring_case(line, ping.substr(0, line.size()));
+// Looks at the first line, which may be incomplete: a client of TLS would never complete it.
+bool has_control_byte(core::BytesView input) {
+  auto line = input.substr(0, input.find('\n'));
+  if (line.ends_with('\r')) line.remove_suffix(1);
+  return std::ranges::any_of(line, [](unsigned char byte) { return byte < ' ' || byte == 0x7F; });
+}
+
+// Why this whole line is no command; empty if it may be one. A web page can make a browser send any
+// method, path and body to this port, but the first line always ends with the version of HTTP.
+std::string_view foreign_protocol(core::BytesView line) {
+  if (line.starts_with("PROXY ")) return "the PROXY protocol is not supported";
+  const auto rest = line.substr(0, line.find_last_not_of("0123456789. ") + 1);
+  if (rest.ends_with("HTTP/")) return "this port speaks the Redis protocol, not HTTP";
+  return {};
 }
 
 // Reads the line `sign` number CRLF at `at`. Returns where the next line begins, and the number.
@@ -91,6 +99,7 @@ bool pass_whole(core::BytesView& input, Take take) {
 }
 
 RespParser::Outcome RespParser::next(core::BytesView& input, const ParserLimits& limits) {
+  was_inline_ = false;
   if (take_whole(input, limits)) return Outcome::command;
   while (state_ != State::broken) {
     if (state_ == State::payload) {
@@ -140,20 +149,23 @@ RespParser::Outcome RespParser::begin_command(core::BytesView& input, const Pars
     return Outcome::hungry;
   }
   const bool is_multibulk = first == '*';
-  if (!is_multibulk && !limits.takes_inline && !may_be_ping(partial_line_, input)) {
-    // The two versions of that protocol begin with these bytes, after empty lines.
-    const bool may_be_proxy = first == 'P' || first == '\0';
-    return fail("expected '*', got '" + shown(first) +
-                (may_be_proxy ? "'; the PROXY protocol is not supported" : "'"));
-  }
+  const bool may_be_foreign = !is_multibulk && !limits.takes_any_line;
+  const bool has_lone_return = partial_line_.ends_with('\r') && input[0] != '\n';
+  if (may_be_foreign && (has_lone_return || has_control_byte(input)))
+    return fail(std::string{control_bytes});
   core::BytesView line;
   const char* too_long = is_multibulk ? "too big mbulk count string" : "too big inline request";
   if (!take_line(input, line, too_long)) {
     return state_ == State::broken ? Outcome::broken : Outcome::hungry;
   }
   if (!is_multibulk) {
+    const auto foreign = may_be_foreign ? foreign_protocol(line) : "";
+    if (!foreign.empty()) return fail(std::string{foreign});
     if (!split_inline(line, arguments_)) return fail("unbalanced quotes in request");
-    return arguments_.empty() ? Outcome::hungry : Outcome::command;
+    if (!limits.is_trusted && arguments_.size() > limits::unproven_arguments_max)
+      return fail("unauthenticated multibulk length");
+    was_inline_ = !arguments_.empty();
+    return was_inline_ ? Outcome::command : Outcome::hungry;
   }
   const auto count = parse_integer(line.substr(1));
   if (!count || *count > static_cast<std::int64_t>(limits.arguments_max)) {

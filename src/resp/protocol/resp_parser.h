@@ -1,6 +1,6 @@
 #pragma once
-// Splits the bytes of a client into commands: RESP arrays of bulk strings, and inline commands
-// where they are allowed. Input is consumed incrementally, so a large value is copied only once.
+// Splits the bytes of a client into commands: RESP arrays of bulk strings, and inline commands.
+// Input is consumed incrementally, so a large value is copied only once.
 //
 //   between ─'*'─▶ bulk header ⇄ payload ──last one──▶ a command
 //      └──any other first byte──▶ an inline command, or broken
@@ -28,7 +28,8 @@ struct ParserLimits {
   std::size_t command_bytes_max;  // Sum over all arguments of one command.
   std::size_t memory_bytes_max;   // The same with the memory that each argument needs.
   bool is_trusted;                // False before AUTH: then much smaller limits hold.
-  bool takes_inline;
+  // False: the line may be of another protocol, and is refused if it looks like one.
+  bool takes_any_line;
   // Instead of `command_bytes_max`, if larger, as long as no argument is larger than a key may be.
   std::size_t keys_bytes_max = 0;
   // False: next() is `hungry` as soon as is_long(), and leaves the rest of the input.
@@ -47,6 +48,8 @@ class RespParser {
 
   // The command that next() announced; at least one argument.
   Arguments take_arguments();
+  // That command was a plain line.
+  bool was_inline() const { return was_inline_; }
   // Takes back the arguments of a command, whose memory the next one uses again. Call it between
   // take_arguments() and the following next().
   void reuse(Arguments used);
@@ -83,6 +86,7 @@ class RespParser {
   std::size_t payload_left_ = 0;  // With its CRLF.
   std::size_t bytes_ = 0;         // The size of the arguments so far.
   bool is_too_large_ = false;     // The rest of the command is skipped.
+  bool was_inline_ = false;
   core::Bytes partial_line_;
   core::Bytes whole_line_;  // Owns the line that take_line returns when it arrived in pieces.
   Arguments arguments_;

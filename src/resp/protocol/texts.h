@@ -10,7 +10,12 @@
 namespace starling::resp::texts {
 
 // The version of Redis whose behaviour we follow. Clients choose their features by it.
-inline constexpr std::string_view redis_version = "7.2.4";
+inline constexpr std::string_view redis_version = "8.0.0";
+
+inline constexpr std::string_view no_client_to_redirect =
+    "ERR The client ID you want redirect to does not exist";
+inline constexpr std::string_view too_many_prefixes =
+    "ERR too many prefixes to track, of this client or of all together; use fewer and shorter ones";
 
 inline constexpr std::string_view syntax = "ERR syntax error";
 inline constexpr std::string_view wrong_type =

@@ -193,6 +193,7 @@ void reset(Caller caller, const Request&, Reply& reply) {
   session.watched.reset();
   caller.service.subscriptions.remove_all(session.id);
   session.subscriptions = 0;
+  caller.service.tracking.switch_off(session.id);
   caller.service.report_interest();
   session.protocol = Protocol::resp2;
   session.replies = Session::Replies::on;

@@ -12,6 +12,7 @@
 #include "core/limits.h"
 #include "resp/dispatch/command_table.h"
 #include "resp/dispatch/commands.h"
+#include "resp/dispatch/monitor_feed.h"
 #include "resp/dispatch/operations.h"
 #include "resp/dispatch/run.h"
 #include "resp/lua/script_engine.h"
@@ -35,6 +36,8 @@ constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use 
 // own, because the client may have disconnected.
 constexpr std::string_view callable[] = {"ping", "echo", "select", "time"};
 
+bool lists_keys(const Command& command) { return command.name == "scan" || command.name == "keys"; }
+
 class CommandsOfScript final : public ScriptCommands {
  public:
   CommandsOfScript(DataCall& call, bool may_write)
@@ -49,14 +52,22 @@ class CommandsOfScript final : public ScriptCommands {
       command = find_command(std::string{command->name} + "|" + arguments[1]);
     }
     session_.protocol = reply.protocol();
-    Request request{command,           std::move(arguments),
-                    reply.protocol(),  call_.request.value_bytes_max,
-                    session_.database, seeds_.next() | 1};
+    Request request{command,
+                    std::move(arguments),
+                    reply.protocol(),
+                    call_.request.value_bytes_max,
+                    session_.database,
+                    seeds_.next() | 1,
+                    call_.request.tracked_for};
     if (const auto complaint = complaint_about_call(request); !complaint.empty()) {
+      if (command == nullptr && !call_.records.lacks_records())
+        call_.service.note_unsupported(request.arguments);
       reply.error(complaint);
       return std::nullopt;
     }
     if (auto limit = limit_reached_by(request); !limit.empty()) return limit;
+    if (call_.service.subscriptions.has_monitors()) show_to_monitors(call_.service, request, "lua");
+    if (lists_keys(*command)) return list_keys(request, reply, steps);
     if (command->name == "wait") {  // No peer can have what a script writes before it has ended.
       reply.integer(0);
       return std::nullopt;
@@ -86,13 +97,27 @@ class CommandsOfScript final : public ScriptCommands {
   }
 
  private:
+  std::optional<std::string> list_keys(Request& request, Reply& reply, std::uint64_t& steps) {
+    DataCall call{call_.records, request, reply, call_.service};
+    scan_in_script(call);
+    steps += reply.size();
+    if (call_.records.lacks_records()) {
+      const bool is_usable = reply.view().starts_with('*') && !reply.is_cut();
+      return is_usable && may_look_ahead(steps) ? std::nullopt : std::optional<std::string>{""};
+    }
+    if (reply.is_cut()) return texts::script_memory(call_.service.settings.script_bytes_max());
+    return call.is_stopped ? std::optional{why_stopped(reply.view())} : std::nullopt;
+  }
+
+  bool may_look_ahead(std::uint64_t steps) {
+    if (last_step_ == 0) last_step_ = looking_ahead_factor * steps;
+    return steps <= last_step_ && !call_.records.is_too_large() &&
+           call_.records.bytes_to_write() <= call_.service.settings.call_bytes_max();
+  }
+
   // Lets the script go on with a reply that may be wrong, or ends it. Its run is dropped anyway.
   std::optional<std::string> look_ahead(Reply& reply, std::uint64_t steps) {
-    if (last_step_ == 0) last_step_ = looking_ahead_factor * steps;
-    if (steps > last_step_ || call_.records.is_too_large() ||
-        call_.records.bytes_to_write() > call_.service.settings.call_bytes_max()) {
-      return "";
-    }
+    if (!may_look_ahead(steps)) return "";
     // A handler that lacks records may leave its reply unfinished.
     if (reply.view().find_first_of("+-:$_,") != 0) {
       reply.cut_back(0);
@@ -109,7 +134,7 @@ class CommandsOfScript final : public ScriptCommands {
     if (!command->takes(request.arguments.size())) {
       return "ERR Wrong number of args calling Redis command from script";
     }
-    if (command->name == "wait") return {};
+    if (command->name == "wait" || lists_keys(*command)) return {};
     const auto* const immediate = std::get_if<ImmediateHandler>(&command->handler);
     const bool is_callable = immediate != nullptr
                                  ? std::ranges::contains(callable, command->name)

@@ -98,6 +98,11 @@ void time(Caller caller, const Request&, Reply& reply) {
   reply.bulk(std::to_string(ms % 1000 * 1000));
 }
 
+void monitor(Caller caller, const Request&, Reply& reply) {
+  caller.service.subscriptions.add(caller.session.id, Subscriptions::Kind::monitor, {});
+  reply.ok();
+}
+
 void dbsize(DataCall& call) {
   const auto records = call.records.live_records(call.request.database);
   call.reply.integer(static_cast<std::int64_t>(records));
@@ -126,6 +131,8 @@ Rows server_rows() {
        "Returns the number of keys of this database.", dbsize},
       {"time", 1, flags_anytime, no_keys, "server", "2.6.0", "Returns the time of this host.",
        time},
+      {"monitor", 1, flag_admin | flag_loading | flag_no_multi, no_keys, "server", "1.0.0",
+       "Shows the commands that the clients of this node send, until RESET.", monitor},
       {"config", -2, flag_container, no_keys, "server", "2.0.0",
        "The configuration, under the names of Redis."},
       {"config|get", -3, flag_admin | flag_loading, no_keys, "server", "2.0.0",

@@ -125,6 +125,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
     core::Bytes made;
     request.protocol = session.protocol;
     request.database = session.database;  // A queued SELECT holds for the commands behind it.
+    request.tracked_for = service.tracker_of(session);
     if (touches_records(request)) {
       add_keys(request, call.keys);
       const bool is_script = request.command->has(flag_script);

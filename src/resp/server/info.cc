@@ -70,6 +70,7 @@ void clients(Section section, Service& service, const views::Measurements&) {
   section.add("connected_clients", service.sessions.size());
   section.add("maxclients", service.settings.clients_max);
   section.add("blocked_clients", 0);
+  section.add("tracking_clients", service.tracking.clients());
   section.add("client_buffers_bytes", service.buffered_bytes);
 }
 
@@ -113,6 +114,8 @@ void stats(Section section, Service& service, const views::Measurements& from) {
   section.add("evicted_keys", 0);
   section.add("keyspace_hits", counted.keyspace_hits);
   section.add("keyspace_misses", counted.keyspace_misses);
+  section.add("tracking_total_keys", service.tracking.keys());
+  section.add("tracking_total_prefixes", service.tracking.prefixes());
   section.add("total_error_replies", errors);
 }
 
@@ -152,8 +155,8 @@ void errorstats(Section section, Service& service, const views::Measurements&) {
   }
 }
 
-void cluster(Section section, Service&, const views::Measurements&) {
-  section.add("cluster_enabled", 0);
+void cluster(Section section, Service& service, const views::Measurements&) {
+  section.add("cluster_enabled", service.settings.answers_cluster ? 1 : 0);
 }
 
 void keyspace(Section section, Service&, const views::Measurements& from) {

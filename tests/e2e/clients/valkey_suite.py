@@ -18,11 +18,11 @@ from redis_compare import redis_server  # noqa: E402
 from resp import Connection  # noqa: E402
 
 UNITS = ("type/string", "type/incr", "type/hash", "type/set", "type/zset", "geo", "expire", "keyspace", "scan", "multi", "pubsub",
-         "scripting")
+         "scripting", "tracking")
 SHARE_LEAST = 0.95
-# By redis-server; by a node, which also refuses CONFIG SET of most settings, and inline commands over TCP.
+# By redis-server; by a node, which also refuses CONFIG SET of most settings.
 REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|' is not supported: |"
-                     r"cannot be set: settings|expected '\*', got)", re.MULTILINE)
+                     r"cannot be set: settings)", re.MULTILINE)
 OPTIONS = ("--singledb", "--durable", "--ignore-encoding", "--ignore-digest", "--no-latency", "--clients", "1",
            "--timeout", "30", "--tags", "-needs:debug -needs:repl -needs:save -slow")
 # Tests of blocking commands, which are refused. Each would wait for the timeout.

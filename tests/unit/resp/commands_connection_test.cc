@@ -23,7 +23,7 @@ RespSettings with_password() {
 TEST_CASE("HELLO replies in the protocol version that it selects") {
   FakeServer server;
   const std::string fields =
-      bulk("server") + bulk("redis") + bulk("version") + bulk("7.2.4") + bulk("proto");
+      bulk("server") + bulk("redis") + bulk("version") + bulk("8.0.0") + bulk("proto");
   const std::string rest = bulk("id") + ":1\r\n" + bulk("mode") + bulk("standalone") +
                            bulk("role") + bulk("master") + bulk("modules") + "*0\r\n";
   CHECK(server.ask("HELLO") == "*14\r\n" + fields + ":2\r\n" + rest);

@@ -22,7 +22,7 @@ TEST_CASE("every row of the command table can be found and has a description") {
     CHECK_FALSE(row.summary.empty());
     CHECK_FALSE(row.group.empty());
     CHECK(row.arity != 0);
-    CHECK_FALSE(why_unsupported(row.name).has_value());
+    CHECK(why_unsupported(row.name).has_value() == (row.has(flag_cluster) && !row.is_subcommand()));
     CHECK(std::holds_alternative<std::monostate>(row.handler) <= row.has(flag_container));
     if (row.is_subcommand()) CHECK(find_command(row.name.substr(0, row.name.find('|'))));
     // DBSIZE counts all keys and names none. Scripts name theirs while they run. Messages have

@@ -27,7 +27,7 @@ TEST_CASE("INFO contains the fields that clients read") {
   server.node.status.name = "edge-a";
   const auto info = server.ask("INFO");
   for (const std::string line :
-       {"loading:0", "async_loading:0", "redis_version:7.2.4", "redis_mode:standalone",
+       {"loading:0", "async_loading:0", "redis_version:8.0.0", "redis_mode:standalone",
         "role:master", "db0:keys=7,expires=3,avg_ttl=0", "# Starling", "node_name:edge-a",
         "used_memory:10000000", "used_memory_rss:12345678", "expired_keys:5", "maxclients:1000",
         "maxmemory_policy:noeviction"}) {

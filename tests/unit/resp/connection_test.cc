@@ -146,13 +146,14 @@ TEST_CASE("output counts until the socket has sent it") {
   CHECK(server.hear() == "+PONG\r\n");
 }
 
-TEST_CASE("a plain PING is answered on TCP, as health checks of load balancers need it") {
+TEST_CASE("inline commands run on TCP, up to the first line that is no command") {
   FakeServer server;
   CHECK(server.say("PING\r\n") == "+PONG\r\n");
   CHECK(server.say("pi").empty());
   CHECK(server.say("ng\n") == "+PONG\r\n");
-  CHECK(server.say("PINGS\r\n") ==
-        "-ERR Protocol error: expected '*', got 'P'; the PROXY protocol is not supported\r\n");
+  CHECK(server.say("GET k\r\n") == "$-1\r\n");
+  CHECK(server.say("PINGS\r\nSET k v\r\n").ends_with("ends the connection\r\n"));
+  CHECK(server.node.writes == 0);
   CHECK(server.client->is_finished());
 }
 
@@ -160,8 +161,7 @@ TEST_CASE("an HTTP request executes nothing and ends the connection") {
   FakeServer server;
   const auto heard = server.say(
       "POST / HTTP/1.1\r\nX: y\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\nHost: localhost\r\n");
-  CHECK(heard ==
-        "-ERR Protocol error: expected '*', got 'P'; the PROXY protocol is not supported\r\n");
+  CHECK(heard == "-ERR Protocol error: this port speaks the Redis protocol, not HTTP\r\n");
   CHECK(server.client->is_finished());
   CHECK(server.node.calls == 0);
   CHECK(server.service.clients.commands == 0);

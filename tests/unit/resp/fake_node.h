@@ -89,6 +89,9 @@ class FakeNode final : public node::RecordAccess {
   node::KeyState describe(core::BytesView key) override;
   bool is_plain(core::BytesView) const override { return true; }
   node::Collection& collection(core::BytesView key) override;
+  std::optional<node::KeyPage> list_keys(const node::KeyQuery&) override {
+    return node::KeyPage{.has_too_many = true};
+  }
   std::uint64_t rows_used() const override { return 0; }
   bool spend(std::uint64_t) override { return true; }
   void split(core::FunctionRef<node::SplitPlan()>) override {}

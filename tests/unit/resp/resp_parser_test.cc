@@ -16,19 +16,19 @@ constexpr ParserLimits loopback{.arguments_max = 65'536,
                                 .command_bytes_max = 2 * 1024 * 1024,
                                 .memory_bytes_max = 4 * 1024 * 1024,
                                 .is_trusted = true,
-                                .takes_inline = false};
+                                .takes_any_line = false};
 constexpr ParserLimits unix_socket{.arguments_max = 65'536,
                                    .argument_bytes_max = 1024 * 1024,
                                    .command_bytes_max = 2 * 1024 * 1024,
                                    .memory_bytes_max = 4 * 1024 * 1024,
                                    .is_trusted = true,
-                                   .takes_inline = true};
+                                   .takes_any_line = true};
 constexpr ParserLimits stranger{.arguments_max = 65'536,
                                 .argument_bytes_max = 1024 * 1024,
                                 .command_bytes_max = 2 * 1024 * 1024,
                                 .memory_bytes_max = 4 * 1024 * 1024,
                                 .is_trusted = false,
-                                .takes_inline = false};
+                                .takes_any_line = false};
 
 struct Parsed {
   std::vector<Arguments> commands;
@@ -98,29 +98,30 @@ TEST_CASE("arrays of bulk strings become commands, however the bytes are split")
 }
 
 TEST_CASE("protocol errors have the texts of Redis") {
-  check_all(
-      {{"*65537\r\n", {{}, protocol_error("invalid multibulk length")}},
-       {"*1048577\r\n", {{}, protocol_error("invalid multibulk length")}},
-       {"*2147483648\r\n", {{}, protocol_error("invalid multibulk length")}},
-       {"*99999999999999999999\r\n", {{}, protocol_error("invalid multibulk length")}},
-       {"*01\r\n", {{}, protocol_error("invalid multibulk length")}},
-       {"*\r\n", {{}, protocol_error("invalid multibulk length")}},
-       {"*3x\r\n", {{}, protocol_error("invalid multibulk length")}},
-       {"*1\r\n$-1\r\n", {{}, protocol_error("invalid bulk length")}},
-       {"*1\r\n$-2\r\n", {{}, protocol_error("invalid bulk length")}},
-       {"*1\r\n$536870913\r\n", {{}, protocol_error("invalid bulk length")}},
-       {"*1\r\n$2000000000000\r\n", {{}, protocol_error("invalid bulk length")}},
-       {"*1\r\n$ 1\r\n", {{}, protocol_error("invalid bulk length")}},
-       {"*1\r\n:5\r\n", {{}, protocol_error("expected '$', got ':'")}},
-       {"*1\r\n*1\r\n$1\r\na\r\n", {{}, protocol_error("expected '$', got '*'")}},
-       {"*1\r\n\r\n", {{}, protocol_error("expected '$', got '?'")}},
-       {"*1\r\n$1\r\na\r\nPOST",
-        {{{"a"}}, protocol_error("expected '*', got 'P'; the PROXY protocol is not supported")}},
-       {"GET / HTTP/1.1\r\nHost: x\r\n\r\n", {{}, protocol_error("expected '*', got 'G'")}},
-       {"%1\r\n", {{}, protocol_error("expected '*', got '%'")}},
-       {"\rGET", {{}, protocol_error("expected '*', got 'G'")}},
-       {"\x16\x03\x01", {{}, protocol_error("expected '*', got '?'")}}},
-      loopback);
+  check_all({{"*65537\r\n", {{}, protocol_error("invalid multibulk length")}},
+             {"*1048577\r\n", {{}, protocol_error("invalid multibulk length")}},
+             {"*2147483648\r\n", {{}, protocol_error("invalid multibulk length")}},
+             {"*99999999999999999999\r\n", {{}, protocol_error("invalid multibulk length")}},
+             {"*01\r\n", {{}, protocol_error("invalid multibulk length")}},
+             {"*\r\n", {{}, protocol_error("invalid multibulk length")}},
+             {"*3x\r\n", {{}, protocol_error("invalid multibulk length")}},
+             {"*1\r\n$-1\r\n", {{}, protocol_error("invalid bulk length")}},
+             {"*1\r\n$-2\r\n", {{}, protocol_error("invalid bulk length")}},
+             {"*1\r\n$536870913\r\n", {{}, protocol_error("invalid bulk length")}},
+             {"*1\r\n$2000000000000\r\n", {{}, protocol_error("invalid bulk length")}},
+             {"*1\r\n$ 1\r\n", {{}, protocol_error("invalid bulk length")}},
+             {"*1\r\n:5\r\n", {{}, protocol_error("expected '$', got ':'")}},
+             {"*1\r\n*1\r\n$1\r\na\r\n", {{}, protocol_error("expected '$', got '*'")}},
+             {"*1\r\n\r\n", {{}, protocol_error("expected '$', got '?'")}},
+             {"*1\r\n$1\r\na\r\nPROXY TCP4\r\n",
+              {{{"a"}}, protocol_error("the PROXY protocol is not supported")}},
+             {"DEL / HTTP/1.1\r\nHost: x\r\n\r\n",
+              {{}, protocol_error("this port speaks the Redis protocol, not HTTP")}},
+             {"\x16\x03\x01",
+              {{},
+               protocol_error("control bytes in an inline command; is the client set up for TLS or "
+                              "the PROXY protocol?")}}},
+            loopback);
 }
 
 TEST_CASE("a command above its limit is read past and refused, and the next one is read") {

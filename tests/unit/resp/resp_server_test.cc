@@ -166,7 +166,7 @@ TEST_CASE("HTTP on the Redis port is closed without a command") {
   Fixture fixture;
   Caller caller{fixture.loop, fixture.server.tcp_port()};
   CHECK(caller.say_until_closed("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n") ==
-        "-ERR Protocol error: expected '*', got 'G'\r\n");
+        "-ERR Protocol error: this port speaks the Redis protocol, not HTTP\r\n");
   CHECK(fixture.node.calls == 0);
 }
 

@@ -138,7 +138,7 @@ Outcome<Client> log_in(const RedisUrl& url, const std::string& certificate_file,
 Outcome<void> check_has_all_keys(Client& server) {
   const auto info = ask_server(server, {{"INFO"}});
   if (!info) return std::unexpected(info.error());
-  if (info->text.contains("cluster_enabled:1")) {
+  if (info->text.contains("cluster_enabled:1") && !info->text.contains("server_name:starling")) {
     return trouble("this server is a part of a Redis Cluster, and holds only some of the keys",
                    "start a redis-server without cluster on the RDB file of each part, and import "
                    "these with --overwrite");

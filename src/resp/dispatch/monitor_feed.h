@@ -1,0 +1,16 @@
+#pragma once
+// The lines of MONITOR. They travel as messages (subscriptions.h), so the same limits hold, and a
+// script that runs several times shows its commands once.
+
+#include <string_view>
+
+#include "resp/dispatch/service.h"
+#include "resp/dispatch/session.h"
+
+namespace starling::resp {
+
+// `source`: the address of the client, or "lua". Leaves out administrative commands, hides the
+// arguments of AUTH and HELLO, and shortens long lines.
+void show_to_monitors(Service& service, const Request& request, std::string_view source);
+
+}

@@ -1,0 +1,185 @@
+// CLIENT TRACKING and its kin: see dispatch/tracking.h. The error texts are those of Redis.
+
+#include <algorithm>
+#include <expected>
+#include <iterator>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "resp/dispatch/commands.h"
+#include "resp/limits.h"
+#include "resp/protocol/texts.h"
+
+namespace starling::resp::commands {
+namespace {
+
+using TrackingMode = TrackingOptions::Mode;
+
+std::expected<TrackingOptions, std::string> parse_tracking(const Arguments& words) {
+  const auto fail = [](std::string_view text) { return std::unexpected{std::string{text}}; };
+  TrackingOptions options;
+  bool broadcasts = false;
+  bool opts_in = false;
+  bool opts_out = false;
+  for (std::size_t at = 3; at < words.size(); ++at) {
+    const auto is = [&](auto option) { return core::equals_ignoring_case(words[at], option); };
+    const bool has_value = at + 1 < words.size();
+    if (is("redirect") && has_value) {
+      if (options.redirect.value != 0)
+        return fail("ERR A client can only redirect to a single other client");
+      const auto id = parse_integer(words[++at]);
+      if (!id) return fail(texts::not_an_integer);
+      if (*id <= 0) return fail(texts::no_client_to_redirect);
+      options.redirect = {static_cast<std::uint64_t>(*id)};
+    } else if (is("prefix") && has_value) {
+      options.prefixes.insert(words[++at]);
+      if (options.prefixes.size() > limits::tracked_prefixes_max)
+        return fail(texts::too_many_prefixes);
+    } else if (is("bcast")) {
+      broadcasts = true;
+    } else if (is("optin")) {
+      opts_in = true;
+    } else if (is("optout")) {
+      opts_out = true;
+    } else if (is("noloop")) {
+      options.skips_own_writes = true;
+    } else {
+      return fail(texts::syntax);
+    }
+  }
+  if (!broadcasts && !options.prefixes.empty())
+    return fail("ERR PREFIX option requires BCAST mode to be enabled");
+  if (broadcasts && (opts_in || opts_out))
+    return fail("ERR OPTIN and OPTOUT are not compatible with BCAST");
+  if (opts_in && opts_out) return fail("ERR You can't use both OPTIN and OPTOUT");
+  if (opts_in) options.mode = TrackingMode::opt_in;
+  if (opts_out) options.mode = TrackingMode::opt_out;
+  if (broadcasts) options.mode = TrackingMode::broadcast;
+  return options;
+}
+
+// Empty if a client may change from one mode to the other.
+std::string complaint_about_switch(TrackingMode from, TrackingMode to) {
+  const bool has_broadcast = from == TrackingMode::broadcast || to == TrackingMode::broadcast;
+  const bool has_reads = from == TrackingMode::reads || to == TrackingMode::reads;
+  if (from == to || (has_reads && !has_broadcast)) return {};
+  return std::string{"ERR You can't switch "} +
+         (has_broadcast ? "BCAST mode on/off" : "OPTIN/OPTOUT mode") +
+         " before disabling tracking for this client, and then re-enabling it with a different "
+         "mode.";
+}
+
+std::string complaint_about_prefixes(const TrackingOptions& options, const Arguments& words) {
+  const auto& prefixes = options.prefixes;
+  std::size_t bytes = 0;
+  for (const auto& prefix : prefixes) bytes += prefix.size() + sizeof prefix;
+  if (bytes > limits::tracked_prefix_bytes_max) return std::string{texts::too_many_prefixes};
+  const auto shorter = std::ranges::adjacent_find(
+      prefixes, [](const auto& one, const auto& next) { return next.starts_with(one); });
+  if (shorter == prefixes.end()) return {};
+  const auto place_of = [&](const core::Bytes& prefix) { return std::ranges::find(words, prefix); };
+  const auto [first, other] = std::ranges::minmax(*shorter, *std::next(shorter), {}, place_of);
+  return "ERR Prefix '" + first + "' overlaps with another prefix '" + other +
+         "'. Prefixes for a single client must not overlap.";
+}
+
+// Returns the error; empty if there is none.
+std::string begin_tracking(Service& service, node::ClientId client, TrackingOptions options,
+                           const Arguments& words) {
+  if (options.redirect.value != 0 && !service.sessions.contains(options.redirect))
+    return std::string{texts::no_client_to_redirect};
+  const bool wants_all = options.mode == TrackingMode::broadcast && options.prefixes.empty();
+  if (const auto* const former = service.tracking.options_of(client)) {
+    if (auto text = complaint_about_switch(former->mode, options.mode); !text.empty()) return text;
+    options.prefixes.insert(former->prefixes.begin(), former->prefixes.end());
+  }
+  if (wants_all) options.prefixes = {""};
+  if (auto text = complaint_about_prefixes(options, words); !text.empty()) return text;
+  if (service.tracking.switch_on(client, std::move(options))) return {};
+  return std::string{texts::too_many_prefixes};
+}
+
+}
+
+void client_tracking(Caller caller, const Request& request, Reply& reply) {
+  auto options = parse_tracking(request.arguments);
+  if (!options) return reply.error(options.error());
+  if (core::equals_ignoring_case(request.arguments[2], "off")) {
+    caller.service.tracking.switch_off(caller.session.id);
+  } else if (core::equals_ignoring_case(request.arguments[2], "on")) {
+    const auto complaint =
+        begin_tracking(caller.service, caller.session.id, *std::move(options), request.arguments);
+    if (!complaint.empty()) return reply.error(complaint);
+  } else {
+    return reply.error(texts::syntax);
+  }
+  caller.session.has_opted = false;
+  caller.service.report_interest();
+  reply.ok();
+}
+
+void client_caching(Caller caller, const Request& request, Reply& reply) {
+  const auto* const options = caller.service.tracking.options_of(caller.session.id);
+  if (options == nullptr) {
+    return reply.error(
+        "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "
+        "OPTOUT mode enabled");
+  }
+  const bool is_yes = core::equals_ignoring_case(request.arguments[2], "yes");
+  if (!is_yes && !core::equals_ignoring_case(request.arguments[2], "no"))
+    return reply.error(texts::syntax);
+  if (options->mode != (is_yes ? TrackingMode::opt_in : TrackingMode::opt_out)) {
+    return reply.error(
+        is_yes ? "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."
+               : "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.");
+  }
+  caller.session.has_opted = true;
+  reply.ok();
+}
+
+void client_getredir(Caller caller, const Request&, Reply& reply) {
+  const auto* const options = caller.service.tracking.options_of(caller.session.id);
+  options == nullptr ? reply.integer(-1) : reply.count(options->redirect.value);
+}
+
+void client_trackinginfo(Caller caller, const Request& request, Reply& reply) {
+  const auto* const found = caller.service.tracking.options_of(caller.session.id);
+  const auto [mode, redirect, skips_own_writes, prefixes] = found ? *found : TrackingOptions{};
+  std::vector<std::string_view> flags{found ? "on" : "off"};
+  if (mode == TrackingMode::broadcast) flags.push_back("bcast");
+  if (mode == TrackingMode::opt_in) flags.push_back("optin");
+  if (mode == TrackingMode::opt_out) flags.push_back("optout");
+  if (caller.session.has_opted)
+    flags.push_back(mode == TrackingMode::opt_in ? "caching-yes" : "caching-no");
+  if (skips_own_writes) flags.push_back("noloop");
+  if (redirect.value != 0 && !caller.service.sessions.contains(redirect))
+    flags.push_back("broken_redirect");
+  reply.map(3);
+  reply.bulk("flags");
+  reply.set(flags.size());
+  for (const auto flag : flags) reply.bulk(flag);
+  reply.bulk("redirect");
+  client_getredir(caller, request, reply);
+  reply.bulk("prefixes");
+  reply.array(prefixes.size());
+  for (const auto& prefix : prefixes) reply.bulk(prefix);
+}
+
+Rows tracking_rows() {
+  return {
+      {"client|tracking", -3, flags_anytime | flag_no_multi, no_keys, "connection", "6.0.0",
+       "Turns invalidations for a cache in the client ON or OFF. They cover the writes of all "
+       "hosts. Options: REDIRECT BCAST PREFIX OPTIN OPTOUT NOLOOP.",
+       client_tracking},
+      {"client|caching", 3, flags_anytime, no_keys, "connection", "6.0.0",
+       "Says whether the keys of the next command are tracked: YES or NO.", client_caching},
+      {"client|getredir", 2, flags_anytime, no_keys, "connection", "6.0.0",
+       "Returns the id of the connection that gets the invalidations.", client_getredir},
+      {"client|trackinginfo", 2, flags_anytime, no_keys, "connection", "6.2.0",
+       "Returns the tracking options of this connection.", client_trackinginfo},
+  };
+}
+
+}
