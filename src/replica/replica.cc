@@ -118,11 +118,6 @@ void Replica::settle_written() {
     const auto call_bytes = writer.take_call_bytes(change.after.made().hlc);
     on_written_here_(change, call_bytes);
   }
-  if (expiry_watch_.is_on()) {
-    for (const auto& change : changes.all()) {
-      if (change.kind == ports::Change::Kind::removal) on_changed_(change);
-    }
-  }
   storage.outbox.on_written(answer.batch, clock_.instant());
 }
 

@@ -16,12 +16,6 @@ void KeyChanges::touch(core::BytesView record, core::Hlc written_here) {
 }
 
 void KeyChanges::on_changed(const ports::Change& change) {
-  if (!change.is_write()) {
-    // A node that is behind drops live records, or sets them aside, without any write.
-    const bool was_live = change.before->is_live(replica_.written_since_ms());
-    if (was_live && !change.after.stamp.origin) touch(change.key);
-    return;
-  }
   touch(change.key, change.is_ours ? change.after.made().hlc : core::Hlc{});
   if (!wanted_.to_changes) return;
   const core::Bytes key{change.key};

@@ -21,7 +21,7 @@ class KeyChanges {
       : replica_{replica}, storage_{replica.storage}, clock_{clock} {}
 
   void listen(const Listen& wanted) { wanted_ = wanted; }
-  // The store has this write or removal of a record.
+  // The store has this change of a record.
   void on_changed(const ports::Change& change);
   void on_expired(const core::Bytes& key);
   // Any key may read differently now.
