@@ -134,19 +134,6 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
   return found;
 }
 
-// A value that expires by its first TTL is purged without a row. Its increments leave rows, and
-// their generation is the stamp of that value.
-bool lacks_expired_value(const Item& item, const core::Stamp& last_write, const Moment& moment,
-                         const Circumstances& node) {
-  return std::ranges::any_of(item.shares, [&](const Place& place) {
-    const auto write = core::split_element(place.key).first_generation();
-    if (!write.origin || write <= last_write || place.at(moment) == nullptr) return false;
-    const auto end_ms = item.end_of(write, moment);
-    return !types::is_over(end_ms, moment.wall_ms) &&
-           types::is_over(end_ms, node.wall_ms(node.now));
-  });
-}
-
 }
 
 const Version* Place::last(core::FunctionRef<bool(const Version&)> counts) const {
@@ -249,7 +236,6 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
     found.has_expired_since = version->source == Version::Source::successor &&
                               version->head.is_expired(node.wall_ms(node.now));
   }
-  found.has_expired_since |= found.value && lacks_expired_value(item, last_write, moment, node);
   return found;
 }
 

@@ -112,14 +112,6 @@ TEST_CASE("runs with history that once broke a promise") {
   }
 }
 
-TEST_CASE("a cut shows no increments without the value that has since expired") {
-  const auto plan =
-      make_plan({.seed = 58020525, .hosts = 3, .has_history = true, .has_streams = true});
-  const auto outcome = World{plan, false}.run();
-  INFO(outcome.text());
-  CHECK(outcome.violations.empty());
-}
-
 TEST_CASE("the promises of anchors are checked") {
   const auto outcome = World{make_plan({.seed = 1, .hosts = 3, .has_history = true}), false}.run();
   CHECK(outcome.violations.empty());

@@ -251,14 +251,9 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
       const bool has_some =
           view.values != whole.values && std::ranges::includes(whole.values, view.values) &&
           std::ranges::includes(view.values, left.values) && view.values != left.values;
-      const bool lacks_only_expired =
-          std::ranges::includes(whole.values, view.values) &&
-          std::ranges::all_of(whole.values, [&](const auto& item) {
-            return view.values.contains(item.first) || !std::ranges::contains(left.values, item);
-          });
       return view == whole || view == left || has_some ||
              (answer->expired_since.contains(key) && left != whole &&
-              (lacks_only_expired || std::ranges::includes(left.values, view.values)));
+              std::ranges::includes(left.values, view.values));
     };
     const auto excuse = [&]() -> Excuse {
       if (answer->not_kept.contains(key)) return Exemption::past_not_kept;
