@@ -67,6 +67,11 @@ struct DataCall {
   void put(std::size_t index, core::Bytes value, std::uint64_t expiry_ms);
   bool amend(std::size_t index, std::uint64_t expiry_ms);
   bool erase(std::size_t index);
+  // With flag_blocking: the handler has found nothing, and has written the reply for a timeout. In
+  // a transaction or script that reply stands. Otherwise the changes of this run count, and the
+  // handler runs again when one of its keys changes. It gets the same request, whose arguments it
+  // may have rewritten, except for the keys. `timeout_ms` 0: for ever; only the first one counts.
+  void block(std::uint64_t timeout_ms) { request.timeout_ms = timeout_ms; }
 
  private:
   // Calls `use` with the encoded key at `index`.
@@ -145,6 +150,8 @@ enum Flag : std::uint32_t {
   flag_copies = 1 << 19,     // Replaces a key by a copy of another one.
   flag_sentinel = 1 << 20,   // Exists only with the setting sentinel_name.
   flag_cluster = 1 << 21,    // Exists only with the setting answer_cluster.
+  flag_blocking = 1 << 22,   // May call DataCall::block.
+  flag_streams = 1 << 23,    // Its keys are the first half of the arguments after STREAMS.
 };
 
 // Which arguments are keys, in the form that COMMAND reports: a negative `last` counts from the
@@ -181,9 +188,38 @@ struct Command {
   }
 };
 
+// Indexes among the arguments of a command with flag_streams.
+struct StreamArguments {
+  std::size_t group = 0;  // 0: it names none.
+  std::size_t first_key = 0;
+  std::size_t keys = 0;
+
+  explicit StreamArguments(std::span<const core::Bytes> arguments) {
+    for (std::size_t at = 1; at + 2 < arguments.size() && keys == 0; ++at) {
+      const auto is = [&](std::string_view word) {
+        return core::equals_ignoring_case(arguments[at], word);
+      };
+      if (is("streams")) {
+        first_key = at + 1;
+        keys = (arguments.size() - first_key) / 2;
+      } else if (is("group")) {
+        group = at + 1;
+        at += 2;
+      } else if (is("count") || is("block")) {
+        ++at;
+      }
+    }
+  }
+};
+
 // Calls `visit` with the index of every key among the arguments. The arity has been checked.
 template <typename Visit>
 void for_each_key(const Command& command, std::span<const core::Bytes> arguments, Visit visit) {
+  if (command.has(flag_streams)) {
+    const StreamArguments streams{arguments};
+    for (std::size_t at = 0; at < streams.keys; ++at) visit(streams.first_key + at);
+    return;
+  }
   const auto& keys = command.keys;
   const auto last = keys.last < 0 ? static_cast<int>(arguments.size()) + keys.last : keys.last;
   for (int index = keys.first; index != 0 && index <= last; index += keys.step) {

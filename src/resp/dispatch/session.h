@@ -38,6 +38,9 @@ struct Request {
   // Drawn by the request's first run, so that later runs make the same random choices.
   std::uint64_t seed = 0;
   node::ClientId tracked_for{};  // This client may cache what the command reads; zero: none does.
+  // See DataCall::block: the last run has called it; the client has waited before this run.
+  std::optional<std::uint64_t> timeout_ms{};
+  bool has_blocked = false;
 
   // Encodes the argument at `index`, which is a key.
   core::Bytes key(std::size_t index) const { return core::encode_key(arguments[index], database); }

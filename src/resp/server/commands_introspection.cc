@@ -32,7 +32,7 @@ constexpr FlagName flag_names[] = {{flag_write, "write"},     {flag_readonly, "r
 
 void write_flags(const Command& command, Reply& reply) {
   const auto is_set = [&](const FlagName& entry) { return command.has(entry.flag); };
-  const bool has_counted_keys = command.keys.count_at != 0;
+  const bool has_counted_keys = command.keys.count_at != 0 || command.has(flag_streams);
   reply.set(static_cast<std::size_t>(std::ranges::count_if(flag_names, is_set)) + has_counted_keys);
   for (const auto& entry : flag_names) {
     if (is_set(entry)) reply.simple(entry.name);
