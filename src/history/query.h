@@ -46,6 +46,8 @@ struct Query {
   bool is_partial = false;
   core::Bytes cursor{};        // Empty, or from an earlier page of the same query.
   bool keeps_created = false;  // Undo: removes no key or element that the selection has created.
+  // Undo: also restores the items of lists that were removed one by one. They may be finished jobs.
+  bool restores_popped = false;
 
   Selection widened() const {
     return even_changed_until ? Selection{selection.since, *even_changed_until} : selection;
@@ -152,6 +154,7 @@ struct Restore {
 enum class Outcome : std::uint8_t {
   unchanged,      // It holds the result already.
   spared,         // Likewise, but for new elements: see Query::keeps_created.
+  popped,         // Likewise, but for removed items: see Query::restores_popped.
   changed_since,  // It stays: changes that are not selected have replaced the selected ones.
   ttl_changed,
   counted,

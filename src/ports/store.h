@@ -104,6 +104,7 @@ enum class Meta : std::uint8_t {
   host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
   decision,          // The decision of the voters that this node follows, with its documents.
   ballot,            // What this node has signed as a voter.
+  lists,             // 8 bytes, 1: lists and streams are allowed: node/roster/release_gate.h.
   followed,  // The versions of specifications that this node follows: policy/member_report.h.
   history,   // What the local history lacks: history/ledger.h.
 };

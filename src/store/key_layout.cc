@@ -137,6 +137,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "followed";
     case ports::Meta::ballot:
       return "ballot";
+    case ports::Meta::lists:
+      return "lists";
     case ports::Meta::history:
       return "history";
   }

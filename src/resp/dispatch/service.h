@@ -57,6 +57,7 @@ struct RespSettings {
   bool trusts_clients = false;  // Clients may change node and cluster without a password.
   std::uint16_t tcp_port = 0;   // 0: that of the first address to listen on.
   std::string version;
+  std::string node_name{};
 
   // The arguments of a command together: at least two of the largest values. Each argument is
   // checked later (size_complaint).
@@ -137,6 +138,8 @@ struct World {
   std::function<std::optional<node::Ran>(node::LocalCall&)> run;
   // Answered later, by node::AdminResult.
   std::function<void(node::OnReply, policy::VoteOrder)> vote{};
+  // node::ReleaseGate::try_open.
+  std::function<std::string()> allow_lists = [] { return std::string{}; };
 };
 
 // Per row of the command table.
