@@ -30,6 +30,7 @@ struct RespOptions {
   std::uint64_t script_steps = 0;
   std::string password_file;            // Empty: none.
   std::optional<core::Bytes> password;  // The contents of that file. Never printed.
+  std::string acl_file;                 // The users; empty: there is only "default".
   bool tls = false;                     // For addresses in `listen` that are not loopback.
   std::string certificate_file;         // Empty: the node makes a certificate of its own.
   std::string key_file;

@@ -29,6 +29,7 @@ struct Access {
   std::string certificate_file;        // Not empty: use TLS, and trust these certificates.
   std::optional<unsigned> database{};  // 0 to 15, for commands that name keys; none: 0.
   Milliseconds timeout{20'000};
+  std::string user{};  // Empty: "default".
 };
 
 class Client {
