@@ -15,6 +15,7 @@
 #include "membership/messages.h"
 #include "net/address.h"
 #include "node/api/local_api.h"
+#include "policy/pop_rights.h"
 
 namespace starling::config {
 
@@ -37,6 +38,8 @@ struct RespOptions {
   identity::Certificate certificate;  // The contents of both files. The key is never printed.
   bool insecure_clients = false;
   bool allow_flush = false;
+  policy::PopRights allow_pops{};  // With pop_databases.
+  std::vector<std::string> shared_pops{};
   std::string sentinel_name;
   bool answer_cluster = false;
 };

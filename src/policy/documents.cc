@@ -14,6 +14,7 @@ std::string key_of_document(const std::string& id, std::uint64_t version) {
   return "spec/" + id + "/" + std::string(version_digits - number.size(), '0') + number;
 }
 std::string key_of_state(core::NodeId node) { return "state/" + core::to_text(node); }
+std::string key_of_pops(core::NodeId node) { return "pops/" + core::to_text(node); }
 std::string key_of_trial(const std::string& id) { return "trial/" + id; }
 std::string key_of_answer(const std::string& id, core::NodeId node) {
   return "answer/" + id + "/" + core::to_text(node);

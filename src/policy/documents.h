@@ -4,6 +4,7 @@
 //
 //   spec/ID/VERSION       a specification, signed by the member on which it was applied
 //   state/NODE            what a member says about itself; expires after a day
+//   pops/NODE             the setting allow_pops of a member
 //   trial/ID              a specification that every member tries on itself; expires after a minute
 //   answer/ID/NODE        the result of such a trial; expires likewise
 //   precedent/ID          a conflict rule
@@ -31,6 +32,7 @@
 #include "policy/member_report.h"
 #include "policy/precedent.h"
 #include "policy/specification.h"
+#include "policy/pop_rights.h"
 
 namespace starling::policy {
 
@@ -78,6 +80,7 @@ struct Documents {
   std::vector<Erasure> erasures{};
   // Specifications, precedents and erasures are those of a decision, not those of the records.
   bool is_governed = false;
+  std::map<core::NodeId, PopRights> pops{};
 };
 
 // An operator's action on the documents.
@@ -95,6 +98,7 @@ enum class Action : std::uint8_t {
 
 std::string key_of_document(const std::string& id, std::uint64_t version);
 std::string key_of_state(core::NodeId node);
+std::string key_of_pops(core::NodeId node);
 std::string key_of_trial(const std::string& id);
 std::string key_of_answer(const std::string& id, core::NodeId node);
 std::string key_of_precedent(const std::string& id);

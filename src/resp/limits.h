@@ -129,6 +129,8 @@ inline constexpr std::size_t keys_looked_at_max = 1'000'000;
 inline constexpr std::size_t diff_entries_default = 100;  // STARLING DIFF in one reply.
 inline constexpr std::size_t diff_entries_max = 10'000;
 inline constexpr std::size_t client_name_bytes_max = 256;
+// Blocked commands that run again before other clients are served: about a millisecond.
+inline constexpr std::size_t waiters_per_turn = 128;
 // The unsupported commands that `doctor` names, in one line.
 inline constexpr std::size_t unsupported_names_max = 12;
 // A script holds up all other clients while it runs: 5 million steps of Lua take some 40 ms. They

@@ -14,6 +14,7 @@
 #include "node/api/status.h"
 #include "policy/anchors.h"
 #include "policy/compliance.h"
+#include "core/key.h"
 
 namespace starling::policy {
 struct Outlook;
@@ -50,6 +51,18 @@ struct FleetPairs {
   std::optional<double> coherence_median{};
 };
 
+// The signs of trouble with job queues among the commands of this node's clients.
+struct QueueUse {
+  struct RefusedPop {
+    std::string command;
+    core::Space database;
+    std::string key;  // Its beginning.
+    core::Instant at;
+  };
+  std::optional<RefusedPop> refused{};         // The last one that the settings did not allow.
+  std::optional<core::Instant> dramatiq_at{};  // The last push or pop on a key of that library.
+};
+
 // Measurements outside of the node. Numbers not marked as gauges count since the start.
 struct Daemon {
   std::string version;
@@ -62,6 +75,9 @@ struct Daemon {
   Traffic client_bytes;
   Named rejected;     // Commands, connections and messages, by reason.
   Named unsupported;  // Commands that this node does not have, and has refused in the last hour.
+  QueueUse queues{};
+  std::string member_for_refused_pop{};     // It may pop that key. Empty: none may.
+  std::vector<std::string> pop_overlaps{};  // Members that may pop the same keys as another one.
   std::uint64_t http_refused = 0;
   // When the certificate shown to clients expires; none if there is no certificate.
   std::optional<core::WallTime> certificate_ends;

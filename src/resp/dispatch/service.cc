@@ -23,7 +23,7 @@ Service::~Service() = default;
 void Service::report_interest() {
   const node::Listen wanted{.to_publications = !subscriptions.is_empty(),
                             .to_changes = key_events.is_on(),
-                            .to_touched = tracking.clients() > 0};
+                            .to_touched = tracking.clients() > 0 || waiters.is_listening()};
   if (wanted == told_) return;
   told_ = wanted;
   world.submit(wanted);

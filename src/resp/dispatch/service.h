@@ -35,6 +35,8 @@
 #include "resp/dispatch/turn_shares.h"
 #include "resp/limits.h"
 #include "views/measurements.h"
+#include "resp/dispatch/waiters.h"
+#include "policy/pop_rights.h"
 
 namespace starling::resp {
 
@@ -52,6 +54,7 @@ struct RespSettings {
   bool has_site = false;
   std::optional<std::string> password;
   bool allow_flush = false;
+  policy::PopRights pops{};  // Those of allow_pops and of shared_pops.
   std::string sentinel_name;  // Empty: there is no command SENTINEL.
   bool answers_cluster = false;
   bool trusts_clients = false;  // Clients may change node and cluster without a password.
@@ -140,6 +143,8 @@ struct World {
   std::function<void(node::OnReply, policy::VoteOrder)> vote{};
   // node::ReleaseGate::try_open.
   std::function<std::string()> allow_lists = [] { return std::string{}; };
+  // False: the node is behind or has to join again, so it may hold items that were popped long ago.
+  std::function<bool()> is_current = [] { return true; };
 };
 
 // Per row of the command table.
@@ -160,6 +165,7 @@ struct ClientStatistics {
   std::map<std::string, std::uint64_t, std::less<>> rejected;  // By reason: a few fixed words.
   std::map<std::string, std::uint64_t, std::less<>> errors;    // By code: ERR, NOAUTH, …
   UnsupportedCommands unsupported;
+  views::QueueUse queues{};
 };
 
 class Service {
@@ -196,6 +202,9 @@ class Service {
   World world;
   // Gives an answer to the connection of the client, if it is still there.
   std::function<void(node::ClientId, std::uint64_t ticket, node::LocalReply)> on_reply;
+  // Whether the client has closed its socket, even if that has not been read yet.
+  std::function<bool(node::ClientId)> has_left = [](node::ClientId) { return false; };
+  Waiters waiters;
   Cursors cursors;
   core::Prng dice;  // For the seeds of requests.
   // For each database, the encoded key at which RANDOMKEY goes on.

@@ -1,0 +1,36 @@
+#pragma once
+// The keys from which one host may pop. Two hosts that pop from one list both get its items, so
+// each member publishes its rights in a document, and compares them with those of the others.
+
+#include <bitset>
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/key.h"
+
+namespace starling::policy {
+
+// Each pop compares its keys with all prefixes.
+inline constexpr std::size_t pop_prefixes_max = 32;
+inline constexpr std::size_t pop_prefix_bytes_max = 128;
+
+struct PopRights {
+  std::vector<std::string> prefixes{};
+  std::bitset<core::databases> databases = ~std::bitset<core::databases>{};
+
+  // `key` is not encoded.
+  bool covers(core::Space database, core::BytesView key) const;
+  // Whether both cover some key.
+  bool overlaps(const PopRights& other) const;
+
+  friend bool operator==(const PopRights&, const PopRights&) = default;
+};
+
+// Requires rights within the limits above.
+core::Bytes encode(const PopRights& rights);
+// Stops at the first prefix that is cut off or beyond a limit.
+PopRights decode_pop_rights(core::BytesView bytes);
+
+}
