@@ -101,6 +101,15 @@ enum class Guard : std::uint8_t {
   ballot_durable,         // A voter remembers its ballot across a restart.
   decision_durable,       // A node keeps the decision that it follows outside of the records.
 
+  // ---- streams
+  id_on_arrival,       // An entry gets its id on each node when it is shown there.
+  count_keeps_ids,     // It keeps that id when its key is counted again.
+  entry_waits,         // It waits until its predecessor has been shown.
+  late_entry_waits,    // It also waits if a later entry of its writer has been shown.
+  frontier_ends_wait,  // The wait ends when the node holds all earlier writes of the writer,
+  silence_ends_wait,   // or when the writer has been silent for long.
+  trim_leaves_floor,   // A trim never writes the base record.
+
   // ---- within one node
   value_hash,  // A record whose value does not match its hash counts as missing.
   last_of_them,

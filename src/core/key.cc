@@ -76,6 +76,8 @@ bool names_element(BytesView rest) {
     case Kind::number:
       return sub_key->empty() && names_share();
     case Kind::member:
+    case Kind::item:
+    case Kind::entry:
       return rest.empty();
     case Kind::field:
       return rest.empty() || (takes_id() && (rest.empty() || names_share()));

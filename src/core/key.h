@@ -60,8 +60,10 @@ BytesView key_for_users(BytesView encoded);
 enum class Kind : char {
   ttl = 'e',     // The TTL records of the key, under an empty sub-key. They sort before its data.
   field = 'h',   // A field of a hash.
+  item = 'l',    // An item of a list. Its sub-key is its position.
   number = 'n',  // The key itself, as a counter. It has shares only, and an empty sub-key.
   member = 's',  // A member of a set.
+  entry = 'x',   // An entry or group of a stream.
   scored = 'z',  // A member of a sorted set.
 };
 

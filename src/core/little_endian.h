@@ -38,6 +38,14 @@ inline std::uint64_t little_endian_at(BytesView bytes, std::size_t offset = 0) {
   return std::endian::native == std::endian::big ? std::byteswap(number) : number;
 }
 
+// Within keys the highest byte comes first, so that they sort like their numbers.
+inline std::array<char, 8> big_endian_array(std::uint64_t number) {
+  return little_endian_array(std::byteswap(number));
+}
+inline std::uint64_t big_endian_at(BytesView bytes, std::size_t offset = 0) {
+  return std::byteswap(little_endian_at(bytes, offset));
+}
+
 inline Bytes little_endian(std::uint64_t number) {
   Bytes bytes;
   append_little_endian(bytes, number, 8);

@@ -45,6 +45,14 @@ inline constexpr std::size_t sweeps_max = 8 * 1024;
 // elements.
 inline constexpr auto sweep_timeout = 500ms;
 
+// ---- streams ----------------------------------------------------------------------------------
+// An entry stops waiting for its predecessor if no record of its writer has come for this long.
+inline constexpr auto writer_silence = 1h;
+// The same for a writer that is no member any more. A repair may still be bringing its entries.
+inline constexpr auto former_writer_silence = 10s;
+// Some 3,000 streams with waiting entries. A search of the key metadata finds the others.
+inline constexpr std::size_t writer_waits_bytes_max = 1024 * 1024;
+
 // ---- clock ------------------------------------------------------------------------------------
 // How far a peer's clock may be ahead of ours. Hosts with NTP stay within tens of milliseconds.
 // Half a second tolerates a poor clock and limits the damage of a wrong one.

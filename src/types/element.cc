@@ -9,6 +9,8 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "merkle/hash.h"
+#include "types/list_position.h"
+#include "types/stream.h"
 
 namespace starling::types {
 namespace {
@@ -31,18 +33,19 @@ void append_long_name(core::Bytes& value, core::BytesView name) {
   value.append(name);
 }
 
-auto big_endian(std::uint64_t number) { return core::little_endian_array(std::byteswap(number)); }
 
 }
 
 std::string_view name_of(Type type) {
-  constexpr std::array<std::string_view, 5> names{"none", "string", "hash", "set", "zset"};
+  constexpr std::array<std::string_view, 7> names{"none", "string", "hash", "set", "zset", "list", "stream"};
   return names[static_cast<std::size_t>(type)];
 }
 
 Type type_of(Kind kind) {
   if (kind == Kind::field) return Type::hash;
   if (kind == Kind::member) return Type::set;
+  if (kind == Kind::item) return Type::list;
+  if (kind == Kind::entry) return Type::stream;
   return kind == Kind::scored ? Type::zset : Type::string;
 }
 
@@ -50,6 +53,8 @@ Kind kind_of(Type type) {
   STARLING_ASSERT(type != Type::none);
   if (type == Type::hash) return Kind::field;
   if (type == Type::set) return Kind::member;
+  if (type == Type::list) return Kind::item;
+  if (type == Type::stream) return Kind::entry;
   return type == Type::zset ? Kind::scored : Kind::number;
 }
 
@@ -128,6 +133,8 @@ bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
   }
   if (key.kind != Kind::field && head.expiry_ms != generation.deadline_ms) return false;
   if (key.kind == Kind::scored) return payload.size() == 8 && !std::isnan(decode_score(payload));
+  if (key.kind == Kind::item) return stamp_of_position(core::unescape(key.escaped)).has_value();
+  if (key.kind == Kind::entry) return is_stream_element(core::unescape(key.escaped), payload, head.stamp);
   return key.kind == Kind::field || payload.empty();
 }
 
@@ -211,17 +218,17 @@ std::optional<core::Bytes> sum_of(std::optional<core::BytesView> text, Decimal g
 // ---- indexes ------------------------------------------------------------------------------------
 
 core::Bytes begin_of_index(core::BytesView base, std::uint64_t epoch, Kind kind) {
-  return core::concatenate(core::index_prefix, base, big_endian(epoch),
+  return core::concatenate(core::index_prefix, base, core::big_endian_array(epoch),
                            std::array{static_cast<char>(kind)});
 }
 
 core::Bytes index_key(core::BytesView begin, std::uint64_t rank, core::BytesView sub_key) {
-  return core::concatenate(begin, big_endian(rank), sub_key);
+  return core::concatenate(begin, core::big_endian_array(rank), sub_key);
 }
 
 IndexEntry split_index_entry(core::BytesView begin, const Row& row) {
   const auto rest = row.key.substr(begin.size());
-  return {std::byteswap(core::little_endian_at(rest)),
+  return {core::big_endian_at(rest),
           row.value.empty() ? rest.substr(8) : row.value};
 }
 

@@ -4,6 +4,8 @@
 //   payload of a field            its value
 //              member of a set    nothing
 //              scored member      the score: a double, 8 bytes, little-endian
+//              item of a list     its value
+//              part of a stream   see stream.h
 //              share              see share.h
 //
 // The value of an element's record begins with its generation; that of a share is in its key. If
@@ -22,7 +24,7 @@
 
 namespace starling::types {
 
-enum class Type : std::uint8_t { none, string, hash, set, zset };
+enum class Type : std::uint8_t { none, string, hash, set, zset, list, stream };
 
 // As the command TYPE names it.
 std::string_view name_of(Type type);

@@ -11,13 +11,16 @@
 namespace starling::types {
 namespace {
 
-constexpr std::array all_types{Type::string, Type::hash, Type::set, Type::zset};
+constexpr std::array all_types{Type::string, Type::hash, Type::set, Type::zset, Type::list, Type::stream};
 
 // The stored form begins with a word: 21 bits of flags, 3 for `journaled_for`, 8 for the number of
 // writers, and 32 that tell which numbers are not zero. Then come these numbers, the generations,
 // the writers, and `counted_to`. A generation is a mask of 2 bytes and its numbers; an empty mask
-// ends the list.
+// ends the list. With the last flag, a second mask and the numbers of lists and streams stand
+// before the generations.
 constexpr std::size_t numbers_max = 32;
+constexpr std::size_t sequence_numbers_max = 16;
+constexpr int sequence_bit = 20;
 constexpr std::size_t mask_bytes = 2;
 using GenerationNumbers = std::array<std::uint64_t, 10>;
 
@@ -27,20 +30,42 @@ void visit_flags(auto& entry, const auto& visit) {
   }(entry.has_elements, entry.has_shares, entry.has_element_shares, entry.has_ttl_records,
     entry.has_index, entry.has_name_index, entry.has_marks, entry.has_string, entry.has_live_string,
     entry.has_expired, entry.needs_recount, entry.is_counting, entry.is_removing,
-    entry.restarts_removal, entry.removes_passed, entry.has_old_indexes);
+    entry.restarts_removal, entry.removes_passed, entry.has_old_indexes, entry.has_groups, entry.has_positions_ahead, entry.may_release);
 }
 
 void visit_numbers(auto& entry, const auto& visit) {
   const auto all = [&](auto&... number) { (visit(number), ...); };
-  std::apply(
-      [&](auto&... of) { (all(of.count, of.newest.hlc.value, of.newest.origin.value), ...); },
-      entry.types);
+  const auto counts = [&](auto&... of) { (all(of.count, of.newest.hlc.value, of.newest.origin.value), ...); };
+  counts(entry.of(Type::string), entry.of(Type::hash), entry.of(Type::set), entry.of(Type::zset));
   all(entry.floor.hlc.value, entry.floor.origin.value, entry.newest_element.hlc.value,
       entry.newest_element.origin.value, entry.newest_share.value, entry.expiring,
       entry.first_expiry_ms, entry.last_expiry_ms, entry.weight, entry.epoch, entry.counted_epoch,
       entry.changes, entry.dead_weight, entry.hidden_since_ms, entry.removable_from.value,
       entry.newest_generation.value, entry.untaken_from.value, entry.last_ended.hlc.value,
       entry.last_ended.origin.value, entry.clears_up_to.value);
+}
+
+auto sequence_numbers(auto& entry) {
+  auto& items = entry.of(Type::list);
+  auto& parts = entry.of(Type::stream);
+  auto& [last_id, max_deleted_id, added, shown, waiting, ids_epoch] = entry.stream;
+  return std::array{&items.count, &items.newest.hlc.value, &items.newest.origin.value,
+      &parts.count, &parts.newest.hlc.value, &parts.newest.origin.value, &last_id.ms, &last_id.sequence,
+      &max_deleted_id.ms, &max_deleted_id.sequence, &added, &shown, &waiting, &ids_epoch};
+}
+
+// Writes a mask, the first number, and all others that are not zero.
+char* put_masked(char* const begin, const auto& numbers) {
+  unsigned mask = 0;
+  char* end = begin + mask_bytes;
+  for (std::size_t at = 0; at < numbers.size(); ++at) {
+    if (numbers[at] == 0 && at > 0) continue;
+    mask |= 1U << at;
+    end = core::put_little_endian(end, numbers[at]);
+  }
+  begin[0] = static_cast<char>(mask);
+  begin[1] = static_cast<char>(mask >> 8);
+  return end;
 }
 
 char* put_generation(char* const begin, const LiveGeneration& one) {
@@ -54,16 +79,7 @@ char* put_generation(char* const begin, const LiveGeneration& one) {
                                   one.is_last_field_gone,
                                   static_cast<std::uint64_t>(one.gain.bits()),
                                   static_cast<std::uint64_t>(one.gain.bits() >> 64)};
-  unsigned mask = 0;
-  char* end = begin + mask_bytes;
-  for (std::size_t at = 0; at < numbers.size(); ++at) {
-    if (numbers[at] == 0 && at > 0) continue;
-    mask |= 1U << at;
-    end = core::put_little_endian(end, numbers[at]);
-  }
-  begin[0] = static_cast<char>(mask);
-  begin[1] = static_cast<char>(mask >> 8);
-  return end;
+  return put_masked(begin, numbers);
 }
 
 LiveGeneration generation_of(const GenerationNumbers& numbers) {
@@ -115,7 +131,7 @@ bool KeyMetadata::has(const core::Generation& generation) const {
 }
 
 std::uint64_t KeyMetadata::elements() const {
-  return of(Type::hash).count + of(Type::set).count + of(Type::zset).count;
+  return of(Type::hash).count + of(Type::set).count + of(Type::zset).count + of(Type::list).count + of(Type::stream).count;
 }
 
 bool KeyMetadata::has_two_types() const {
@@ -135,13 +151,13 @@ Type KeyMetadata::newest_type(bool has_fields) const {
 }
 
 bool KeyMetadata::needs_sweep() const {
-  return needs_recount || blocks_calls() || is_removing || has_old_indexes ||
+  return needs_recount || blocks_calls() || is_removing || has_old_indexes || may_release ||
          (has_two_types() && journaled_for != newest_type());
 }
 
 bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
   const auto has_ended = [&](const auto& one) { return one.has_ended(horizon.ms(), horizon); };
-  return needs_sweep() || is_empty() || std::ranges::any_of(generations, has_ended) ||
+  return needs_sweep() || stream.waiting > 0 || is_empty() || std::ranges::any_of(generations, has_ended) ||
          (removable_from != core::Hlc{} && removable_from <= horizon) ||
          (expiring > 0 && last_expiry_ms <= horizon.ms());
 }
@@ -263,6 +279,8 @@ void KeyMetadata::drop_name_index() { has_old_indexes |= std::exchange(has_name_
 void KeyMetadata::count_nothing() {
   dead_weight += std::exchange(weight, 0) + of(Type::string).count * row_weight;
   types = {};
+  stream.shown = stream.waiting = 0;
+  if (!is_counting && !needs_recount) stream = {};  // A count takes the ids over.
   generations.clear();
   newest_element = {};
   newest_share = {};
@@ -275,6 +293,7 @@ void KeyMetadata::count_nothing() {
 
 void KeyMetadata::begin_count() {
   const bool wants_names = has_name_index || is_cluttered();
+  needs_recount = true;
   count_nothing();
   has_name_index = wants_names;
   counted_epoch = epoch;
@@ -301,6 +320,11 @@ void KeyMetadata::begin_count() {
       }
       ++bit;
     });
+    if (of(Type::list).count > 0 || of(Type::stream).count > 0 || stream.last_id != StreamId{}) {
+      fixed |= std::uint64_t{1} << sequence_bit;
+      const auto values = [](auto*... number) { return std::array{*number...}; };
+      end = put_masked(end, std::apply(values, sequence_numbers(*this)));
+    }
     for (const auto& one : generations) end = put_generation(end, one);
     end = std::fill_n(end, mask_bytes, '\0');
     for (const auto& [hlc, origin] : writers) {
@@ -309,11 +333,11 @@ void KeyMetadata::begin_count() {
     core::put_little_endian(begin, fixed);
     return static_cast<std::size_t>(std::ranges::copy(counted_to, end).out - begin);
   };
-  const auto bytes_max = 8 * (1 + numbers_max + 2 * writers.size()) + mask_bytes +
+  const auto bytes_max = 8 * (1 + numbers_max + sequence_numbers_max + 2 * writers.size()) + 2 * mask_bytes +
                          generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
                          counted_to.size();
   // Most entries need a quarter of that, and their memory stays in use until they are stored.
-  std::array<char, 512> usual;
+  std::array<char, 640> usual;
   if (bytes_max <= usual.size()) return {usual.data(), write(usual.data(), bytes_max)};
   core::Bytes out;
   out.resize_and_overwrite(bytes_max, write);
@@ -344,6 +368,12 @@ KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
   visit_numbers(entry, [&](std::uint64_t& number) {
     if ((fixed >> bit++ & 1) != 0) number = take();
   });
+  if ((fixed >> sequence_bit & 1) != 0) {
+    auto mask = take(mask_bytes);
+    for (auto* const number : sequence_numbers(entry)) {
+      if ((std::exchange(mask, mask >> 1) & 1) != 0) *number = take();
+    }
+  }
   while (auto mask = take(mask_bytes) % (1U << std::tuple_size_v<GenerationNumbers>)) {
     GenerationNumbers numbers{};
     for (; mask != 0; mask &= mask - 1) numbers[std::countr_zero(mask)] = take();

@@ -11,6 +11,7 @@
 #include "core/context.h"
 #include "types/element.h"
 #include "types/generations.h"
+#include "types/stream.h"
 
 namespace starling::types {
 
@@ -39,7 +40,7 @@ struct KeyMetadata {
   };
 
   // ---- what is counted
-  std::array<OfType, 4> types{};  // The shares of a counter count as elements of `string`.
+  std::array<OfType, 6> types{};  // The shares of a counter count as elements of `string`.
   std::vector<LiveGeneration> generations{};  // Mostly one.
   core::Stamp floor{};                        // Elements that are stamped up to here are dead.
   core::Stamp newest_element{};  // Upper bounds for the stamps of counted elements and shares.
@@ -52,6 +53,7 @@ struct KeyMetadata {
   std::uint64_t epoch = 0;            // Names the indexes. Raising it empties them at once.
   std::uint64_t counted_epoch = 0;    // The epoch at which the last count began.
   std::uint64_t changes = 0;          // For WATCH.
+  StreamState stream{};
 
   // ---- what is stored, but not counted
   std::uint64_t dead_weight = 0;      // About what it adds to a walk.
@@ -70,6 +72,8 @@ struct KeyMetadata {
   bool has_index = false;       // Index entries of this epoch.
   bool has_name_index = false;  // Every live element has an entry in the name index.
   bool has_marks = false;       // See mark_key().
+  bool has_groups = false;  // Groups of a stream, or their local state.
+  bool has_positions_ahead = false;  // Items whose positions are later than their stamps.
 
   // ---- the base record
   bool has_string = false;  // Expired or not.
@@ -85,6 +89,7 @@ struct KeyMetadata {
   bool restarts_removal = false;    // Also among those that the removal has looked at.
   bool removes_passed = false;      // A step of the horizon has made them so.
   bool has_old_indexes = false;     // Index entries that are out of use may remain.
+  bool may_release = false;  // Entries of a stream may have to wait no longer.
   Type journaled_for = Type::none;  // The elements that this type hides are in the journal.
 
   OfType& of(Type type) { return types[static_cast<std::size_t>(type) - 1]; }

@@ -177,6 +177,10 @@ void KeyChanges::on_expired(const core::Bytes& key) {
 
 KeysChanged KeyChanges::take() {
   changed_.has_more |= replica_.take_missed_changes();
+  for (const auto& base : replica_.sweeper.take_released()) {
+    touch(base);
+    if (wanted_.to_changes) changed_.changes.push_back({base, How::element_written, 0, types::Type::stream});
+  }
   if (!taken_.empty()) {
     for (const auto& change : changed_.changes) taken_.erase(change.key);
     for (const auto& [base, type] : std::exchange(taken_, {})) {

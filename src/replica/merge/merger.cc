@@ -208,6 +208,7 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
     return;
   }
   storage_.origins.note(incoming.record.head);
+  sweeper_.writer_waits().on_record(incoming.record.head.stamp.origin);
   const auto& stored = records.pinned(incoming.key);
   if (!work.terms && has_had(incoming, stored)) {
     // A node that was only declared complete may never have held it, and must not count as a

@@ -21,6 +21,7 @@ struct Counters {
   std::uint64_t misses = 0;              // Reads that had to go to the disk.
   std::uint64_t purged = 0;              // Tombstones and expired records removed from the store.
   std::uint64_t expired = 0;             // The expired records among `purged`.
+  std::uint64_t stream_entries_dropped = 0;  // Own entries, trimmed before all members had them.
 };
 
 }

@@ -14,6 +14,8 @@
 #include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
 #include "stability/replacement.h"
+#include "replica/write/stream.h"
+#include "types/list_position.h"
 
 namespace starling::replica {
 
@@ -52,8 +54,12 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
     was_key_ = entry_.is_key();
   }
   // It may be unknown which epochs of the indexes are stored.
-  if (entry_.needs_recount) entry_.epoch = std::max(entry_.epoch, clock.hlc().value);
+  const bool takes_new_epoch = entry_.needs_recount;
+  if (takes_new_epoch) entry_.epoch = std::max(entry_.epoch, clock.hlc().value);
   follow_base();
+  if (takes_new_epoch && entry_.stream.ids_epoch != 0) {
+    transaction.note_unused(types::begin_of_index(key_, entry_.epoch, types::StreamIndex::writers));
+  }
   lacks_name_index_ = !entry_.has_name_index && entry_.is_cluttered();
   if (entry_.expiring > 0) {
     field_weight_ = entry_.weight / std::max(entry_.expiring, entry_.elements());
@@ -113,6 +119,7 @@ bool Collection::has_many_expired() {
 }
 
 std::uint64_t Collection::size_of(Type type) {
+  if (type == Type::stream) return entry_.stream.shown;
   const auto counted = entry_.of(type).count;
   const auto expired = type == Type::hash ? count_expired() : 0;
   if (expired * field_weight_ >= types::dead_weight_free) transaction_.sweeper_.visit(key_);
@@ -137,7 +144,7 @@ std::uint64_t Collection::version() {
 
 std::optional<Collection::Arrival> Collection::arrival() {
   const auto type = state().type;
-  if (type == Type::none || type == Type::string) return std::nullopt;
+  if (type <= Type::string || type == Type::stream) return std::nullopt;
   const auto newest = entry_.of(type).newest;
   const auto frontier = storage_.stability.frontier_of(newest.origin);
   if (!frontier || newest.origin == storage_.options.id) return std::nullopt;
@@ -228,7 +235,7 @@ Element Collection::element_of(const core::ElementKey& key, const Reading& readi
   if (reading.long_name.empty() && key.escaped.contains('\0')) {
     element.name = name = core::unescape(key.escaped);
   }
-  if (key.kind != Kind::field) return element;
+  if (key.kind == Kind::scored) return element;
   auto sum = reading.gain ? types::sum_of(reading.payload, *reading.gain) : std::nullopt;
   element.value = sum ? text = *std::move(sum) : reading.payload.value_or(core::BytesView{});
   return element;
@@ -283,6 +290,15 @@ void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visi
   });
 }
 
+// Visits an element that an index has named. False: the walk over the index ends.
+bool Collection::visit_named(Type type, core::BytesView name, ReadAhead& ahead, Visit visit) {
+  const auto element = find(type, name);
+  if (transaction_.lacks_records()) return --ahead.left > 0;
+  ++ahead.left;
+  // The visit may read other records into the same memory.
+  return !element || visit({name, core::Bytes{element->value}});
+}
+
 core::Range Collection::range_of(const ScoreRange& range) const {
   const auto begin = begin_of_index(Kind::scored);
   const auto key_of = [&](const ScorePlace& place) {
@@ -317,9 +333,12 @@ std::optional<types::Decimal> Collection::gain() {
 
 // ---- following a change of one element ----------------------------------------------------------
 
-// The element's key in the score or expiry index; none if it is in neither.
+// The element's key in the index of scores, expiries or positions; none if it is in none.
 std::optional<core::Bytes> Collection::place_in_index(const core::ElementKey& key,
                                                       const Reading& reading) const {
+  if (key.kind == Kind::item && reading.is_counted) {
+    return begin_of_index(Kind::item) + core::unescape(key.escaped);
+  }
   const bool is_scored = key.kind == Kind::scored;
   if (!reading.is_counted || (!is_scored && reading.expiry_ms == 0)) return std::nullopt;
   return types::index_key(begin_of_index(key.kind),
@@ -374,6 +393,9 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
     }
     entry_.has_index = true;
     transaction_.set_derived(*place, std::move(long_name), Transaction::Known::absent);
+  }
+  if (key.kind == Kind::item && !entry_.has_positions_ahead) {
+    entry_.has_positions_ahead = types::is_ahead_of(core::unescape(key.escaped), reading.written);
   }
   if (key.kind != Kind::number) entry_.weight += reading.weight;
   ++counted;
@@ -431,6 +453,7 @@ bool Collection::change_element(core::BytesView element, core::Hlc oldest,
   const bool was_newest = before.newest == entry_.of(types::type_of(key.kind)).newest;
   uncount(key, before);
   count(key, after);
+  if (key.kind == Kind::entry) Stream{*this}.on_changed(key, before.is_live, after);
   if (after.is_live ? !before.is_live : before.is_counted) set_name_entry(key, after.is_live);
   if (after.rows_to_mark > limits::dead_shares_max) mark = after.mark;
   if (mark != stored_mark) set_mark(element, mark);
@@ -544,10 +567,30 @@ bool Collection::put(Type type, const Element& element) {
                         std::move(record), generation.id.hlc);
 }
 
+core::Stamp Collection::new_stamp(const core::Generation& generation) {
+  return transaction_.stamp_above(std::max(stamps_above(), generation.id.hlc));
+}
+
+// The name contains `now`, which is from new_stamp(). So the store need not be asked for it. It
+// must not: the next run would have another name.
+void Collection::put_new(Type type, const Element& element, const core::Generation& generation,
+                         const core::Stamp& now) {
+  const auto key = types::element_key(key_, types::kind_of(type), element.name);
+  if (transaction_.lacks_records() ||
+      transaction_.pin(key, ports::Want::values, Transaction::Known::absent) == nullptr) {
+    return;
+  }
+  change_element(key, no_generation, [&](const Reading&) {
+    entry_.has_elements = true;
+    transaction_.write_stamped(key, {{.stamp = now, .expiry_ms = generation.deadline_ms},
+                                     types::element_value(generation, {}, element.value)});
+  });
+}
+
 bool Collection::erase(Type type, core::BytesView name) {
   if (!find(type, name)) return false;
-  // Elements that the type has hidden must not reappear now.
-  if (entry_.has_two_types() && size_of(type) == 1) {
+  // Elements that the type has hidden must not reappear now. In a queue, that is the lesser harm: the floor would end jobs that are on their way.
+  if (type < Type::list && entry_.has_two_types() && size_of(type) == 1) {
     replace({{.tombstone = true}});
     return true;
   }

@@ -33,7 +33,7 @@ struct KeyState {
 // visit, those of the visited element stay valid.
 struct Element {
   core::BytesView name;
-  core::BytesView value{};      // The value of a field, increments included.
+  core::BytesView value{};      // Of a field, increments included; the payload in a list or stream.
   double score = 0;             // The score in a sorted set, increments included.
   std::uint64_t expiry_ms = 0;  // The field's own expiry; 0: none.
 };
@@ -58,6 +58,9 @@ struct SweepProgress {
   std::uint64_t dead_weight_before = 0;  // In the metadata, when the removal began.
   std::uint64_t dead_weight_left = 0;
   core::Bytes journaled_to{};
+  core::Bytes released_to{};
+  bool has_released = false;           // It has looked at the waiting entries of all writers.
+  std::vector<core::Stamp> awaited{};  // For each writer whose entries still wait.
   bool is_awaited = false;  // A call waits for this sweep.
 };
 
@@ -82,7 +85,7 @@ class Collection {
   KeyState state();
 
   // ---- elements ---------------------------------------------------------------------------------
-  // `type` is hash, set or zset. The caller has checked that the key has this type or none.
+  // `type` is not string. The caller has checked that the key has this type or none.
   std::optional<Element> find(types::Type type, core::BytesView name);
   // Visits elements in order of names, from the sub-key `from` on (types::sub_key_of). First skips
   // about `skip` elements, mostly without reading them. That suits a random choice, and may skip
@@ -182,6 +185,12 @@ class Collection {
 
  private:
   friend class Transaction;
+  friend class List;
+  friend class Stream;
+  // How many more lacking records a visit asks for. Each run asks for more than the one before.
+  struct ReadAhead {
+    std::size_t left = 4;
+  };
   using VisitReading = core::FunctionRef<bool(const core::ElementKey&, const types::Reading&)>;
   using Admit = types::Reading::Admit;
   // A TTL record that a creation has written is amended. So it is told from EXPIRE and PERSIST.
@@ -207,6 +216,7 @@ class Collection {
   types::Reading read(core::BytesView element, core::Hlc mark, Admit admit);
   void each_reading(const core::Range& range, std::uint64_t skip, Admit admit, VisitReading visit);
   void each_by_name(const core::Range& range, std::uint64_t skip, Visit visit);
+  bool visit_named(types::Type type, core::BytesView name, ReadAhead& ahead, Visit visit);
   static Element element_of(const core::ElementKey& key, const types::Reading& reading,
                             core::Bytes& name, core::Bytes& text);
   core::Bytes begin_of_index(core::Kind kind) const;
@@ -256,6 +266,8 @@ class Collection {
                    bool is_number);
 
   core::Hlc stamps_above() const;
+  core::Stamp new_stamp(const core::Generation& generation);
+  void put_new(types::Type type, const Element& element, const core::Generation& generation, const core::Stamp& now);
   bool write_element(core::BytesView element, core::Record record, core::Hlc generation);
   void note_share(const core::ElementKey& key);
   void write_share(core::BytesView key, core::BytesView long_name, const types::Share& share,
@@ -315,6 +327,8 @@ class Collection {
   bool lacks_name_index_ = false;
   std::uint64_t field_weight_ = 0;  // On average.
   std::size_t names_written_ = 0;
+  std::uint64_t entries_dropped_ = 0;  // See Counters::stream_entries_dropped.
+  std::optional<types::StreamId> id_to_give_;  // While Stream::add() runs.
   std::optional<core::Generation> resumed_;
   core::Bytes text_;  // The value that find() has computed.
 };

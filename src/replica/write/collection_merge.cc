@@ -196,7 +196,7 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
   if (is_of_other_type && record.head.is_live(now_ms_) && !is_hidden(split, record)) {
     journal(key, record, winning_type());
   }
-  if (split.kind != Kind::member) journal_gains(split.element);
+  if (split.kind == Kind::field || split.kind == Kind::number) journal_gains(split.element);
 }
 
 }

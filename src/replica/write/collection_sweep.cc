@@ -9,6 +9,7 @@
 #include "replica/limits.h"
 #include "replica/write/collection.h"
 #include "replica/write/transaction.h"
+#include "replica/write/stream.h"
 
 namespace starling::replica {
 namespace {
@@ -72,6 +73,8 @@ bool Collection::sweep(SweepProgress& progress) {
     remove_some(progress);
   } else if (entry_.has_old_indexes) {
     remove_old_indexes();
+  } else if (entry_.may_release || (entry_.stream.waiting > 0 && !progress.has_released)) {
+    Stream{*this}.release_some(progress);
   } else if (entry_.needs_sweep()) {
     journal_hidden(progress);
   } else if (!reap(has_many_expired() ? now_ms_ : std::min(now_ms_, horizon().ms()))) {
@@ -117,10 +120,12 @@ void Collection::count_some() {
   for (const auto& [key, reading] : found) {
     if (key.kind == core::Kind::ttl) note_ttl_record(key.first_generation());
     count(key, reading);
+    if (reading.is_live && key.kind == core::Kind::entry) Stream{*this}.on_counted(key, reading);
     if (reading.is_live) set_name_entry(key, true);
     if (reading.rows_to_mark > limits::dead_shares_max) set_mark(key.element, reading.mark);
   }
   entry_.is_counting = !next.empty();
+  if (next.empty()) entry_.stream.ids_epoch = entry_.stream.shown > 0 ? entry_.epoch + 1 : 0;
   entry_.counted_to = std::move(next);
   entry_.tidy();
 }
@@ -229,7 +234,7 @@ void Collection::remove_old_indexes() {
   entry_.has_old_indexes = remove_index_entries({core::Bytes{core::index_prefix} + key_,
                                                  begin_of_index(core::Kind::field)}) > 0 ||
                            remove_index_entries({next_epoch, marks_of(key_).begin}) > 0 ||
-                           (!entry_.has_name_index && remove_index_entries(names) > 0);
+                           (!entry_.has_name_index && remove_index_entries(names) > 0) || Stream{*this}.remove_ended_groups();
 }
 
 // Takes some fields that have expired by this time out of the count. False: there were none.
@@ -280,6 +285,7 @@ void Collection::journal_hidden(SweepProgress& progress) {
 
 void Collection::drop_if_unused() {
   if (!entry_.is_empty()) return;
+  if (entry_.stream.last_id != types::StreamId{}) return entry_.count_nothing();  // Its writers are indexed.
   is_dropped_ = true;
   transaction_.each(core::range_beginning(core::begin_of_elements(key_)), core::Direction::forwards,
                     0, [this](const types::Row&) { return is_dropped_ = false; });

@@ -1,4 +1,5 @@
 #include "replica/write/rewrite.h"
+#include "replica/write/stream.h"
 
 #include <optional>
 
@@ -81,6 +82,8 @@ Rewritten rewrite(Collection& collection, core::BytesView encoded, const core::R
   }
   if (record.head.tombstone) {
     erase_by_key(collection, key, name);
+  } else if (type == types::Type::stream) {
+    Stream{collection}.restore(name, payload);
   } else if (type == types::Type::zset) {
     collection.put(type, {.name = name, .score = types::decode_score(payload)});
   } else {

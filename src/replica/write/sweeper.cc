@@ -70,12 +70,15 @@ bool Sweeper::may_search() const {
 std::optional<core::Instant> Sweeper::next_deadline() const {
   if (storage_.is_renewing()) return std::nullopt;
   if (may_search()) return clock_.next_turn();
-  if (queue_.empty()) return std::nullopt;
+  if (queue_.empty()) return writer_waits_.next_deadline();
   return must_wait() ? clock_.instant() + sweep_pause : clock_.next_turn();
 }
 
 void Sweeper::on_time() {
   if (storage_.is_renewing()) return;
+  const auto [streams, has_unlisted] = writer_waits_.on_time();
+  for (const auto& base : streams) visit(base);
+  must_search_ |= has_unlisted;
   if (may_search()) search();
   for (std::uint64_t rows = 0; rows < limits::sweep_rows_per_turn;) {
     if (queue_.empty() || must_wait()) return;
@@ -93,6 +96,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   auto progress = job.progress;
   progress.is_awaited = !job.waiting.empty();
   auto& collection = transaction.collection(base);
+  const auto added_before = collection.entry().stream.added;
   // Amending shares is a write of this node.
   const bool is_refused =
       collection.entry().is_clearing() &&
@@ -111,6 +115,9 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
     return rows;
   }
   const auto& entry = collection.entry();
+  if (entry.stream.added > added_before) released_.insert(base);
+  if (entry.stream.waiting == 0) progress.awaited.clear();
+  if (progress.has_released || is_done) writer_waits_.set(base, progress.awaited);
   const bool is_late = entry.removes_passed || entry.floor.hlc <= storage_.stability.horizon() ||
                        clock_.instant() - job.since > limits::sweep_timeout;
   set_overdue(job, entry.is_removing && is_late);

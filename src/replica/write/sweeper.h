@@ -9,6 +9,8 @@
 #include <memory>
 #include <optional>
 #include <vector>
+#include <set>
+#include <utility>
 
 #include "core/time.h"
 #include "replica/state/clock.h"
@@ -17,6 +19,7 @@
 #include "replica/write/collection.h"
 #include "replica/write/local_writer.h"
 #include "replica/write/transaction.h"
+#include "replica/write/writer_waits.h"
 
 namespace starling::replica {
 
@@ -32,6 +35,7 @@ class Sweeper {
         writer_{writer},
         range_loader_{range_loader},
         transaction_{transaction},
+        writer_waits_{storage.options.id, storage.stability, writer.heard(), clock},
         must_search_{has_work} {}
 
   // The key with this base record may need a sweep. `has_passed`: the horizon has passed a TTL
@@ -50,6 +54,10 @@ class Sweeper {
   // Backpressure: too many keys wait, so deletes and purges should pause.
   bool is_busy() const;
   std::size_t pending() const { return jobs_.size(); }
+
+  WriterWaits& writer_waits() { return writer_waits_; }
+  // The streams in which sweeps have shown entries since the last call. Call it in each turn.
+  std::set<core::Bytes> take_released() { return std::exchange(released_, {}); }
 
  private:
   struct Job {
@@ -76,6 +84,8 @@ class Sweeper {
   LocalWriter& writer_;
   RangeLoader& range_loader_;
   Transaction& transaction_;
+  WriterWaits writer_waits_;
+  std::set<core::Bytes> released_;
   Jobs jobs_;
   std::deque<Jobs::iterator> queue_;
   core::Instant paused_until_{};

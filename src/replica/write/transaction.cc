@@ -140,6 +140,9 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
     refuse_as_too_large();
     return nullptr;
   }
+  for (const auto& prefix : unused_) {
+    if (spend(1) && key.starts_with(prefix)) known = Known::absent;
+  }
   // A key that is being fetched must not change.
   const bool has_waited = role_ != Role::newcomer && records_.is_pinned(key);
   std::optional<RecordTable::Pin> pinned;
@@ -366,6 +369,30 @@ std::uint64_t Transaction::count(const core::Range& range) {
               [](const types::Row&) { return true; });
 }
 
+core::Bytes Transaction::first_key(const core::Range& range, Direction direction) {
+  core::Bytes key;
+  each(range, direction, 0, [&](const types::Row& row) {
+    key = row.key;
+    return false;
+  });
+  return key;
+}
+
+std::optional<core::Bytes> Transaction::derived(core::BytesView key) {
+  const auto* const stored = hold(key, Want::values);
+  if (stored == nullptr || stored->presence != Presence::found) return std::nullopt;
+  return stored->record.value;
+}
+
+// The prefix has a stamp of this run, so the store has no key with it. Asking the disk would never
+// end, because the next run has another stamp.
+void Transaction::note_unused(const core::Bytes& prefix) {
+  unused_.push_back(prefix);
+  ports::Listing nothing;
+  nothing.covered = core::range_beginning(prefix);
+  records_.ranges().fill(nothing, {});
+}
+
 // ---- changing -----------------------------------------------------------------------------------
 
 core::Stamp Transaction::stamp_above(core::Hlc floor) {
@@ -572,6 +599,7 @@ core::Hlc Transaction::apply() {
     records_.journal(std::move(conflict));
   }
   for (const auto& [base, collection] : collections_) {
+    storage_.counters.stream_entries_dropped += collection->entries_dropped_;
     // Without metadata, the purge of the base record would leave no trace.
     if (collection->is_dropped_ && collection->base_)
       records_.recorder().keep_trace(base, *collection->base_);
@@ -614,6 +642,7 @@ void Transaction::clear() {
   if (!by_key_.empty()) by_key_.clear();
   if (!collections_.empty()) {
     conflicts_.clear();
+    unused_.clear();
     spare_collection_ = collections_.extract(collections_.begin());
     spare_collection_.mapped()->hand_over(spare_buffers_);
     spare_collection_.mapped().reset();

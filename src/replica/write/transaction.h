@@ -109,6 +109,10 @@ class Transaction {
   std::uint64_t each(const core::Range& range, core::Direction direction, std::uint64_t skip,
                      Visit visit);
   std::uint64_t count(const core::Range& range);
+  // The key of the first row in this direction; empty: there is none.
+  core::Bytes first_key(const core::Range& range, core::Direction direction);
+  // The value of a derived entry. None: it is absent, corrupt or lacking.
+  std::optional<core::Bytes> derived(core::BytesView key);
   // Valid until the run ends.
   Collection& collection(core::BytesView base);
   bool has_collection(core::BytesView base) const {
@@ -153,6 +157,7 @@ class Transaction {
 
  private:
   friend class Collection;
+  friend class Stream;
   enum class How : std::uint8_t { unchanged, written, amended, staged, removed, derived };
   struct Slot {
     RecordTable::Pin pin;
@@ -182,6 +187,7 @@ class Transaction {
   const core::Record* change(Slot& slot, How how, core::Record&& after,
                              ports::Presence presence = ports::Presence::found);
   RangeCache::Run* run_at(const Span& rest, core::Direction direction, bool needs_rows);
+  void note_unused(const core::Bytes& prefix);
   void wait_for_count(core::BytesView base);
   void answer_after_sweep(core::BytesView base);
   void refuse(Refusal why);
@@ -221,6 +227,8 @@ class Transaction {
   std::vector<core::Bytes> being_cleared_;
   core::BySpace bases_added_{};
   std::vector<ports::Kept> conflicts_;
+  std::vector<core::Bytes> unused_;  // See note_unused().
+  types::StreamId last_stream_id_;
   Collections collections_;
   // Most runs use one collection, and need no allocation for it.
   Collections::node_type spare_collection_;

@@ -1,0 +1,96 @@
+#pragma once
+// One consumer group of a stream, within a transaction. Only its name and owner are replicated. Its
+// position, consumers and pending entries are derived entries under the stamp of its element:
+//
+//   'a'               position       'p' id            pending entry
+//   'c' name          consumer       'q' consumer id   the same, by consumer
+//
+// A group without them begins at the first entry. So their loss repeats entries, and skips none.
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "core/function_ref.h"
+#include "core/range.h"
+#include "types/element.h"
+#include "types/stream.h"
+
+namespace starling::replica {
+
+class Transaction;
+
+// Includes both ends.
+struct IdRange {
+  types::StreamId first{};
+  types::StreamId last = types::StreamId::max();
+
+  static IdRange after(types::StreamId id) {
+    return id == types::StreamId::max() ? IdRange{id, {}} : IdRange{id.next()};
+  }
+  core::Range keys(const core::Bytes& prefix) const {
+    return {prefix + first.encode(), prefix + last.encode() + '\0'};
+  }
+};
+
+class ConsumerGroup {
+ public:
+  struct Position {
+    types::StreamId last_id{};
+    std::optional<std::uint64_t> entries_read{};  // None: unknown.
+  };
+  struct Consumer {
+    core::Bytes name;
+    std::uint64_t seen_ms = 0;    // Its last attempt to get entries.
+    std::uint64_t active_ms = 0;  // Its last success; 0: it had none.
+  };
+  // An entry that was delivered, and not acknowledged.
+  struct Pending {
+    types::StreamId id;
+    core::Bytes consumer{};
+    std::uint64_t delivered_ms = 0;
+    std::uint64_t deliveries = 1;
+  };
+  using OfConsumer = std::optional<core::BytesView>;  // None: of all.
+
+  // Stream makes them. `element` is live.
+  ConsumerGroup(Transaction& transaction, core::BytesView base, core::BytesView name,
+                const types::Reading& element);
+
+  const core::Bytes& name() const { return name_; }
+  types::GroupOwner owner() const { return types::owner_of(payload_); }
+
+  Position position();
+  void set_position(const Position& position);
+
+  // In order of names.
+  std::vector<Consumer> consumers();
+  std::optional<Consumer> consumer(core::BytesView name);
+  void put(const Consumer& consumer);
+  // Requires that it has no pending entries.
+  void erase_consumer(core::BytesView name);
+
+  // `visit` returns false to end. It must not change any record.
+  void each_pending(OfConsumer consumer, const IdRange& range,
+                    core::FunctionRef<bool(const Pending&)> visit);
+  std::uint64_t count_pending(OfConsumer consumer = {});
+  // The first and the last pending id. Requires that there is one.
+  IdRange pending_ids();
+  std::optional<Pending> pending(types::StreamId id);
+  // Takes the entry from any other consumer.
+  void put(const Pending& entry);
+  // False: the entry was not pending.
+  bool acknowledge(types::StreamId id);
+
+ private:
+  friend class Stream;
+
+  core::Bytes begin_of_pending(OfConsumer consumer) const;
+
+  Transaction* transaction_;
+  core::Bytes begin_;  // Of the keys of its derived entries.
+  core::Bytes name_;
+  core::Bytes payload_;
+};
+
+}

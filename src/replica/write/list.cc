@@ -1,0 +1,102 @@
+#include "replica/write/list.h"
+
+#include "core/limits.h"
+#include "replica/write/transaction.h"
+
+namespace starling::replica {
+namespace {
+
+core::Direction direction_from(List::End end) {
+  return end == List::End::left ? core::Direction::forwards : core::Direction::backwards;
+}
+
+}
+
+// The first items are read one by one. For more of them, a listing of the records is cheaper.
+void List::each(End from, std::uint64_t skip, Collection::Visit visit) {
+  if (skip >= size()) return;
+  auto& transaction = collection_.transaction_;
+  const auto index = core::range_beginning(collection_.begin_of_index(core::Kind::item));
+  auto left = size() - skip;
+  std::size_t visited = 0;
+  Collection::ReadAhead ahead;
+  transaction.each(index, direction_from(from), skip, [&](const types::Row& row) {
+    const auto position = row.key.substr(index.begin.size());
+    if (++visited <= core::limits::run_rows) {
+      return collection_.visit_named(types::Type::list, position, ahead, visit) && --left > 0;
+    }
+    const auto value = listed_value(position, from);
+    if (transaction.lacks_records()) return false;
+    return (!value || visit({position, *value})) && --left > 0;
+  });
+}
+
+// Reads an item through the range cache, which then has its successors, too.
+std::optional<core::Bytes> List::listed_value(core::BytesView position, End from) {
+  const auto& base = collection_.key_;
+  const auto key = core::encode_element(base, core::Kind::item, position);
+  auto rest = core::range_beginning(core::begin_of_elements(base, core::Kind::item));
+  from == End::left ? rest.begin = key : rest.end = key + '\0';
+  std::optional<core::Bytes> value;
+  collection_.transaction_.each(rest, direction_from(from), 0, [&](const types::Row& row) {
+    if (row.key == key) value = types::split_value(core::split_element(key), row.value).payload;
+    return false;
+  });
+  return value;
+}
+
+// The next position on this side; empty: there is none. An empty `position` is the other end.
+core::Bytes List::neighbour(core::BytesView position, End side) {
+  if (size() == 0) return {};
+  const auto begin = collection_.begin_of_index(core::Kind::item);
+  auto range = core::range_beginning(begin);
+  if (!position.empty()) {
+    const auto place = core::concatenate(begin, position);
+    side == End::left ? range.end = place : range.begin = place + '\0';
+  }
+  const auto direction = side == End::left ? core::Direction::backwards : core::Direction::forwards;
+  return collection_.transaction_.first_key(range, direction).erase(0, begin.size());
+}
+
+bool List::put_between(core::BytesView left, core::BytesView right, core::BytesView value,
+                       End end) {
+  const auto generation = collection_.generation_to_write(types::Type::list);
+  const auto now = collection_.new_stamp(generation);
+  const auto position = types::position_between(left, right, now, end);
+  if (position) collection_.put_new(types::Type::list, {*position, value}, generation, now);
+  return position.has_value();
+}
+
+// A new stamp is above those in all positions, unless a clock has been far ahead.
+bool List::push(End end, core::BytesView value) {
+  const bool is_left = end == End::left;
+  const bool must_look = collection_.entry_.has_positions_ahead;
+  const auto last = must_look ? neighbour({}, is_left ? End::right : End::left) : core::Bytes{};
+  return is_left ? put_between({}, last, value, end) : put_between(last, {}, value, end);
+}
+
+bool List::insert(core::BytesView position, End side, core::BytesView value) {
+  const auto next = neighbour(position, side);
+  return side == End::left ? put_between(next, position, value, side)
+                           : put_between(position, next, value, side);
+}
+
+void List::set(core::BytesView position, core::BytesView value) {
+  collection_.put(types::Type::list, {position, value});
+}
+
+void List::erase(core::BytesView position) { collection_.erase(types::Type::list, position); }
+
+std::optional<core::Bytes> List::pop(End end) {
+  core::Bytes position;
+  std::optional<core::Bytes> value;
+  each(end, 0, [&](const Element& item) {
+    position = item.name;
+    value = item.value;
+    return false;
+  });
+  if (value) erase(position);
+  return value;
+}
+
+}

@@ -1,0 +1,41 @@
+#pragma once
+// A key as a list, within a transaction. Its items are elements whose names are their positions
+// (types/list_position.h). An index of the live positions keeps calls from walking over tombstones.
+
+#include <cstdint>
+#include <optional>
+
+#include "replica/write/collection.h"
+#include "types/list_position.h"
+
+namespace starling::replica {
+
+class List {
+ public:
+  using End = types::ListEnd;
+
+  // The key is a list or absent. `collection` outlives this.
+  explicit List(Collection& collection) : collection_{collection} {}
+
+  std::uint64_t size() const { return collection_.entry().of(types::Type::list).count; }
+  // Visits the items from this end on, after exactly `skip` of them. Element::name is the position.
+  void each(End from, std::uint64_t skip, Collection::Visit visit);
+
+  // These two return false, and write nothing, if the position would be too long.
+  bool push(End end, core::BytesView value);
+  // Inserts next to the item at `position`, on this side of it.
+  bool insert(core::BytesView position, End side, core::BytesView value);
+  void set(core::BytesView position, core::BytesView value);
+  void erase(core::BytesView position);
+  // Removes the item at this end, and returns its value. None: the list is empty.
+  std::optional<core::Bytes> pop(End end);
+
+ private:
+  std::optional<core::Bytes> listed_value(core::BytesView position, End from);
+  core::Bytes neighbour(core::BytesView position, End side);
+  bool put_between(core::BytesView left, core::BytesView right, core::BytesView value, End end);
+
+  Collection& collection_;
+};
+
+}

@@ -1,0 +1,347 @@
+#include "replica/write/stream.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/guards.h"
+#include "core/limits.h"
+#include "core/little_endian.h"
+#include "replica/write/sweeper.h"
+#include "replica/write/transaction.h"
+
+namespace starling::replica {
+
+using core::Direction;
+using types::Row;
+using types::StreamId;
+using types::StreamIndex;
+using types::Type;
+
+namespace {
+
+// The value of an entry in the index of waiting entries.
+core::Bytes wait_of(const core::Stamp& entry, const types::Reading& reading) {
+  if (reading.written != entry || !reading.payload) return {};
+  return core::little_endian(types::predecessor_of(*reading.payload).value);
+}
+
+}
+
+Stream::Stream(Collection& collection)
+    : collection_{collection},
+      transaction_{collection.transaction_},
+      state_{collection.entry_.stream} {}
+
+core::Bytes Stream::place(StreamIndex index, core::BytesView rest) const {
+  return types::begin_of_index(collection_.key_, collection_.entry_.epoch, index).append(rest);
+}
+
+// ---- reading ------------------------------------------------------------------------------------
+
+void Stream::each(const IdRange& range, Direction direction, Visit visit) {
+  if (state_.shown == 0 || range.first > state_.last_id) return;
+  Collection::ReadAhead ahead;
+  transaction_.each(range.keys(place(StreamIndex::names)), direction, 0, [&](const Row& row) {
+    return collection_.visit_named(Type::stream, row.value, ahead, [&](const Element& element) {
+      return visit({StreamId::decode(row.key), element.name, element.value});
+    });
+  });
+}
+
+std::uint64_t Stream::count(const IdRange& range, std::uint64_t count_max) {
+  if (state_.shown == 0) return 0;
+  return transaction_.each(range.keys(place(StreamIndex::names)), Direction::forwards, count_max,
+                           [](const Row&) { return false; });
+}
+
+StreamId Stream::first_id(Direction direction) {
+  if (state_.shown == 0) return {};
+  return StreamId::decode(
+      transaction_.first_key(IdRange{}.keys(place(StreamIndex::names)), direction));
+}
+
+StreamId Stream::id_at(std::uint64_t skip) {
+  auto id = StreamId::max();
+  transaction_.each(IdRange{}.keys(place(StreamIndex::names)), Direction::forwards, skip, [&](const Row& row) {
+    id = StreamId::decode(row.key);
+    return false;
+  });
+  return id;
+}
+
+core::Bytes Stream::payload_of(StreamId id) {
+  core::Bytes payload;
+  each({id, id}, Direction::forwards, [&](const Entry& entry) {
+    payload = entry.payload;
+    return false;
+  });
+  return payload;
+}
+
+Stream::Undelivered Stream::undelivered() {
+  if (takes_ids()) return {};
+  const auto& storage = collection_.storage_;
+  const auto own = [&](std::uint64_t reading) {
+    return place(StreamIndex::ids, types::entry_name({{reading}, storage.options.id}));
+  };
+  core::Range range{own(storage.stability.acknowledged().value + 1), own(~std::uint64_t{0})};
+  core::Hlc oldest;
+  transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
+    const core::Hlc reading{core::big_endian_at(row.key, row.key.size() - 8)};
+    if (!collection_.writer_.is_delivered(reading)) oldest = reading;
+    return oldest == core::Hlc{};
+  });
+  if (oldest == core::Hlc{}) return {};
+  range.begin = own(oldest.value);
+  return {transaction_.count(range), oldest};
+}
+
+// ---- changes of this node -----------------------------------------------------------------------
+
+void Stream::create() {
+  if (!exists()) collection_.put(Type::stream, {types::stream_marker});
+}
+
+StreamId Stream::add(std::span<const core::Bytes> fields, std::optional<StreamId> id) {
+  create();
+  const auto generation = collection_.generation_to_write(Type::stream);
+  const auto last = last_shown(collection_.storage_.options.id);
+  const auto now = collection_.new_stamp(generation);
+  const auto payload = types::entry_payload(last < now.hlc ? last : core::Hlc{}, fields);
+  collection_.id_to_give_ = id ? *id : new_id();
+  collection_.put_new(Type::stream, {types::entry_name(now), payload}, generation, now);
+  collection_.id_to_give_.reset();
+  return state_.last_id;
+}
+
+void Stream::restore(core::BytesView name, core::BytesView payload) {
+  create();
+  const auto entry = types::entry_of_name(name);
+  if (entry && entry->hlc > collection_.clock_.hlc()) {  // Peers would refuse that name.
+    const auto fields = types::fields_of(payload);
+    add(std::vector<core::Bytes>(fields.begin(), fields.end()));
+  } else {
+    collection_.put(Type::stream, {name, payload});
+  }
+}
+
+bool Stream::erase(StreamId id) {
+  const auto name = transaction_.derived(place(StreamIndex::names, id.encode()));
+  return name && collection_.erase(Type::stream, *name);
+}
+
+void Stream::trim(core::BytesView name) {
+  const auto entry = types::entry_of_name(name).value_or(core::Stamp{});
+  if (entry.origin == collection_.storage_.options.id && !takes_ids() &&
+      !collection_.writer_.is_delivered(entry.hlc)) {
+    ++collection_.entries_dropped_;
+  }
+  const auto max_deleted_id = state_.max_deleted_id;
+  collection_.erase(Type::stream, name);
+  state_.max_deleted_id = max_deleted_id;
+  if (state_.shown == 0 && !core::holds(core::Guard::trim_leaves_floor)) {
+    collection_.replace({{.tombstone = true}});
+  }
+}
+
+void Stream::set_ids(const types::StreamState& ids) {
+  state_.last_id = ids.last_id;
+  state_.max_deleted_id = ids.max_deleted_id;
+  state_.added = ids.added;
+  collection_.is_changed_ = true;
+}
+
+// ---- groups -------------------------------------------------------------------------------------
+
+std::vector<ConsumerGroup> Stream::groups() {
+  std::vector<ConsumerGroup> found;
+  if (!collection_.entry_.has_groups) return found;
+  const auto& base = collection_.key_;
+  collection_.each_reading(
+      core::range_beginning(core::begin_of_elements(base, core::Kind::entry) +
+                            types::group_name({})),
+      0, collection_.is_listed(), [&](const core::ElementKey& key, const types::Reading& reading) {
+        const auto name = core::unescape(key.escaped);
+        if (reading.is_live)
+          found.emplace_back(transaction_, base, *types::group_of_name(name), reading);
+        return true;
+      });
+  return found;
+}
+
+std::optional<ConsumerGroup> Stream::group(core::BytesView name) {
+  const auto& base = collection_.key_;
+  const auto reading =
+      collection_.read(types::element_key(base, core::Kind::entry, types::group_name(name)));
+  if (!reading.is_live) return std::nullopt;
+  return ConsumerGroup{transaction_, base, name, reading};
+}
+
+std::optional<ConsumerGroup> Stream::create_group(core::BytesView name, core::BytesView host) {
+  create();
+  const auto owner = types::group_payload({collection_.storage_.options.id, host});
+  collection_.put(Type::stream, {types::group_name(name), owner});
+  auto created = group(name);
+  if (created) transaction_.note_unused(created->begin_);
+  return created;
+}
+
+bool Stream::destroy_group(core::BytesView name) {
+  return collection_.erase(Type::stream, types::group_name(name));
+}
+
+bool Stream::owns(const ConsumerGroup& group, core::BytesView host) const {
+  const auto& storage = collection_.storage_;
+  const auto [id, name] = group.owner();
+  return id == storage.options.id || (name == host && !storage.stability.frontier_of(id));
+}
+
+bool Stream::remove_ended_groups() {
+  auto& has_groups = collection_.entry_.has_groups;
+  if (!has_groups) return false;
+  std::vector<core::Bytes> live;
+  for (auto& one : groups()) live.push_back(std::move(one.begin_));
+  std::ranges::sort(live);
+  auto rest = core::range_beginning(types::begin_of_groups(collection_.key_));
+  for (const auto& begin : live) {
+    if (collection_.remove_index_entries({rest.begin, begin}) > 0) return true;
+    rest.begin = core::end_of_prefix(begin);
+  }
+  if (collection_.remove_index_entries(rest) > 0) return true;
+  has_groups = !live.empty();
+  return false;
+}
+
+// ---- ids and order ------------------------------------------------------------------------------
+
+core::Hlc Stream::last_shown(core::NodeId writer) {
+  const auto stored =
+      transaction_.derived(place(StreamIndex::writers, core::little_endian(writer.value)));
+  return {stored ? core::from_little_endian(*stored) : 0};
+}
+
+std::optional<core::Hlc> Stream::awaited(const core::Stamp& entry, core::BytesView wait) {
+  if (wait.empty()) return std::nullopt;
+  return types::awaited_by({entry.hlc, types::predecessor_of(wait), last_shown(entry.origin)});
+}
+
+// The ids of all streams come from one series. So they also grow across a delete of the stream.
+StreamId Stream::new_id() {
+  auto& last = transaction_.last_stream_id_;
+  const auto now_ms = collection_.clock_.hlc().ms();
+  last = last.ms == now_ms ? last.next() : StreamId{now_ms};
+  return std::max(last, state_.last_id.next());
+}
+
+void Stream::show(core::BytesView name, bool is_restored) {
+  auto id = collection_.id_to_give_ ? *collection_.id_to_give_ : new_id();
+  if (!core::holds(core::Guard::id_on_arrival)) id = {types::entry_of_name(name)->hlc.value};
+  state_.last_id = id;
+  ++state_.added;
+  ++collection_.entry_.changes;
+  state_.ids_epoch = collection_.entry_.epoch + 1;
+  index(name, id, is_restored);
+}
+
+void Stream::index(core::BytesView name, StreamId id, bool is_restored) {
+  constexpr auto absent = Transaction::Known::absent;
+  transaction_.set_derived(place(StreamIndex::names, id.encode()), core::Bytes{name}, absent);
+  transaction_.set_derived(place(StreamIndex::ids, name), id.encode(), absent);
+  ++state_.shown;
+  const auto [reading, writer] = *types::entry_of_name(name);
+  if (is_restored || reading <= last_shown(writer)) return;
+  transaction_.set_derived(place(StreamIndex::writers, core::little_endian(writer.value)),
+                           core::little_endian(reading.value));
+}
+
+void Stream::add_waiting(core::BytesView name, core::Bytes wait) {
+  transaction_.set_derived(place(StreamIndex::waiting, name), std::move(wait),
+                           Transaction::Known::absent);
+  ++state_.waiting;
+  collection_.entry_.may_release = true;
+}
+
+void Stream::remove_waiting(core::BytesView name) {
+  transaction_.set_derived(place(StreamIndex::waiting, name), std::nullopt,
+                           Transaction::Known::present);
+  state_.waiting -= std::min<std::uint64_t>(state_.waiting, 1);
+}
+
+void Stream::on_changed(const core::ElementKey& key, bool was_live, const types::Reading& after) {
+  auto& metadata = collection_.entry_;
+  const auto name = core::unescape(key.escaped);
+  const auto entry = types::entry_of_name(name);
+  metadata.has_index = true;
+  if (types::group_of_name(name)) {
+    metadata.has_groups = true;
+    metadata.has_old_indexes |= was_live;
+  }
+  if (!entry) return;
+  auto wait = wait_of(*entry, after);
+  const bool is_added_here = collection_.id_to_give_.has_value();
+  const auto id = was_live ? transaction_.derived(place(StreamIndex::ids, name)) : std::nullopt;
+  if (id) {
+    if (after.is_live) return;  // It was restored, but this node had not lost it.
+    transaction_.set_derived(place(StreamIndex::ids, name), std::nullopt);
+    transaction_.set_derived(place(StreamIndex::names, *id), std::nullopt,
+                             Transaction::Known::present);
+    --state_.shown;
+    state_.max_deleted_id = std::max(state_.max_deleted_id, StreamId::decode(*id));
+    return;
+  }
+  metadata.may_release |= state_.waiting > 0 && !is_added_here;
+  if (was_live) remove_waiting(name);
+  if (!after.is_live) return;
+  // A count may begin again, and then takes only the ids of the last whole epoch.
+  const bool waits = !is_added_here && (metadata.is_counting || awaited(*entry, wait));
+  waits ? add_waiting(name, std::move(wait)) : show(name, wait.empty());
+}
+
+void Stream::on_counted(const core::ElementKey& key, const types::Reading& reading) {
+  const auto name = core::unescape(key.escaped);
+  collection_.entry_.has_index = true;
+  collection_.entry_.has_groups |= types::group_of_name(name).has_value();
+  const auto entry = types::entry_of_name(name);
+  if (!entry) return;
+  auto wait = wait_of(*entry, reading);
+  const auto former = types::begin_of_index(key.base, state_.ids_epoch - 1, StreamIndex::ids);
+  const bool keeps_id = state_.ids_epoch != 0 && core::holds(core::Guard::count_keeps_ids);
+  const auto id = keeps_id ? transaction_.derived(former + name) : std::nullopt;
+  id ? index(name, StreamId::decode(*id), wait.empty()) : add_waiting(name, std::move(wait));
+}
+
+// Goes through the writers. Of each it shows the waiting entries up to the first that must wait on.
+void Stream::release_some(SweepProgress& progress) {
+  const auto begin = place(StreamIndex::waiting);
+  auto& from = progress.released_to;
+  if (from.empty()) {
+    collection_.entry_.may_release = false;
+    progress.awaited.clear();
+  }
+  for (std::size_t step = 0; step < core::limits::run_rows / 2; ++step) {
+    core::Bytes name;
+    core::Bytes wait;
+    // An earlier entry of this writer may have come since the last part.
+    const core::Range rest{begin + from, core::end_of_prefix(begin)};
+    transaction_.each(rest, Direction::forwards, 0, [&](const Row& row) {
+      name = row.key.substr(begin.size());
+      wait = row.value;
+      return false;
+    });
+    const auto entry = types::entry_of_name(name);
+    progress.has_released = !entry;
+    if (!entry || transaction_.lacks_records()) return from.clear();
+    const auto reading = awaited(*entry, wait);
+    if (reading && !transaction_.sweeper_.writer_waits().is_over({*reading, entry->origin})) {
+      if (progress.awaited.size() < core::limits::roster_members_max)
+        progress.awaited.push_back({*reading, entry->origin});
+      from = types::entry_name({{~std::uint64_t{0}}, entry->origin}) + '\0';
+      continue;
+    }
+    from = types::entry_name({{}, entry->origin});
+    remove_waiting(name);
+    show(name, wait.empty());
+  }
+}
+
+}

@@ -1,0 +1,103 @@
+#pragma once
+// A key as a stream, within a transaction. Entries and groups are elements (types/stream.h). Ids
+// belong to this node: an entry gets one when it is shown, so a reader with a cursor skips none.
+//
+//   stored ──follows the last one shown of its writer──▶ shown, with a new id
+//      └──▶ waiting ──a sweep finds that it follows now, or WriterWaits ends the wait──▲
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "core/function_ref.h"
+#include "core/range.h"
+#include "replica/write/collection.h"
+#include "replica/write/consumer_group.h"
+#include "types/stream.h"
+
+namespace starling::replica {
+
+class Stream {
+ public:
+  // The views are valid during the visit.
+  struct Entry {
+    types::StreamId id;
+    core::BytesView name;
+    core::BytesView payload;  // See types::fields_of.
+  };
+  // Returns false to end the visit. It must not change any record.
+  using Visit = core::FunctionRef<bool(const Entry&)>;
+  // Entries of this node that some member may lack.
+  struct Undelivered {
+    std::uint64_t count = 0;
+    core::Hlc oldest{};
+  };
+
+  // The key is a stream or absent. `collection` outlives this.
+  explicit Stream(Collection& collection);
+
+  bool exists() const { return collection_.entry().of(types::Type::stream).count > 0; }
+  const types::StreamState& state() const { return state_; }
+  // Clients may choose ids: this node has no other member.
+  bool takes_ids() const { return collection_.storage_.stability.member_count() <= 1; }
+
+  // ---- entries that are shown -------------------------------------------------------------------
+  void each(const IdRange& range, core::Direction direction, Visit visit);
+  // Counts no further than `count_max`.
+  std::uint64_t count(const IdRange& range, std::uint64_t count_max);
+  bool has(types::StreamId id) { return count({id, id}, 1) > 0; }
+  // The id of the first entry in this direction; 0-0: there is none.
+  types::StreamId first_id(core::Direction direction = core::Direction::forwards);
+  // The id of the entry behind `skip` others; the largest id if there is none.
+  types::StreamId id_at(std::uint64_t skip);
+  // Empty: there is no such entry.
+  core::Bytes payload_of(types::StreamId id);
+  Undelivered undelivered();
+
+  // Does nothing if the stream exists.
+  void create();
+  // `id` is above StreamState::last_id; none: from the clock. Returns it.
+  types::StreamId add(std::span<const core::Bytes> fields, std::optional<types::StreamId> id = {});
+  // Writes an element again that was lost or deleted.
+  void restore(core::BytesView name, core::BytesView payload);
+  bool erase(types::StreamId id);
+  // Erases the entry with this name. Unlike erase(), it leaves `max_deleted_id`, as Redis does.
+  void trim(core::BytesView name);
+  // Takes `last_id`, `max_deleted_id` and `added`.
+  void set_ids(const types::StreamState& ids);
+
+  // ---- groups, of all nodes ---------------------------------------------------------------------
+  std::vector<ConsumerGroup> groups();
+  std::optional<ConsumerGroup> group(core::BytesView name);
+  // `host`: the name of this node, which owns the group. None: records are lacking.
+  std::optional<ConsumerGroup> create_group(core::BytesView name, core::BytesView host);
+  bool destroy_group(core::BytesView name);
+  // A node also owns the groups of a former member with its name.
+  bool owns(const ConsumerGroup& group, core::BytesView host) const;
+
+ private:
+  friend class Collection;
+
+  // An element has changed; a count has found one.
+  void on_changed(const core::ElementKey& key, bool was_live, const types::Reading& after);
+  void on_counted(const core::ElementKey& key, const types::Reading& reading);
+  // Parts of a sweep. The second returns false if it has found nothing.
+  void release_some(SweepProgress& progress);
+  bool remove_ended_groups();
+
+  core::Bytes place(types::StreamIndex index, core::BytesView rest = {}) const;
+  core::Hlc last_shown(core::NodeId writer);
+  std::optional<core::Hlc> awaited(const core::Stamp& entry, core::BytesView wait);
+  types::StreamId new_id();
+  void show(core::BytesView name, bool is_restored);
+  void index(core::BytesView name, types::StreamId id, bool is_restored);
+  void add_waiting(core::BytesView name, core::Bytes wait);
+  void remove_waiting(core::BytesView name);
+
+  Collection& collection_;
+  Transaction& transaction_;
+  types::StreamState& state_;
+};
+
+}

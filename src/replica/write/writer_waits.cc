@@ -1,0 +1,70 @@
+#include "replica/write/writer_waits.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "core/guards.h"
+#include "replica/limits.h"
+
+namespace starling::replica {
+namespace {
+
+constexpr core::Duration look_interval = std::chrono::milliseconds{200};
+constexpr core::Duration search_interval = std::chrono::seconds{30};
+
+std::size_t bytes_of_waits(const core::Bytes& base, const std::vector<core::Stamp>& awaited) {
+  return 256 + base.size() + awaited.size() * sizeof(core::Stamp);
+}
+
+}
+
+void WriterWaits::set(const core::Bytes& base, const std::vector<core::Stamp>& awaited) {
+  if (const auto former = streams_.extract(base)) bytes_ -= bytes_of_waits(base, former.mapped());
+  if (awaited.empty()) {
+    if (streams_.empty()) heard_at_.clear();
+  } else if (bytes_ < limits::writer_waits_bytes_max) {
+    bytes_ += bytes_of_waits(base, awaited);
+    streams_.emplace(base, awaited);
+    for (const auto& one : awaited) heard_at_.try_emplace(one.origin, clock_.instant());
+  } else if (!search_at_) {
+    search_at_ = clock_.instant() + search_interval;
+  }
+}
+
+bool WriterWaits::is_over(const core::Stamp& awaited) const {
+  const auto& [reading, writer] = awaited;
+  const bool is_peer = writer != self_ && stability_.frontier_of(writer);
+  if (is_peer && heard_.up_to(writer) >= reading && core::holds(core::Guard::frontier_ends_wait)) {
+    return true;
+  }
+  const auto heard = heard_at_.find(writer);
+  if (heard == heard_at_.end() || !core::holds(core::Guard::silence_ends_wait)) return false;
+  const auto silence = clock_.instant() - heard->second;
+  return silence >= limits::writer_silence ||
+         (!is_peer && stability_.is_current() && silence >= limits::former_writer_silence);
+}
+
+WriterWaits::Due WriterWaits::on_time() {
+  const auto now = clock_.instant();
+  if (is_empty() || now < looked_at_ + look_interval) return {};
+  looked_at_ = now;
+  Due due{.has_unlisted = search_at_ && *search_at_ <= now};
+  if (due.has_unlisted) search_at_.reset();
+  decltype(heard_at_) still_awaited;
+  for (const auto& [base, awaited] : streams_) {
+    for (const auto& one : awaited) still_awaited.try_emplace(one.origin, heard_at_.at(one.origin));
+    if (std::ranges::any_of(awaited, [this](const auto& one) { return is_over(one); })) {
+      due.streams.push_back(base);
+    }
+  }
+  heard_at_ = std::move(still_awaited);
+  return due;
+}
+
+std::optional<core::Instant> WriterWaits::next_deadline() const {
+  if (is_empty()) return std::nullopt;
+  return std::max(looked_at_ + look_interval, clock_.next_turn());
+}
+
+}

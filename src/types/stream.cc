@@ -1,0 +1,118 @@
+#include "types/stream.h"
+
+#include <algorithm>
+#include <array>
+
+#include "core/guards.h"
+#include "core/limits.h"
+#include "core/little_endian.h"
+#include "types/element.h"
+
+namespace starling::types {
+namespace {
+
+constexpr char entry_tag = 'e';
+constexpr char group_tag = 'g';
+constexpr std::size_t long_field = 255;  // In the place of a length: four bytes follow.
+constexpr std::size_t owner_name_bytes_max = 255;
+
+}
+
+std::string StreamId::text() const { return std::to_string(ms) + '-' + std::to_string(sequence); }
+
+core::Bytes StreamId::encode() const {
+  return core::concatenate(core::big_endian_array(ms), core::big_endian_array(sequence));
+}
+
+StreamId StreamId::decode(core::BytesView bytes) {
+  if (bytes.size() < 16) return {};
+  return {core::big_endian_at(bytes, bytes.size() - 16),
+          core::big_endian_at(bytes, bytes.size() - 8)};
+}
+
+core::Bytes entry_name(const core::Stamp& written) {
+  return core::concatenate(std::array{entry_tag}, core::big_endian_array(written.origin.value),
+                           core::big_endian_array(written.hlc.value));
+}
+
+core::Bytes group_name(core::BytesView group) { return core::Bytes(1, group_tag).append(group); }
+
+std::optional<core::Stamp> entry_of_name(core::BytesView name) {
+  if (name.size() != 17 || name[0] != entry_tag) return std::nullopt;
+  return core::Stamp{{core::big_endian_at(name, 9)}, {core::big_endian_at(name, 1)}};
+}
+
+std::optional<core::BytesView> group_of_name(core::BytesView name) {
+  if (!name.starts_with(group_tag)) return std::nullopt;
+  return name.substr(1);
+}
+
+core::Bytes entry_payload(core::Hlc predecessor, std::span<const core::Bytes> fields) {
+  auto payload = core::little_endian(predecessor.value);
+  for (const auto& field : fields) {
+    core::append_little_endian(payload, std::min(field.size(), long_field), 1);
+    if (field.size() >= long_field) core::append_little_endian(payload, field.size(), 4);
+    payload += field;
+  }
+  return payload;
+}
+
+core::Hlc predecessor_of(core::BytesView payload) { return {core::from_little_endian(payload)}; }
+
+std::vector<core::BytesView> fields_of(core::BytesView payload) {
+  bool is_whole = true;
+  const auto take = [&](std::size_t bytes) {
+    is_whole &= bytes <= payload.size();
+    const auto taken = payload.substr(0, bytes);
+    payload.remove_prefix(taken.size());
+    return taken;
+  };
+  std::vector<core::BytesView> fields;
+  for (take(8); !payload.empty() && fields.size() < 2 * entry_fields_max;) {
+    const auto bytes = core::from_little_endian(take(1));
+    fields.push_back(take(bytes == long_field ? core::from_little_endian(take(4)) : bytes));
+  }
+  if (!is_whole || !payload.empty() || fields.size() % 2 != 0) fields.clear();
+  return fields;
+}
+
+core::Bytes group_payload(const GroupOwner& owner) {
+  return core::little_endian(owner.id.value).append(owner.name.substr(0, owner_name_bytes_max));
+}
+
+GroupOwner owner_of(core::BytesView payload) {
+  if (payload.size() < 8) return {};
+  return {{core::little_endian_at(payload)}, payload.substr(8)};
+}
+
+bool is_stream_element(core::BytesView name, core::BytesView payload, const core::Stamp& stamp) {
+  if (const auto entry = entry_of_name(name)) {
+    return entry->origin && entry->hlc <= stamp.hlc && predecessor_of(payload) < entry->hlc &&
+           !fields_of(payload).empty();
+  }
+  if (!group_of_name(name)) return name == stream_marker && payload.empty();
+  const auto owner = owner_of(payload);
+  return name.size() <= core::limits::short_name_bytes_max && owner.id &&
+         owner.name.size() <= owner_name_bytes_max;
+}
+
+std::optional<core::Hlc> awaited_by(const EntryPlace& entry) {
+  // Its successor did not name it, so its delete may be on its way.
+  if (entry.reading <= entry.last_shown && core::holds(core::Guard::late_entry_waits)) {
+    return entry.last_shown;
+  }
+  if (core::meets(core::Guard::entry_waits, entry.predecessor <= entry.last_shown)) {
+    return std::nullopt;
+  }
+  return entry.predecessor;
+}
+
+core::Bytes begin_of_index(core::BytesView base, std::uint64_t epoch, StreamIndex index) {
+  return begin_of_index(base, epoch, static_cast<core::Kind>(index));
+}
+
+core::Bytes begin_of_groups(core::BytesView base) {
+  return begin_of_index(base, ~std::uint64_t{0}, core::Kind::entry);
+}
+
+}
