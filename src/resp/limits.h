@@ -106,6 +106,20 @@ inline constexpr std::size_t scan_in_leaf_max = 1024 * 1024;
 inline constexpr std::size_t scan_whole_elements_max = 1'000;
 // A long name and its value together. The record has some more bytes, and must fit into one frame.
 inline constexpr std::size_t element_bytes_max = core::limits::value_bytes_max - 1024;
+// The groups of a stream, and the consumers of a group: some commands visit them all.
+inline constexpr std::size_t groups_max = 64;
+inline constexpr std::size_t consumers_max = 1024;
+inline constexpr std::size_t group_name_bytes_max = 1'000;  // Also of a consumer. It is in keys.
+// One XREAD, or XREADGROUP, returns no more entries. So it fits into one call, whatever the
+// backlog.
+inline constexpr std::size_t entries_read_max = 10'000;
+inline constexpr std::size_t entries_delivered_max = 2'000;
+// A consumer that waits in vain is stored as seen only this often. So its timeouts spare the disk.
+inline constexpr std::uint64_t waiting_consumer_seen_ms = 60'000;
+// A trim with ~ removes whole hundreds, and no more than Redis does. A script cannot run in parts.
+inline constexpr std::uint64_t trimmed_together = 100;
+inline constexpr std::uint64_t trimmed_max = 10'000;
+inline constexpr std::uint64_t trimmed_in_script_max = 1'000;
 // Single elements that an intersection or a random choice may look up: some 100 ms.
 inline constexpr std::size_t call_lookups_max = 256 * 1024;
 // Patterns of KEYS, SCAN, CONFIG GET and COMMAND LIST. A match may take as many steps as the

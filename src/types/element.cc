@@ -33,11 +33,11 @@ void append_long_name(core::Bytes& value, core::BytesView name) {
   value.append(name);
 }
 
-
 }
 
 std::string_view name_of(Type type) {
-  constexpr std::array<std::string_view, 7> names{"none", "string", "hash", "set", "zset", "list", "stream"};
+  constexpr std::array<std::string_view, 7> names{"none", "string", "hash",  "set",
+                                                  "zset", "list",   "stream"};
   return names[static_cast<std::size_t>(type)];
 }
 
@@ -134,7 +134,8 @@ bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
   if (key.kind != Kind::field && head.expiry_ms != generation.deadline_ms) return false;
   if (key.kind == Kind::scored) return payload.size() == 8 && !std::isnan(decode_score(payload));
   if (key.kind == Kind::item) return stamp_of_position(core::unescape(key.escaped)).has_value();
-  if (key.kind == Kind::entry) return is_stream_element(core::unescape(key.escaped), payload, head.stamp);
+  if (key.kind == Kind::entry)
+    return is_stream_element(core::unescape(key.escaped), payload, head.stamp);
   return key.kind == Kind::field || payload.empty();
 }
 
@@ -228,8 +229,7 @@ core::Bytes index_key(core::BytesView begin, std::uint64_t rank, core::BytesView
 
 IndexEntry split_index_entry(core::BytesView begin, const Row& row) {
   const auto rest = row.key.substr(begin.size());
-  return {core::big_endian_at(rest),
-          row.value.empty() ? rest.substr(8) : row.value};
+  return {core::big_endian_at(rest), row.value.empty() ? rest.substr(8) : row.value};
 }
 
 core::Bytes name_index_key(core::BytesView base, std::uint64_t epoch, core::BytesView element) {

@@ -11,7 +11,8 @@
 namespace starling::types {
 namespace {
 
-constexpr std::array all_types{Type::string, Type::hash, Type::set, Type::zset, Type::list, Type::stream};
+constexpr std::array all_types{Type::string, Type::hash, Type::set,
+                               Type::zset,   Type::list, Type::stream};
 
 // The stored form begins with a word: 21 bits of flags, 3 for `journaled_for`, 8 for the number of
 // writers, and 32 that tell which numbers are not zero. Then come these numbers, the generations,
@@ -30,12 +31,15 @@ void visit_flags(auto& entry, const auto& visit) {
   }(entry.has_elements, entry.has_shares, entry.has_element_shares, entry.has_ttl_records,
     entry.has_index, entry.has_name_index, entry.has_marks, entry.has_string, entry.has_live_string,
     entry.has_expired, entry.needs_recount, entry.is_counting, entry.is_removing,
-    entry.restarts_removal, entry.removes_passed, entry.has_old_indexes, entry.has_groups, entry.has_positions_ahead, entry.may_release);
+    entry.restarts_removal, entry.removes_passed, entry.has_old_indexes, entry.has_groups,
+    entry.has_positions_ahead, entry.may_release);
 }
 
 void visit_numbers(auto& entry, const auto& visit) {
   const auto all = [&](auto&... number) { (visit(number), ...); };
-  const auto counts = [&](auto&... of) { (all(of.count, of.newest.hlc.value, of.newest.origin.value), ...); };
+  const auto counts = [&](auto&... of) {
+    (all(of.count, of.newest.hlc.value, of.newest.origin.value), ...);
+  };
   counts(entry.of(Type::string), entry.of(Type::hash), entry.of(Type::set), entry.of(Type::zset));
   all(entry.floor.hlc.value, entry.floor.origin.value, entry.newest_element.hlc.value,
       entry.newest_element.origin.value, entry.newest_share.value, entry.expiring,
@@ -49,9 +53,20 @@ auto sequence_numbers(auto& entry) {
   auto& items = entry.of(Type::list);
   auto& parts = entry.of(Type::stream);
   auto& [last_id, max_deleted_id, added, shown, waiting, ids_epoch] = entry.stream;
-  return std::array{&items.count, &items.newest.hlc.value, &items.newest.origin.value,
-      &parts.count, &parts.newest.hlc.value, &parts.newest.origin.value, &last_id.ms, &last_id.sequence,
-      &max_deleted_id.ms, &max_deleted_id.sequence, &added, &shown, &waiting, &ids_epoch};
+  return std::array{&items.count,
+                    &items.newest.hlc.value,
+                    &items.newest.origin.value,
+                    &parts.count,
+                    &parts.newest.hlc.value,
+                    &parts.newest.origin.value,
+                    &last_id.ms,
+                    &last_id.sequence,
+                    &max_deleted_id.ms,
+                    &max_deleted_id.sequence,
+                    &added,
+                    &shown,
+                    &waiting,
+                    &ids_epoch};
 }
 
 // Writes a mask, the first number, and all others that are not zero.
@@ -131,7 +146,8 @@ bool KeyMetadata::has(const core::Generation& generation) const {
 }
 
 std::uint64_t KeyMetadata::elements() const {
-  return of(Type::hash).count + of(Type::set).count + of(Type::zset).count + of(Type::list).count + of(Type::stream).count;
+  return of(Type::hash).count + of(Type::set).count + of(Type::zset).count + of(Type::list).count +
+         of(Type::stream).count;
 }
 
 bool KeyMetadata::has_two_types() const {
@@ -157,7 +173,8 @@ bool KeyMetadata::needs_sweep() const {
 
 bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
   const auto has_ended = [&](const auto& one) { return one.has_ended(horizon.ms(), horizon); };
-  return needs_sweep() || stream.waiting > 0 || is_empty() || std::ranges::any_of(generations, has_ended) ||
+  return needs_sweep() || stream.waiting > 0 || is_empty() ||
+         std::ranges::any_of(generations, has_ended) ||
          (removable_from != core::Hlc{} && removable_from <= horizon) ||
          (expiring > 0 && last_expiry_ms <= horizon.ms());
 }
@@ -333,9 +350,9 @@ void KeyMetadata::begin_count() {
     core::put_little_endian(begin, fixed);
     return static_cast<std::size_t>(std::ranges::copy(counted_to, end).out - begin);
   };
-  const auto bytes_max = 8 * (1 + numbers_max + sequence_numbers_max + 2 * writers.size()) + 2 * mask_bytes +
-                         generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
-                         counted_to.size();
+  const auto bytes_max =
+      8 * (1 + numbers_max + sequence_numbers_max + 2 * writers.size()) + 2 * mask_bytes +
+      generations.size() * (mask_bytes + sizeof(GenerationNumbers)) + counted_to.size();
   // Most entries need a quarter of that, and their memory stays in use until they are stored.
   std::array<char, 640> usual;
   if (bytes_max <= usual.size()) return {usual.data(), write(usual.data(), bytes_max)};

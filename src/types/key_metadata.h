@@ -69,10 +69,10 @@ struct KeyMetadata {
   bool has_shares = false;
   bool has_element_shares = false;  // Shares of fields or scores, or TTL records of fields.
   bool has_ttl_records = false;
-  bool has_index = false;       // Index entries of this epoch.
-  bool has_name_index = false;  // Every live element has an entry in the name index.
-  bool has_marks = false;       // See mark_key().
-  bool has_groups = false;  // Groups of a stream, or their local state.
+  bool has_index = false;            // Index entries of this epoch.
+  bool has_name_index = false;       // Every live element has an entry in the name index.
+  bool has_marks = false;            // See mark_key().
+  bool has_groups = false;           // Groups of a stream, or their local state.
   bool has_positions_ahead = false;  // Items whose positions are later than their stamps.
 
   // ---- the base record
@@ -89,7 +89,7 @@ struct KeyMetadata {
   bool restarts_removal = false;    // Also among those that the removal has looked at.
   bool removes_passed = false;      // A step of the horizon has made them so.
   bool has_old_indexes = false;     // Index entries that are out of use may remain.
-  bool may_release = false;  // Entries of a stream may have to wait no longer.
+  bool may_release = false;         // Entries of a stream may have to wait no longer.
   Type journaled_for = Type::none;  // The elements that this type hides are in the journal.
 
   OfType& of(Type type) { return types[static_cast<std::size_t>(type) - 1]; }

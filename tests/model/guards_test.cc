@@ -43,6 +43,9 @@ const std::set<Guard> not_told{
     // tests/sim/votes_test.cc has these.
     Guard::voters_named, Guard::persons_first, Guard::one_vote_per_number,
     Guard::under_signed_lists, Guard::ballot_durable, Guard::decision_durable,
+    // See queues_test.cc, here and in tests/sim.
+    Guard::id_on_arrival, Guard::count_keeps_ids, Guard::entry_waits, Guard::late_entry_waits,
+    Guard::frontier_ends_wait, Guard::silence_ends_wait, Guard::trim_leaves_floor,
     // See past_test.cc.
     Guard::row_of_delete, Guard::row_of_late_loser, Guard::row_of_dead_arrival, Guard::row_of_swept,
     Guard::row_of_ended, Guard::row_of_purged_ttl, Guard::trace_of_base, Guard::past_shares_joined,

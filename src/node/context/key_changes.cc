@@ -179,7 +179,8 @@ KeysChanged KeyChanges::take() {
   changed_.has_more |= replica_.take_missed_changes();
   for (const auto& base : replica_.sweeper.take_released()) {
     touch(base);
-    if (wanted_.to_changes) changed_.changes.push_back({base, How::element_written, 0, types::Type::stream});
+    if (wanted_.to_changes)
+      changed_.changes.push_back({base, How::element_written, 0, types::Type::stream});
   }
   if (!taken_.empty()) {
     for (const auto& change : changed_.changes) taken_.erase(change.key);

@@ -150,9 +150,9 @@ bool MetadataCheck::Key::is_wrong() const {
   if (found.expiring > entry.expiring) return true;
   using enum types::Type;
   return found.of(hash).count + entry.expiring != entry.of(hash).count ||
-         std::ranges::any_of(std::array{string, set, zset, types::Type::list, stream}, [this](types::Type type) {
-           return found.of(type).count != entry.of(type).count;
-         });
+         std::ranges::any_of(
+             std::array{string, set, zset, types::Type::list, stream},
+             [this](types::Type type) { return found.of(type).count != entry.of(type).count; });
 }
 
 }

@@ -11,10 +11,10 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "replica/limits.h"
+#include "replica/write/stream.h"
 #include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
 #include "stability/replacement.h"
-#include "replica/write/stream.h"
 #include "types/list_position.h"
 
 namespace starling::replica {
@@ -589,7 +589,8 @@ void Collection::put_new(Type type, const Element& element, const core::Generati
 
 bool Collection::erase(Type type, core::BytesView name) {
   if (!find(type, name)) return false;
-  // Elements that the type has hidden must not reappear now. In a queue, that is the lesser harm: the floor would end jobs that are on their way.
+  // Elements that the type has hidden must not reappear now. In a queue, that is the lesser harm:
+  // the floor would end jobs that are on their way.
   if (type < Type::list && entry_.has_two_types() && size_of(type) == 1) {
     replace({{.tombstone = true}});
     return true;

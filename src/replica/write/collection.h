@@ -61,7 +61,7 @@ struct SweepProgress {
   core::Bytes released_to{};
   bool has_released = false;           // It has looked at the waiting entries of all writers.
   std::vector<core::Stamp> awaited{};  // For each writer whose entries still wait.
-  bool is_awaited = false;  // A call waits for this sweep.
+  bool is_awaited = false;             // A call waits for this sweep.
 };
 
 class Collection {
@@ -267,7 +267,8 @@ class Collection {
 
   core::Hlc stamps_above() const;
   core::Stamp new_stamp(const core::Generation& generation);
-  void put_new(types::Type type, const Element& element, const core::Generation& generation, const core::Stamp& now);
+  void put_new(types::Type type, const Element& element, const core::Generation& generation,
+               const core::Stamp& now);
   bool write_element(core::BytesView element, core::Record record, core::Hlc generation);
   void note_share(const core::ElementKey& key);
   void write_share(core::BytesView key, core::BytesView long_name, const types::Share& share,
@@ -327,7 +328,7 @@ class Collection {
   bool lacks_name_index_ = false;
   std::uint64_t field_weight_ = 0;  // On average.
   std::size_t names_written_ = 0;
-  std::uint64_t entries_dropped_ = 0;  // See Counters::stream_entries_dropped.
+  std::uint64_t entries_dropped_ = 0;          // See Counters::stream_entries_dropped.
   std::optional<types::StreamId> id_to_give_;  // While Stream::add() runs.
   std::optional<core::Generation> resumed_;
   core::Bytes text_;  // The value that find() has computed.

@@ -8,8 +8,8 @@
 #include "core/little_endian.h"
 #include "replica/limits.h"
 #include "replica/write/collection.h"
-#include "replica/write/transaction.h"
 #include "replica/write/stream.h"
+#include "replica/write/transaction.h"
 
 namespace starling::replica {
 namespace {
@@ -234,7 +234,8 @@ void Collection::remove_old_indexes() {
   entry_.has_old_indexes = remove_index_entries({core::Bytes{core::index_prefix} + key_,
                                                  begin_of_index(core::Kind::field)}) > 0 ||
                            remove_index_entries({next_epoch, marks_of(key_).begin}) > 0 ||
-                           (!entry_.has_name_index && remove_index_entries(names) > 0) || Stream{*this}.remove_ended_groups();
+                           (!entry_.has_name_index && remove_index_entries(names) > 0) ||
+                           Stream{*this}.remove_ended_groups();
 }
 
 // Takes some fields that have expired by this time out of the count. False: there were none.
@@ -285,7 +286,8 @@ void Collection::journal_hidden(SweepProgress& progress) {
 
 void Collection::drop_if_unused() {
   if (!entry_.is_empty()) return;
-  if (entry_.stream.last_id != types::StreamId{}) return entry_.count_nothing();  // Its writers are indexed.
+  if (entry_.stream.last_id != types::StreamId{})
+    return entry_.count_nothing();  // Its writers are indexed.
   is_dropped_ = true;
   transaction_.each(core::range_beginning(core::begin_of_elements(key_)), core::Direction::forwards,
                     0, [this](const types::Row&) { return is_dropped_ = false; });

@@ -1,7 +1,8 @@
 #include "replica/write/rewrite.h"
-#include "replica/write/stream.h"
 
 #include <optional>
+
+#include "replica/write/stream.h"
 
 namespace starling::replica {
 namespace {

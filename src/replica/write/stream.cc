@@ -62,10 +62,11 @@ StreamId Stream::first_id(Direction direction) {
 
 StreamId Stream::id_at(std::uint64_t skip) {
   auto id = StreamId::max();
-  transaction_.each(IdRange{}.keys(place(StreamIndex::names)), Direction::forwards, skip, [&](const Row& row) {
-    id = StreamId::decode(row.key);
-    return false;
-  });
+  transaction_.each(IdRange{}.keys(place(StreamIndex::names)), Direction::forwards, skip,
+                    [&](const Row& row) {
+                      id = StreamId::decode(row.key);
+                      return false;
+                    });
   return id;
 }
 

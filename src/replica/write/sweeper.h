@@ -8,9 +8,9 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <vector>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "core/time.h"
 #include "replica/state/clock.h"

@@ -33,7 +33,7 @@ bool is_there(const ports::ReadResult& stored) {
 core::Range range_to_list(core::BytesView begin, core::BytesView end, Direction direction) {
   core::Range range{core::Bytes{begin}, core::Bytes{end}};
   if (!begin.starts_with(core::index_prefix)) return range;
-  const auto bytes = types::begin_of_index(core::base_of_derived(begin), 0, {}).size();
+  const auto bytes = types::begin_of_index(core::base_of_derived(begin), 0, core::Kind{}).size();
   const auto index = begin.substr(0, bytes);
   if (index.size() < bytes || !end.starts_with(index)) return range;
   direction == Direction::forwards ? range.end = core::end_of_prefix(index) : range.begin = index;

@@ -17,6 +17,7 @@ Group connection_rows, client_rows, string_rows, key_rows, scan_rows, transactio
 Group counter_rows, hash_rows, field_expiry_rows, set_rows, sorted_set_rows, range_rows,
     combine_rows, random_rows, element_scan_rows, copy_rows, geo_rows;
 Group list_rows, pop_rows;
+Group stream_rows, stream_read_rows, stream_group_rows;
 
 // The handler of every subcommand HELP.
 void container_help(Caller caller, const Request& request, Reply& reply);

@@ -155,7 +155,10 @@ Request described_request(core::BytesView description, std::size_t value_bytes_m
   items.resize(2);
   const auto database = decode_meta_number(items[0]);
   auto arguments = decode_meta_list(items[1]);
-  const auto* const command = arguments.empty() ? nullptr : find_command(arguments[0]);
+  const auto* command = arguments.empty() ? nullptr : find_command(arguments[0]);
+  if (command != nullptr && command->has(flag_container) && arguments.size() > 1) {
+    command = find_command(arguments[0] + '|' + arguments[1]);
+  }
   if (command == nullptr || !command->takes(arguments.size()) || database >= core::databases) {
     return {};
   }

@@ -18,7 +18,7 @@ constexpr std::string_view probes = " sentinel client|capa client|maint_notifica
 
 // Other commands of Redis that applications may send, and the prefixes of popular modules.
 constexpr std::string_view unimplemented =
-    " bitfield_ro debug lcs replconf sort sort_ro waitaof xackdel xdelex xsetid"
+    " bitfield_ro debug lcs replconf sort sort_ro waitaof"
     " bf. cf. cl. cms. ft. json. tdigest. topk. ts. ";
 
 // The commands of lists, streams, bitmaps and HyperLogLogs.
@@ -26,9 +26,7 @@ constexpr std::string_view other_types =
     " bitcount bitfield bitop bitpos getbit setbit"
     " blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx"
     " lrange lrem lset ltrim rpop rpoplpush rpush rpushx"
-    " pfadd pfcount pfmerge"
-    " xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange"
-    " xtrim ";
+    " pfadd pfcount pfmerge ";
 
 // Commands that operators of Redis know, and what does their work here.
 struct Alternative {

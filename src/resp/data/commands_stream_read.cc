@@ -1,0 +1,421 @@
+// Commands that deliver the entries of a stream to readers and consumers.
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "resp/data/elements.h"
+#include "resp/data/streams.h"
+#include "resp/dispatch/commands.h"
+#include "resp/limits.h"
+
+namespace starling::resp::commands {
+namespace {
+
+// ---- XREAD and XREADGROUP -----------------------------------------------------------------------
+
+struct StreamRead {
+  StreamArguments at;
+  std::uint64_t count = UINT64_MAX;
+  std::optional<std::uint64_t> timeout_ms{};
+  bool needs_ack = true;
+};
+
+std::optional<StreamRead> stream_read_of(DataCall& call, bool is_of_group) {
+  StreamRead read{StreamArguments{call.request.arguments}};
+  for (std::size_t at = 1; at < call.arguments(); ++at) {
+    const auto rest = call.arguments() - at - 1;
+    if (rest > 0 && is_word(call, at, "streams")) {
+      if (rest % 2 != 0) {
+        return reject(call, "ERR Unbalanced '" + std::string{call.request.command->name} +
+                                "' list of streams: for each stream key an ID or " +
+                                (is_of_group ? "'>'" : "'$'") + " must be specified.");
+      }
+      if (is_of_group && read.at.group == 0)
+        return reject(call, "ERR Missing GROUP option for XREADGROUP");
+      return read;
+    }
+    if (rest > 0 && is_word(call, at, "block")) {
+      const auto ms = number_at(call, ++at, "ERR timeout is not an integer or out of range");
+      if (!ms) return std::nullopt;
+      if (ms < 0) return reject(call, "ERR timeout is negative");
+      read.timeout_ms = static_cast<std::uint64_t>(*ms);
+    } else if (rest > 0 && is_word(call, at, "count")) {
+      const auto count = number_at(call, ++at);
+      if (!count) return std::nullopt;
+      read.count = count > 0 ? static_cast<std::uint64_t>(*count) : UINT64_MAX;
+    } else if (rest > 1 && is_word(call, at, "group")) {
+      if (!is_of_group)
+        return reject(
+            call,
+            "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
+      at += 2;
+    } else if (is_word(call, at, "noack")) {
+      if (!is_of_group)
+        return reject(
+            call,
+            "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
+      read.needs_ack = false;
+    } else {
+      break;
+    }
+  }
+  return reject(call, texts::syntax);
+}
+
+// Writes the reply, stream by stream. It ends early instead of growing too large, so that a reader
+// without COUNT gets through any backlog.
+class StreamsReply {
+ public:
+  StreamsReply(DataCall& call, const StreamRead& read, std::size_t entries_max)
+      : call_{call},
+        read_{read},
+        entries_left_{entries_max},
+        count_max_{std::min<std::uint64_t>(read.count,
+                                           std::max<std::size_t>(1, entries_max / read.at.keys))} {}
+
+  std::uint64_t count_max() const { return count_max_; }
+
+  // Returns their ids.
+  std::vector<StreamId> add_entries_after(Stream& stream, StreamId after) {
+    std::vector<StreamId> ids;
+    stream.each(IdRange::after(after), core::Direction::forwards, [&](const Stream::Entry& entry) {
+      if (!add(entry)) return false;
+      ids.push_back(entry.id);
+      return ids.size() < count_max_;
+    });
+    return ids;
+  }
+  // False: there is no room. An entry without a payload has been deleted.
+  bool add(const Stream::Entry& entry) {
+    const auto bytes = call_.reply.size() - begin_;
+    const bool fits = bytes + entry.payload.size() <= call_.service.settings.reply_bytes_max() / 4;
+    if (entries_left_ == 0 || (bytes > 0 && !fits)) return false;
+    --entries_left_;
+    ++entries_;
+    if (!entry.payload.empty()) {
+      reply_entry(call_.reply, entry);
+      return true;
+    }
+    call_.reply.array(2);
+    call_.reply.bulk(entry.id.text());
+    call_.reply.null_array();
+    return true;
+  }
+  // The entries since the last call belong to this key.
+  void end_stream(std::size_t key) {
+    Reply head{call_.reply.protocol()};
+    if (head.protocol() == Protocol::resp2) head.array(2);
+    head.bulk(call_.argument(key));
+    head.array(std::exchange(entries_, 0));
+    call_.reply.insert(stream_begin_, head.view());
+    stream_begin_ = call_.reply.size();
+    ++streams_;
+  }
+  // True: the client may block.
+  bool finish() {
+    Reply head{call_.reply.protocol()};
+    if (streams_ == 0) {
+      head.null_array();
+    } else {
+      head.protocol() == Protocol::resp2 ? head.array(streams_) : head.map(streams_);
+    }
+    call_.reply.insert(begin_, head.view());
+    if (streams_ > 0 || !read_.timeout_ms || call_.records.lacks_records()) return false;
+    call_.block(*read_.timeout_ms);
+    return true;
+  }
+
+ private:
+  DataCall& call_;
+  const StreamRead& read_;
+  std::size_t entries_left_;
+  const std::uint64_t count_max_;  // For each stream.
+  const std::size_t begin_ = call_.reply.size();
+  std::size_t stream_begin_ = begin_;
+  std::size_t streams_ = 0;
+  std::size_t entries_ = 0;
+};
+
+std::optional<StreamId> cursor_in(DataCall& call, Stream& stream, core::BytesView text) {
+  if (text == "+" && stream.state().shown > 0)
+    return stream.first_id(core::Direction::backwards).previous();
+  if (text == "$" || text == "+") return stream.state().last_id;
+  if (text != ">") return id_of(call, text);
+  return reject(call,
+                "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
+                "<group> <consumer> option.");
+}
+
+void xread(DataCall& call) {
+  const auto read = stream_read_of(call, false);
+  if (!read) return;
+  const auto [no_group, first_key, keys] = read->at;
+  struct Cursor {
+    std::size_t key;
+    Stream stream;
+    StreamId after;
+  };
+  std::vector<Cursor> cursors;
+  for (auto key = first_key; key < first_key + keys; ++key) {
+    if (call.request.has_blocked && call.describe(key).type != Type::stream) continue;
+    auto stream = open_stream(call, key);
+    const auto after = stream ? cursor_in(call, *stream, call.argument(key + keys)) : std::nullopt;
+    if (!after) return;
+    cursors.push_back({key, *stream, *after});
+  }
+  StreamsReply reply{call, *read, limits::entries_read_max};
+  for (auto& [key, stream, after] : cursors) {
+    if (!reply.add_entries_after(stream, after).empty()) reply.end_stream(key);
+  }
+  if (!reply.finish()) return;
+  for (const auto& one : cursors) call.request.arguments[one.key + keys] = one.after.text();
+}
+
+// One consumer of one group.
+struct Receiver {
+  Stream stream;
+  ConsumerGroup group;
+  ConsumerGroup::Consumer consumer;
+
+  // A consumer that gets nothing is stored at most once in `quiet_ms`.
+  void note_seen(std::uint64_t now_ms, bool is_active, std::uint64_t quiet_ms = 1) {
+    if (!is_active && now_ms < consumer.seen_ms + quiet_ms) return;
+    group.put(
+        ConsumerGroup::Consumer{consumer.name, now_ms, is_active ? now_ms : consumer.active_ms});
+  }
+};
+
+// The name of the consumer follows that of the group.
+std::optional<Receiver> open_receiver(DataCall& call, std::size_t key, std::size_t name,
+                                      std::string_view context = {}) {
+  auto group = open_group(call, key, name, context);
+  auto consumer = group ? open_consumer(call, *group, call.argument(name + 1)) : std::nullopt;
+  if (!consumer) return std::nullopt;
+  return Receiver{*open_stream(call, key), *std::move(group), *std::move(consumer)};
+}
+
+std::vector<ConsumerGroup::Pending> first_pending(ConsumerGroup& group,
+                                                  ConsumerGroup::OfConsumer of,
+                                                  const IdRange& range, std::uint64_t count) {
+  std::vector<ConsumerGroup::Pending> found;
+  group.each_pending(of, range, [&](const ConsumerGroup::Pending& entry) {
+    found.push_back(entry);
+    return found.size() < count;
+  });
+  return found;
+}
+
+// False: there were none.
+bool deliver_new(Receiver& to, StreamsReply& reply, bool needs_ack, std::uint64_t now_ms) {
+  auto position = to.group.position();
+  const auto ids = reply.add_entries_after(to.stream, position.last_id);
+  if (ids.empty()) return false;
+  const ReadCounter counter{to.stream};
+  for (const auto id : ids) {
+    counter.advance(position, id);
+    if (needs_ack) to.group.put(ConsumerGroup::Pending{id, to.consumer.name, now_ms});
+  }
+  to.group.set_position(position);
+  return true;
+}
+
+void deliver_again(Receiver& to, StreamsReply& reply, StreamId after, std::uint64_t now_ms) {
+  for (auto& one :
+       first_pending(to.group, to.consumer.name, IdRange::after(after), reply.count_max())) {
+    const auto payload = to.stream.payload_of(one.id);
+    if (!reply.add({one.id, {}, payload})) return;
+    if (payload.empty()) continue;
+    one.delivered_ms = now_ms;
+    ++one.deliveries;
+    to.group.put(one);
+  }
+}
+
+void xreadgroup(DataCall& call) {
+  const auto read = stream_read_of(call, true);
+  if (!read) return;
+  const auto [group, first_key, keys] = read->at;
+  std::vector<Receiver> receivers;
+  for (auto key = first_key; key < first_key + keys; ++key) {
+    auto receiver = open_receiver(call, key, group, " in XREADGROUP with GROUP option");
+    if (!receiver) return;
+    const auto& id = call.argument(key + keys);
+    if (id == "$" || id == "+") {
+      return call.reply.error("ERR The " + id +
+                              " ID is meaningless in the context of XREADGROUP: use > for new "
+                              "entries, or an ID for pending ones");
+    }
+    if (id != ">" && !id_of(call, id)) return;
+    receivers.push_back(*std::move(receiver));
+  }
+  const auto now_ms = call.records.now_ms();
+  StreamsReply reply{call, *read, limits::entries_delivered_max};
+  for (auto key = first_key; auto& to : receivers) {
+    const auto after = parse_stream_id(call.argument(key + keys));
+    const bool has_new = !after && deliver_new(to, reply, read->needs_ack, now_ms);
+    if (after) deliver_again(to, reply, *after, now_ms);
+    if (after || has_new) reply.end_stream(key);
+    to.note_seen(now_ms, has_new && read->needs_ack,
+                 read->timeout_ms ? limits::waiting_consumer_seen_ms : 1);
+    ++key;
+  }
+  reply.finish();
+}
+
+// ---- XCLAIM and XAUTOCLAIM ----------------------------------------------------------------------
+
+struct Claim {
+  std::uint64_t now_ms;
+  std::int64_t idle_ms_min;
+  std::uint64_t delivered_ms = now_ms;
+  std::int64_t deliveries = -1;  // Negative: as counted.
+  bool is_forced = false;
+  bool is_just_id = false;
+  StreamId last_id{};
+
+  bool is_due(const ConsumerGroup::Pending& entry) const {
+    return std::cmp_greater_equal(now_ms - std::min(now_ms, entry.delivered_ms), idle_ms_min);
+  }
+  void take(Receiver& to, ConsumerGroup::Pending entry, Reply& reply) const {
+    entry.consumer = to.consumer.name;
+    entry.delivered_ms = delivered_ms;
+    entry.deliveries = deliveries >= 0 ? static_cast<std::uint64_t>(deliveries)
+                                       : entry.deliveries + (is_just_id ? 0 : 1);
+    to.group.put(entry);
+    if (is_just_id) return reply.bulk(entry.id.text());
+    reply_entry(reply, {entry.id, {}, to.stream.payload_of(entry.id)});
+  }
+};
+
+std::optional<Claim> with_claim_options(DataCall& call, std::size_t at, Claim claim) {
+  for (; at < call.arguments(); ++at) {
+    const auto has = [&](std::string_view word) {
+      return at + 1 < call.arguments() && is_word(call, at, word);
+    };
+    if (is_word(call, at, "force")) {
+      claim.is_forced = true;
+    } else if (is_word(call, at, "justid")) {
+      claim.is_just_id = true;
+    } else if (const bool is_idle = has("idle"); is_idle || has("time")) {
+      const auto given = number_at(call, ++at,
+                                   is_idle ? "ERR Invalid IDLE option argument for XCLAIM"
+                                           : "ERR Invalid TIME option argument for XCLAIM");
+      if (!given) return std::nullopt;
+      // A time before 1970 wraps around. Like a time in the future, it counts as now.
+      const auto ms = static_cast<std::uint64_t>(*given);
+      claim.delivered_ms = std::min(claim.now_ms, is_idle ? claim.now_ms - ms : ms);
+    } else if (has("retrycount")) {
+      const auto count = number_at(call, ++at, "ERR Invalid RETRYCOUNT option argument for XCLAIM");
+      if (!count) return std::nullopt;
+      claim.deliveries = *count;
+    } else if (has("lastid")) {
+      const auto id = id_of(call, call.argument(++at));
+      if (!id) return std::nullopt;
+      claim.last_id = *id;
+    } else {
+      return reject(call,
+                    "ERR Unrecognized XCLAIM option '" + call.argument(at).substr(0, 128) + "'");
+    }
+  }
+  return claim;
+}
+
+void xclaim(DataCall& call) {
+  auto to = open_receiver(call, 1, 2);
+  const auto idle_ms =
+      to ? number_at(call, 4, "ERR Invalid min-idle-time argument for XCLAIM") : std::nullopt;
+  if (!idle_ms) return;
+  std::size_t options = 5;
+  while (options < call.arguments() && parse_stream_id(call.argument(options))) ++options;
+  const auto claim = with_claim_options(call, options, {call.records.now_ms(), *idle_ms});
+  if (!claim) return;
+  if (const auto position = to->group.position(); claim->last_id > position.last_id) {
+    to->group.set_position({claim->last_id, position.entries_read});
+  }
+  const auto begin = call.reply.size();
+  std::size_t claimed = 0;
+  for (std::size_t at = 5; at < options; ++at) {
+    const auto id = *parse_stream_id(call.argument(at));
+    const auto entry = to->group.pending(id);
+    if (!to->stream.has(id)) {
+      to->group.acknowledge(id);
+    } else if (entry ? claim->is_due(*entry) : claim->is_forced) {
+      claim->take(*to, entry.value_or(ConsumerGroup::Pending{id}), call.reply);
+      ++claimed;
+    }
+  }
+  to->note_seen(claim->now_ms, claimed > 0);
+  wrap_in_array(call.reply, begin, claimed);
+}
+
+// Looks at no more than ten pending entries for each one that it may claim.
+void claim_first(DataCall& call, Receiver& to, const Claim& claim, const IdRange& range,
+                 std::size_t count) {
+  auto& reply = call.reply;
+  const auto begin = reply.size();
+  const auto bytes_max = begin + call.service.settings.reply_bytes_max() / 4;
+  const auto found = first_pending(to.group, {}, range, 10 * count + 1);
+  std::vector<StreamId> deleted;
+  std::size_t claimed = 0;
+  std::size_t at = 0;
+  for (; at < std::min(found.size(), 10 * count) && claimed + deleted.size() < count &&
+         reply.size() < bytes_max;
+       ++at) {
+    if (!to.stream.has(found[at].id)) {
+      to.group.acknowledge(deleted.emplace_back(found[at].id));
+    } else if (claim.is_due(found[at])) {
+      claim.take(to, found[at], reply);
+      ++claimed;
+    }
+  }
+  to.note_seen(claim.now_ms, claimed > 0);
+  Reply head{reply.protocol()};
+  head.array(3);
+  head.bulk((at < found.size() ? found[at].id : StreamId{}).text());
+  head.array(claimed);
+  reply.insert(begin, head.view());
+  reply.array(deleted.size());
+  for (const auto id : deleted) reply.bulk(id.text());
+}
+
+void xautoclaim(DataCall& call) {
+  const auto idle_ms = number_at(call, 4, "ERR Invalid min-idle-time argument for XAUTOCLAIM");
+  const auto range = idle_ms ? id_range_of(call, call.argument(5), "+") : std::nullopt;
+  if (!range) return;
+  Claim claim{call.records.now_ms(), *idle_ms};
+  std::size_t count = 100;
+  for (std::size_t at = 6; at < call.arguments(); ++at) {
+    if (is_word(call, at, "justid")) {
+      claim.is_just_id = true;
+    } else if (is_word(call, at, "count") && ++at < call.arguments()) {
+      count = parse_unsigned(call.argument(at)).value_or(0);
+      if (count == 0 || count > INT64_MAX / 16) return call.reply.error("ERR COUNT must be > 0");
+    } else {
+      return call.reply.error(texts::syntax);
+    }
+  }
+  auto to = open_receiver(call, 1, 2);
+  if (to) claim_first(call, *to, claim, *range, std::min(count, limits::entries_delivered_max / 2));
+}
+
+}
+
+Rows stream_read_rows() {
+  constexpr unsigned reads_streams = flag_blocking | flag_streams;
+  return {
+      {"xread", -4, flags_looks | reads_streams, no_keys, "stream", "5.0.0",
+       "Returns the entries that this node has shown after an id. It may wait for them.", xread},
+      {"xreadgroup", -7, flags_takes | reads_streams, no_keys, "stream", "5.0.0",
+       "Delivers new or pending entries to a consumer. It may wait for them.", xreadgroup},
+      {"xclaim", -6, flags_takes | flag_fast, one_key, "stream", "5.0.0",
+       "Moves the given pending entries to a consumer.", xclaim},
+      {"xautoclaim", -6, flags_takes | flag_fast, one_key, "stream", "6.2.0",
+       "Moves entries that have been pending for long to a consumer.", xautoclaim},
+  };
+}
+
+}

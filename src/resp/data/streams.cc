@@ -1,0 +1,171 @@
+#include "resp/data/streams.h"
+
+#include <charconv>
+#include <string>
+
+#include "resp/data/elements.h"
+#include "resp/limits.h"
+
+namespace starling::resp {
+namespace {
+
+bool read_id_part(core::BytesView text, std::uint64_t& number) {
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  return error == std::errc{} && end == text.end();
+}
+
+std::optional<StreamId> range_end_of(DataCall& call, core::BytesView text, bool is_last) {
+  if (text == "-") return StreamId{};
+  if (text == "+") return StreamId::max();
+  const bool is_excluded = text.starts_with('(');
+  const auto id = id_of(call, text.substr(is_excluded ? 1 : 0), is_last ? UINT64_MAX : 0);
+  if (!id || !is_excluded) return id;
+  if (is_last && id == StreamId{}) return reject(call, "ERR invalid end ID for the interval");
+  if (is_last) return id->previous();
+  if (id == StreamId::max()) return reject(call, "ERR invalid start ID for the interval");
+  return id->next();
+}
+
+}
+
+std::optional<std::int64_t> number_at(DataCall& call, std::size_t at, std::string_view error) {
+  const auto number = parse_integer(call.argument(at));
+  return number ? number : reject(call, error);
+}
+
+std::optional<StreamId> parse_stream_id(core::BytesView text, std::uint64_t sequence) {
+  StreamId id{0, sequence};
+  const auto dash = text.find('-');
+  if (!read_id_part(text.substr(0, dash), id.ms)) return std::nullopt;
+  if (dash != text.npos && !read_id_part(text.substr(dash + 1), id.sequence)) return std::nullopt;
+  return id;
+}
+
+std::optional<StreamId> id_of(DataCall& call, core::BytesView text, std::uint64_t sequence) {
+  const auto id = parse_stream_id(text, sequence);
+  return id ? id : reject(call, "ERR Invalid stream ID specified as stream command argument");
+}
+
+std::optional<std::vector<StreamId>> ids_in(DataCall& call, std::size_t begin, std::size_t end) {
+  std::vector<StreamId> ids;
+  for (auto at = begin; at < end; ++at) {
+    const auto id = id_of(call, call.argument(at));
+    if (!id) return std::nullopt;
+    ids.push_back(*id);
+  }
+  return ids;
+}
+
+std::optional<IdRange> id_range_of(DataCall& call, core::BytesView first, core::BytesView last) {
+  const auto begin = range_end_of(call, first, false);
+  const auto end = begin ? range_end_of(call, last, true) : std::nullopt;
+  return end ? std::optional{IdRange{*begin, *end}} : std::nullopt;
+}
+
+std::optional<Stream> open_stream(DataCall& call, std::size_t index) {
+  auto* const collection = call.open(index, Type::stream);
+  return collection != nullptr ? std::optional{Stream{*collection}} : std::nullopt;
+}
+
+bool check_owner(DataCall& call, const Stream& stream, const ConsumerGroup& group) {
+  if (stream.owns(group, call.service.settings.node_name)) return true;
+  call.reply.error("ERR group '" + group.name() + "' belongs to " +
+                   std::string{group.owner().name} +
+                   "; to move it, XGROUP DESTROY and XGROUP CREATE here");
+  return false;
+}
+
+std::optional<ConsumerGroup> open_group(DataCall& call, std::size_t key, std::size_t name,
+                                        std::string_view context) {
+  auto stream = open_stream(call, key);
+  if (!stream) return std::nullopt;
+  auto group = stream->group(call.argument(name));
+  if (group) return check_owner(call, *stream, *group) ? group : std::nullopt;
+  const auto shown = call.argument(name).substr(0, limits::group_name_bytes_max);
+  if (call.request.command->is_subcommand()) {
+    return reject(call, "NOGROUP No such consumer group '" + shown + "' for key name '" +
+                            call.argument(key) + "'");
+  }
+  return reject(call, "NOGROUP No such key '" + call.argument(key) + "' or consumer group '" +
+                          shown + "'" + std::string{context});
+}
+
+std::optional<ConsumerGroup::Consumer> open_consumer(DataCall& call, ConsumerGroup& group,
+                                                     core::BytesView name) {
+  if (name.size() > limits::group_name_bytes_max) {
+    stop_call(call, "ERR the name of the consumer is too long: it may have 1,000 bytes");
+    return std::nullopt;
+  }
+  if (auto known = group.consumer(name)) return known;
+  const auto all = group.consumers();
+  // Workers often take a new name at each start, and never delete the old one.
+  const ConsumerGroup::Consumer* unused = nullptr;
+  for (const auto& one : all) {
+    if (all.size() < limits::consumers_max || (unused && unused->seen_ms <= one.seen_ms)) continue;
+    if (group.count_pending(one.name) == 0) unused = &one;
+  }
+  if (unused != nullptr) {
+    group.erase_consumer(unused->name);
+  } else if (all.size() >= limits::consumers_max) {
+    stop_call(call,
+              "ERR the group has 1,024 consumers with pending entries, and takes no further one; "
+              "move their entries with XAUTOCLAIM, or use XGROUP DELCONSUMER");
+    return std::nullopt;
+  }
+  return ConsumerGroup::Consumer{core::Bytes{name}};
+}
+
+void reply_entry(Reply& reply, const Stream::Entry& entry) {
+  const auto fields = types::fields_of(entry.payload);
+  reply.array(2);
+  reply.bulk(entry.id.text());
+  reply.array(fields.size());
+  for (const auto field : fields) reply.bulk(field);
+}
+
+void reply_entries(Reply& reply, Stream& stream, const IdRange& range, core::Direction direction,
+                   std::uint64_t count_max) {
+  const auto begin = reply.size();
+  std::size_t count = 0;
+  stream.each(range, direction, [&](const Stream::Entry& entry) {
+    reply_entry(reply, entry);
+    return ++count < count_max && !reply.is_cut();
+  });
+  wrap_in_array(reply, begin, count);
+}
+
+void wrap_in_array(Reply& reply, std::size_t begin, std::size_t count) {
+  Reply head{reply.protocol()};
+  head.array(count);
+  reply.insert(begin, head.view());
+}
+
+bool ReadCounter::has_deletes_from(StreamId id) const {
+  return state_.shown > 0 && state_.max_deleted_id != StreamId{} && id <= state_.max_deleted_id;
+}
+
+std::optional<std::uint64_t> ReadCounter::added_up_to(StreamId id) const {
+  if (state_.added == 0 || (state_.shown == 0 && id <= state_.last_id)) return state_.added;
+  if (id != StreamId{} && id < state_.max_deleted_id) return std::nullopt;
+  if (id == state_.last_id) return state_.added;
+  if (id > first_ || has_deletes_from(first_)) return std::nullopt;
+  return state_.added - state_.shown + (id == first_ ? 1 : 0);
+}
+
+void ReadCounter::advance(ConsumerGroup::Position& position, StreamId to) const {
+  auto& [last_id, read] = position;
+  const bool goes_on = read && last_id >= first_ && !has_deletes_from(last_id);
+  read = goes_on ? *read + 1 : added_up_to(to);
+  last_id = to;
+}
+
+std::optional<std::int64_t> ReadCounter::lag(const ConsumerGroup::Position& position) const {
+  const auto& [last_id, known] = position;
+  if (state_.shown == 0 || (last_id < first_ && !has_deletes_from(first_))) {
+    return static_cast<std::int64_t>(state_.shown);
+  }
+  const auto read = known && !has_deletes_from(last_id) ? known : added_up_to(last_id);
+  return read ? std::optional{static_cast<std::int64_t>(state_.added - *read)} : std::nullopt;
+}
+
+}
