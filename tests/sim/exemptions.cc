@@ -56,7 +56,7 @@ constexpr Terms all_terms[] = {
     {Exemption::deleted_meanwhile, "deleted_meanwhile", 0.5, Basis::entries,
      "unjournaled losers below the horizon of their host, which another write had ended before",
      "If it returns after all, it drops what was deleted meanwhile"},
-    {Exemption::replaced_loser, "replaced_loser", 0.5, Basis::entries,
+    {Exemption::replaced_loser, "replaced_loser", 0.05, Basis::entries,
      "unjournaled losers that a journaled write had seen",
      "A write that has lost may get no entry if a later write has the same value, or if another "
      "write had seen and replaced it."},
