@@ -1,7 +1,7 @@
 """One node and a redis-server get the same random commands, and must give the same replies, in RESP2 and RESP3. Some
 commands run in transactions or scripts. The node has little memory, and is killed now and then.
 
-    test_against_redis.py [--commands N] [--seed N]
+    test_against_redis.py [--commands N] [--stream-commands N] [--seed N]
 """
 import argparse
 import collections
@@ -15,6 +15,7 @@ sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/bench")]
 from checks import Checks, check_tree, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from random_commands import CALL, FEW_NAMES, TYPES, RandomCommands  # noqa: E402
+from random_streams import RandomStreams, without_times  # noqa: E402
 from redis_compare import redis_server  # noqa: E402
 from resp import Connection  # noqa: E402
 
@@ -78,6 +79,8 @@ def with_numbers(reply):
 
 def comparable(words, reply):
     name = words[4] if words[:2] == ("EVAL", CALL) else words[0]
+    if name in ("XINFO", "XPENDING"):
+        return without_times(name, reply)
     if name in UNORDERED:
         return in_order(reply, UNORDERED[name])
     if name in SCANS and reply[0] == b"*":
@@ -189,9 +192,18 @@ def run_random(servers, count, seed):
         servers.compare_contents()
 
 
+def run_random_streams(servers, count, seed):
+    source = RandomStreams(seed)
+    for done in range(PIPELINE, count + PIPELINE, PIPELINE):
+        servers.compare(make_pipeline(source), source.pick((2, 3)))
+        if done % (COMMANDS_BETWEEN_KILLS // 4) == 0:
+            servers.kill_node()
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--commands", type=int, default=100_000)
+    parser.add_argument("--stream-commands", type=int, default=15_000)
     parser.add_argument("--seed", type=int, default=1)
     options = parser.parse_args()
     checks = Checks()
@@ -206,6 +218,8 @@ def main():
                 servers.compare(edges, version)
         with checks.case(f"{options.commands:,} random commands get the replies of Redis (--seed {options.seed})"):
             run_random(servers, options.commands, options.seed)
+        with checks.case(f"so do {options.stream_commands:,} commands on streams"):
+            run_random_streams(servers, options.stream_commands, options.seed)
         with checks.case("the tree is what the records say"):
             check_tree(cluster.nodes[0])
     checks.end()

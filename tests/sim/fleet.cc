@@ -38,6 +38,7 @@ Knobs knobs_of_fleet(const FleetOptions& options) {
   knobs.link_queue_bytes_max = transport::limits::link_queue_bytes_max;
   knobs.work_spread = 2ms;
   knobs.history.is_on = options.has_history;
+  knobs.misses_per_1000 = options.misses_per_1000;
   return knobs;
 }
 
@@ -103,6 +104,15 @@ void Fleet::start(std::size_t host) {
 
 void Fleet::lose_power(std::size_t host, bool is_noticed) {
   hosts_[host]->lose_power();
+  on_down(host, is_noticed);
+}
+
+void Fleet::kill(std::size_t host) {
+  hosts_[host]->kill();
+  on_down(host, true);
+}
+
+void Fleet::on_down(std::size_t host, bool is_noticed) {
   were_down_.insert(host);
   dials_[host].clear();
   network_.host_down(host, is_noticed);

@@ -29,6 +29,7 @@ struct FleetOptions {
   // If not 0: only the first so many hosts can be dialled, within the limits on handshakes.
   std::size_t offices = 0;
   bool has_history = false;
+  std::uint64_t misses_per_1000 = 0;  // Of reads from a store's memory.
 };
 
 class Fleet final : private Receiver, private Surroundings {
@@ -43,6 +44,7 @@ class Fleet final : private Receiver, private Surroundings {
   void start(std::size_t host);
   // `is_noticed`: its links are closed at once, as if only the process had ended.
   void lose_power(std::size_t host, bool is_noticed = false);
+  void kill(std::size_t host);
   void split(std::size_t first_of_other_side) { network_.split(first_of_other_side); }
   Network& network() { return network_; }
   // A link that no node has asked for, as when an address has passed to another host.
@@ -140,6 +142,7 @@ class Fleet final : private Receiver, private Surroundings {
     trace.add(host, event, now());
   }
 
+  void on_down(std::size_t host, bool is_noticed);
   void report_up(std::size_t host, std::size_t peer, bool continues);
   void call(std::size_t host, const core::Bytes& key,
             std::function<void(node::RecordAccess&)> body);

@@ -79,7 +79,8 @@ std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMet
       return "a field is missing in the order of expiries";
     }
   }
-  for (const auto type : {Type::string, Type::hash, Type::set, Type::zset}) {
+  for (const auto type :
+       {Type::string, Type::hash, Type::set, Type::zset, Type::list, Type::stream}) {
     if (entry.of(type).count == counts[type]) continue;
     return std::format("it counts {} of the type {}, and has {}", entry.of(type).count,
                        types::name_of(type), counts[type]);
@@ -128,11 +129,16 @@ Violations check_swept(std::size_t host, const Stored& stored) {
     auto orders = keys_beginning(stored.derived, core::Bytes{core::index_prefix} + base);
     const auto elements = core::begin_of_elements(base);
     std::erase_if(orders, [&](const core::Bytes& key) {
-      return (entry.has_marks && key.starts_with(types::mark_key(base, elements))) ||
+      return key.starts_with(
+                 types::begin_of_index(base, entry.epoch, types::StreamIndex::writers)) ||
+             (entry.has_marks && key.starts_with(types::mark_key(base, elements))) ||
              (entry.has_name_index &&
               key.starts_with(types::name_index_key(base, entry.epoch, elements)));
     });
-    if (orders.size() != entry.of(Type::zset).count + entry.expiring) return "an old order is left";
+    const auto of_queues =
+        entry.of(Type::list).count + 2 * entry.stream.shown + entry.stream.waiting;
+    if (orders.size() != entry.of(Type::zset).count + entry.expiring + of_queues)
+      return "an old order is left";
     const auto found = stored.records.find(base);
     if (found == stored.records.end()) return "";
     for (const auto& [key, record] : beginning_with(stored.records, elements)) {

@@ -5,6 +5,7 @@
 //   starling_sim --seed N [--runs N] [--minutes M] [--nodes N|A-B] [--seconds S] [--verbose]
 //   starling_sim --scene NAME --nodes N: a large cluster, see scenes.h
 //   starling_sim --votes --seed N [--runs N]: decisions under attack, see votes.h
+//   starling_sim --queues --seed N [--runs N]: lists and streams, see queues.h
 
 #include <sys/resource.h>
 
@@ -17,6 +18,7 @@
 #include <string_view>
 
 #include "core/limits.h"
+#include "sim/queues.h"
 #include "sim/scenes.h"
 #include "sim/votes.h"
 #include "sim/world.h"
@@ -58,6 +60,7 @@ int usage() {
       "PERCENT]\n"
       "                    [--records N] [--hosts-per-site N]\n"
       "       starling_sim --votes --seed N [--runs N]: decisions against a lying voter\n"
+      "       starling_sim --queues --seed N [--runs N]: lists and streams through outages\n"
       "scenes:\n",
       stderr);
   for (const auto& scene : starling::sim::scenes()) {
@@ -115,24 +118,49 @@ bool run(starling::sim::PlanOptions options, const Series& series) {
   return has_passed;
 }
 
-bool run_votes(std::uint64_t first, std::uint64_t runs) {
+// `play` returns the promises that a seed has broken. `summary` ends the last line.
+bool run_seeds(std::uint64_t first, std::uint64_t runs, const auto& play, const auto& summary) {
   std::uint64_t failed = 0;
+  for (auto seed = first; seed - first < runs; ++seed) {
+    const auto broken = play(seed);
+    if (!broken.empty()) ++failed;
+    for (const auto& promise : broken)
+      std::puts(std::format("seed {} VIOLATED: {}", seed, promise).c_str());
+  }
+  std::puts(std::format("{}: {} of {} runs broke a promise (seeds {} to {}); {}",
+                        failed == 0 ? "passed" : "FAILED", failed, runs, first, first + runs - 1,
+                        summary())
+                .c_str());
+  return failed == 0;
+}
+
+bool run_votes(std::uint64_t first, std::uint64_t runs) {
   std::uint64_t decisions = 0;
   std::uint64_t anew = 0;
-  for (auto seed = first; seed - first < runs; ++seed) {
+  const auto play = [&](std::uint64_t seed) {
     const auto outcome = starling::sim::play_votes(seed);
     decisions += outcome.decisions;
     if (outcome.has_begun_anew) ++anew;
-    if (!outcome.broken.empty()) ++failed;
-    for (const auto& promise : outcome.broken)
-      std::puts(std::format("seed {} VIOLATED: {}", seed, promise).c_str());
-  }
-  std::puts(std::format("{}: {} of {} runs broke a promise (seeds {} to {}); {} decisions under "
-                        "attack; {} runs needed --anew",
-                        failed == 0 ? "passed" : "FAILED", failed, runs, first, first + runs - 1,
-                        decisions, anew)
-                .c_str());
-  return failed == 0;
+    return outcome.broken;
+  };
+  return run_seeds(first, runs, play, [&] {
+    return std::format("{} decisions under attack; {} runs needed --anew", decisions, anew);
+  });
+}
+
+bool run_queues(std::uint64_t first, std::uint64_t runs) {
+  starling::sim::QueueOutcome all;
+  const auto play = [&](std::uint64_t seed) {
+    const auto outcome = starling::sim::play_queues(seed);
+    all.entries_read += outcome.entries_read;
+    all.jobs_popped += outcome.jobs_popped;
+    all.waits_seen += outcome.waits_seen;
+    return outcome.broken;
+  };
+  return run_seeds(first, runs, play, [&] {
+    return std::format("{} entries read, {} jobs popped, {} reads beside waiting entries",
+                       all.entries_read, all.jobs_popped, all.waits_seen);
+  });
 }
 
 // Reads "A-B".
@@ -169,7 +197,7 @@ int main(int count, char** arguments) {
   starling::sim::SceneOptions of_scene;
   Series series;
   bool needs_scene = false;
-  bool plays_votes = false;
+  decltype(&run_votes) run_apart = nullptr;
   for (int i = 1; i < count; ++i) {
     const std::string_view name = arguments[i];
     if (name == "--verbose") {
@@ -180,8 +208,8 @@ int main(int count, char** arguments) {
       options.has_history = false;
       continue;
     }
-    if (name == "--votes") {
-      plays_votes = true;
+    if (name == "--votes" || name == "--queues") {
+      run_apart = name == "--votes" ? run_votes : run_queues;
       continue;
     }
     if (name == "--streams") {
@@ -253,7 +281,7 @@ int main(int count, char** arguments) {
       return usage();
     }
   }
-  if (plays_votes) return run_votes(options.seed, series.runs.value_or(1)) ? 0 : 1;
+  if (run_apart != nullptr) return run_apart(options.seed, series.runs.value_or(1)) ? 0 : 1;
   if (scene != nullptr) return of_scene.hosts < 10 ? usage() : play(*scene, of_scene) ? 0 : 1;
   if (needs_scene || options.hosts > starling::sim::plan_hosts_max) return usage();
   return run(options, series) ? 0 : 1;

@@ -16,6 +16,7 @@ sim-asan   computing  10  fresh simulations under ASan and UBSan
 sim        computing  20  fresh simulations of 2 to 8 hosts
 pairs      computing  10  fresh simulations of writes that wait for a second host
 votes      computing   3  fresh simulations of voters, of which some lie
+queues     computing   5  fresh simulations of lists and streams
 steady     computing  20  fresh simulations with writers that never pause
 stars      computing  15  fresh simulations of two offices and their shops, 12 to 60 hosts
 fuzz       computing  70  every fuzzer, under ASan and UBSan
@@ -26,6 +27,7 @@ walk       chaos      30  random faults on 12 nodes, in compose
 clients    daemons     3  client libraries and the schemas of Kubernetes, from PyPI
 valkey     daemons     5  the test suite of Valkey
 crash      daemons    10  200 kills under load
+streams    daemons     3  100,000 entries through a partition, kills and a replaced disk
 diff       daemons     3  starling diff against what clients read, after 100,000 random commands
 upgrade    daemons    12  builds 0.1.0 and the last release, and upgrades a cluster of each under load
 memory     daemons    40  the peak of memory for every command, from 1 and from 100 clients
@@ -61,6 +63,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     sim) echo "tools/dev sim --streams --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
     pairs) echo "tools/dev sim --pairs --seed ${seed}60000 --nodes 2-8 --minutes $2" ;;
     votes) echo "tools/dev sim --votes --seed ${seed}70000 --runs 2000" ;;
+    queues) for part in 0 1 2 3 4; do echo "tools/dev sim --queues --seed ${seed}8${part}000 --runs 200"; done ;;
     steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
     stars) echo "tools/dev sim --star --seed ${seed}50000 --nodes 12-60 --minutes $2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
@@ -70,6 +73,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;
     valkey) echo "tools/dev test valkey" ;;
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
+    streams) echo "tools/dev test e2e streams --entries 100000" ;;
     diff) echo "tools/dev test e2e diff --commands 100000 --seed $seed" ;;
     upgrade) for from in last 0.1.0; do echo "tools/dev test e2e upgrade --from $from"; done ;;
     memory)
@@ -136,7 +140,7 @@ build_for_soak() {
       model) echo release starling_model_test ;;
       power | properties) echo release starling_property_test ;;
       scenes) echo release starling_sim_test ;;
-      sim | pairs | votes | steady | stars | large) echo release starling_sim ;;
+      sim | pairs | votes | queues | steady | stars | large) echo release starling_sim ;;
       sim-asan) echo asan starling_sim ;;
       fuzz) echo asan fuzzers ;;
       e2e-asan) echo asan "$e2e_programs" ;;

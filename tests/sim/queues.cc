@@ -1,0 +1,255 @@
+#include "sim/queues.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <format>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "core/key.h"
+#include "replica/write/list.h"
+#include "replica/write/stream.h"
+#include "sim/fleet.h"
+#include "sim/metadata_check.h"
+
+namespace starling::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+class QueueRun {
+ public:
+  explicit QueueRun(std::uint64_t seed)
+      : prng_{seed},
+        fleet_{{.hosts = seed % 16 == 0 ? 11 : 2 + seed % 4,
+                .seed = seed,
+                .loss_per_1000 = prng_.below(3) * 20,
+                .offices = seed % 3 == 0 ? 1U : 0U,
+                .has_history = seed % 5 == 0,
+                .misses_per_1000 = prng_.below(3) * 100}},
+        applications_(fleet_.size()) {}
+
+  QueueOutcome play() {
+    fleet_.found(fleet_.size());
+    fleet_.run_for(10s);
+    for (int round = 0; round < 10; ++round) suffer_some_fault();
+    fleet_.network().heal();
+    is_writing_ = false;
+    for (int round = 0; round < 3; ++round) {
+      check(fleet_.run_until([this] { return fleet_.is_equal(); }, 5min).has_value(),
+            "hosts agree");
+      fleet_.run_for(40s);
+      work(12);
+    }
+    fleet_.run_for(10s);
+    audit();
+    return outcome_;
+  }
+
+ private:
+  using End = replica::List::End;
+  // Nobody removes from the log. The first host trims the orders. All trim and delete the third.
+  enum Key : std::size_t { log, orders, capped, jobs, edited, keys };
+  // The value of an entry or item: its writer, and a number that grows.
+  using Tag = std::pair<std::size_t, std::size_t>;
+  struct Reader {
+    types::StreamId cursor{};
+    std::set<Tag> read{};
+    std::uint64_t waiting = 0;
+  };
+  struct Application {
+    bool is_busy = false;
+    std::array<Reader, jobs> readers{};
+    std::vector<Tag> list{};
+  };
+  // What one run of a call has seen.
+  struct Seen {
+    std::array<std::vector<std::pair<types::StreamId, Tag>>, jobs> entries{};
+    std::array<std::uint64_t, jobs> waiting{};
+    std::vector<Tag> popped{};
+    std::vector<Tag> list{};
+  };
+
+  static core::Bytes text_of(const Tag& tag) {
+    return std::format("{:02}{:0198}", tag.first, tag.second);
+  }
+  static Tag tag_of(core::BytesView text) {
+    return {std::stoul(std::string{text.substr(0, 2)}), std::stoul(std::string{text.substr(2)})};
+  }
+  static node::Collection& open(node::RecordAccess& records, std::size_t key) {
+    return records.collection(core::encode_key(std::to_string(key)));
+  }
+  void check(bool holds, const char* promise) {
+    if (!holds) outcome_.broken.emplace(promise);
+  }
+
+  // A host crashes while it is cut off, so that only a repair can bring its backlog.
+  void suffer_some_fault() {
+    auto& network = fleet_.network();
+    const auto host = prng_.below(fleet_.size());
+    const bool is_narrow = prng_.chance(1, 3);
+    if (is_narrow) network.narrow(host);
+    if (prng_.chance(2, 3)) fleet_.split(1 + prng_.below(fleet_.size() - 1));
+    if (prng_.chance(1, 6)) fleet_.host(host).pause(2s);
+    work(prng_.below(20));
+    if (prng_.chance(2, 3)) {
+      prng_.chance(1, 2) ? fleet_.lose_power(host) : fleet_.kill(host);
+      applications_[host].is_busy = false;
+      work(prng_.below(5));
+      fleet_.start(host);
+    }
+    fleet_.split(0);
+    work(prng_.below(30));
+    if (is_narrow) network.widen(host);
+    if (prng_.chance(1, 8)) fleet_.run_for(80s);  // Time to purge.
+  }
+
+  void work(std::uint64_t steps) {
+    for (; steps > 0; --steps) {
+      for (std::size_t host = 0; host < fleet_.size(); ++host) {
+        if (fleet_.host(host).is_up() && !applications_[host].is_busy) call(host);
+      }
+      fleet_.run_for(1ms * prng_.below(prng_.chance(1, 4) ? 5 : 600));
+    }
+  }
+
+  void call(std::size_t host) {
+    const Tag tag{host, ++calls_};
+    const std::size_t key = is_writing_ ? prng_.below(keys) : std::size_t{keys};
+    const auto seen = std::make_shared<Seen>();  // By the body and the answer.
+    node::LocalCall call;
+    call.is_write = call.may_run_again = true;
+    call.ack = node::Ack::durable;
+    call.body = [=, this, dice = prng_.next()](node::RecordAccess& records) {
+      if (key != keys) write(records, key, tag, core::Prng{dice});
+      *seen = read(records, host);
+      if (!records.lacks_records()) maybe_popped_.insert(seen->popped.begin(), seen->popped.end());
+      return core::Bytes{};
+    };
+    call.reply_to.answer = [=, this](const node::LocalReply& reply) {
+      applications_[host].is_busy = false;
+      if (std::holds_alternative<node::Refused>(reply)) return check(false, "no call is refused");
+      if (key != keys) confirmed_[key].insert(tag);
+      judge(applications_[host], *seen);
+    };
+    applications_[host].is_busy = true;
+    fleet_.deliver(host, std::move(call));
+  }
+
+  static void trim(replica::Stream stream, types::StreamId last, std::uint64_t kept) {
+    std::vector<core::Bytes> names;
+    stream.each({{}, last}, core::Direction::forwards, [&](const replica::Stream::Entry& entry) {
+      if (names.size() + kept < stream.state().shown) names.emplace_back(entry.name);
+      return true;
+    });
+    for (const auto& name : names) stream.trim(name);
+  }
+
+  static void write(node::RecordAccess& records, std::size_t key, const Tag& tag, core::Prng dice) {
+    auto& collection = open(records, key);
+    if (key == jobs) return void(replica::List{collection}.push(End::left, text_of(tag)));
+    if (key == edited) return edit(replica::List{collection}, tag, dice);
+    if (key == capped && dice.chance(1, 12)) collection.replace({{.tombstone = true}});
+    replica::Stream{collection}.add(std::array<core::Bytes, 2>{"f", text_of(tag)});
+    if (key == capped) trim(replica::Stream{collection}, types::StreamId::max(), 5);
+  }
+
+  static void edit(replica::List list, const Tag& tag, core::Prng dice) {
+    const auto end = dice.chance(1, 2) ? End::left : End::right;
+    core::Bytes position;
+    list.each(end, dice.below(12), [&](const replica::Element& item) {
+      position = item.name;
+      return false;
+    });
+    if (position.empty()) return void(list.push(end, text_of(tag)));
+    if (dice.chance(1, 2)) return list.erase(position);
+    if (dice.chance(1, 3)) return list.set(position, text_of(tag));
+    list.insert(position, end, text_of(tag));
+  }
+
+  Seen read(node::RecordAccess& records, std::size_t host) const {
+    Seen seen;
+    const auto& readers = applications_[host].readers;
+    for (const auto key : {log, orders, capped}) {
+      replica::Stream stream{open(records, key)};
+      stream.each(replica::IdRange::after(readers[key].cursor), core::Direction::forwards,
+                  [&](const replica::Stream::Entry& entry) {
+                    seen.entries[key].emplace_back(entry.id,
+                                                   tag_of(types::fields_of(entry.payload)[1]));
+                    return true;
+                  });
+      seen.waiting[key] = stream.state().waiting;
+    }
+    replica::List{open(records, edited)}.each(End::left, 0, [&](const replica::Element& item) {
+      seen.list.push_back(tag_of(item.value));
+      return true;
+    });
+    if (host != 0) return seen;
+    trim(replica::Stream{open(records, orders)}, readers[orders].cursor, 0);
+    while (seen.popped.size() < 16) {
+      const auto job = replica::List{open(records, jobs)}.pop(End::right);
+      if (!job) break;
+      seen.popped.push_back(tag_of(*job));
+    }
+    return seen;
+  }
+
+  void judge(Application& application, const Seen& seen) {
+    for (const auto key : {log, orders, capped}) {
+      auto& [cursor, tags, waiting] = application.readers[key];
+      for (const auto& [id, tag] : seen.entries[key]) {
+        check(tags.insert(tag).second, "no entry is read twice");
+        const auto later = tags.upper_bound(tag);
+        check(later == tags.end() || later->first != tag.first,
+              "entries come in their writer's order");
+        cursor = id;
+      }
+      waiting = seen.waiting[key];
+      outcome_.waits_seen += waiting > 0 ? 1 : 0;
+      outcome_.entries_read += seen.entries[key].size();
+    }
+    for (const auto& job : seen.popped) check(popped_.insert(job).second, "no job is popped twice");
+    outcome_.jobs_popped = popped_.size();
+    application.list = seen.list;
+  }
+
+  void audit() {
+    const auto& first = applications_[0];
+    check(std::ranges::includes(maybe_popped_, confirmed_[jobs]), "each job is popped");
+    check(std::ranges::includes(first.readers[orders].read, confirmed_[orders]),
+          "a trim takes only what was shown");
+    for (std::size_t host = 0; host < fleet_.size(); ++host) {
+      const auto& [is_busy, readers, list] = applications_[host];
+      check(!is_busy, "each call is answered");
+      check(std::ranges::includes(readers[log].read, confirmed_[log]), "no entry is skipped");
+      check(std::ranges::none_of(readers, &Reader::waiting), "no entry waits for ever");
+      check(list == first.list, "a list has one order");
+      Stored stored;
+      for (const auto& one : fleet_.host(host).everything().records)
+        stored.records[one.key] = one.record;
+      for (const auto& one : fleet_.host(host).derived().records)
+        stored.derived[one.key] = one.record;
+      check(check_metadata(host, stored).empty(), "the metadata follow the records");
+      check(check_swept(host, stored).empty(), "the indexes follow the records");
+    }
+  }
+
+  core::Prng prng_;
+  Fleet fleet_;
+  std::vector<Application> applications_;  // They outlive the crashes of their hosts.
+  std::array<std::set<Tag>, keys> confirmed_;
+  std::set<Tag> popped_;
+  std::set<Tag> maybe_popped_;  // Also by calls whose answer was lost in a crash.
+  std::size_t calls_ = 0;
+  bool is_writing_ = true;
+  QueueOutcome outcome_;
+};
+
+}
+
+QueueOutcome play_queues(std::uint64_t seed) { return QueueRun{seed}.play(); }
+
+}

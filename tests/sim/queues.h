@@ -1,0 +1,21 @@
+#pragma once
+// Lists and streams on real nodes, through partitions, thin links, pauses, kills and power losses.
+// Every host adds entries and pushes jobs, and reads all streams with a cursor. The first host pops
+// the jobs, and trims what it has read. Members, disks and clocks do not change.
+
+#include <cstdint>
+#include <set>
+#include <string>
+
+namespace starling::sim {
+
+struct QueueOutcome {
+  std::set<std::string> broken{};  // Promises.
+  std::size_t entries_read = 0;
+  std::size_t jobs_popped = 0;
+  std::size_t waits_seen = 0;  // Reads of a stream in which an entry was waiting.
+};
+
+QueueOutcome play_queues(std::uint64_t seed);
+
+}
