@@ -143,6 +143,27 @@ groups:
             Worry if it happens again: replace the disk.
             After that, delete the folder "quarantine" in the data directory and restart the daemon to end this alert.
 
+      - alert: PopsOverlap
+        expr: max by (job) (starling_pop_overlaps) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} hosts may pop the same keys"
+          description: If two hosts have workers for one queue, its jobs run twice.
+          runbook: |
+            To see the hosts, type: starling doctor
+            Keep [resp] allow_pops on one of them. For lists whose items may be taken twice, use shared_pops.
+
+      - alert: PopsRefused
+        expr: increase(starling_resp_rejected_total{reason="pops"}[10m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses the pops of a worker"
+          description: The worker gets no jobs, and its library may hide the error.
+          runbook: |
+            To see whether to stop the worker or to set [resp] allow_pops, type on that host: starling doctor
+
       - alert: RecordsLostBelowHorizon
         expr: increase(starling_lost_below_horizon_total[1h]) > 0
         for: 0s

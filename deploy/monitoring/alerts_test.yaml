@@ -135,3 +135,16 @@ tests:
                 To see how many deletes wait, type: starling status
                 What helps depends on the cause: starling status names it.
                 This costs disk space only. Worry when the alert TombstonesGrowing fires, too.
+
+  - name: mistakes with job queues
+    interval: 1m
+    input_series:
+      - {series: 'starling_pop_overlaps{job="starling", instance="a"}', values: '0x19 2x10'}
+      - {series: 'starling_resp_rejected_total{reason="pops", job="starling", instance="a"}', values: '5x19 6+1x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname=~"Pops.*"}', eval_time: 19m}
+      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"Pops.*"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="PopsOverlap"}', value: 1}
+          - {labels: '{alertname="PopsRefused"}', value: 1}

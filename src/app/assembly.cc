@@ -47,6 +47,7 @@
 #include "transport/link_pool.h"
 #include "views/findings.h"
 #include "views/pairs.h"
+#include "views/queue_findings.h"
 #include "views/report_json.h"
 #include "views/rules_json.h"
 
@@ -693,6 +694,8 @@ resp::RespSettings Assembly::Inside::resp_settings() const {
   options.has_site = !settings.peers.site.empty();
   options.password = settings.resp.password;
   options.allow_flush = settings.resp.allow_flush;
+  options.pops = settings.resp.allow_pops;
+  for (const auto& prefix : settings.resp.shared_pops) options.pops.prefixes.push_back(prefix);
   options.sentinel_name = settings.resp.sentinel_name;
   options.answers_cluster = settings.resp.answer_cluster;
   options.trusts_clients = settings.resp.insecure_clients;
@@ -770,7 +773,8 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this](node::LocalCall& call) { return node->run(call, loop.now()); },
           [this](const node::OnReply& answer, policy::VoteOrder order) {
             rules->vote(std::move(order), answer);
-          }});
+          },
+          [this] { return node->is_current() && !secure_peers->credentials().restored_from; }});
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
   if (auto made = open_client_tls(); !made) return made;
   for (const auto& address : settings.resp.listen) {
@@ -1085,6 +1089,7 @@ void Assembly::Inside::housekeep() {
   const auto& status = measured.node;
   monitor.on_time(measured, loop.now());
   rules->on_time(measured, loop.now());
+  rules->publish_pops(settings.resp.allow_pops, status, loop.now());
   auditor->on_time(measured, loop.now());
   write_audit();
   if (status.is_ready && !std::exchange(was_ready, true)) {
@@ -1218,6 +1223,8 @@ views::Measurements Assembly::Inside::measure() const {
   daemon.client_bytes = {served.bytes_in, served.bytes_out};
   daemon.rejected = {served.rejected.begin(), served.rejected.end()};
   daemon.unsupported = served.unsupported.recent(loop.now().instant);
+  daemon.queues = served.queues;
+  views::compare_pop_rights(rules->documents().pops, measured);
   if (admin) daemon.http_refused = admin->refused();
   daemon.certificate_ends = certificate_ends;
   daemon.uncertified_address = uncertified_address;

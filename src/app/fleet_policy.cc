@@ -91,6 +91,8 @@ void add(policy::Documents& documents, core::BytesView key, const core::Record& 
       if (documents.is_governed) state->trusts_decision = std::ranges::any_of(our_voters, is_named);
       documents.members.insert_or_assign(node_of(parts[1]), *std::move(state));
     }
+  } else if (parts.size() == 2 && key == policy::key_of_pops(node_of(parts[1]))) {
+    documents.pops.emplace(node_of(parts[1]), policy::decode_pop_rights(record.value));
   } else if (parts.size() == 2 && parts[0] == "trial") {
     const auto opened = identity::read_signed_text(record.value, specification_use);
     if (!opened) return;
@@ -142,7 +144,7 @@ policy::Documents read_book(const ports::Store& store, const policy::Decision* d
   if (decision != nullptr) {
     for (const auto& list : decision->lists()) our_voters.push_back(voters_line(list));
   }
-  for (const auto* kind : {"state/", "trial/", "answer/", "verdict/", "point/"}) {
+  for (const auto* kind : {"state/", "trial/", "answer/", "verdict/", "point/", "pops/"}) {
     const auto records = read_kind(store, kind, now_ms);
     if (!records) continue;
     for (const auto& [key, record] : *records) add(documents, key, record, our_voters);
@@ -368,6 +370,19 @@ void FleetPolicy::publish(core::Now now) {
       [this](const node::AdminResult& said) {
         if (!said.is_done) published_.clear();
       });
+}
+
+void FleetPolicy::publish_pops(const policy::PopRights& rights, const node::Status& status,
+                               core::Now now) {
+  if (!status.is_ready || status.roster_members < 2 || is_still_linking(status)) return;
+  const auto stored = documents_.pops.find(self_);
+  if (stored == documents_.pops.end() ? rights.prefixes.empty() : stored->second == rights) return;
+  if (published_pops_ == rights && now.instant - pops_published_at_ < state_mended_after) return;
+  published_pops_ = rights;
+  pops_published_at_ = now.instant;
+  std::optional<policy::GovernedDocument> document;
+  if (!rights.prefixes.empty()) document = policy::GovernedDocument{policy::encode(rights)};
+  write({{policy::key_of_pops(self_), document}}, [](const node::AdminResult&) {});
 }
 
 // ---- votes --------------------------------------------------------------------------------------

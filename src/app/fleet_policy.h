@@ -55,6 +55,8 @@ class FleetPolicy {
   core::Result<void> begin(core::Now now, core::NodeId self, core::BytesView welcomed);
   // About once a second.
   void on_time(const views::Measurements& measured, core::Now now);
+  // Likewise. Writes the document with these rights if it says something else.
+  void publish_pops(const policy::PopRights& rights, const node::Status& status, core::Now now);
 
   using Answered = std::function<void(node::AdminResult)>;
   // `text`: a document, or the id of one. Answered by a sentence; `test` by JSON. By then
@@ -127,6 +129,8 @@ class FleetPolicy {
   std::optional<std::uint64_t> next_end_ms_;  // When the next precedent ends.
   core::Bytes published_;
   core::Instant published_at_{};
+  std::optional<policy::PopRights> published_pops_;
+  core::Instant pops_published_at_{};
   std::vector<Trial> trials_;  // Asked for here, waiting for the members.
   std::uint64_t ids_made_ = 0;
   std::vector<core::Cut> lost_points_;  // Their alarm was raised.

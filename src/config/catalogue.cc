@@ -81,6 +81,27 @@ bool put_addresses(const Written& value, std::vector<net::SocketAddress>& into) 
   return true;
 }
 
+constexpr std::string_view pop_prefixes_allowed =
+    "a list of at most 32 prefixes of up to 128 bytes, such as [\"queue:\"], or [\"\"] for all "
+    "keys";
+
+bool put_pop_prefixes(const Written& value, std::vector<std::string>& into) {
+  into = value.items;
+  const auto fits = [](const auto& item) { return item.size() <= policy::pop_prefix_bytes_max; };
+  return into.size() <= policy::pop_prefixes_max && std::ranges::all_of(into, fits);
+}
+
+bool put_pop_databases(const Written& value, Settings& to) {
+  auto& databases = to.resp.allow_pops.databases;
+  value.items.empty() ? databases.set() : databases.reset();
+  for (const auto& item : value.items) {
+    std::size_t database = 0;
+    if (!put_between(parse_number(item), 0, core::databases - 1, database)) return false;
+    databases.set(database);
+  }
+  return true;
+}
+
 // Each row states the bounds twice: as text for users, and in code. Keep both equal.
 constexpr std::array table{
     Setting{"", "name", Shape::text, "", "a name of 1 to 64 bytes",
@@ -237,6 +258,21 @@ constexpr std::array table{
         "TTL always allows FLUSHDB",
         [](const Written& value, Settings& to) { return put_boolean(value, to.resp.allow_flush); },
         true},
+    Setting{"resp", "allow_pops", Shape::list, "", pop_prefixes_allowed,
+            "Keys from which clients may pop jobs. Set it on one host only, or each job runs twice",
+            [](const Written& value, Settings& to) {
+              return put_pop_prefixes(value, to.resp.allow_pops.prefixes);
+            },
+            true},
+    Setting{"resp", "shared_pops", Shape::list, "", pop_prefixes_allowed,
+            "Keys from which clients of several hosts may pop, because an item may be taken twice",
+            [](const Written& value, Settings& to) {
+              return put_pop_prefixes(value, to.resp.shared_pops);
+            },
+            true},
+    Setting{"resp", "pop_databases", Shape::list, "",
+            "a list of databases in quotes, such as [\"0\", \"15\"], or [] for all",
+            "Databases in which allow_pops and shared_pops apply", put_pop_databases, true},
     Setting{"resp", "sentinel_name", Shape::text, "", "a name such as \"mymaster\"",
             "Answer clients that ask a Redis Sentinel for the primary of this name, with this node",
             [](const Written& value, Settings& to) {

@@ -50,7 +50,9 @@ constexpr std::size_t commands_prefetched_max = 3;
 types::Type type_of_group(std::string_view group) {
   if (group == "hash") return types::Type::hash;
   if (group == "set") return types::Type::set;
-  return group == "string" ? types::Type::string : types::Type::zset;
+  // As for a counter, no argument names the element.
+  if (group == "string" || group == "list" || group == "stream") return types::Type::string;
+  return types::Type::zset;
 }
 
 // Read from disk in a few milliseconds. With small values, 64 records take at most 256 KiB.
@@ -118,6 +120,7 @@ Connection::Connection(Service& service, Via via, std::string peer, std::string 
 }
 
 Connection::~Connection() {
+  if (waiter_) drop_waiter();
   service_.subscriptions.remove_all(session_.id);
   service_.tracking.switch_off(session_.id);
   service_.sessions.erase(session_.id);
@@ -210,7 +213,7 @@ const Command* Connection::command_called(core::BytesView name) const {
 
 bool Connection::can_execute() const {
   if (session_.is_closing || blocked_by_ != 0 || !service_.turn_shares.may_run(used_)) return false;
-  if (awaits_subscribers()) return false;
+  if (waiter_ || awaits_subscribers()) return false;
   const auto waiting = output_bytes();
   return waiting < limits::output_soft_bytes &&
          (waiting <= limits::client_free_bytes || service_.has_room());
@@ -240,10 +243,16 @@ ParserLimits Connection::parser_limits() const {
           .takes_long = reservation_.may_read()};
 }
 
+void Connection::end_input() {
+  has_input_ended_ = true;
+  service_.waiters.end(session_.id);
+}
+
 void Connection::finish() {
   session_.is_closing = true;
   backlog_.clear();
   consumed_ = 0;
+  service_.waiters.end(session_.id, text_of(node::Refused{node::Refusal::not_running}));
   if (operation_ && operation_->waits_for_peers()) {
     return on_reply(blocked_by_, node::Refused{node::Refusal::not_running});
   }
@@ -400,6 +409,10 @@ void Connection::queue(Request request, std::size_t bytes) {
 void Connection::dispatch(Request& request) {
   const Caller caller{service_, session_, service_.next_ticket()};
   const auto& command = *request.command;
+  if (command.has(flag_blocking)) {
+    waiter_ = std::make_shared<Waiter>(Waiter{session_.id, std::move(request)});
+    return run_waiter();
+  }
   if (std::holds_alternative<DataHandler>(command.handler)) {
     if (!command.has(flag_slices) || !needs_slices(request)) return run_command(request, caller);
     return begin(run_in_slices(caller, std::move(request)), caller.ticket);
@@ -508,7 +521,45 @@ void Connection::run_call(node::LocalCall call, const Caller& caller) {
   auto ran = service_.world.run(call);
   if (!ran) return;
   service_.turn_shares.charge(used_, ran->bytes.size() / bytes_copied_per_cost + take_work_cost());
+  if (waiter_ && keeps_waiting(&*ran)) return;
   answer_when_due(*ran, call.ack, std::move(ran->bytes));
+}
+
+void Connection::run_waiter() {
+  waiter_->is_running = true;
+  run_call(make_call(service_, session_, waiter_), {service_, session_, service_.next_ticket()});
+  if (!waiter_) return;
+  // The node reports a change only when the store has it. So none is missed since the run.
+  service_.waiters.add(*waiter_);
+  service_.report_interest();
+  if (has_input_ended_) service_.waiters.end(session_.id);
+}
+
+bool Connection::keeps_waiting(const node::Answer* answer) {
+  if (answer == nullptr || !answer->bytes.empty()) {
+    drop_waiter();
+    return false;
+  }
+  note_written(*answer);
+  service_.waiters.put_to_sleep(*waiter_, service_.world.now().instant);
+  return true;
+}
+
+void Connection::serve_waiter() {
+  if (waiter_->is_over) {
+    answer(std::move(waiter_->last_reply));
+    drop_waiter();
+    // Its further commands could take items.
+    if (!backlog_.empty() && service_.has_left(session_.id)) finish();
+  } else {
+    run_waiter();
+  }
+  update_account();
+}
+
+void Connection::drop_waiter() {
+  service_.waiters.remove(*waiter_);
+  waiter_.reset();
 }
 
 void Connection::note_written(const node::Answer& answer) {
@@ -605,6 +656,11 @@ void Connection::on_reply(std::uint64_t ticket, node::LocalReply answered) {
     note_written(*answer);
   } else if (const auto* refused = std::get_if<node::Refused>(&answered)) {
     session_.written = std::max(session_.written, refused->written);
+  }
+  if (waiter_ && ticket == blocked_by_) {
+    const node::Answer* result = std::get_if<node::Ran>(&answered);
+    if (result == nullptr) result = std::get_if<node::Answer>(&answered);
+    if (keeps_waiting(result)) answered = node::Answer{};  // Closes the slot without a reply.
   }
   // Messages for a subscriber may have slots behind that of the operation.
   if (operation_ && ticket == blocked_by_) {
@@ -740,7 +796,8 @@ void Connection::update_account(bool is_last_resort) {
   if (session_.watched) held += session_.watched->bytes;
   if (session_.subscriptions > 0) held += service_.subscriptions.held_bytes(session_.id);
   if (blocked_by_ == 0) session_.reserved_bytes = 0;
-  if (blocked_by_ != 0) held += running_bytes_ + session_.reserved_bytes;
+  if (blocked_by_ != 0 || waiter_) held += running_bytes_ + session_.reserved_bytes;
+  if (waiter_) held += waiter_->held_bytes;
   if (operation_ && has_asked_) held += operation_->held_bytes();
   if (reservation_.may_read()) release_if_done();
   if (lacks_reservation()) reserve(held);

@@ -9,6 +9,7 @@
 // Every unanswered command has a slot; replies are delivered from the front. A command blocks the
 // connection while its records are read from disk, and an operation until it is done: later
 // commands wait, replies to earlier ones still leave.
+// A command that waits for a key (dispatch/waiters.h) has no slot meanwhile, so messages pass it.
 
 #include <chrono>
 #include <cstdint>
@@ -42,7 +43,13 @@ class Connection {
   }
 
   // While false, do not read from the socket: the bytes would only be kept in memory.
-  bool wants_input() const { return backlog_.empty() && can_execute() && !lacks_room(); }
+  // A client that waits for a key is read, so that its end is noticed at once.
+  bool wants_input() const {
+    return backlog_.empty() && (can_execute() || waits_for_key()) && !lacks_room();
+  }
+  bool waits_for_key() const { return waiter_ != nullptr; }
+  // Runs that command again, or ends it. Call it when Waiters::take_due() names this client.
+  void serve_waiter();
   // This client waits only because others use the memory: try again when they need less.
   bool is_held_up() const;
   // This client will free memory without needing more first.
@@ -79,10 +86,11 @@ class Connection {
   void update_account(bool is_last_resort = false);
   // Every command is answered, and the socket is to be closed once the output is delivered.
   bool is_finished() const {
-    return slots_.empty() && (session_.is_closing || (has_input_ended_ && backlog_.empty()));
+    return slots_.empty() && !waiter_ &&
+           (session_.is_closing || (has_input_ended_ && backlog_.empty()));
   }
-  // The client will send nothing more. All of its commands still run.
-  void end_input() { has_input_ended_ = true; }
+  // The client will send nothing more. All of its commands still run, until one waits for a key.
+  void end_input();
   // Executes no further command; is_finished() turns true when all running ones are answered.
   void finish();
   // The ticket of the command that holds up all later ones; 0: none.
@@ -157,6 +165,10 @@ class Connection {
   // node does.
   void run_command(Request& request, const Caller& caller);
   void run_call(node::LocalCall call, const Caller& caller);
+  void run_waiter();
+  // Takes the result of the waiter's call; null: it was refused. True: the command goes on waiting.
+  bool keeps_waiting(const node::Answer* answer);
+  void drop_waiter();
   void block_for(node::LocalCall& call, const Caller& caller);
   void note_written(const node::Answer& answer);
   // `ack`: as the call was given to the node.
@@ -185,6 +197,7 @@ class Connection {
   core::Bytes output_;
   std::unique_ptr<Operation> operation_;  // Belongs to the slot of `blocked_by_`.
   bool must_ask_ = false;                 // The operation's next call waits for resume().
+  std::shared_ptr<Waiter> waiter_;        // Shared with its call.
   bool has_asked_ = false;
   std::uint64_t blocked_by_ = 0;  // Ticket of the command that blocks; 0: none.
   bool skips_reply_ = false;      // The previous command was CLIENT REPLY SKIP.

@@ -78,10 +78,12 @@ struct RespServer::Inside {
   std::map<std::uint64_t, core::Instant> readers;  // For whom messages wait, since then.
   std::size_t peak_bytes = 0;                      // Of bytes_held(), since the last tick.
   std::size_t told_bytes = 0;                      // To the node.
+  std::size_t waiters_served = 0;                  // In this turn.
   net::AtTurnEnd at_turn_end;
   net::Wakeup next_turn;
   net::Timer timer;
-  net::Timer reading;  // The timeout for `readers`.
+  net::Timer reading;   // The timeout for `readers`.
+  net::Timer blocking;  // The next timeout of a command that waits for a key.
 
   Inside(net::EventLoop& on, RespSettings settings, World world)
       : loop{on},
@@ -89,7 +91,8 @@ struct RespServer::Inside {
         at_turn_end{on, [this] { settle_touched(); }},
         next_turn{on, [this] { go_on(); }},
         timer{on, [this] { on_tick(); }},
-        reading{on, [this] { next_turn.signal(); }} {
+        reading{on, [this] { next_turn.signal(); }},
+        blocking{on, [this] { on_waiter_timeout(); }} {
     timer.arm(loop.now().instant + tick);
   }
 
@@ -160,6 +163,7 @@ struct RespServer::Inside {
 
   void receive(Client& client, core::BytesView bytes) {
     report_memory();
+    serve_waiters();  // They come before commands that were sent after the push.
     client.connection.set_undelivered(client.queued_bytes());
     client.connection.receive(bytes);
     // Do not read what cannot be executed now: let it wait in the kernel.
@@ -184,6 +188,7 @@ struct RespServer::Inside {
     // This may run twice at the end of a turn, see EventLoop::on_turn_end.
     if (!service.turn_shares.is_unused()) service.turn_shares.begin_turn(touched.size());
     service.subscriptions.begin_turn();
+    waiters_served = 0;
     service.tracking.deliver([this](auto id, const auto& keys) { return invalidate(id, keys); });
     for (const auto id : std::exchange(touched, {})) {
       if (auto* const client = find(id)) settle(*client);
@@ -201,6 +206,8 @@ struct RespServer::Inside {
     end_deadlock();
     if (can_read_values() || service.subscriptions.has_messages() || bytes_held() > told_bytes)
       next_turn.signal();
+    if (service.waiters.has_due()) next_turn.signal();
+    if (const auto deadline = service.waiters.next_deadline()) blocking.arm(*deadline);
     closed.clear();
   }
 
@@ -368,6 +375,7 @@ struct RespServer::Inside {
       service.awaited_bytes = 0;
       service.world.submit(node::TimePassed{});
     }
+    serve_waiters();
     // Clients that cannot run any more in this turn are the first in the next one.
     std::vector<Client*> served;
     for (const auto id : std::exchange(resumable, {})) {
@@ -382,6 +390,21 @@ struct RespServer::Inside {
       }
     }
     for (auto* const client : served) touch(*client);
+  }
+
+  void serve_waiters() {
+    for (; service.waiters.has_due() && waiters_served < limits::waiters_per_turn;
+         ++waiters_served) {
+      auto& client = *find(service.waiters.take_due().value);
+      client.connection.serve_waiter();
+      touch(client);
+    }
+  }
+
+  void on_waiter_timeout() {
+    service.waiters.on_time(loop.now().instant);
+    serve_waiters();
+    at_turn_end.request();
   }
 
   void deliver_messages() {
@@ -435,6 +458,8 @@ struct RespServer::Inside {
                                .bytes_out = service.clients.bytes_out});
     const auto peak = std::max(std::exchange(peak_bytes, 0), bytes_held());
     if (peak != told_bytes) service.world.submit(node::ClientsHold{told_bytes = peak});
+    service.waiters.on_tick();
+    service.report_interest();
     std::vector<Client*> stuck;
     std::vector<std::uint64_t> left;
     for (auto& [id, client] : clients) {
@@ -446,7 +471,8 @@ struct RespServer::Inside {
       const bool is_stuck = blocked_by != 0 && is_same &&
                             (client->connection.may_block_for_long() ||
                              now - client->blocked_at > limits::half_closed_timeout);
-      if (is_stuck && client->stream->stream().has_peer_closed()) {
+      const bool is_unread = client->is_paused && client->connection.waits_for_key();
+      if ((is_stuck || is_unread) && client->stream->stream().has_peer_closed()) {
         left.push_back(id);
         continue;
       }
@@ -485,6 +511,10 @@ RespServer::RespServer(net::EventLoop& loop, RespSettings settings, World world)
     client->connection.on_reply(ticket, std::move(answer));
     inside->touch(*client);
   };
+  inside_->service.has_left = [inside = inside_.get()](node::ClientId id) {
+    const auto* const client = inside->find(id.value);
+    return client == nullptr || client->stream->stream().has_peer_closed();
+  };
 }
 
 RespServer::~RespServer() = default;
@@ -517,6 +547,10 @@ void RespServer::reload(const RespSettings& settings) {
   present.clients_max = settings.clients_max;
   present.password = settings.password;
   present.allow_flush = settings.allow_flush;
+  if (std::exchange(present.pops, settings.pops) != settings.pops) {
+    inside_->service.waiters.wake_all();
+    inside_->at_turn_end.request();
+  }
 }
 
 node::PartBody RespServer::body_of_parts(core::BytesView description) {
@@ -553,6 +587,7 @@ void RespServer::on_published(const node::Published& message) {
 void RespServer::on_keys_changed(const node::KeysChanged& changed) {
   inside_->service.key_events.on_changed(changed);
   inside_->service.tracking.on_changed(changed);
+  inside_->service.waiters.on_changed(changed);
   inside_->at_turn_end.request();
 }
 

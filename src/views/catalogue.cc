@@ -98,6 +98,7 @@ Number score_in_an_hour(const Measurements& from) {
     least = std::min(least, one.in_an_hour.proven.value_or(0));
   return static_cast<double>(least) / 1000;
 }
+Number pop_overlaps(const Measurements& from) { return number(from.daemon.pop_overlaps.size()); }
 Number disk_full_in(const Measurements& from) {
   const auto* const outlook = from.daemon.outlook;
   return outlook && outlook->disk_full_in ? number(outlook->disk_full_in->least * 3600) : Number{};
@@ -437,6 +438,8 @@ constexpr Metric rows[] = {
     gauge("clients", Unit::count, "Connected clients.", daemon<&Daemon::clients>),
     gauge("client_buffer_bytes", Unit::bytes, "Memory of the buffers of all clients.",
           daemon<&Daemon::client_buffer_bytes>),
+    gauge("pop_overlaps", Unit::count,
+          "Members whose allow_pops covers keys that another member may pop, too.", pop_overlaps),
     total("client_connections", "Client connections accepted.", daemon<&Daemon::connections>),
     total("commands", "Commands received from clients.", daemon<&Daemon::commands>),
     total("client_bytes_in", {"client_bytes", "direction=in"},

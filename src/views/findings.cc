@@ -8,6 +8,7 @@
 
 #include "node/api/options.h"
 #include "views/pairs.h"
+#include "views/queue_findings.h"
 
 namespace starling::views {
 namespace {
@@ -559,6 +560,7 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
     findings.push_back({"anchors", Level::warning, anchors->problem, anchors->advice});
   if (!from.daemon.unsupported.empty())
     findings.push_back(unsupported_commands(from.daemon.unsupported));
+  add_queue_findings(from, now.instant, findings);
   if (from.daemon.voters) findings.push_back(voters(*from.daemon.voters, facts));
   if (auto pairs = pairs_finding(status)) findings.push_back(*std::move(pairs));
   if (const auto lost = lost_points(status.history).size(); lost > 0) {

@@ -6,7 +6,7 @@ in a script that returns only what must hold for each choice.
 import random
 import time
 
-TYPES = ("string", "hash", "set", "zset")
+TYPES = ("string", "hash", "set", "zset", "list")
 # Their order is that of their first KiB.
 LONG_NAMES = ("long-a" + "x" * 1018, "long-b" + "x" * 1019, "long-c" + "\0" * 3000)
 FEW_NAMES = ("", "a", "a\0", "ab", "b", "c", "d", "7", "é", *LONG_NAMES)
@@ -229,6 +229,28 @@ class RandomCommands:
             lambda: self.pick((("ZDIFF", *self.counted_keys(), "WITHSCORES"), ("ZINTERCARD", *self.counted_keys()),
                                ("ZDIFFSTORE", key(), *self.counted_keys()))),
             lambda: self.pick((self.scan("ZSCAN"), self.choose("ZRANDMEMBER", "ZSCORE"), ("EVAL", FOLLOW, 1, key()))))
+
+    def on_list(self):
+        key, name, index = self.key, self.name, self.index
+
+        def end():
+            return self.pick(("LEFT", "RIGHT"))
+        return (
+            *[lambda: (self.pick(("LPUSH", "RPUSH")), key(), *self.names(grows=True))] * 5,
+            lambda: (self.pick(("LPUSHX", "RPUSHX")), key(), self.value()),
+            lambda: self.pick((("LLEN", key()), ("LINDEX", key(), index()))),
+            *[lambda: ("LRANGE", key(), index(), index())] * 2,
+            lambda: ("LPOS", key(), name(), *(word for option in ("RANK", "COUNT", "MAXLEN") for word in self.maybe(option, self.integer()))),
+            lambda: ("LSET", key(), index(), name()),
+            *[lambda: ("LINSERT", key(), self.pick(("BEFORE", "AFTER")), name(), name())] * 2,
+            lambda: ("LREM", key(), self.integer(), name()),
+            lambda: ("LTRIM", key(), index(), index()),
+            lambda: (self.pick(("LPOP", "RPOP")), key(), *self.maybe(self.integer())),
+            lambda: ("LMPOP", *self.counted_keys(), end(), *self.maybe("COUNT", self.integer())),
+            lambda: self.pick((("LMOVE", key(), key(), end(), end()), ("RPOPLPUSH", key(), key()))),
+            # In a script they do not wait.
+            lambda: ("EVAL", CALL, 0, 2, *self.pick(((self.pick(("BLPOP", "BRPOP")), *self.keys(), 0), ("BLMOVE", key(), key(), end(), end(), 0),
+                                                     ("BLMPOP", 0, *self.counted_keys(), end())))))
 
     def on_names(self):
         """Ranges of names are defined only if the members are in the order of their names."""

@@ -45,6 +45,9 @@ GEOADD g 179.9995 0 east -180 0 west 179.9 0.1 near 0 85.05112878 top; GEOSEARCH
 GEOPOS g east top; GEOADD g 0 86 a; GEOADD g NX XX 0 0 a; GEOSEARCH g FROMMEMBER near BYRADIUS 1 km ANY
 GEOSEARCH g FROMMEMBER near ASC ASC ASC; GEOSEARCH g BYRADIUS 1 km ASC ASC; GEOSEARCH g FROMMEMBER near BYBOX -1 1 km
 GEORADIUS g 0 0 1 km STORE t WITHDIST; GEORADIUS g 0 0 x km; GEORADIUS_RO g 0 0 1 km STORE t; GEORADIUS g 0 0 1 km COUNT 0
+RPUSH l a b c; LPOP l 1 2; LPOP l 0; LPOS l a RANK; LPOS l a RANK -9223372036854775808; LINDEX l -9223372036854775808; LMOVE l l UP LEFT
+LINSERT l AT a b; LMPOP 2 l LEFT; BLPOP l -1; BLPOP l x; BLPOP l 1e17; BRPOP none l 0; BLMPOP 0 1 l LEFT COUNT 5; BLPOP l 0.001
+BRPOPLPUSH l l 0.001; MULTI; BRPOPLPUSH l l 0; BLPOP l 0; EXEC; BZPOPMIN none z 0; BZPOPMAX z 0; BZMPOP 0 1 z MAX COUNT 2; BZPOPMIN h 0
 COPY g g; COPY g t DB 99; COPY g t x; RENAME none t; RENAME g g; RENAMENX g g; DEL n h s z one g
 """
 
@@ -150,12 +153,13 @@ class Servers:
             ours, theirs = (scanned(client, ("SCAN",), ("TYPE", kind), 1) for client in self.clients[2])
             equal(ours, theirs, f"keys of the type {kind}")
             keys = [key.decode() for (_, key), in ours]
-            read = {"string": ("GET",), "hash": ("HGETALL",), "set": ("SMEMBERS",), "zset": ("ZRANGE", 0, -1, "WITHSCORES")}
+            read = {"string": ("GET",), "hash": ("HGETALL",), "set": ("SMEMBERS",), "zset": ("ZRANGE", 0, -1, "WITHSCORES"),
+                    "list": ("LRANGE", 0, -1)}
             for first in range(0, len(keys), PIPELINE):
                 self.compare([(name, key, *more) for key in keys[first:first + PIPELINE]
                               for name, *more in (read[kind], ("PEXPIRETIME",))])
             name = kind[0].upper() + "SCAN"
-            for key in (key for key in keys if kind != "string" and key.startswith("large")):
+            for key in (key for key in keys if kind in ("hash", "set", "zset") and key.startswith("large")):
                 ours, theirs = (scanned(client, (name, key), (), SCANS[name]) for client in self.clients[2])
                 assert ours == theirs, f"{name} {key}: {shown(set(ours) ^ set(theirs))}"
 
@@ -208,7 +212,7 @@ def main():
     options = parser.parse_args()
     checks = Checks()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "c"), 1, settings={"memory": "32MiB"}) as cluster, \
+            Cluster(pathlib.Path(folder, "c"), 1, settings={"memory": "32MiB", "resp.allow_pops": [""]}) as cluster, \
             redis_server(pathlib.Path(folder, "r")) as (redis_port, _):
         checks.nodes = cluster.nodes
         servers = Servers(cluster.nodes[0], redis_port)

@@ -132,9 +132,9 @@ def redis(node):
         with open(screen) as shown:
             equal([shown.readline().rstrip() for _ in range(5)], ["1) 1", r"2) 1) a\n", r"   2) \xff", "3) (nil)", "4) (empty array)"])
     with checks.case("redis: error replies and timeouts are exit 2"):
-        done = node.cli("redis", "LPUSH", "k", "v")
+        done = node.cli("redis", "PFADD", "k", "v")
         equal((done.returncode, done.stdout), (TROUBLE, ""))
-        contains(done.stderr, "'lpush' is not supported")
+        contains(done.stderr, "'pfadd' is not supported")
         contains(node.cli("redis", "GET", "k", "--json").stderr, "put options before")
         contains(node.cli("redis", "DEL", "k", "-h").stderr, "put options before")
         contains(node.cli("redis", "-h", "127.0.0.1", "PING").stderr, "--addr HOST:PORT")

@@ -33,7 +33,7 @@ def command_line(program, node):
                 equal(run(*ask, "GET", "cli:none"), b"\n")
                 equal(run(*ask, "-x", "SET", "cli:bin", stdin=BINARY), b"OK\n")
                 equal(run(*ask, "GET", "cli:bin"), BINARY + b"\n")
-                contains(run(*ask, "LPUSH", "l", "v").decode(), "'lpush' is not supported")
+                contains(run(*ask, "PFADD", "l", "v").decode(), "'pfadd' is not supported")
                 contains(run(*ask, "NOSUCH", "a").decode(), "unknown command 'NOSUCH', with args beginning with: 'a' ")
 
     with checks.case(f"{program} --pipe loads 20,000 records and counts every reply"):
@@ -83,7 +83,7 @@ def python(node, protocol):
         equal(client.append("py:app", "ab") + client.append("py:app", "c"), 5)
         assert client.info()["redis_version"] and client.info("starling")
         assert client.config_get("save") == {"save": ""}
-        for refused, words in ((client.pfadd, ("n", "x")), (client.lpush, ("l", "x"))):
+        for refused, words in ((client.pfadd, ("n", "x")), (client.pfcount, ("n",))):
             try:
                 refused(*words)
                 raise AssertionError(f"{refused.__name__} was taken")

@@ -56,7 +56,7 @@ ARGUMENTS = {
     "command|getkeys": [b"mget", *KEYS[:100]], "mset": [word for key in KEYS[:1] for word in (key, VALUE)],
 }
 # Commands on elements get large keys of their type, more than the caches hold. Each request names the next one.
-HASHES, SETS, SORTED = ([b"%s%d" % (name, number) for number in range(8)] for name in (b"hash", b"set", b"sorted"))
+HASHES, SETS, SORTED, LISTS = ([b"%s%d" % (name, number) for number in range(8)] for name in (b"hash", b"set", b"sorted", b"list"))
 ELEMENTS = 15_000  # A stored set of so many is nearly the largest that is allowed; a sorted one is refused.
 NAMES = [b"%0100d" % number for number in range(ELEMENTS)]
 ON_ELEMENTS = {
@@ -67,6 +67,8 @@ ON_ELEMENTS = {
     **{name: SETS[:2] for name in ("sinter", "sunion", "sdiff")}, "sunionstore": [b"stored", *SETS[:2]],
     "zrange": [SORTED[0], b"0", b"-1", b"WITHSCORES"], "zrank": [SORTED[0], NAMES[-1]], "zunion": [b"2", *SORTED[:2]],
     "zadd": [SORTED[0], *(word for name in NAMES[:5000] for word in (b"1", name))],
+    "lrange": [LISTS[0], b"0", b"-1"], "rpush": [LISTS[0], *NAMES[:5000]], "lrem": [LISTS[0], b"0", NAMES[-1]],
+    "lpos": [LISTS[0], NAMES[-1]], "rpop": [LISTS[0], b"1000"],
     "zunionstore": [b"stored", b"1", SORTED[0]], "copy": [HASHES[0], b"copied", b"REPLACE"],
 }
 ARGUMENTS |= ON_ELEMENTS
@@ -95,7 +97,7 @@ def requests_of(row):
     words = words_of(row)
     if row["name"] in ON_ELEMENTS:
         def moved(word, by):
-            keys = next((keys for keys in (HASHES, SETS, SORTED) if word in keys), None)
+            keys = next((keys for keys in (HASHES, SETS, SORTED, LISTS) if word in keys), None)
             return keys[(keys.index(word) + by) % len(keys)] if keys else word
 
         return [encoded(*(moved(word, by) for word in words)) for by in range(len(HASHES))]
@@ -165,11 +167,12 @@ def load(client):
 
 
 def load_elements(client):
-    for hash_key, set_key, sorted_key in zip(HASHES, SETS, SORTED):
+    for hash_key, set_key, sorted_key, list_key in zip(HASHES, SETS, SORTED, LISTS):
         for first in range(0, ELEMENTS, 5000):
             names = NAMES[first:first + 5000]
             client.hset(hash_key, mapping=dict.fromkeys(names, 1))
             client.sadd(set_key, *names)
+            client.rpush(list_key, *names)
             client.zadd(sorted_key, dict.fromkeys(names, 1))
 
 
@@ -183,7 +186,7 @@ def main():
     options = parser.parse_args()
     chosen = options.commands or ([] if options.all else SELECTION)
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "cluster"), 1, settings={"memory": "96MiB"}) as cluster:
+            Cluster(pathlib.Path(folder, "cluster"), 1, settings={"memory": "96MiB", "resp.allow_pops": ["list"]}) as cluster:
         cluster.wait_ready()
         node = cluster.nodes[0]
         client = redis.Redis(port=node.redis_port)

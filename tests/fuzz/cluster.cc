@@ -22,6 +22,7 @@ constexpr int turns_at_one_time_max = 20'000;
 Cluster::Cluster(std::span<const Line> lines, resp::RespSettings settings)
     : settings_{std::move(settings)} {
   settings_.allow_flush = settings_.trusts_clients = true;
+  settings_.pops.prefixes = {""};
   settings_.value_bytes_max = 64 * 1024;
   settings_.buffer_bytes_max = 1024 * 1024;
   settings_.script_steps = 20'000;

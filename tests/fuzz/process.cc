@@ -127,6 +127,7 @@ void Process::perform(Effect& effect) {
     reached = std::max(reached, effect.turn);
   } else if constexpr (std::is_same_v<Effect, node::KeysChanged>) {
     service_.key_events.on_changed(effect);
+    service_.waiters.on_changed(effect);
   } else if constexpr (std::is_same_v<Effect, core::Notice>) {
     trace(name_of_host(id), effect.text);
   }
@@ -159,6 +160,9 @@ bool Process::serve_clients() {
          .push = [this](node::ClientId to, core::BytesView text) { connection_of(to)->push(text); },
          .lose = [this](node::ClientId to) { connection_of(to)->finish(); }});
   }
+  service_.waiters.on_time(now_.instant);
+  has_served |= service_.waiters.has_due();
+  while (service_.waiters.has_due()) connection_of(service_.waiters.take_due())->serve_waiter();
   for (auto& [connection, heard] : clients_) {
     if (!connection) continue;
     const auto output = connection->take_output();

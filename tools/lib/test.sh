@@ -170,7 +170,8 @@ test_suite() {
 test_clients() {
   build_stage "building daemon and client" "$chosen" starlingd starling
   need_libraries
-  watched isolated "$libraries/bin/python" tests/e2e/clients/libraries.py
+  watched isolated "$libraries/bin/python" tests/e2e/clients/libraries.py &&
+    watched isolated "$libraries/bin/python" tests/e2e/clients/job_queues.py
 }
 
 test_manifests() {

@@ -45,7 +45,7 @@ its row says, or is **refused** with an error. Try one with `starling redis COMM
   succeed with `SET NX`, or pop the same member. So a lock holds only among the clients of one host.
 - A key has at most 4 KiB. A value has at most 1 MiB, or up to 16 MiB with the [setting](settings.md) `value_max`.
 - One call changes at most 32,768 records, and fewer if their names are long or `memory` is small. A member of a sorted set
-  takes two records. With `memory = "96MiB"`, a call reads about 100,000 small elements; the values of a hash count even for
+  or an item of a list takes two records. With `memory = "96MiB"`, a call reads about 100,000 small elements; the values of a hash count even for
   `HKEYS`. A larger command is refused as a whole: use `HSCAN`, `SSCAN` or `ZSCAN`. Range removals and copies
   [have no such limit](limits.md#commands-that-run-in-parts).
 - A database with a [maximum TTL](../applications/expiry.md) limits every TTL.

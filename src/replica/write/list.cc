@@ -12,16 +12,29 @@ core::Direction direction_from(List::End end) {
 
 }
 
-// The first items are read one by one. For more of them, a listing of the records is cheaper.
 void List::each(End from, std::uint64_t skip, Collection::Visit visit) {
+  walk(from, {}, skip, visit);
+}
+
+void List::each_from(End from, core::BytesView first, Collection::Visit visit) {
+  walk(from, first, 0, visit);
+}
+
+// The first items are read one by one. For more of them, a listing of the records is cheaper.
+void List::walk(End from, core::BytesView first, std::uint64_t skip, Collection::Visit visit) {
   if (skip >= size()) return;
   auto& transaction = collection_.transaction_;
-  const auto index = core::range_beginning(collection_.begin_of_index(core::Kind::item));
+  const auto begin = collection_.begin_of_index(core::Kind::item);
+  auto index = core::range_beginning(begin);
+  if (!first.empty()) {
+    const auto place = core::concatenate(begin, first);
+    from == End::left ? index.begin = place : index.end = place + '\0';
+  }
   auto left = size() - skip;
   std::size_t visited = 0;
   Collection::ReadAhead ahead;
   transaction.each(index, direction_from(from), skip, [&](const types::Row& row) {
-    const auto position = row.key.substr(index.begin.size());
+    const auto position = row.key.substr(begin.size());
     if (++visited <= core::limits::run_rows) {
       return collection_.visit_named(types::Type::list, position, ahead, visit) && --left > 0;
     }

@@ -20,6 +20,8 @@ class List {
   std::uint64_t size() const { return collection_.entry().of(types::Type::list).count; }
   // Visits the items from this end on, after exactly `skip` of them. Element::name is the position.
   void each(End from, std::uint64_t skip, Collection::Visit visit);
+  // The same, from `first` on. Empty: from the end.
+  void each_from(End from, core::BytesView first, Collection::Visit visit);
 
   // These two return false, and write nothing, if the position would be too long.
   bool push(End end, core::BytesView value);
@@ -31,6 +33,7 @@ class List {
   std::optional<core::Bytes> pop(End end);
 
  private:
+  void walk(End from, core::BytesView first, std::uint64_t skip, Collection::Visit visit);
   std::optional<core::Bytes> listed_value(core::BytesView position, End from);
   core::Bytes neighbour(core::BytesView position, End side);
   bool put_between(core::BytesView left, core::BytesView right, core::BytesView value, End end);

@@ -7,6 +7,7 @@
 //   write the new elements ─▶ erase the other old ones ─▶ write the base record
 
 #include <optional>
+#include <string>
 
 #include "core/little_endian.h"
 #include "resp/data/arguments.h"
@@ -102,6 +103,12 @@ bool copy_next_part(DataCall& call, const node::KeyState& state, core::BytesView
 // must return.
 bool copy_key(DataCall& call, const node::KeyState& state, core::BytesView target) {
   if (is_copying(call)) return copy_next_part(call, state, target);
+  if (state.type == Type::stream) {
+    call.reply.error("ERR '" + std::string{call.request.command->name} +
+                     "' is not supported for a stream: readers would get its entries again; use "
+                     "XRANGE and XADD");
+    return false;
+  }
   if (state.type == Type::string) {
     const auto* record = call.find(1);
     if (record == nullptr) return true;

@@ -125,7 +125,9 @@ void object_encoding(DataCall& call) {
   constexpr std::size_t packed_elements_max = 128;
   constexpr std::size_t embedded_bytes_max = 44;  // Redis reports longer strings as "raw".
   const auto state = call.describe(2);
+  if (state.type == Type::stream) return call.reply.bulk("stream");
   if (state.size > packed_elements_max) {
+    if (state.type == Type::list) return call.reply.bulk("quicklist");
     return call.reply.bulk(state.type == Type::zset ? "skiplist" : "hashtable");
   }
   if (state.size > 0) return call.reply.bulk("listpack");
@@ -155,8 +157,9 @@ void memory_usage(DataCall& call) {
     }
   }
   const auto overhead = call.request.key(2).size() + core::record_header_bytes_max;
-  if (const auto state = call.describe(2); state.size > 0) {
-    return call.reply.count(state.size * (overhead + mean_element_bytes(call, state.type)));
+  if (const auto state = call.describe(2); state.type > Type::string) {
+    const auto records = std::max<std::uint64_t>(state.size, 1);  // A stream may be empty.
+    return call.reply.count(records * (overhead + mean_element_bytes(call, state.type)));
   }
   const auto* record = call.find_string(2);
   record == nullptr ? call.reply.null() : call.reply.count(overhead + record->value.size());

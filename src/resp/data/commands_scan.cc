@@ -234,7 +234,7 @@ class RandomKeyOperation final : public AskingOperation {
 
 types::Type type_named(core::BytesView name) {
   using enum types::Type;
-  for (const auto each : {string, hash, set, zset}) {
+  for (const auto each : {string, hash, set, zset, list, stream}) {
     if (core::equals_ignoring_case(name, types::name_of(each))) return each;
   }
   return none;

@@ -7,6 +7,7 @@
 
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
+#include "resp/data/pops.h"
 #include "resp/dispatch/commands.h"
 
 namespace starling::resp::commands {
@@ -109,13 +110,18 @@ void pop_from_end(DataCall& call, Direction direction) {
   reply_elements(call, Type::zset, has_count ? Shape::pairs : Shape::flat, popped.elements);
 }
 
-// The option COUNT of ZMPOP, which may begin at `index` and must be the last.
-std::optional<std::uint64_t> parse_pop_count(DataCall& call, std::size_t index) {
-  if (index == call.arguments()) return 1;
-  if (!is_word_at(call, index, "count") || index + 2 != call.arguments()) {
-    return complain(call, texts::syntax);
-  }
-  return count_at(call, index + 1, 1, "ERR count should be greater than 0");
+void pop_member_or_block(DataCall& call, Direction direction) {
+  const auto order = parse_blocking_pop(call);
+  if (!order || !may_pop(call, *order)) return;
+  pop_from_first(call, Type::zset, *order, [&](node::Collection& zset, std::size_t index) {
+    Gathered popped{call};
+    if (!pop_members(call, zset, direction, 1, popped)) return;
+    if (popped.elements.empty()) return call.reply.null_array();
+    call.reply.array(3);
+    call.reply.bulk(call.argument(index));
+    call.reply.bulk(popped.elements.front().name);
+    call.reply.number(popped.elements.front().score);
+  });
 }
 
 }
@@ -150,30 +156,25 @@ void zrank(DataCall& call) { reply_rank(call, Direction::forwards); }
 void zrevrank(DataCall& call) { reply_rank(call, Direction::backwards); }
 void zpopmin(DataCall& call) { pop_from_end(call, Direction::forwards); }
 void zpopmax(DataCall& call) { pop_from_end(call, Direction::backwards); }
+void bzpopmin(DataCall& call) { pop_member_or_block(call, Direction::forwards); }
+void bzpopmax(DataCall& call) { pop_member_or_block(call, Direction::backwards); }
 
 void zmpop(DataCall& call) {
-  const auto key_count = count_at(call, 1, 1, texts::no_numkeys);
-  if (!key_count) return;
-  const auto end = 2 + *key_count;
-  const bool is_lowest = is_word_at(call, end, "min");
-  if (!is_lowest && !is_word_at(call, end, "max")) return call.reply.error(texts::syntax);
-  const auto count = parse_pop_count(call, end + 1);
-  if (!count) return;
-  const auto direction = is_lowest ? Direction::forwards : Direction::backwards;
-  for (std::size_t at = 2; at < end; ++at) {
-    auto* zset = call.open(at, Type::zset);
+  const auto order = parse_multiple_pop(call, Type::zset);
+  if (!order || (order->timeout_ms && !may_pop(call, *order))) return;
+  const auto direction = order->is_from_front ? Direction::forwards : Direction::backwards;
+  pop_from_first(call, Type::zset, *order, [&](node::Collection& zset, std::size_t index) {
     Gathered popped{call};
-    if (zset == nullptr || !pop_members(call, *zset, direction, *count, popped)) return;
-    if (popped.elements.empty()) continue;
+    if (!pop_members(call, zset, direction, order->count, popped)) return;
     call.reply.array(2);
-    call.reply.bulk(call.argument(at));
-    return reply_elements(call, Type::zset, Shape::nested, popped.elements);
-  }
-  call.reply.null_array();
+    call.reply.bulk(call.argument(index));
+    reply_elements(call, Type::zset, Shape::nested, popped.elements);
+  });
 }
 
 Rows sorted_set_rows() {
   constexpr auto looks = flags_looks | flag_fast;
+  constexpr auto waits = flags_takes | flag_blocking;
   return {
       {"zadd", -4, flags_adds | flag_fast | flag_per_node, one_key, "sorted-set", "1.2.0",
        "Sets the scores of members. Options: NX XX, GT LT, CH, INCR.", zadd},
@@ -197,6 +198,14 @@ Rows sorted_set_rows() {
       {"zmpop", -4, flags_takes, counted_keys, "sorted-set", "7.0.0",
        "Removes and returns members of the first key that has any. Options: MIN MAX, COUNT.",
        zmpop},
+      {"bzpopmin", -3, waits | flag_fast, keys_and_timeout, "sorted-set", "5.0.0",
+       "The same as ZPOPMIN, but waits for a member in one of the keys. Needs allow_pops.",
+       bzpopmin},
+      {"bzpopmax", -3, waits | flag_fast, keys_and_timeout, "sorted-set", "5.0.0",
+       "The same as ZPOPMAX, but waits for a member in one of the keys. Needs allow_pops.",
+       bzpopmax},
+      {"bzmpop", -5, waits, timeout_and_counted_keys, "sorted-set", "7.0.0",
+       "The same as ZMPOP, but waits for a member. Needs allow_pops.", zmpop},
   };
 }
 

@@ -12,6 +12,12 @@ namespace {
 
 constexpr std::size_t record_bytes = 700;  // Of a changed record: see replica::memory_for.
 
+bool take_bytes(PartRoom& room, std::size_t bytes) {
+  if (room.bytes > 0 && room.bytes + bytes > room.bytes_max) return false;
+  room.bytes += bytes;
+  return true;
+}
+
 Shape shape_in(Protocol protocol, Shape shape) {
   if (shape != Shape::pairs) return shape;
   return protocol == Protocol::resp3 ? Shape::nested : Shape::flat;
@@ -27,7 +33,7 @@ bool ElementWriter::add(const Element& element) {
   if (shape_ == Shape::nested) reply_.array(2);
   if (shape_ != Shape::values) reply_.bulk(element.name);
   if (shape_ == Shape::names || shape_ == Shape::set) return !reply_.is_cut();
-  if (type_ == Type::hash) {
+  if (type_ == Type::hash || type_ == Type::list) {
     reply_.bulk(element.value);
   } else if (shape_ == Shape::texts) {
     reply_.bulk(format_double(element.score));
@@ -72,13 +78,17 @@ bool take_room(DataCall& call, Type type, const Element& element) {
       std::max(call.argument(1).size(),
                call.request.command->has(flag_copies) ? call.argument(2).size() : 0);
   const auto name = element.name.substr(0, core::limits::short_name_bytes_max);
-  const std::size_t records = type == Type::zset || element.expiry_ms != 0 ? 2 : 1;
+  const bool has_index = type == Type::zset || type == Type::list || element.expiry_ms != 0;
+  const std::size_t records = has_index ? 2 : 1;
   // The bytes of an element are also in the cache, in the copy, in the batch and in a rumour.
   const auto bytes = records * (record_bytes + 6 * (key_bytes + name.size()) +
                                 4 * (element.name.size() + element.value.size()));
-  if (room->bytes > 0 && room->bytes + bytes > room->bytes_max) return false;
-  room->bytes += bytes;
-  return true;
+  return take_bytes(*room, bytes);
+}
+
+bool take_room_to_read(DataCall& call, const Element& element) {
+  const auto bytes = call.argument(1).size() + element.name.size() + element.value.size();
+  return call.room == nullptr || take_bytes(*call.room, record_bytes / 2 + 4 * bytes);
 }
 
 void stop_call(DataCall& call, core::BytesView error) {

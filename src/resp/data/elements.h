@@ -76,6 +76,8 @@ class Gathered {
 // Takes the room for changing this element from DataCall::room. False: there is none left in this
 // run. The first element of a run always fits.
 bool take_room(DataCall& call, Type type, const Element& element);
+// The same for an element that a search only reads.
+bool take_room_to_read(DataCall& call, const Element& element);
 // Ends the call at a limit. The handler has written no reply yet.
 void stop_call(DataCall& call, core::BytesView error);
 // False: one call cannot change this many elements, and is stopped.

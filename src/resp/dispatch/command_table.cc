@@ -27,7 +27,7 @@ std::vector<Command> make_table() {
         commands::combine_rows,       commands::random_rows,     commands::element_scan_rows,
         commands::copy_rows,          commands::geo_rows,        commands::tracking_rows,
         commands::topology_rows,      commands::stream_rows,     commands::stream_read_rows,
-        commands::stream_group_rows}) {
+        commands::stream_group_rows,  commands::list_rows,       commands::pop_rows}) {
     std::ranges::copy(rows(), std::back_inserter(all));
   }
   // The subcommands of one container may come from several files.

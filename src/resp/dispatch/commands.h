@@ -54,5 +54,7 @@ inline constexpr KeyPositions keys_and_values{1, -1, 2};
 inline constexpr KeyPositions after_subcommand{2, 2, 1};
 inline constexpr KeyPositions counted_keys{.count_at = 1};
 inline constexpr KeyPositions target_and_counted_keys{1, 1, 1, 2};
+inline constexpr KeyPositions keys_and_timeout{1, -2, 1};
+inline constexpr KeyPositions timeout_and_counted_keys{.count_at = 2};
 
 }

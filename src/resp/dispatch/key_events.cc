@@ -22,6 +22,8 @@ EventsOfType events_of(types::Type type) {
   if (type == types::Type::hash) return {'h', "hset", "hdel", "hincrby"};
   if (type == types::Type::set) return {'s', "sadd", "srem", {}};
   if (type == types::Type::zset) return {'z', "zadd", "zrem", "zincr"};
+  if (type == types::Type::list) return {'l', "rpush", "lrem", {}};
+  if (type == types::Type::stream) return {'t', "xadd", "xdel", {}};
   return {'$', {}, {}, "incrby"};
 }
 

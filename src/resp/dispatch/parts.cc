@@ -138,8 +138,9 @@ node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
       const auto text = service.scripts().text_of(request.arguments[1]);
       if (!std::ranges::contains(scripts, text)) scripts.emplace_back(text);
     }
+    const bool is_isolated = request.command->has(flag_copies) || request.command->group == "list";
     for (auto& key : keys_to_lock(request)) {
-      if (request.command->has(flag_copies)) plan.isolated.push_back(key);
+      if (is_isolated) plan.isolated.push_back(key);
       plan.keys.push_back(std::move(key));
     }
   }

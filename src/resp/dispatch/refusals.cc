@@ -24,8 +24,6 @@ constexpr std::string_view unimplemented =
 // The commands of lists, streams, bitmaps and HyperLogLogs.
 constexpr std::string_view other_types =
     " bitcount bitfield bitop bitpos getbit setbit"
-    " blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx"
-    " lrange lrem lset ltrim rpop rpoplpush rpush rpushx"
     " pfadd pfcount pfmerge ";
 
 // Commands that operators of Redis know, and what does their work here.
@@ -48,9 +46,6 @@ constexpr Alternative alternatives[] = {
      "copy keys with starling export and starling import, or the whole store with STARLING BACKUP "
      "DIRECTORY"},
     {" swapdb ", "databases cannot change places on all nodes at once; use MOVE for each key"},
-    {" bzmpop bzpopmax bzpopmin ",
-     "the waiting clients of all nodes would get the same member; if that does no harm, repeat "
-     "ZPOPMIN, ZPOPMAX or ZMPOP"},
 };
 
 bool is_among(std::string_view names, const std::string& name) {

@@ -124,7 +124,8 @@ std::string size_complaint(const Request& request) {
 }
 
 std::string release_complaint(const Command& command, Service& service) {
-  if (!command.has(flag_denyoom) || (command.group != "list" && command.group != "stream")) return {};
+  if (!command.has(flag_denyoom) || (command.group != "list" && command.group != "stream"))
+    return {};
   const auto obstacle = service.world.allow_lists();
   return obstacle.empty() ? obstacle : "ERR " + obstacle;
 }
@@ -243,6 +244,30 @@ node::LocalCall make_call(Service& service, const Session& session, Request requ
     }
     if (!records.lacks_records()) count_answer(service, *request.command, reply.view());
     return reply.take();
+  };
+  return call;
+}
+
+node::LocalCall make_call(Service& service, const Session& session,
+                          std::shared_ptr<Waiter> waiter) {
+  node::LocalCall call{terms_of(waiter->request, session.ack), {}};
+  add_keys(waiter->request, call.keys);
+  call.may_hold = room_of(service, session.id, make_unique(call.keys) + 1);
+  call.body = [&service, waiter = std::move(waiter)](node::RecordAccess& records) {
+    auto& request = waiter->request;
+    if (request.has_blocked && request.command->has(flag_write) &&
+        service.has_left(waiter->client)) {
+      waiter->is_over = waiter->is_woken = true;  // The next one gets the item.
+      return core::Bytes{};
+    }
+    Reply reply{request.protocol, service.settings.reply_bytes_max()};
+    request.timeout_ms.reset();
+    run(request, records, service, reply);
+    if (records.lacks_records()) return core::Bytes{};
+    count_answer(service, *request.command, reply.view());
+    if (!request.timeout_ms || reply.view().starts_with('-')) return reply.take();
+    if (waiter->last_reply.empty()) waiter->last_reply = reply.take();
+    return core::Bytes{};
   };
   return call;
 }

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <vector>
 
 #include "resp/dispatch/command.h"
@@ -30,6 +31,9 @@ std::function<bool(std::size_t bytes)> room_of(Service& service, node::ClientId 
 node::CallTerms terms_of(const Request& request, node::Ack ack);
 // The call that runs one data command. It has no ReplyTo yet.
 node::LocalCall make_call(Service& service, const Session& session, Request request);
+// One run of a blocking command. If it finds nothing, its answer is empty. It shares the waiter
+// with the connection, which may close first.
+node::LocalCall make_call(Service& service, const Session& session, std::shared_ptr<Waiter> waiter);
 
 // Whether the request looks at stored values.
 ports::Want want_of(const Request& request);

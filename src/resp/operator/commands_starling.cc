@@ -32,9 +32,9 @@ const std::vector<Topic>& topics() {
         "So GETSET hits 0 on one node collects each increment exactly once. The reply of an",
         "increment is the sum that this node knows: it is no unique number among nodes."}},
       {"types",
-       {"The types are string, hash, set and sorted set. Each field or member is merged by itself:",
-        "of two concurrent writes the one with the larger stamp is kept. Lists, streams, bitmaps",
-        "and HyperLogLogs are not supported, because they need merge rules of their own."}}};
+       {"The types are string, hash, set, sorted set, list and stream. Each element is merged by",
+        "itself: of two concurrent writes the one with the larger stamp is kept. Only a host with",
+        "[resp] allow_pops pops from lists. HyperLogLogs are not supported."}}};
   return all;
 }
 

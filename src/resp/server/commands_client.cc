@@ -4,6 +4,7 @@
 #include <string>
 
 #include "resp/dispatch/commands.h"
+#include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
@@ -108,6 +109,18 @@ void client_reply(Caller caller, const Request& request, Reply& reply) {
   }
 }
 
+void client_unblock(Caller caller, const Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  if (words.size() > 4) return reply.error(texts::syntax);
+  const bool is_error = words.size() == 4 && core::equals_ignoring_case(words[3], "error");
+  if (words.size() == 4 && !is_error && !core::equals_ignoring_case(words[3], "timeout"))
+    return reply.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  const auto id = parse_integer(words[2]);
+  if (!id) return reply.error(texts::not_an_integer);
+  const auto* const error = is_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : "";
+  reply.integer(caller.service.waiters.end({static_cast<std::uint64_t>(*id)}, error) ? 1 : 0);
+}
+
 // NO-EVICT and NO-TOUCH are accepted because some clients send them. They have no effect.
 void client_switch(Caller, const Request& request, Reply& reply) {
   const auto& how = request.arguments[2];
@@ -134,6 +147,8 @@ Rows client_rows() {
        "Returns one line for each connection.", client_list},
       {"client|reply", 3, flags_anytime | flag_no_multi, no_keys, "connection", "3.2.0",
        "Turns replies ON or OFF, or SKIPs the next one.", client_reply},
+      {"client|unblock", -3, flag_admin | flag_loading, no_keys, "connection", "5.0.0",
+       "Ends the wait of a client for a key, as by a TIMEOUT or with an ERROR.", client_unblock},
       {"client|no-evict", 3, flags_anytime, no_keys, "connection", "7.0.0", "Has no effect.",
        client_switch},
       {"client|no-touch", 3, flags_anytime, no_keys, "connection", "7.2.0",

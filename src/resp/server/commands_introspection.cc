@@ -25,10 +25,10 @@ struct FlagName {
   Flag flag;
   std::string_view name;
 };
-constexpr FlagName flag_names[] = {{flag_write, "write"},     {flag_readonly, "readonly"},
-                                   {flag_denyoom, "denyoom"}, {flag_fast, "fast"},
-                                   {flag_admin, "admin"},     {flag_loading, "loading"},
-                                   {flag_no_auth, "no_auth"}, {flag_no_multi, "no_multi"}};
+constexpr FlagName flag_names[] = {
+    {flag_write, "write"},     {flag_readonly, "readonly"}, {flag_denyoom, "denyoom"},
+    {flag_fast, "fast"},       {flag_admin, "admin"},       {flag_loading, "loading"},
+    {flag_no_auth, "no_auth"}, {flag_no_multi, "no_multi"}, {flag_blocking, "blocking"}};
 
 void write_flags(const Command& command, Reply& reply) {
   const auto is_set = [&](const FlagName& entry) { return command.has(entry.flag); };

@@ -69,7 +69,7 @@ void server(Section section, Service& service, const views::Measurements& from) 
 void clients(Section section, Service& service, const views::Measurements&) {
   section.add("connected_clients", service.sessions.size());
   section.add("maxclients", service.settings.clients_max);
-  section.add("blocked_clients", 0);
+  section.add("blocked_clients", service.waiters.size());
   section.add("tracking_clients", service.tracking.clients());
   section.add("client_buffers_bytes", service.buffered_bytes);
 }

@@ -37,7 +37,7 @@ for my $door ([server => "127.0.0.1:$ARGV[0]"], [sock => $ARGV[1]]) {
   check($redis->incrby('pl:c', 2), 5, 'incrby');
   $redis->hset('pl:h', field => 'value');
   check(join(' ', $redis->hgetall('pl:h')), 'field value', 'hgetall');
-  eval { $redis->lpush('pl:l', 'x') };
-  die "lpush: $@\n" unless $@ =~ /is not supported/;
+  eval { $redis->pfadd('pl:l', 'x') };
+  die "pfadd: $@\n" unless $@ =~ /is not supported/;
   $redis->quit;
 }

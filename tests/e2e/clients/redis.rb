@@ -28,10 +28,10 @@ end
   redis.zadd("rb:z", 1.5, "member")
   check(redis.zrange("rb:z", 0, -1, with_scores: true), [["member", 1.5]], "zrange")
   begin
-    redis.lpush("rb:l", "x")
-    raise "lpush was not refused"
+    redis.pfadd("rb:l", "x")
+    raise "pfadd was not refused"
   rescue Redis::CommandError => error
-    check(error.message.include?("is not supported"), true, "lpush: #{error.message}")
+    check(error.message.include?("is not supported"), true, "pfadd: #{error.message}")
   end
   redis.close
 end

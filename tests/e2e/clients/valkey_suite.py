@@ -18,22 +18,20 @@ from redis_compare import redis_server  # noqa: E402
 from resp import Connection  # noqa: E402
 
 UNITS = ("type/string", "type/incr", "type/hash", "type/set", "type/zset", "geo", "expire", "keyspace", "scan", "multi", "pubsub",
-         "scripting", "tracking")
+         "scripting", "tracking", "type/list", "type/list-2", "type/list-3")
 SHARE_LEAST = 0.95
 # By redis-server; by a node, which also refuses CONFIG SET of most settings.
 REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|' is not supported: |"
                      r"cannot be set: settings)", re.MULTILINE)
 OPTIONS = ("--singledb", "--durable", "--ignore-encoding", "--ignore-digest", "--no-latency", "--clients", "1",
            "--timeout", "30", "--tags", "-needs:debug -needs:repl -needs:save -slow")
-# Tests of blocking commands, which are refused. Each would wait for the timeout.
-BLOCKING = "/BZM?POP"
-ENCODING = r"(?:hash|z?set|list)-max-[a-z-]+"
+ENCODING = r"(?:hash|z?set|list)-(?:max|compress)-[a-z-]+"
 
 
 @contextlib.contextmanager
 def starling():
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "c"), 1, settings={"resp.allow_flush": True}) as cluster:
+            Cluster(pathlib.Path(folder, "c"), 1, settings={"resp.allow_flush": True, "resp.allow_pops": [""]}) as cluster:
         yield cluster.nodes[0].redis_port
 
 
@@ -53,12 +51,11 @@ def passed(source, unit, server, refused):
     behind that disturb later tests, so the unit begins again without them."""
     stuck = set()
     while True:
-        skipped = [word for name in refused | stuck | {BLOCKING} for word in ("--skiptest", name)]
+        skipped = [word for name in refused | stuck for word in ("--skiptest", name)]
         with server() as port:
             text = subprocess.run(["tclsh", "tests/test_helper.tcl", "--host", "127.0.0.1", "--port", str(port), *OPTIONS,
                                    "--single", f"unit/{unit}", *skipped], cwd=source, capture_output=True, text=True,
                                   errors="replace", env={"PATH": "/usr/bin"}).stdout
-        refused.update(re.findall(rf"^\[skip\]: (.*{BLOCKING[1:]}.*)", text, re.MULTILINE))
         if more := set(REFUSAL.findall(text)) - refused:
             refused |= more
         elif more := set(re.findall(r"\(IN PROGRESS\) (.*)", text)) - stuck:
@@ -74,7 +71,7 @@ def main():
     scripting.write_text(scripting.read_text().replace("is_eval {0 1}", "is_eval {1}").replace("{server redis}", "{redis}"))
     # Many tests run once for each encoding of a type. A node has only one, and refuses the settings that choose it.
     for path in (source / "tests/unit").rglob("*.tcl"):
-        path.write_bytes(re.sub(rf'\b(r config set|config_get_set|config_set) (?={ENCODING})|^ +"{ENCODING}" \d+$'.encode(),
+        path.write_bytes(re.sub(rf'\b(r config set|config_get_set|config_set) (?={ENCODING})|^ +"{ENCODING}" -?\d+$'.encode(),
                                 lambda found: b"list " if found[1] else b"", path.read_bytes(),
                                 flags=re.MULTILINE))
     with starling() as port, Connection(port) as client:

@@ -104,7 +104,7 @@ TEST_CASE("CLIENT LIST shows the names that a client has set") {
   CHECK(list.find(" name=worker ") != std::string::npos);
   CHECK(list.find(" lib-name=redis-py lib-ver=6.1\n") != std::string::npos);
   CHECK(server.ask("CLIENT INFO").find(" cmd=client|info ") != std::string::npos);
-  CHECK(server.ask("CLIENT HELP").starts_with("*15\r\n+client"));
+  CHECK(server.ask("CLIENT HELP").starts_with("*16\r\n+client"));
 }
 
 TEST_CASE("WAIT waits for the last write of its connection, after that write is answered") {

@@ -95,7 +95,7 @@ TEST_CASE("after an error, what the script has written before stays, as in Redis
   CHECK(eval(server, "return redis.pcall('get').err").contains("Wrong number of args"));
   CHECK(eval(server, "return select(2, pcall(redis.call, 'get'))").contains("Wrong number"));
   CHECK(eval(server, "error('boom')").starts_with("-ERR user_script:1: boom script: "));
-  CHECK(eval(server, "return redis.call('lpop', 'a')").starts_with("-ERR 'lpop' is not supp"));
+  CHECK(eval(server, "return redis.call('pfadd', 'a')").starts_with("-ERR 'pfadd' is not supp"));
   CHECK(eval(server, "return redis.call('nonsense')").contains("Unknown Redis command"));
   for (const std::string name : {"multi", "eval", "scan", "subscribe", "auth", "info", "quit"}) {
     CAPTURE(name);

@@ -48,7 +48,7 @@ TEST_CASE("EXEC and DISCARD need a MULTI, and MULTI does not nest") {
 
 TEST_CASE("EXEC fails if a command could not be queued") {
   FakeServer server;
-  for (const std::string bad : {"NONSENSE", "GET", "LPOP a", "SCAN 0", "HELLO 3"}) {
+  for (const std::string bad : {"NONSENSE", "GET", "PFADD a", "SCAN 0", "HELLO 3"}) {
     CAPTURE(bad);
     server.ask("MULTI");
     CHECK(server.ask("SET a 1") == queued);

@@ -200,9 +200,9 @@ TEST_CASE("unknown commands, subcommands and wrong arities are refused with the 
 
 TEST_CASE("commands that could lose data or have no merge rule are refused with a reason") {
   FakeServer server;
-  CHECK(server.ask("BZPOPMIN k 1").contains("would get the same member"));
-  CHECK(server.ask("LPUSH k v") ==
-        "-ERR 'lpush' is not supported: there is no such type here; see STARLING HELP types\r\n");
+  CHECK(server.ask("BZPOPMIN k 1").contains("each job runs twice"));
+  CHECK(server.ask("PFADD k v") ==
+        "-ERR 'pfadd' is not supported: there is no such type here; see STARLING HELP types\r\n");
   CHECK(server.ask("READONLY") == "-ERR This instance has cluster support disabled\r\n");
   CHECK(server.ask("STARLING HELP counters").starts_with("*4\r\n+"));
   CHECK(server.ask("FUNCTION FLUSH") == "+OK\r\n");

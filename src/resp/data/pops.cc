@@ -1,0 +1,109 @@
+#include "resp/data/pops.h"
+
+#include <cmath>
+#include <string>
+#include <string_view>
+
+#include "resp/data/arguments.h"
+#include "resp/data/elements.h"
+
+namespace starling::resp {
+namespace {
+
+constexpr std::string_view no_pops_here =
+    "ERR this host may not pop from lists: if two hosts do, each job runs twice. Run the workers "
+    "on one host, and set [resp] allow_pops = [\"\"] there";
+constexpr std::string_view no_pops_while_behind =
+    "ERR this host may not pop while it is behind or has to join its cluster again: it may hold "
+    "jobs that have run already; see starling doctor";
+
+void refuse_pop(DataCall& call, core::BytesView error) {
+  if (!call.records.lacks_records()) ++call.service.clients.rejected["pops"];
+  stop_call(call, error);
+}
+
+void refuse_pop_from(DataCall& call, core::BytesView key) {
+  auto& service = call.service;
+  const std::string shown{key.substr(0, policy::pop_prefix_bytes_max)};
+  const auto database = call.request.database;
+  if (!call.records.lacks_records()) {
+    service.clients.queues.refused = {std::string{call.request.command->name}, database, shown,
+                                      service.world.now().instant};
+  }
+  if (service.settings.pops.prefixes.empty()) return refuse_pop(call, no_pops_here);
+  refuse_pop(call, "ERR this host may not pop from '" + shown + "' in database " +
+                       std::to_string(database) +
+                       ": if two hosts do, each job runs twice. If no other host does, extend "
+                       "[resp] allow_pops or pop_databases");
+}
+
+}
+
+std::optional<std::uint64_t> pop_timeout_at(DataCall& call, std::size_t index) {
+  const auto seconds = double_at(call, index, "ERR timeout is not a float or out of range");
+  if (!seconds) return std::nullopt;
+  const auto ms = std::ceil(*seconds * 1000);
+  if (ms < 0) return complain(call, "ERR timeout is negative");
+  if (ms >= static_cast<double>(INT64_MAX - call.records.now_ms()))
+    return complain(call, "ERR timeout is out of range");
+  return static_cast<std::uint64_t>(ms);
+}
+
+std::optional<PopOrder> parse_blocking_pop(DataCall& call) {
+  const auto last = call.arguments() - 1;
+  const auto timeout_ms = pop_timeout_at(call, last);
+  if (!timeout_ms) return std::nullopt;
+  return PopOrder{.end_of_keys = last, .timeout_ms = timeout_ms};
+}
+
+std::optional<PopOrder> parse_multiple_pop(DataCall& call, Type type) {
+  const bool blocks = call.request.command->has(flag_blocking);
+  PopOrder order{.first_key = blocks ? 3u : 2u};
+  const auto keys = count_at(call, order.first_key - 1, 1, texts::no_numkeys);
+  if (!keys) return std::nullopt;
+  const auto end = order.end_of_keys = order.first_key + *keys;
+  order.is_from_front = is_word_at(call, end, type == Type::list ? "left" : "min");
+  if (!order.is_from_front && !is_word_at(call, end, type == Type::list ? "right" : "max"))
+    return complain(call, texts::syntax);
+  if (end + 1 < call.arguments()) {
+    if (!is_word_at(call, end + 1, "count") || end + 3 != call.arguments())
+      return complain(call, texts::syntax);
+    const auto count = count_at(call, end + 2, 1, "ERR count should be greater than 0");
+    if (!count) return std::nullopt;
+    order.count = *count;
+  }
+  if (!blocks) return order;
+  order.timeout_ms = pop_timeout_at(call, 1);
+  return order.timeout_ms ? std::optional{order} : std::nullopt;
+}
+
+bool may_pop(DataCall& call, const PopOrder& order) {
+  for (auto at = order.first_key; at < order.end_of_keys; ++at) {
+    note_queue(call, at);
+    if (call.service.settings.pops.covers(call.request.database, call.argument(at))) continue;
+    refuse_pop_from(call, call.argument(at));
+    return false;
+  }
+  if (!call.service.world.is_current()) refuse_pop(call, no_pops_while_behind);
+  return !call.is_stopped;
+}
+
+void note_queue(DataCall& call, std::size_t index) {
+  if (call.argument(index).starts_with("dramatiq:"))
+    call.service.clients.queues.dramatiq_at = call.service.world.now().instant;
+}
+
+void pop_from_first(DataCall& call, Type type, const PopOrder& order,
+                    core::FunctionRef<void(node::Collection&, std::size_t)> pop) {
+  for (auto at = order.first_key; at < order.end_of_keys; ++at) {
+    // As in Redis, a key that gets another type does not end the wait.
+    if (call.request.has_blocked && call.describe(at).type != type) continue;
+    auto* const collection = call.open(at, type);
+    if (collection == nullptr) return;
+    if (collection->state().size > 0) return pop(*collection, at);
+  }
+  call.reply.null_array();
+  if (order.timeout_ms) call.block(*order.timeout_ms);
+}
+
+}

@@ -1,0 +1,40 @@
+#pragma once
+// The common parts of the commands that take items from lists or sorted sets: the permission of the
+// operator, the choice among several keys, and blocking.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "core/function_ref.h"
+#include "resp/dispatch/command.h"
+
+namespace starling::resp {
+
+struct PopOrder {
+  std::size_t first_key = 1;  // Indexes of arguments.
+  std::size_t end_of_keys = 2;
+  bool is_from_front = true;  // LEFT or MIN.
+  std::uint64_t count = 1;
+  std::optional<std::uint64_t> timeout_ms{};  // None: the command does not block.
+};
+
+// These return none if they have written an error.
+// Milliseconds, from an argument in seconds.
+std::optional<std::uint64_t> pop_timeout_at(DataCall& call, std::size_t index);
+// KEY... TIMEOUT
+std::optional<PopOrder> parse_blocking_pop(DataCall& call);
+// [TIMEOUT] NUMKEYS KEY... END [COUNT n]
+std::optional<PopOrder> parse_multiple_pop(DataCall& call, types::Type type);
+
+// False: this host may not pop from one of the keys now, and the call is stopped.
+bool may_pop(DataCall& call, const PopOrder& order);
+// Notes for `starling doctor` if the key belongs to a library that loses jobs between hosts.
+void note_queue(DataCall& call, std::size_t index);
+
+// Calls `pop` with the first key that has elements, and with its index. If there is none, replies
+// a null array, and blocks if the order says so.
+void pop_from_first(DataCall& call, types::Type type, const PopOrder& order,
+                    core::FunctionRef<void(node::Collection&, std::size_t index)> pop);
+
+}

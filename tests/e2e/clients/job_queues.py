@@ -1,0 +1,127 @@
+"""Job libraries from PyPI, with their own workers: each job runs once.
+
+Celery and Huey get jobs from two shops, through a partition, kills and a link of 1 Mbit/s. The others run on one host.
+
+    job_queues.py [LIBRARY...]      with the packages of requirements.txt; tools/dev test clients installs them
+"""
+import collections
+import contextlib
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+
+TOP = pathlib.Path(__file__).resolve().parents[3]
+sys.path += [str(TOP / "tools/harness"), str(TOP / "tests/e2e")]
+from checks import Checks, equal  # noqa: E402
+from cluster import wait_until  # noqa: E402
+from network_hosts import Site  # noqa: E402
+
+# `module` defines give(number), which enqueues record(number). `worker`: the arguments of python -m.
+Library = collections.namedtuple("Library", "worker module")
+COMMON = """
+URL = "redis://127.0.0.1:7379/0"
+def record(number):
+    with open("ran", "a") as file:
+        print(number, file=file)
+"""
+ACROSS_HOSTS = {
+    "celery": Library("celery -A tasks worker -P solo", """
+import celery
+app = celery.Celery(broker=URL)
+task = app.task(record)
+def give(number):
+    task.apply_async([number], countdown=None if number % 10 else 1)
+"""),
+    "huey": Library("huey.bin.huey_consumer tasks.app", """
+import huey
+app = huey.RedisHuey(url=URL)
+task = app.task()(record)
+def give(number):
+    task(number) if number % 10 else task.schedule((number,), delay=1)
+""")}
+ON_ONE_HOST = {
+    "rq": Library("rq.cli worker -w rq.worker.SimpleWorker -u redis://127.0.0.1:7379", """
+import redis, rq
+def give(number):
+    rq.Queue(connection=redis.from_url(URL)).enqueue(record, number)
+"""),
+    "dramatiq": Library("dramatiq tasks -p 1 -t 2", """
+import dramatiq.brokers.redis
+dramatiq.set_broker(dramatiq.brokers.redis.RedisBroker(url=URL))
+give = dramatiq.actor(record).send
+""")}
+
+
+class Application:
+    def __init__(self, folder):
+        self.folder, self.given = folder, 0
+
+    def give(self, host, count):
+        program = f"import tasks\nfor number in range({self.given}, {self.given + count}): tasks.give(number)"
+        subprocess.run([*host.enter, sys.executable, "-c", program], cwd=self.folder, check=True)
+        self.given += count
+
+    def ran(self):
+        return sorted(map(int, (self.folder / "ran").read_text().split()))
+
+    def await_jobs(self, count):
+        wait_until(lambda: len(set(self.ran())) >= count, 180, f"{count} jobs", 0.2)
+
+
+@contextlib.contextmanager
+def application(library, office):
+    """Runs a worker. At the end, each job must have run once."""
+    with tempfile.TemporaryDirectory(prefix="starling-") as name, open(pathlib.Path(name, "log"), "w") as log:
+        folder = pathlib.Path(name)
+        (folder / "tasks.py").write_text(COMMON + library.module)
+        (folder / "ran").touch()
+        worker = subprocess.Popen([*office.enter, sys.executable, "-m", *library.worker.split()], cwd=folder, stdout=log, stderr=log,
+                                  start_new_session=True)
+        try:
+            yield (app := Application(folder))
+            app.await_jobs(app.given)
+            office.cli("check", "--all", "--within", "100s", check=True)
+            app.give(office, 1)  # Runs after any job that a repair has brought back.
+            app.await_jobs(app.given)
+            equal(len(app.ran()), app.given, "runs")
+        except Exception:
+            print((folder / "log").read_text()[-2000:])
+            raise
+        finally:
+            os.killpg(worker.pid, signal.SIGKILL)
+            worker.wait()
+
+
+def outages(app, shops):
+    for cut_off, linked in (shops, shops[::-1]):
+        cut_off.iptables("-A INPUT -i eth0 -j DROP", "-A OUTPUT -o eth0 -j DROP")
+        app.give(cut_off, 500)
+        app.give(linked, 500)
+        app.await_jobs(app.given - 500)
+        cut_off.stop(signal.SIGKILL)
+        cut_off.start()
+        cut_off.iptables("-F")
+
+
+def main():
+    checks = Checks()
+    libraries = ACROSS_HOSTS | ON_ONE_HOST
+    with Site() as site:
+        checks.nodes = office, *shops = [site.host(name, number) for number, name in enumerate(("office", "shop-1", "shop-2"), 11)]
+        office.settings["resp.allow_pops"] = [""]
+        for host in checks.nodes:
+            host.start()
+        for shop in shops:
+            shop.join(office)
+            shop.run(*"tc qdisc add dev eth0 root tbf rate 1mbit burst 16kb latency 200ms".split())
+        office.cli("check", "--all", "--within", "60s", check=True)
+        for name in sys.argv[1:] or libraries:
+            with checks.case(f"{name}: each job runs once"), application(libraries[name], office) as app:
+                outages(app, shops) if name in ACROSS_HOSTS else app.give(office, 50)
+    checks.end()
+
+
+main()
