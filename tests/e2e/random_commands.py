@@ -46,8 +46,8 @@ class RandomCommands:
         do not all fit into the caches."""
         self.family = self.dice.choices(("few", "large", "many"), (88, 4, 8))[0]
         self.type = self.pick(TYPES)
-        groups = (getattr(self, "on_" + self.type), self.on_any_key, self.on_names, self.on_places)
-        words = self.pick(self.dice.choices(groups, (84, 10, 3, 3))[0]())()
+        groups = (getattr(self, "on_" + self.type), self.on_any_key, self.on_names, self.on_places, self.on_bits)
+        words = self.pick(self.dice.choices(groups, (84, 10, 3, 3, 5))[0]())()
         if words[0] != "EVAL" and self.chance(0.05):
             return ("EVAL", CALL, 0, self.pick((2, 3)), *words)
         return words
@@ -152,6 +152,37 @@ class RandomCommands:
             lambda: (self.pick(("INCR", "DECR")), key()),
             lambda: (self.pick(("INCRBY", "DECRBY")), key(), self.integer()),
             lambda: ("INCRBYFLOAT", key(), self.pick((self.fraction(), self.integer()))))
+
+    def on_bits(self):
+        """They also read other keys, but change only their own, so that counters stay numbers."""
+        self.type = "string"
+
+        def own():
+            return "places" if self.chance(0.01) else f"bits:{self.dice.randrange(4)}"
+
+        def key():
+            return self.key() if self.chance(0.2) else own()
+
+        def offset():
+            return self.dice.randint(-2, 200)
+
+        def span():
+            unit, reach = self.pick((("BYTE", 30), ("BIT", 240)))
+            return (self.dice.randint(-reach, reach), self.dice.randint(-reach, reach), unit)[:self.pick((0, 1, 2, 3, 3))]
+
+        def field():
+            place = (self.pick("iu") + str(self.pick((1, 5, 8, 16, 33, 63, 64))), self.pick((offset(), "#1", "#2")))
+            number = self.pick((self.integer(), self.dice.randint(-2**62, 2**62), self.dice.randint(-300, 300)))
+            return (*self.maybe("OVERFLOW", self.pick(("WRAP", "SAT", "FAIL"))),
+                    *self.pick((("GET", *place), ("SET", *place, number), ("INCRBY", *place, number))))
+        return (
+            lambda: ("SETBIT", own(), offset(), self.pick((0, 1, 1, 1, 2))),
+            lambda: self.pick((("GETBIT", key(), offset()), ("BITFIELD_RO", key(), *field()))),
+            lambda: ("BITCOUNT", key(), *span()),
+            lambda: ("BITPOS", key(), self.dice.randrange(2), *span()),
+            lambda: ("BITOP", self.pick(("AND", "OR", "XOR", "NOT")), own(), *self.several(lambda: (key(),))),
+            *[lambda: ("BITFIELD", own(), *self.several(field))] * 2,
+            lambda: self.pick((("GET", own()), ("PEXPIRETIME", own()), ("SET", own(), b"\xff" * 9, "PXAT", self.moment()))))
 
     def on_hash(self):
         key, name = self.key, self.name

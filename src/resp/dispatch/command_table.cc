@@ -15,7 +15,7 @@ namespace {
 std::vector<Command> make_table() {
   commands::Rows all;
   for (const auto rows :
-       {commands::connection_rows,    commands::client_rows,     commands::string_rows,
+       {commands::connection_rows,    commands::client_rows,     commands::string_rows, commands::bit_rows,
         commands::key_rows,           commands::scan_rows,       commands::transaction_rows,
         commands::pubsub_rows,        commands::script_rows,     commands::server_rows,
         commands::introspection_rows, commands::starling_rows,   commands::membership_rows,

@@ -10,7 +10,7 @@ namespace starling::resp::commands {
 
 using Rows = std::vector<Command>;
 using Group = Rows();
-Group connection_rows, client_rows, string_rows, key_rows, scan_rows, transaction_rows, pubsub_rows,
+Group connection_rows, client_rows, string_rows, bit_rows, key_rows, scan_rows, transaction_rows, pubsub_rows,
     script_rows, server_rows, introspection_rows, starling_rows, membership_rows, why_rows,
     conflicts_rows, rescue_rows, past_rows, points_rows, anchors_rows, verify_rows, max_ttl_rows,
     votes_rows, tracking_rows, topology_rows;

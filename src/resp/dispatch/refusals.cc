@@ -18,12 +18,11 @@ constexpr std::string_view probes = " sentinel client|capa client|maint_notifica
 
 // Other commands of Redis that applications may send, and the prefixes of popular modules.
 constexpr std::string_view unimplemented =
-    " bitfield_ro debug lcs replconf sort sort_ro waitaof"
+    " debug lcs replconf sort sort_ro waitaof"
     " bf. cf. cl. cms. ft. json. tdigest. topk. ts. ";
 
-// The commands of lists, streams, bitmaps and HyperLogLogs.
+// The commands of HyperLogLogs.
 constexpr std::string_view other_types =
-    " bitcount bitfield bitop bitpos getbit setbit"
     " pfadd pfcount pfmerge ";
 
 // Commands that operators of Redis know, and what does their work here.
