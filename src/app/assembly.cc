@@ -19,6 +19,7 @@
 #include "app/auditor.h"
 #include "app/backup.h"
 #include "app/coherence_log.h"
+#include "app/credentials.h"
 #include "app/driver.h"
 #include "app/fleet_policy.h"
 #include "app/identity.h"
@@ -131,6 +132,8 @@ struct Assembly::Inside {
 
   void on_signal();
   void reload();
+  core::Result<config::Changes> reload_settings();
+  core::Result<void> reload_users();
   void renew_client_tls();
   void look_at_certificate();
   bool is_alive() const;
@@ -225,6 +228,7 @@ struct Assembly::Inside {
   core::Bytes certificate_chain;
   std::optional<core::WallTime> certificate_ends;
   std::string uncertified_address;
+  resp::Users users;
   std::unique_ptr<resp::RespServer> clients;
   std::unique_ptr<admin::HttpServer> admin;
   Supervisor supervisor;
@@ -692,7 +696,7 @@ resp::RespSettings Assembly::Inside::resp_settings() const {
   options.sockets_max = descriptors.clients;
   options.ack = settings.resp.ack;
   options.has_site = !settings.peers.site.empty();
-  options.password = settings.resp.password;
+  options.users = users;
   options.allow_flush = settings.resp.allow_flush;
   options.pops = settings.resp.allow_pops;
   for (const auto& prefix : settings.resp.shared_pops) options.pops.prefixes.push_back(prefix);
@@ -743,7 +747,8 @@ core::Result<void> Assembly::Inside::open_clients() {
             // Large buffers do not fit into the gaps that small records leave.
             if (makes_room) return_memory_now();
           },
-          [this] { return node->status(loop.now()); }, [this] { return loop.now(); },
+          [this] { return node->status(loop.now()); },
+          [this] { return loop.now(); },
           [this] { return measure(); },
           [this](const node::OnReply& answer, const std::string& folder) {
             back_up(answer, folder);
@@ -754,7 +759,8 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
                  resp::JoinOptions options) { join_unless_member(reply_to, invitation, options); },
           [this](const node::ReplyTo& reply_to) { rotate_key(reply_to); },
-          [this] { return look(); }, [this] { return monitor.history().json(); },
+          [this] { return look(); },
+          [this] { return monitor.history().json(); },
           [this] {
             return views::rules_json(rules->documents(), rules->enforcer(),
                                      node->status(loop.now()), loop.now());
@@ -774,7 +780,8 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this](const node::OnReply& answer, policy::VoteOrder order) {
             rules->vote(std::move(order), answer);
           },
-          [this] { return node->is_current() && !secure_peers->credentials().restored_from; }});
+          [this] { return node->is_current() && !secure_peers->credentials().restored_from; },
+          [this] { return reload_users(); }});
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
   if (auto made = open_client_tls(); !made) return made;
   for (const auto& address : settings.resp.listen) {
@@ -948,16 +955,39 @@ void Assembly::Inside::introduce() {
   housekeep();
 }
 
+core::Result<config::Changes> Assembly::Inside::reload_settings() {
+  const auto fresh = config::load(surroundings);
+  if (!fresh) return std::unexpected(fresh.error());
+  // The users must suit the addresses in use, which a reload does not change.
+  auto trial = start_options;
+  config::reload(trial, *fresh);
+  auto read = read_users(trial.settings.resp);
+  if (!read) return std::unexpected(read.error());
+  users = *std::move(read);
+  return config::reload(start_options, *fresh);
+}
+
+core::Result<void> Assembly::Inside::reload_users() {
+  if (settings.resp.acl_file.empty())
+    return core::fail(core::Errc::bad_setting, "there is no file; set [resp] acl_file and reload");
+  auto read = read_users(settings.resp);
+  if (!read) return std::unexpected(read.error());
+  users = *std::move(read);
+  clients->reload(resp_settings());
+  notice({core::Severity::info, "reload", "the users have been reloaded"});
+  return {};
+}
+
 void Assembly::Inside::reload() {
   if (is_draining) return;
   if (was_ready) supervisor.reloading();
-  const auto fresh = config::load(surroundings);
-  if (!fresh) {
+  const auto level = settings.log.level;
+  const auto changes = reload_settings();
+  if (!changes) {
     notice({core::Severity::warning, "reload",
-            "the configuration is not valid and nothing has changed: " + fresh.error().detail});
+            "the configuration is not valid and nothing has changed: " + changes.error().detail});
   } else {
-    const auto level = settings.log.level;
-    const auto [applied, need_restart] = config::reload(start_options, *fresh);
+    const auto& [applied, need_restart] = *changes;
     clients->reload(resp_settings());
     renew_client_tls();
     const auto listed = [](const std::vector<std::string>& titles) {
@@ -1317,7 +1347,10 @@ core::Result<std::unique_ptr<Assembly>> Assembly::build(config::Surroundings sur
                                                         config::StartOptions start_options,
                                                         observe::Log& log, wire::Versions spoken,
                                                         Role role) {
+  auto users = read_users(start_options.settings.resp);
+  if (!users) return std::unexpected(users.error());
   auto inside = std::make_unique<Inside>(std::move(surroundings), std::move(start_options), log);
+  inside->users = *std::move(users);
   inside->spoken = spoken;
   inside->is_backup_reader = role == Role::backup_reader;
   if (auto opened = inside->open_store(); !opened) return std::unexpected(opened.error());

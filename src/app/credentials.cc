@@ -17,6 +17,7 @@
 #include "core/little_endian.h"
 #include "membership/roster.h"
 #include "node/api/options.h"
+#include "resp/limits.h"
 #include "store/durable_files.h"
 
 namespace starling::app {
@@ -348,6 +349,27 @@ core::Result<identity::Certificate> recall_client_certificate(
     }
   }
   return made;
+}
+
+core::Result<resp::Users> read_users(const config::RespOptions& options) {
+  const auto refuse = [](const std::string& why) {
+    return core::fail(core::Errc::bad_setting, "[resp] acl_file: " + why);
+  };
+  core::Result<resp::Users> users = resp::Users{options.password};
+  if (const auto& path = options.acl_file; !path.empty()) {
+    const auto text = config::read_file(path, resp::limits::users_bytes_max, config::Privacy::any);
+    if (!text) return refuse(text.error().detail);
+    users = resp::Users::parse(*text, options.password);
+    if (!users) return refuse(path + ", " + users.error().detail);
+  }
+  const auto exposed = std::ranges::find_if_not(options.listen, &net::SocketAddress::is_loopback);
+  if (exposed == options.listen.end() || options.insecure_clients) return users;
+  for (const auto& [name, user] : users->all()) {
+    if (!user->is_on || user->needs_password) continue;
+    return refuse("the user " + name + " has no password, and " + exposed->to_text() +
+                  " is not loopback: give it one, switch it off, or set insecure_clients = true");
+  }
+  return users;
 }
 
 }

@@ -20,12 +20,14 @@
 #include <string>
 #include <vector>
 
+#include "config/settings.h"
 #include "core/bytes.h"
 #include "core/result.h"
 #include "identity/invitation.h"
 #include "identity/node_key.h"
 #include "identity/tls.h"
 #include "ports/store.h"
+#include "resp/dispatch/users.h"
 #include "wire/hello.h"
 
 namespace starling::app {
@@ -87,5 +89,9 @@ core::Result<void> join_as(ports::Store& store, core::BytesView key, const wire:
 // Makes the certificate if there is none. Operators give `clients.crt` to the clients.
 core::Result<identity::Certificate> recall_client_certificate(
     const std::string& data_dir, const std::string& title, const std::vector<std::string>& names);
+
+// The users of clients, from the files that the settings name. Refuses a user without a password if
+// clients beyond loopback can connect, unless the settings allow insecure clients.
+core::Result<resp::Users> read_users(const config::RespOptions& options);
 
 }

@@ -23,6 +23,7 @@
 
 #include "app/assembly.h"
 #include "app/backup.h"
+#include "app/credentials.h"
 #include "app/process.h"
 #include "config/load.h"
 
@@ -156,6 +157,9 @@ int run(int argc, char** argv) {
   auto start_options = config::load(surroundings);
   if (!start_options) return complain(start_options.error().detail, exit_bad_configuration);
   if (start_options->to_print) {
+    // config/ cannot check the users, because it does not know the commands.
+    if (const auto users = app::read_users(start_options->settings.resp); !users)
+      return complain(users.error().detail, exit_bad_configuration);
     std::fputs(start_options->to_print->c_str(), stdout);
     return 0;
   }

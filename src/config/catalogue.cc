@@ -225,10 +225,17 @@ constexpr std::array table{
         [](const Written& value, Settings& to) {
           return put_between(parse_number(value.text), 10'000, 1'000'000'000, to.resp.script_steps);
         }},
-    Setting{"resp", "password_file", Shape::text, "", "a path, or \"\" for none",
-            "File with the password for AUTH; required if listen is not loopback",
+    Setting{
+        "resp", "password_file", Shape::text, "", "a path, or \"\" for none",
+        "File with the password of the default user. Beyond loopback, this or acl_file is required",
+        [](const Written& value, Settings& to) {
+          return put_path(value, 0, path_bytes_max, to.resp.password_file);
+        },
+        true},
+    Setting{"resp", "acl_file", Shape::text, "", "a path, or \"\" for none",
+            "File with users and their rights, in the ACL format of Redis",
             [](const Written& value, Settings& to) {
-              return put_path(value, 0, path_bytes_max, to.resp.password_file);
+              return put_path(value, 0, path_bytes_max, to.resp.acl_file);
             },
             true},
     Setting{"resp", "tls", Shape::boolean, "false", "true or false",

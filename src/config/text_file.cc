@@ -58,4 +58,9 @@ core::Result<core::Bytes> read_password(const std::string& path) {
   return password;
 }
 
+bool is_open_to_others(const std::string& path) {
+  struct stat status{};
+  return stat(path.c_str(), &status) == 0 && (status.st_mode & S_IRWXO) != 0;
+}
+
 }

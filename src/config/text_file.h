@@ -21,4 +21,7 @@ core::Result<core::Bytes> read_file(const std::string& path, std::size_t bytes_m
 // must have no access.
 core::Result<core::Bytes> read_password(const std::string& path);
 
+// False if there is no such file.
+bool is_open_to_others(const std::string& path);
+
 }

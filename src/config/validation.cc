@@ -62,9 +62,13 @@ class Validation {
       if (!password) return broken("resp", "password_file", password.error().detail);
       resp.password = *std::move(password);
     }
+    if (is_open_to_others(resp.acl_file))
+      warn("resp", "acl_file", "the file is open to everybody: chmod o= " + resp.acl_file);
+    // app::read_users checks that each user has a password.
+    const bool has_logins = resp.password || !resp.acl_file.empty();
     if (auto read = certificate(); !read) return read;
     const auto exposed = std::ranges::find_if_not(resp.listen, &net::SocketAddress::is_loopback);
-    if (exposed == resp.listen.end() || (resp.password && resp.tls)) return {};
+    if (exposed == resp.listen.end() || (has_logins && resp.tls)) return {};
     const auto address = exposed->to_text() + " is not loopback";
     if (!resp.insecure_clients) {
       return broken("resp", "listen",
@@ -73,8 +77,8 @@ class Validation {
                         "expose does all that is needed");
     }
     warn("resp", "listen",
-         address + (resp.password ? ": passwords and data of clients are not encrypted"
-                                  : ": everyone who can connect can read and write all data"));
+         address + (has_logins ? ": passwords and data of clients are not encrypted"
+                               : ": everyone who can connect can read and write all data"));
     return {};
   }
 

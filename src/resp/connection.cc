@@ -15,6 +15,7 @@
 #include "resp/dispatch/monitor_feed.h"
 #include "resp/dispatch/operations.h"
 #include "resp/dispatch/parts.h"
+#include "resp/dispatch/rights.h"
 #include "resp/dispatch/run.h"
 #include "resp/dispatch/slices.h"
 #include "resp/limits.h"
@@ -113,7 +114,7 @@ Connection::Connection(Service& service, Via via, std::string peer, std::string 
   session_.connected_at = now;
   session_.active_at = now;
   session_.unproven_since = now;
-  session_.is_authenticated = via == Via::unix_socket || !service.settings.password;
+  session_.log_out(service.settings.users);
   session_.ack = service.settings.ack;
   service.sessions.emplace(session_.id, &session_);
   ++service.clients.connections;
@@ -259,6 +260,23 @@ void Connection::finish() {
   update_account();
 }
 
+bool Connection::renew_user() {
+  if (!session_.user) return true;
+  const auto& old = *session_.user;
+  auto fresh = service_.settings.users.find(old.name);
+  // What the client has begun was checked against its old rights.
+  const bool is_busy = session_.transaction || session_.watched || waiter_ || blocked_by_ != 0 ||
+                       service_.is_listening(session_);
+  if (!fresh || !fresh->is_on || (fresh->needs_password && !old.needs_password) ||
+      (is_busy && fresh->rights() != old.rights())) {
+    session_.is_closing = true;
+    service_.waiters.end(session_.id);  // It must not pop an item before it is closed.
+    return false;
+  }
+  session_.user = std::move(fresh);
+  return true;
+}
+
 // ---- commands -----------------------------------------------------------------------------------
 
 void Connection::execute(Arguments arguments) {
@@ -271,6 +289,7 @@ void Connection::execute(Arguments arguments) {
   Request request{command, std::move(arguments), session_.protocol,
                   service_.settings.value_bytes_max, session_.database};
   request.tracked_for = service_.tracker_of(session_);
+  if (command->has(flag_script)) request.user = session_.user;
   const std::size_t cost_of_key = command->has(flag_write) ? 4 : 1;
   const auto keys = keys_or_one(request);
   // EXEC runs in one piece what was queued. So only few large transactions share a turn.
@@ -324,24 +343,26 @@ void Connection::note_command() {
 }
 
 // The row of the command. `complaint` is set if the command is unknown or not allowed now.
-const Command* Connection::resolve(const Arguments& arguments, std::string& complaint) const {
-  const auto* command = command_called(arguments[0]);
-  if (command == nullptr || command->is_subcommand() || !command->exists_with(service_.settings)) {
-    complaint = complaint_about(arguments);
-    return nullptr;
-  }
-  if (command->has(flag_container) && arguments.size() > 1) {
-    const auto* container = command;
-    command = find_command(std::string{container->name} + "|" + arguments[1]);
-    if (command == nullptr) {
-      complaint = unknown_subcommand(*container, arguments[1]);
-      return nullptr;
-    }
-  }
-  if (!command->takes(arguments.size())) {
+const Command* Connection::resolve(const Arguments& arguments, std::string& complaint) {
+  const auto& transaction = session_.transaction;
+  const auto [command, has_arity, denial] =
+      look_up(arguments, service_.settings, session_.user.get(),
+              transaction ? transaction->database : session_.database, session_.last_command);
+  if (command == nullptr) {
+    const auto* const first = find_command(arguments[0]);
+    const bool is_container =
+        first && first->has(flag_container) && first->exists_with(service_.settings);
+    complaint =
+        is_container ? unknown_subcommand(*first, arguments[1]) : complaint_about(arguments);
+  } else if (!has_arity) {
     complaint = texts::wrong_arity(command->name);
   } else if (!session_.is_authenticated && !command->has(flag_no_auth)) {
     complaint = texts::noauth;
+  } else if (denial) {
+    complaint = "NOPERM " + denial->text(*session_.user);
+    service_.denials.note(
+        {*denial, session_.user->name, transaction ? "multi" : "toplevel", session_.peer_address},
+        service_.world.now().wall);
   } else if (command->has(flag_operator) && !is_operator()) {
     complaint = texts::not_operator;
   } else if (session_.transaction && command->has(flag_no_multi) && !command->has(flag_at_once)) {
@@ -368,9 +389,9 @@ void Connection::refuse_unresolved(const Command* command, const Arguments& argu
   reject(command, complaint);
 }
 
-// An unauthenticated TCP client may be any process of this host.
+// A TCP client without a password may be any process of this host.
 bool Connection::is_operator() const {
-  return session_.via == Via::unix_socket || service_.settings.password.has_value() ||
+  return session_.via == Via::unix_socket || session_.user->needs_password ||
          service_.settings.trusts_clients;
 }
 
@@ -401,6 +422,8 @@ void Connection::queue(Request request, std::size_t bytes) {
     return;
   }
   transaction.bytes += bytes;
+  if (request.command->name == "select")
+    transaction.database = parse_database(request.arguments[1]).value_or(transaction.database);
   transaction.queue.push_back(std::move(request));
   answer("+QUEUED\r\n");
   command_began_ = std::chrono::steady_clock::now();

@@ -93,6 +93,9 @@ class Connection {
   void end_input();
   // Executes no further command; is_finished() turns true when all running ones are answered.
   void finish();
+  // Takes the present rights of its user, after a reload. False: it executes no further command,
+  // and must be closed.
+  bool renew_user();
   // The ticket of the command that holds up all later ones; 0: none.
   std::uint64_t blocked_by() const { return blocked_by_; }
   // That command may take very long, or wait for other members. Otherwise it reads or writes keys.
@@ -147,7 +150,7 @@ class Connection {
   // Called for every command that arrives, whether it can run or not.
   void note_command();
   void execute(Arguments arguments);
-  const Command* resolve(const Arguments& arguments, std::string& complaint) const;
+  const Command* resolve(const Arguments& arguments, std::string& complaint);
   void refuse_unresolved(const Command* command, const Arguments& arguments, std::string complaint);
   bool is_operator() const;
   void reject(const Command* command, core::BytesView complaint);

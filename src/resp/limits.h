@@ -157,6 +157,15 @@ inline constexpr std::size_t script_text_bytes_max = 1024 * 1024;
 inline constexpr std::size_t scripts_max = 1024;
 inline constexpr std::size_t scripts_bytes_max = 4 * 1024 * 1024;
 
+// Users, and their file. Each key of a command is compared with each pattern of its user.
+inline constexpr std::size_t users_max = 256;
+inline constexpr std::size_t users_bytes_max = 512 * 1024;
+inline constexpr std::size_t user_patterns_max = 128;  // To read, to write, and of channels: each.
+inline constexpr std::size_t user_pattern_bytes_max = 256;
+// ACL LOG keeps as many entries as Redis does. Clients choose the names in them.
+inline constexpr std::size_t denials_max = 128;
+inline constexpr std::size_t denied_name_bytes_max = 128;
+
 // The maximum TTLs that one database may get in its life. All stay, and each write looks at them.
 inline constexpr std::size_t max_ttls_per_database_max = 64;
 

@@ -70,6 +70,7 @@ struct RespServer::Inside {
   std::size_t held_by_waiting = 0;  // By commands that have waited for long, at the last tick.
   core::Instant progress_at{};      // The last tick without a standstill.
   std::vector<std::uint64_t> touched;     // Clients to handle at the end of this turn.
+  std::vector<std::uint64_t> revoked;     // Clients to close then, because their user has changed.
   std::vector<std::uint64_t> resumable;   // Clients that continue in the next turn.
   std::deque<std::uint64_t> held_up;      // Clients that wait for memory, in order.
   std::vector<std::uint64_t> awaiting;    // Clients with answers that wait for their writes.
@@ -182,6 +183,10 @@ struct RespServer::Inside {
     return found == clients.end() ? nullptr : found->second.get();
   }
 
+  bool may_read(node::ClientId id, core::Space database, core::BytesView key) const {
+    return service.sessions.at(id)->may_read(database, key);
+  }
+
   // ---- the end of a turn: nothing here may submit to the node -----------------------------------
 
   void settle_touched() {
@@ -193,6 +198,7 @@ struct RespServer::Inside {
     for (const auto id : std::exchange(touched, {})) {
       if (auto* const client = find(id)) settle(*client);
     }
+    for (const auto id : std::exchange(revoked, {})) remove(id);
     evict_the_largest();
     std::erase_if(held_up, [this](std::uint64_t id) {
       auto* const client = find(id);
@@ -414,7 +420,8 @@ struct RespServer::Inside {
       subscriptions.deliver(
           {.protocol_of = [this](node::ClientId id) { return service.sessions.at(id)->protocol; },
            .push = [this](node::ClientId id, core::BytesView message) { push(id, message); },
-           .lose = [this](node::ClientId id) { close(*find(id.value), "messages"); }});
+           .lose = [this](node::ClientId id) { close(*find(id.value), "messages"); },
+           .may_read = [this](auto id, auto... key) { return may_read(id, key...); }});
       if (subscriptions.has_messages()) next_turn.signal();
     }
     // Also if nobody here hears the messages that made publishers wait.
@@ -545,7 +552,11 @@ void RespServer::reload(const RespSettings& settings) {
   auto& present = inside_->service.settings;
   present.value_bytes_max = settings.value_bytes_max;
   present.clients_max = settings.clients_max;
-  present.password = settings.password;
+  present.users = settings.users;
+  for (auto& [id, client] : inside_->clients) {
+    if (!client->connection.renew_user()) inside_->revoked.push_back(id);
+  }
+  inside_->at_turn_end.request();
   present.allow_flush = settings.allow_flush;
   if (std::exchange(present.pops, settings.pops) != settings.pops) {
     inside_->service.waiters.wake_all();
@@ -586,8 +597,9 @@ void RespServer::on_published(const node::Published& message) {
 
 void RespServer::on_keys_changed(const node::KeysChanged& changed) {
   inside_->service.key_events.on_changed(changed);
-  inside_->service.tracking.on_changed(changed);
   inside_->service.waiters.on_changed(changed);
+  inside_->service.tracking.on_changed(
+      changed, [this](auto id, auto... key) { return inside_->may_read(id, key...); });
   inside_->at_turn_end.request();
 }
 

@@ -38,7 +38,7 @@ class RespServer {
   std::uint16_t tcp_port() const;
 
   // Applies the settings that can change while clients are connected: the largest value, the number
-  // of clients, the password and whether flushing is allowed. Sessions stay authenticated.
+  // of clients, the users and whether flushing is allowed. See Connection::renew_user.
   void reload(const RespSettings& settings);
 
   // For node::Node::resume_split_call.

@@ -31,7 +31,8 @@ constexpr Fuzzer fuzzers[] = {{"commands", fuzz_commands, 60, 512},
                               {"resp", fuzz_resp, 30, 256},
                               {"settings", fuzz_settings, 60, 32},
                               {"stored", fuzz_stored, 60, 512},
-                              {"strangers", fuzz_strangers, 10, 32}};
+                              {"strangers", fuzz_strangers, 10, 32},
+                              {"users", fuzz_users, 10, 32}};
 
 const Fuzzer* chosen = nullptr;
 std::optional<Mutator> mutator;

@@ -12,6 +12,7 @@ void fuzz_resp(std::string_view input);
 void fuzz_settings(std::string_view input);
 void fuzz_stored(std::string_view input);
 void fuzz_strangers(std::string_view input);
+void fuzz_users(std::string_view input);
 
 // Reports a finding unless `holds`. `promise` says what should have been true.
 void expect(bool holds, std::string_view promise, std::string_view detail = {});

@@ -59,7 +59,7 @@ void check_words(const Line& line) {
 }
 
 void serve(core::BytesView bytes, std::size_t part_bytes, bool knows_password) {
-  Cluster cluster{{}, {.password = std::string{password}}};
+  Cluster cluster{{}, {.users = resp::Users{std::string{password}}}};
   auto& host = cluster.selected();
   for (std::size_t at = 0; at < bytes.size(); at += part_bytes) {
     host.process->send(0, bytes.substr(at, part_bytes));

@@ -43,11 +43,11 @@ def free_of(port):
 
 
 @contextlib.contextmanager
-def redis_server(folder):
+def redis_server(folder, *options):
     folder.mkdir()
     server = subprocess.Popen(
         ["redis-server", "--port", str(REDIS_PORT), "--bind", "127.0.0.1", "--dir", folder, "--save", "",
-         "--appendonly", "yes", "--appendfsync", "everysec"], stdout=subprocess.DEVNULL)
+         "--appendonly", "yes", "--appendfsync", "everysec", *options], stdout=subprocess.DEVNULL)
     try:
         wait_until(lambda: not free_of(REDIS_PORT), 10, "redis-server answers")
         yield REDIS_PORT, server.pid

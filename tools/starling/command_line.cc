@@ -239,6 +239,9 @@ class CommandLine {
                     "File with the node's password in its first line; needed for TCP only")
         ->envname("STARLING_PASSWORD_FILE")
         ->type_name("FILE");
+    app_.add_option("--user", invocation_.access.user, "The user to whom that password belongs")
+        ->envname("STARLING_USER")
+        ->type_name("NAME");
     app_.add_option("--cacert", invocation_.access.certificate_file,
                     "Connect with TLS, and trust the certificate in this file; needed for TCP "
                     "beyond loopback")

@@ -252,7 +252,8 @@ void setbit(DataCall& call) {
   const auto offset = bit_offset_at(call, 2);
   if (!offset) return;
   const auto& bit = call.argument(3);
-  if (bit != "0" && bit != "1") return call.reply.error("ERR bit is not an integer or out of range");
+  if (bit != "0" && bit != "1")
+    return call.reply.error("ERR bit is not an integer or out of range");
   change_bits(call, *offset + 1, [&](core::Bytes& bytes) {
     call.reply.integer(bit_at(bytes, *offset));
     put_bit(bytes, *offset, bit == "1");
@@ -328,7 +329,8 @@ void bitfield(DataCall& call) {
 Rows bit_rows() {
   constexpr KeyPositions after_operator{2, -1, 1};
   return {
-      {"getbit", 3, flags_reads, one_key, "bitmap", "2.2.0", "Returns one bit of a string.", getbit},
+      {"getbit", 3, flags_reads, one_key, "bitmap", "2.2.0", "Returns one bit of a string.",
+       getbit},
       {"setbit", 4, flags_decides, one_key, "bitmap", "2.2.0",
        "Sets one bit of a string, and returns the old one.", setbit},
       {"bitcount", -2, flag_readonly, one_key, "bitmap", "2.6.0",

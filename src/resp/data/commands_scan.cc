@@ -43,10 +43,29 @@ std::vector<core::Bytes> matching(node::Scanned& scanned, core::BytesView patter
   return keys;
 }
 
-class ScanOperation final : public AskingOperation {
+// An operation that shows names of keys to a client.
+class ListingOperation : public AskingOperation {
+ protected:
+  explicit ListingOperation(Caller caller) : AskingOperation{caller}, user_{caller.session.user} {}
+
+  // The answer without the keys that the user may not read. Null if the node has refused.
+  node::Scanned* readable_part(node::LocalReply& answer) const {
+    auto* const scanned = std::get_if<node::Scanned>(&answer);
+    if (scanned == nullptr || !user_ || user_->readable.matches_all()) return scanned;
+    std::erase_if(scanned->live, [this](const auto& one) {
+      return !user_->readable.matches(core::decode_key(one.key).value_or(""));
+    });
+    return scanned;
+  }
+
+ private:
+  const SharedUser user_;
+};
+
+class ScanOperation final : public ListingOperation {
  public:
   ScanOperation(Caller caller, ScanOptions options)
-      : AskingOperation{caller}, options_{std::move(options)} {}
+      : ListingOperation{caller}, options_{std::move(options)} {}
 
   void ask() override {
     const auto left = options_.count - std::min(options_.count, keys_.size());
@@ -56,7 +75,7 @@ class ScanOperation final : public AskingOperation {
   std::size_t held_bytes() const override { return held_by_scan(bytes_); }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
-    auto* scanned = std::get_if<node::Scanned>(&answer);
+    auto* scanned = readable_part(answer);
     if (scanned == nullptr) return fail(reply, trouble_of(answer));
     if (options_.type) {
       std::erase_if(scanned->live, [&](const auto& key) { return key.type != *options_.type; });
@@ -97,10 +116,10 @@ class ScanOperation final : public AskingOperation {
   std::size_t looked_at_ = 0;
 };
 
-class KeysOperation final : public AskingOperation {
+class KeysOperation final : public ListingOperation {
  public:
   KeysOperation(Caller caller, core::Bytes pattern)
-      : AskingOperation{caller},
+      : ListingOperation{caller},
         pattern_{std::move(pattern)},
         rest_{core::range_of_prefix(literal_prefix(pattern_), caller.session.database)} {}
 
@@ -109,7 +128,7 @@ class KeysOperation final : public AskingOperation {
   std::size_t held_bytes() const override { return held_by_scan(bytes_); }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
-    auto* scanned = std::get_if<node::Scanned>(&answer);
+    auto* scanned = readable_part(answer);
     if (scanned == nullptr) return fail(reply, trouble_of(answer));
     looked_at_ += scanned->looked_at;
     bool was_slow = false;
@@ -194,10 +213,10 @@ class FlushOperation final : public AskingOperation {
 
 // Chooses among the keys that follow those from which the last call chose. So repeated calls go
 // through the whole database, and each reads only a few records.
-class RandomKeyOperation final : public AskingOperation {
+class RandomKeyOperation final : public ListingOperation {
  public:
   explicit RandomKeyOperation(Caller caller)
-      : AskingOperation{caller},
+      : ListingOperation{caller},
         all_{core::range_of_prefix({}, caller.session.database)},
         from_{service_.random_keys_from[caller.session.database]},
         rest_{std::max(from_, all_.begin), all_.end},
@@ -208,7 +227,7 @@ class RandomKeyOperation final : public AskingOperation {
   std::size_t held_bytes() const override { return held_by_scan(0); }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
-    auto* scanned = std::get_if<node::Scanned>(&answer);
+    auto* scanned = readable_part(answer);
     if (scanned == nullptr) return fail(reply, trouble_of(answer));
     rest_ = std::move(scanned->rest);
     const auto& live = scanned->live;
@@ -321,7 +340,7 @@ void reply_existing(DataCall& call, const ScanOptions& options,
     const bool matches = matches_glob_within(options.pattern, name, steps_left) == true;
     const auto steps = SIZE_MAX - steps_left + limits::match_steps_free + key.size();
     if (!call.records.spend(steps / limits::match_steps_per_work)) break;
-    if (!matches) continue;
+    if (!matches || (call.request.user && !call.request.user->readable.matches(name))) continue;
     const auto type = call.records.describe(key).type;
     const bool is_wanted = type != types::Type::none && type == options.type.value_or(type);
     if (is_wanted || call.records.lacks_records()) names.push_back(std::move(name));

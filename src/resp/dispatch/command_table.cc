@@ -15,19 +15,20 @@ namespace {
 std::vector<Command> make_table() {
   commands::Rows all;
   for (const auto rows :
-       {commands::connection_rows,    commands::client_rows,     commands::string_rows, commands::bit_rows,
-        commands::key_rows,           commands::scan_rows,       commands::transaction_rows,
-        commands::pubsub_rows,        commands::script_rows,     commands::server_rows,
-        commands::introspection_rows, commands::starling_rows,   commands::membership_rows,
-        commands::why_rows,           commands::conflicts_rows,  commands::rescue_rows,
-        commands::past_rows,          commands::points_rows,     commands::anchors_rows,
-        commands::verify_rows,        commands::max_ttl_rows,    commands::votes_rows,
-        commands::counter_rows,       commands::hash_rows,       commands::field_expiry_rows,
-        commands::set_rows,           commands::sorted_set_rows, commands::range_rows,
-        commands::combine_rows,       commands::random_rows,     commands::element_scan_rows,
-        commands::copy_rows,          commands::geo_rows,        commands::tracking_rows,
-        commands::topology_rows,      commands::stream_rows,     commands::stream_read_rows,
-        commands::stream_group_rows,  commands::list_rows,       commands::pop_rows}) {
+       {commands::connection_rows, commands::client_rows,       commands::acl_rows,
+        commands::string_rows,     commands::bit_rows,          commands::key_rows,
+        commands::scan_rows,       commands::transaction_rows,  commands::pubsub_rows,
+        commands::script_rows,     commands::server_rows,       commands::introspection_rows,
+        commands::starling_rows,   commands::membership_rows,   commands::why_rows,
+        commands::conflicts_rows,  commands::rescue_rows,       commands::past_rows,
+        commands::points_rows,     commands::anchors_rows,      commands::verify_rows,
+        commands::max_ttl_rows,    commands::votes_rows,        commands::counter_rows,
+        commands::hash_rows,       commands::field_expiry_rows, commands::set_rows,
+        commands::sorted_set_rows, commands::range_rows,        commands::combine_rows,
+        commands::random_rows,     commands::element_scan_rows, commands::copy_rows,
+        commands::geo_rows,        commands::tracking_rows,     commands::topology_rows,
+        commands::stream_rows,     commands::stream_read_rows,  commands::stream_group_rows,
+        commands::list_rows,       commands::pop_rows}) {
     std::ranges::copy(rows(), std::back_inserter(all));
   }
   // The subcommands of one container may come from several files.

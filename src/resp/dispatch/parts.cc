@@ -1,6 +1,8 @@
 #include "resp/dispatch/parts.h"
 
 #include <algorithm>
+#include <memory>
+#include <string>
 #include <utility>
 
 #include "core/little_endian.h"
@@ -124,16 +126,18 @@ std::vector<core::Bytes> keys_to_lock(const Request& request) {
 }
 
 // A description lists the commands, each with its database and its arguments, and the texts of the
-// scripts that they name: a restart forgets scripts.
+// scripts that they name: a restart forgets scripts. It also has the rights with which these run.
 node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
   node::SplitPlan plan;
   std::vector<core::Bytes> described;
   std::vector<core::Bytes> scripts;
+  const User* user = nullptr;
   for (const auto& [request, made] : commands) {
     auto& description = described.emplace_back();
     if (!touches_records(request)) continue;
     description = encode_meta_list(
         {core::little_endian(request.database), encode_meta_list(request.arguments)});
+    if (request.user) user = request.user.get();
     if (request.command->name.starts_with("evalsha")) {
       const auto text = service.scripts().text_of(request.arguments[1]);
       if (!std::ranges::contains(scripts, text)) scripts.emplace_back(text);
@@ -145,7 +149,8 @@ node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
     }
   }
   make_unique(plan.keys);
-  plan.description = encode_meta_list({encode_meta_list(described), encode_meta_list(scripts)});
+  plan.description = encode_meta_list(
+      {encode_meta_list(described), encode_meta_list(scripts), user ? user->rights() : ""});
   plan.body = CommandsInParts{service, std::move(commands)};
   return plan;
 }
@@ -171,6 +176,13 @@ Request described_request(core::BytesView description, std::size_t value_bytes_m
   return request;
 }
 
+// Without any right if the rules are malformed.
+SharedUser described_user(const std::string& rights) {
+  if (rights.empty()) return nullptr;
+  const auto users = Users::parse("user default " + rights);
+  return users ? users->find(default_user) : std::make_shared<const User>(default_user);
+}
+
 }
 
 bool touches_records(const Request& request) {
@@ -193,10 +205,12 @@ node::SplitPlan plan_parts(Service& service, std::vector<QueuedCommand> transact
 
 node::PartBody body_of_parts(Service& service, core::BytesView description) {
   auto items = decode_meta_list(description);
-  items.resize(2);
+  items.resize(3);
+  const auto user = described_user(items[2]);
   std::vector<QueuedCommand> commands;
   for (const auto& one : decode_meta_list(items[0])) {
     commands.push_back({described_request(one, service.settings.value_bytes_max)});
+    commands.back().request.user = user;
   }
   for (const auto& text : decode_meta_list(items[1])) {
     static_cast<void>(service.scripts().load(text));

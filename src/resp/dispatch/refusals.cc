@@ -22,8 +22,7 @@ constexpr std::string_view unimplemented =
     " bf. cf. cl. cms. ft. json. tdigest. topk. ts. ";
 
 // The commands of HyperLogLogs.
-constexpr std::string_view other_types =
-    " pfadd pfcount pfmerge ";
+constexpr std::string_view other_types = " pfadd pfcount pfmerge ";
 
 // Commands that operators of Redis know, and what does their work here.
 struct Alternative {
@@ -40,17 +39,37 @@ constexpr Alternative alternatives[] = {
     {" shutdown ", "stop the service, for instance with systemctl stop starlingd"},
     {" fcall fcall_ro function|delete function|dump function|load function|restore function|stats ",
      "functions are not kept; send scripts with EVAL or SCRIPT LOAD"},
-    {" acl ", "there is one user; set its password with [resp] password_file"},
+    {" acl|deluser acl|save acl|setuser ",
+     "users are read from the file that [resp] acl_file names; edit it, and send ACL LOAD"},
     {" dump migrate restore ",
      "copy keys with starling export and starling import, or the whole store with STARLING BACKUP "
      "DIRECTORY"},
     {" swapdb ", "databases cannot change places on all nodes at once; use MOVE for each key"},
 };
 
-bool is_among(std::string_view names, const std::string& name) {
-  return !name.contains(' ') && names.contains(" " + name + " ");
+// The remaining commands of Redis 8.0 and Valkey 8.1, which a file of users may name.
+constexpr std::string_view only_in_rules =
+    " client|import-source client|kill client|pause client|unpause command|getkeysandflags"
+    " commandlog function|kill latency|doctor latency|graph lolwut memory|purge module|load"
+    " module|loadex module|unload object|refcount pfdebug pfselftest restore-asking script|debug"
+    " script|show vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrem vsetattr "
+    "vsim"
+    " cluster| commandlog| debug| sentinel| ";
+
 }
 
+bool is_among(std::string_view names, std::string_view name) {
+  return !name.contains(' ') && names.contains(" " + std::string{name} + " ");
+}
+
+bool is_missing_command(std::string_view name) {
+  const auto end = name.find_first_of(".|");
+  const auto family = end == name.npos ? name : name.substr(0, end + 1);
+  const auto lists_it = [&](auto names) {
+    return is_among(names, name) || is_among(names, family);
+  };
+  return why_unsupported(name) || lists_it(probes) || lists_it(unimplemented) ||
+         lists_it(only_in_rules);
 }
 
 std::optional<std::string> why_unsupported(core::BytesView name) {

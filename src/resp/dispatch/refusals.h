@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "core/bytes.h"
 #include "core/time.h"
@@ -15,6 +16,12 @@ namespace starling::resp {
 
 // The error text for a command name, ignoring case; none when there is no specific reason.
 std::optional<std::string> why_unsupported(core::BytesView name);
+
+// Whether Redis has this command or "container|subcommand", which has no row. In lower case.
+bool is_missing_command(std::string_view name);
+
+// `names` has a space before and after each name.
+bool is_among(std::string_view names, std::string_view name);
 
 // The commands that clients have sent in vain, for `starling doctor`.
 class UnsupportedCommands {

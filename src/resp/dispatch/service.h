@@ -24,19 +24,20 @@
 #include "policy/anchors.h"
 #include "policy/decision.h"
 #include "policy/documents.h"
+#include "policy/pop_rights.h"
 #include "resp/dispatch/cursors.h"
 #include "resp/dispatch/key_events.h"
 #include "resp/dispatch/rates.h"
 #include "resp/dispatch/refusals.h"
 #include "resp/dispatch/reservation.h"
+#include "resp/dispatch/rights.h"
 #include "resp/dispatch/session.h"
 #include "resp/dispatch/subscriptions.h"
 #include "resp/dispatch/tracking.h"
 #include "resp/dispatch/turn_shares.h"
+#include "resp/dispatch/waiters.h"
 #include "resp/limits.h"
 #include "views/measurements.h"
-#include "resp/dispatch/waiters.h"
-#include "policy/pop_rights.h"
 
 namespace starling::resp {
 
@@ -52,9 +53,9 @@ struct RespSettings {
   std::uint64_t script_steps = limits::script_steps_default;
   node::Ack ack = node::Ack::fast;
   bool has_site = false;
-  std::optional<std::string> password;
+  Users users{};
   bool allow_flush = false;
-  policy::PopRights pops{};  // Those of allow_pops and of shared_pops.
+  policy::PopRights pops{};   // Those of allow_pops and of shared_pops.
   std::string sentinel_name;  // Empty: there is no command SENTINEL.
   bool answers_cluster = false;
   bool trusts_clients = false;  // Clients may change node and cluster without a password.
@@ -145,6 +146,8 @@ struct World {
   std::function<std::string()> allow_lists = [] { return std::string{}; };
   // False: the node is behind or has to join again, so it may hold items that were popped long ago.
   std::function<bool()> is_current = [] { return true; };
+  // Reads the file of users again, and gives them to RespServer::reload.
+  std::function<core::Result<void>()> load_users = [] { return core::Result<void>{}; };
 };
 
 // Per row of the command table.
@@ -237,6 +240,11 @@ class Service {
         tracking.clients() > 0 && tracking.tracks_read(session.id, session.has_opted);
     return tracks ? session.id : node::ClientId{};
   }
+  // Whether the client gets messages, invalidations or the lines of MONITOR.
+  bool is_listening(const Session& session) const {
+    return subscriptions.held_bytes(session.id) > 0 || tracking.options_of(session.id) != nullptr;
+  }
+  DenialLog denials;
   // `arguments` name a command or subcommand that does not exist.
   void note_unsupported(const Arguments& arguments);
   // Reports to the node what the clients subscribe to, if that has changed. Do not call it at the

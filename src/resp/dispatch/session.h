@@ -16,6 +16,7 @@
 #include "core/stamp.h"
 #include "core/time.h"
 #include "node/api/local_api.h"
+#include "resp/dispatch/users.h"
 #include "resp/limits.h"
 #include "resp/protocol/reply.h"
 #include "resp/protocol/resp_parser.h"
@@ -41,6 +42,7 @@ struct Request {
   // See DataCall::block: the last run has called it; the client has waited before this run.
   std::optional<std::uint64_t> timeout_ms{};
   bool has_blocked = false;
+  SharedUser user{};  // Only for scripts, and for their commands that list keys.
 
   // Encodes the argument at `index`, which is a key.
   core::Bytes key(std::size_t index) const { return core::encode_key(arguments[index], database); }
@@ -51,6 +53,7 @@ struct Transaction {
   std::vector<Request> queue;  // Empty if the transaction is doomed.
   std::size_t bytes = 0;       // Memory that the commands need until EXEC has run them.
   bool is_doomed = false;      // A command could not be queued: EXEC will fail.
+  core::Space database = 0;    // In which the next queued command will run.
 };
 
 // Each watched key with the stamp of its record when WATCH ran; zero: there was none.
@@ -90,6 +93,7 @@ struct Session : Choices {
   const Command* last_command = nullptr;
 
   bool is_authenticated = false;
+  SharedUser user;  // Once it is authenticated. Null then: the operator, on the unix socket.
   core::Instant unproven_since{};  // Since when the client has lacked a required password.
   bool is_closing = false;         // Closes after the replies so far.
 
@@ -106,6 +110,16 @@ struct Session : Choices {
   std::size_t held_bytes = 0;     // Input and output in memory; counts against the common budget.
   // The part of `held_bytes` that the blocking command has reserved for the values that it reads.
   std::size_t reserved_bytes = 0;
+
+  // Takes the rights of a client that has not sent AUTH.
+  void log_out(const Users& users) {
+    user = via == Via::tcp ? users.anonymous() : nullptr;
+    is_authenticated = via == Via::unix_socket || user != nullptr;
+  }
+  std::string_view user_name() const { return user ? user->name : default_user; }
+  bool may_read(core::Space space, core::BytesView key) const {
+    return !user || user->may_read(space, key);
+  }
 };
 
 }

@@ -6,6 +6,7 @@
 #include "core/limits.h"
 #include "resp/limits.h"
 #include "resp/protocol/glob.h"
+#include "resp/protocol/numbers.h"
 
 namespace starling::resp {
 namespace {
@@ -14,6 +15,22 @@ constexpr std::string_view event_prefix = "__key";
 constexpr std::size_t subscription_overhead = 256;  // Per name, in both maps.
 
 std::size_t place(Subscriptions::Kind kind) { return static_cast<std::size_t>(kind); }
+
+struct KeyOfEvent {
+  core::Space database;
+  core::BytesView name;
+};
+
+// None if the message is no keyspace event: see key_events.h.
+std::optional<KeyOfEvent> key_of_event(core::BytesView channel, core::BytesView text) {
+  const bool is_in_channel = channel.starts_with("__keyspace@");
+  if (!is_in_channel && !channel.starts_with("__keyevent@")) return std::nullopt;
+  channel.remove_prefix(channel.find('@') + 1);
+  const auto end = channel.find("__:");
+  const auto database = parse_database(channel.substr(0, end));
+  if (!database || end == channel.npos) return std::nullopt;
+  return KeyOfEvent{*database, is_in_channel ? channel.substr(end + 3) : text};
+}
 
 }
 
@@ -272,13 +289,14 @@ node::ClientId Subscriptions::end_of_group() const {
 
 void Subscriptions::deliver(const Message& message, node::ClientId last,
                             const Outlet& outlet) const {
+  const auto key = key_of_event(message.channel, message.text);
   for (const auto& audience : message.to) {
     const auto& clients = audience->clients;
     std::array<core::Bytes, 2> encoded;  // In RESP2 and RESP3.
     // `push` may remove a client.
     for (auto at = clients.upper_bound(served_); at != clients.end() && at->first <= last;) {
       const auto [client, since] = *at;
-      if (since < message.number) {
+      if (since < message.number && (!key || outlet.may_read(client, key->database, key->name))) {
         const auto protocol = outlet.protocol_of(client);
         auto& bytes = encoded[protocol == Protocol::resp3 ? 1 : 0];
         if (bytes.empty()) bytes = message.encode(*audience, protocol);

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "core/bytes.h"
+#include "core/key.h"
 #include "node/api/event.h"
 #include "node/api/local_api.h"
 #include "resp/limits.h"
@@ -96,6 +97,10 @@ class Subscriptions {
     std::function<Protocol(node::ClientId)> protocol_of;
     std::function<void(node::ClientId, core::BytesView message)> push;
     std::function<void(node::ClientId)> lose;
+    // A client gets no keyspace event of a key that it may not read.
+    std::function<bool(node::ClientId, core::Space, core::BytesView key)> may_read = [](auto...) {
+      return true;
+    };
   };
   void deliver(const Outlet& outlet);
 

@@ -111,7 +111,7 @@ node::ClientId Tracking::skipping_writer(core::Hlc stamp) {
   return own_writes_.front().client;
 }
 
-void Tracking::on_changed(const node::KeysChanged& changed) {
+void Tracking::on_changed(const node::KeysChanged& changed, MayRead may_read) {
   if (changed.has_more) {
     for (const auto& [client, options] : clients_) invalidate_all(client);
   }
@@ -123,7 +123,8 @@ void Tracking::on_changed(const node::KeysChanged& changed) {
     for (const auto& [prefix, readers] : by_prefix_) {
       if (!name->starts_with(prefix)) continue;
       for (const auto reader : readers) {
-        if (reader != skipped) invalidate(reader, *name);
+        if (reader != skipped && may_read(reader, core::space_of(key), *name))
+          invalidate(reader, *name);
       }
     }
   }

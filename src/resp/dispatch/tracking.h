@@ -17,6 +17,7 @@
 
 #include "core/bytes.h"
 #include "core/function_ref.h"
+#include "core/key.h"
 #include "node/api/effect.h"
 #include "resp/protocol/reply.h"
 
@@ -58,7 +59,9 @@ class Tracking {
 
   void on_read(node::ClientId client, core::BytesView name);
   void on_answered(node::ClientId client, const node::Answer& answer);
-  void on_changed(const node::KeysChanged& changed);
+  // A broadcast leaves out the keys that its client may not read.
+  using MayRead = core::FunctionRef<bool(node::ClientId, core::Space, core::BytesView name)>;
+  void on_changed(const node::KeysChanged& changed, MayRead may_read);
   // An invalidation stays pending if `send` returns false.
   void deliver(core::FunctionRef<bool(node::ClientId, const Invalidation&)> send);
 

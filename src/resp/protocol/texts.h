@@ -28,8 +28,8 @@ inline constexpr std::string_view numkeys_too_large =
     "ERR Number of keys can't be greater than number of args";
 inline constexpr std::string_view offset = "ERR offset is out of range";
 inline constexpr std::string_view not_operator =
-    "NOPERM this command changes the node or the cluster: use the unix socket, as starling does, "
-    "or set [resp] password_file and authenticate";
+    "NOPERM this command is for operators: use the unix socket, as starling does, "
+    "or set [resp] password_file or acl_file and authenticate with a password";
 inline constexpr std::string_view noauth = "NOAUTH Authentication required.";
 inline constexpr std::string_view wrongpass =
     "WRONGPASS invalid username-password pair or user is disabled.";

@@ -42,7 +42,7 @@ std::string line_of(const Service& service, const Session& session) {
   add("watch", std::to_string(session.watched ? session.watched->stamps.size() : 0));
   add("tot-mem", std::to_string(session.held_bytes));
   add("cmd", session.last_command != nullptr ? session.last_command->name : "NULL");
-  add("user", "default");
+  add("user", session.user_name());
   add("resp", session.protocol == Protocol::resp3 ? "3" : "2");
   add("lib-name", session.library_name);
   add("lib-ver", session.library_version);

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
@@ -15,22 +16,30 @@
 namespace starling::resp::commands {
 namespace {
 
-// The user that AUTH with only a password means, under the name that Redis gives it.
-constexpr std::string_view only_user = "default";
-
-// Takes the same time wherever the first difference is, so that timing reveals nothing.
-bool equals_in_constant_time(core::BytesView given, core::BytesView secret) {
-  unsigned difference = given.size() == secret.size() ? 0 : 1;
-  for (std::size_t i = 0; i < given.size(); ++i) {
-    const char against = secret.empty() ? '\0' : secret[i % secret.size()];
-    difference |= static_cast<unsigned char>(given[i] ^ against);
+// False: an error has been written, and the session has not changed.
+bool log_in(Caller caller, core::BytesView name, core::BytesView password, Reply& reply) {
+  auto& [service, session, ticket] = caller;
+  auto user = service.settings.users.authenticate(name, password);
+  if (!user) {
+    // An unknown name may be a password.
+    const std::string shown{service.settings.users.find(name) ? name : "(unknown)"};
+    service.denials.note(
+        {{Denial::Reason::password, "AUTH"}, shown, "toplevel", session.peer_address},
+        service.world.now().wall);
+    reply.error(texts::wrongpass);
+    return false;
   }
-  return difference == 0;
-}
-
-bool is_right(const Service& service, core::BytesView user, core::BytesView password) {
-  const auto& secret = service.settings.password;
-  return user == only_user && (!secret || equals_in_constant_time(password, *secret));
+  // Otherwise the subscriptions of the first user would outlast its removal.
+  if (name != session.user_name() && service.is_listening(session)) {
+    reply.error(
+        "ERR a connection cannot change its user while it subscribes, tracks or monitors; send "
+        "RESET first");
+    return false;
+  }
+  const bool is_operator = session.via == Via::unix_socket && name == default_user;
+  session.user = is_operator ? nullptr : std::move(user);
+  session.is_authenticated = true;
+  return true;
 }
 
 void reply_hello(const Caller& caller, Reply& reply) {
@@ -130,14 +139,11 @@ void hello(Caller caller, const Request& request, Reply& reply) {
     }
     protocol = *version == 3 ? Protocol::resp3 : Protocol::resp2;
   }
-  bool is_authenticated = caller.session.is_authenticated;
+  std::size_t user_at = 0;
   std::optional<core::Bytes> name;
   for (; at < words.size(); ++at) {
     if (core::equals_ignoring_case(words[at], "auth") && at + 2 < words.size()) {
-      if (!is_right(caller.service, words[at + 1], words[at + 2])) {
-        return reply.error(texts::wrongpass);
-      }
-      is_authenticated = true;
+      user_at = at + 1;
       at += 2;
     } else if (core::equals_ignoring_case(words[at], "setname") && at + 1 < words.size()) {
       name = words[++at];
@@ -146,14 +152,14 @@ void hello(Caller caller, const Request& request, Reply& reply) {
       return reply.error("ERR Syntax error in HELLO option '" + words[at] + "'");
     }
   }
-  if (!is_authenticated) {
+  if (user_at != 0 && !log_in(caller, words[user_at], words[user_at + 1], reply)) return;
+  if (!caller.session.is_authenticated) {
     return reply.error(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
         "<proto> AUTH <user> <pass> option can be used to authenticate the client and select the "
         "RESP protocol version at the same time");
   }
 
-  caller.session.is_authenticated = true;
   caller.session.protocol = protocol;
   if (name) caller.session.name = *name;
   Reply answer{protocol};
@@ -164,15 +170,13 @@ void hello(Caller caller, const Request& request, Reply& reply) {
 void auth(Caller caller, const Request& request, Reply& reply) {
   const auto& words = request.arguments;
   if (words.size() > 3) return reply.error(texts::syntax);
-  if (words.size() == 2 && !caller.service.settings.password) {
+  if (words.size() == 2 && caller.service.settings.users.anonymous()) {
     return reply.error(
         "ERR AUTH <password> called without any password configured for the default user. Are you "
         "sure your configuration is correct?");
   }
-  const core::BytesView user = words.size() == 3 ? core::BytesView{words[1]} : only_user;
-  if (!is_right(caller.service, user, words.back())) return reply.error(texts::wrongpass);
-  caller.session.is_authenticated = true;
-  reply.ok();
+  const core::BytesView user = words.size() == 3 ? core::BytesView{words[1]} : default_user;
+  if (log_in(caller, user, words.back(), reply)) reply.ok();
 }
 
 void select(Caller caller, const Request& request, Reply& reply) {
@@ -201,8 +205,7 @@ void reset(Caller caller, const Request&, Reply& reply) {
   session.name.clear();
   session.ack = caller.service.settings.ack;
   session.streams = false;
-  session.is_authenticated =
-      session.via == Via::unix_socket || !caller.service.settings.password.has_value();
+  session.log_out(caller.service.settings.users);
   session.unproven_since = caller.service.world.now().instant;
   reply.simple("RESET");
 }
@@ -214,8 +217,8 @@ Rows connection_rows() {
       {"echo", 2, flags_anytime, no_keys, "connection", "1.0.0", "Returns its argument.", echo},
       {"hello", -1, flags_greets, no_keys, "connection", "6.0.0",
        "Chooses RESP2 or RESP3. Options: AUTH, SETNAME.", hello},
-      {"auth", -2, flags_greets, no_keys, "connection", "1.0.0", "Authenticates with a password.",
-       auth},
+      {"auth", -2, flags_greets, no_keys, "connection", "1.0.0",
+       "Authenticates with a password, or with a user and its password.", auth},
       {"select", 2, flags_anytime, no_keys, "connection", "1.0.0",
        "Chooses one of the databases 0 to 15 for this connection.", select},
       {"quit", -1, flags_greets | flag_at_once | flag_listens, no_keys, "connection", "1.0.0",

@@ -6,6 +6,7 @@
 
 #include "resp/dispatch/command_table.h"
 #include "resp/dispatch/commands.h"
+#include "resp/dispatch/rights.h"
 #include "resp/limits.h"
 #include "resp/protocol/glob.h"
 #include "resp/protocol/texts.h"
@@ -41,14 +42,9 @@ void write_flags(const Command& command, Reply& reply) {
 }
 
 void write_categories(const Command& command, Reply& reply) {
-  std::vector<std::string> categories;
-  if (command.has(flag_write)) categories.push_back("@write");
-  if (command.has(flag_readonly)) categories.push_back("@read");
-  if (command.has(flag_admin)) categories.push_back("@admin");
-  categories.push_back("@" + std::string{command.group});
-  categories.push_back(command.has(flag_fast) ? "@fast" : "@slow");
+  const auto categories = categories_of(command);
   reply.set(categories.size());
-  for (const auto& category : categories) reply.simple(category);
+  for (const auto& category : categories) reply.simple("@" + std::string{category});
 }
 
 // The fields of Redis 7: name, arity, flags, first key, last key, step, categories, tips, key
@@ -124,7 +120,7 @@ void command_list(Caller, const Request& request, Reply& reply) {
   }
   std::erase_if(rows, [&](const Command* row) {
     if (is_module) return true;
-    if (is_category) return row->group != words[4];
+    if (is_category) return !is_in_category(*row, words[4]);
     return !matches_glob(words[4], row->name);
   });
   write_names(rows, reply);

@@ -126,7 +126,8 @@ void pubsub_channels(Caller caller, const Request& request, Reply& reply) {
     auto left = steps + 2 * name.size();
     const auto is_match = matches_glob_within(pattern, name, left);
     if (!is_match) return reply.error("ERR the pattern takes too long to compare");
-    if (*is_match) names.push_back(name);
+    const auto& user = caller.session.user;
+    if (*is_match && (!user || user->channels.matches(name))) names.push_back(name);
   }
   reply.array(names.size());
   for (const auto name : names) reply.bulk(name);

@@ -14,6 +14,7 @@
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/monitor_feed.h"
 #include "resp/dispatch/operations.h"
+#include "resp/dispatch/rights.h"
 #include "resp/dispatch/run.h"
 #include "resp/lua/script_engine.h"
 #include "resp/protocol/numbers.h"
@@ -47,10 +48,9 @@ class CommandsOfScript final : public ScriptCommands {
 
   std::optional<std::string> run(Arguments arguments, Reply& reply, std::uint64_t& steps) override {
     steps += steps_of_command;
-    const auto* command = find_command(arguments[0]);
-    if (command != nullptr && command->has(flag_container) && arguments.size() > 1) {
-      command = find_command(std::string{command->name} + "|" + arguments[1]);
-    }
+    const auto [command, has_arity, denial] =
+        look_up(arguments, call_.service.settings, call_.request.user.get(), session_.database);
+    if (denial) return deny(*denial);
     session_.protocol = reply.protocol();
     Request request{command,
                     std::move(arguments),
@@ -59,7 +59,7 @@ class CommandsOfScript final : public ScriptCommands {
                     session_.database,
                     seeds_.next() | 1,
                     call_.request.tracked_for};
-    if (const auto complaint = complaint_about_call(request); !complaint.empty()) {
+    if (const auto complaint = complaint_about_call(request, has_arity); !complaint.empty()) {
       if (command == nullptr && !call_.records.lacks_records())
         call_.service.note_unsupported(request.arguments);
       reply.error(complaint);
@@ -97,7 +97,16 @@ class CommandsOfScript final : public ScriptCommands {
   }
 
  private:
+  // A run that lacks records may have gone astray, and will be repeated.
+  std::string deny(const Denial& denial) {
+    if (call_.records.lacks_records()) return {};
+    const auto& user = *call_.request.user;
+    call_.service.denials.note({denial, user.name, "lua"}, call_.service.world.now().wall);
+    return "NOPERM " + denial.text(user);
+  }
+
   std::optional<std::string> list_keys(Request& request, Reply& reply, std::uint64_t& steps) {
+    request.user = call_.request.user;
     DataCall call{call_.records, request, reply, call_.service};
     scan_in_script(call);
     steps += reply.size();
@@ -126,12 +135,12 @@ class CommandsOfScript final : public ScriptCommands {
     return std::nullopt;
   }
 
-  std::string complaint_about_call(const Request& request) const {
+  std::string complaint_about_call(const Request& request, bool has_arity) const {
     const auto* const command = request.command;
     if (command == nullptr) {
       return refusal_or(request, "ERR Unknown Redis command called from script");
     }
-    if (!command->takes(request.arguments.size())) {
+    if (!has_arity) {
       return "ERR Wrong number of args calling Redis command from script";
     }
     if (command->name == "wait" || lists_keys(*command)) return {};

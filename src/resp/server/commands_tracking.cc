@@ -88,8 +88,12 @@ std::string complaint_about_prefixes(const TrackingOptions& options, const Argum
 // Returns the error; empty if there is none.
 std::string begin_tracking(Service& service, node::ClientId client, TrackingOptions options,
                            const Arguments& words) {
-  if (options.redirect.value != 0 && !service.sessions.contains(options.redirect))
-    return std::string{texts::no_client_to_redirect};
+  if (options.redirect.value != 0) {
+    const auto target = service.sessions.find(options.redirect);
+    if (target == service.sessions.end()) return std::string{texts::no_client_to_redirect};
+    if (target->second->user_name() != service.sessions.at(client)->user_name())
+      return "NOPERM invalidations can be redirected only to a connection of the same user";
+  }
   const bool wants_all = options.mode == TrackingMode::broadcast && options.prefixes.empty();
   if (const auto* const former = service.tracking.options_of(client)) {
     if (auto text = complaint_about_switch(former->mode, options.mode); !text.empty()) return text;

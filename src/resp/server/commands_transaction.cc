@@ -80,7 +80,7 @@ std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& step
 
 void multi(Caller caller, const Request&, Reply& reply) {
   if (caller.session.transaction) return reply.error("ERR MULTI calls can not be nested");
-  caller.session.transaction.emplace();
+  caller.session.transaction.emplace().database = caller.session.database;
   reply.ok();
 }
 

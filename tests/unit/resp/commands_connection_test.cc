@@ -16,7 +16,7 @@ constexpr const char* noauth = "-NOAUTH Authentication required.\r\n";
 
 RespSettings with_password() {
   RespSettings settings;
-  settings.password = "secret";
+  settings.users = Users{"secret"};
   return settings;
 }
 

@@ -53,7 +53,8 @@ TEST_CASE("commands that change the node need the unix socket, a password, or tr
     CHECK(server.ask("STARLING " + command).starts_with("-NOPERM "));
   }
   CHECK(server.ask("STARLING STATUS").starts_with("$"));
-  server.service.settings.password = "secret";
+  server.service.settings.users = Users{"secret"};
+  CHECK(server.ask("AUTH secret") == "+OK\r\n");
   CHECK(server.ask("STARLING FORGET a") == "$8\r\nFORGET a\r\n");
 }
 

@@ -17,7 +17,7 @@ using testing::FakeServer;
 
 RespSettings with_password() {
   RespSettings settings;
-  settings.password = "secret";
+  settings.users = Users{"secret"};
   return settings;
 }
 

@@ -162,9 +162,12 @@ Outcome<Client> Client::connect(const Access& access) {
   if (!access.password_file.empty()) {
     const auto password = read_password(access.password_file);
     if (!password) return std::unexpected(password.error());
-    if (auto answer = client.ask({"AUTH", *password}); !answer) {
+    const auto answer = access.user.empty() ? client.ask({"AUTH", *password})
+                                            : client.ask({"AUTH", access.user, *password});
+    if (!answer) return std::unexpected(answer.error());
+  } else if (!access.user.empty()) {
+    if (auto answer = client.ask({"AUTH", access.user, ""}); !answer)
       return std::unexpected(answer.error());
-    }
   }
   if (access.database.value_or(0) != 0) {
     if (auto answer = client.ask({"SELECT", std::to_string(*access.database)}); !answer) {
@@ -270,7 +273,9 @@ Trouble trouble_of_error(const std::string& text) {
             "--password-file FILE, or connect to its unix socket: --addr PATH"};
   }
   if (starts("WRONGPASS"))
-    return {"the node refused the password", "check the file given by --password-file"};
+    return {"the node refused the password", "check the file given by --password-file, and --user"};
+  if (starts("NOPERM User "))
+    return {"the node answered: " + text, "another --user, or the unix socket: --addr PATH"};
   if (starts("LOADING ")) return {"not ready: " + text.substr(8), "starling status"};
   if (starts("ERR unknown command 'STARLING'") || starts("ERR unknown command 'starling'")) {
     return {"the server at this address is not starlingd", "check --addr"};

@@ -307,6 +307,7 @@ std::string Past::program(std::optional<unsigned> database) const {
   return "starling" +
          option_text("--addr", access_.address.to_text(), "STARLING_ADDR", standard_address) +
          option_text("--password-file", access_.password_file, "STARLING_PASSWORD_FILE") +
+         option_text("--user", access_.user, "STARLING_USER") +
          option_text("--cacert", access_.certificate_file, "STARLING_CACERT") +
          (database ? " --db " + std::to_string(*database) : "");
 }

@@ -94,6 +94,7 @@ void hand_on(const Access& access) {
   set("STARLING_ADDR", socket.empty() ? access.address.to_text() : whole(socket));
   set("STARLING_DB", access.database ? std::to_string(*access.database) : "");
   set("STARLING_PASSWORD_FILE", whole(access.password_file));
+  set("STARLING_USER", access.user);
   set("STARLING_CACERT", whole(access.certificate_file));
 }
 

@@ -1,0 +1,77 @@
+#pragma once
+// Finds the row of a command, and decides whether a user may run it. Connections, scripts and
+// ACL DRYRUN all call look_up().
+//
+// The needs of a command follow from its row. So a new command is safe before anyone has thought of
+// users: one that writes needs both rights on each key, and one of STARLING is for administrators.
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "core/bytes.h"
+#include "core/time.h"
+#include "resp/dispatch/users.h"
+
+namespace starling::resp {
+
+struct Command;
+struct RespSettings;
+
+// The categories of Redis, and "starling". Names are in lower case, and have no @.
+std::span<const std::string_view> all_categories();
+bool is_category(std::string_view name);
+std::span<const std::string_view> categories_of(const Command& command);
+bool is_in_category(const Command& command, std::string_view name);
+
+struct Denial {
+  enum class Reason : std::uint8_t { command, key, all_keys, channel, database, password };
+
+  Reason reason;
+  std::string object;  // The name of the command, key, channel or database, perhaps shortened.
+
+  // The error, without its code NOPERM.
+  std::string text(const User& user) const;
+  friend bool operator==(const Denial&, const Denial&) = default;
+};
+
+struct Lookup {
+  const Command* command = nullptr;  // Null: there is no such command or subcommand.
+  bool has_arity = false;
+  std::optional<Denial> denial{};  // Looked for only if the arity is right.
+};
+
+// `words`: the command and its arguments. `user`: null for the operator. `guess`: a row that saves
+// the search if it is the right one.
+Lookup look_up(std::span<const core::Bytes> words, const RespSettings& settings, const User* user,
+               core::Space database, const Command* guess = nullptr);
+
+// The latest denials, for ACL LOG. Repetitions share an entry.
+class DenialLog {
+ public:
+  struct Entry {
+    Denial denial;
+    std::string user;
+    std::string_view context;  // "toplevel", "multi" or "lua".
+    std::string address{};     // Of the latest client; empty for a script.
+    // note() sets the rest.
+    std::uint64_t id = 0;
+    std::uint64_t count = 0;
+    core::WallTime first_at{};
+    core::WallTime last_at{};
+  };
+
+  void note(Entry entry, core::WallTime now);
+  void clear() { entries_.clear(); }
+  // The newest first.
+  const std::deque<Entry>& entries() const { return entries_; }
+
+ private:
+  std::deque<Entry> entries_;
+  std::uint64_t next_id_ = 0;
+};
+
+}
