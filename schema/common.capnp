@@ -10,7 +10,7 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema");
 
-const protocolVersion :UInt16 = 12;
+const protocolVersion :UInt16 = 13;
 const oldestProtocolVersion :UInt16 = 12;
 # A node speaks these two versions and all between. The oldest is that of the previous release, so
 # that hosts can be upgraded one at a time. Two nodes use the newest version that both speak (see

@@ -142,6 +142,7 @@ struct Assembly::Inside {
                        core::Severity severity = core::Severity::alarm);
   void give_up(const core::Error& error);
   void keep_to_memory();
+  void refuse_older_releases();
   void back_up(const node::OnReply& answer, const std::string& folder);
   void answer_from_worker(const node::OnReply& answer,
                           std::move_only_function<node::AdminResult()> job);
@@ -436,6 +437,12 @@ void Assembly::Inside::look_at_addresses() {
   driver->deliver(node::AddressChanged{told.text});
 }
 
+void Assembly::Inside::refuse_older_releases() {
+  if (spoken.oldest >= wire::version_of_lists) return;
+  spoken = spoken.from(wire::version_of_lists);
+  if (links) links->speak(spoken);
+}
+
 wire::Hello Assembly::Inside::hello() const {
   return {.node = identity.id,
           .name = settings.name,
@@ -609,6 +616,7 @@ void Assembly::Inside::make_node() {
   if (is_backup_reader || restored_from) options.first_start_timeout = {};
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, *store,
                                       prng.fork("node"));
+  if (node->release_gate().is_open()) refuse_older_releases();
   identity.persisted = {};  // The node has copied it; free the memory.
   secure_peers->follow(*node, [this](const core::Notice& what) { notice(what); });
   driver = std::make_unique<Driver>(loop, *workers, *store, *node, outlets());
@@ -704,6 +712,7 @@ resp::RespSettings Assembly::Inside::resp_settings() const {
   options.answers_cluster = settings.resp.answer_cluster;
   options.trusts_clients = settings.resp.insecure_clients;
   options.version = version;
+  options.node_name = settings.name;
   return options;
 }
 
@@ -780,6 +789,7 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this](const node::OnReply& answer, policy::VoteOrder order) {
             rules->vote(std::move(order), answer);
           },
+          [this] { return node->release_gate().try_open(); },
           [this] { return node->is_current() && !secure_peers->credentials().restored_from; },
           [this] { return reload_users(); }});
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
@@ -844,6 +854,7 @@ Outlets Assembly::Inside::outlets() {
   outlets.turn_ended = [this] {
     store->allow_cached_reads(limits::cached_reads_per_turn);
     keep_to_memory();
+    if (node->release_gate().is_open()) refuse_older_releases();
   };
   outlets.give_up = [this](const core::Error& error) { give_up(error); };
   outlets.may_answer_early = [this] { return !clients || !clients->has_caching_clients(); };

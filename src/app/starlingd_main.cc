@@ -36,10 +36,12 @@ const char* malloc_conf = "narenas:2,dirty_decay_ms:1000,muzzy_decay_ms:0";
 namespace {
 
 #ifdef STARLING_IS_NEXT  // For tests of upgrades.
-constexpr starling::wire::Versions spoken{.oldest = starling::wire::Versions{}.newest(),
+constexpr starling::wire::Versions spoken{.oldest = starling::wire::versions_of_schema.newest(),
                                           .newer = 1};
-#else
+#elifdef STARLING_IS_FORMER
 constexpr starling::wire::Versions spoken;
+#else
+constexpr auto spoken = starling::wire::versions_of_schema;
 #endif
 
 constexpr int exit_failed = 1;

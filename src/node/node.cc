@@ -50,6 +50,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       rumours_{shared_, neighbours_, forwarding_, heartbeats_, second_holders_},
       proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
       joining_{shared_, tracker_, members_, neighbours_, persisted, prng.fork("joining")},
+      release_gate_{shared_, members_, joining_, persisted},
       sessions_{shared_,     neighbours_, heartbeats_,          rumours_,
                 forwarding_, proofs_,     prng.fork("sessions")},
       exchange_{shared_,
@@ -108,6 +109,7 @@ Effects Node::end_turn(core::Now now) {
   exchange_.send_horizon();
   // After the tracker, which may want a history id: joining adds it to the roster.
   joining_.end_turn();
+  release_gate_.end_turn();
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
     out_.at_once(std::move(changed));
   }
@@ -233,6 +235,7 @@ void Node::on(LinkUp&& event) {
   shared_.links.on_up(event);
   paths_.on_link_up(event.peer);
   joining_.on_link_up(event);
+  release_gate_.on_link_up(event);
 }
 
 void Node::on(PeerRefused&& event) {
