@@ -220,6 +220,8 @@ enum Type {
   hash @2;
   set @3;
   zset @4;
+  list @5;
+  stream @6;
 }
 
 enum Kind {

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "diff/key_reader.h"
@@ -63,7 +64,8 @@ class KeyJudge {
   std::array<bool, 2> deletes_{};               // and one of these ends something.
   std::array<core::Stamp, 2> late_floors_{};    // Of replacements during the comparison.
   core::Bytes element_;                         // The key of the open element; empty: none.
-  std::array<ElementDifferences, 5> elements_;  // By type.
+  std::array<ElementDifferences, std::to_underlying(types::Type::stream) + 1>
+      elements_;  // By type.
 };
 
 }

@@ -9,6 +9,7 @@
 #include "diff/excerpts.h"
 #include "diff/limits.h"
 #include "merkle/hash.h"
+#include "types/stream.h"
 
 namespace starling::diff {
 namespace {
@@ -120,8 +121,11 @@ Content KeyReader::end_element(core::BytesView element, core::Kind kind) {
   read.state.expiry_ms = reading.expiry_ms;
   auto& [count, newest, values_hash, ttls_hash] = types_[std::to_underlying(read.state.type)];
   const auto name_hash = core::mix(merkle::value_hash(element));
-  ++count;
   newest = std::max(newest, reading.newest);
+  // The marker of a stream only makes the key exist.
+  if (kind == core::Kind::entry && core::split_element(element).escaped == types::stream_marker)
+    return {};
+  ++count;
   values_hash += core::mix(name_hash + read.values_hash);
   ttls_hash += core::mix(name_hash + reading.expiry_ms);
   return read;

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
 
 #include "core/conflict_rules.h"
 #include "diff/messages.h"
@@ -71,7 +72,7 @@ class KeyReader {
   // The last end among the generations that are read: of all, and of those that are no string's.
   std::optional<std::uint64_t> any_end_ms_;
   std::optional<std::uint64_t> collection_end_ms_;
-  std::array<OfType, 5> types_{};
+  std::array<OfType, std::to_underlying(types::Type::stream) + 1> types_{};
   std::optional<types::Decimal> gain_;
   types::Reading reading_;  // The open element.
   core::Bytes own_value_;   // Of its own record.

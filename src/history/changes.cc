@@ -84,7 +84,8 @@ void list_item(const Item& string, Item item, const Selection& selection, const 
                   event.kind,
                   stamp,
                   item.type(),
-                  item.name().substr(0, limits::preview_bytes),
+                  item.type() == types::Type::list ? item.name()
+                                                   : item.name().substr(0, limits::preview_bytes),
                   value_at({begin.value - 1}),
                   value_at(head.made().hlc)};
     if (event.kind == Change::Kind::deleted_with_key && !change.before) {

@@ -2,6 +2,7 @@
 // The versions of a string or element, and what they read as at some moment.
 
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "history/query.h"
@@ -109,7 +110,7 @@ inline constexpr core::Stamp rank_of_string{{1}, {}};
 
 // Finds the type of a key from its live items: that which was written last.
 struct TypeCount {
-  std::array<core::Stamp, 5> newest{};  // By type.
+  std::array<core::Stamp, std::to_underlying(types::Type::stream) + 1> newest{};  // By type.
 
   void add(types::Type type, const core::Stamp& written);
   types::Type type() const;

@@ -220,9 +220,12 @@ core::Result<Page> read_page(const ports::Snapshot& store, const Query& query,
                              const ports::Dropped& dropped) {
   const auto now = core::cut_of(node.now);
   Page page;
-  const UndoTerms terms{node, query.widened(),
+  const UndoTerms terms{node,
+                        query.widened(),
                         obstacle_to(query, node, node.ledger.reach(dropped, now)).has_value(),
-                        query.keeps_created, query.is_partial};
+                        query.keeps_created,
+                        query.is_partial,
+                        query.restores_popped};
   Scanner scanner{store, query, node};
   PageReader reader{scanner, query, terms, page};
   cursor.progress.base_bytes == 0 ? reader.read_keys(cursor.position) : reader.read_part(cursor);

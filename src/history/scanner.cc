@@ -207,7 +207,8 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
     // The rest has room for the generation and the name of an element.
     constexpr auto shown_bytes = limits::preview_bytes + ports::shared_value_bytes_min;
     if (query_.kind == Query::Kind::changes && row.record.value.size() > shown_bytes &&
-        item.type() <= types::Type::hash && &place == &item.value) {
+        item.type() != types::Type::set && item.type() != types::Type::zset &&
+        &place == &item.value) {
       row.record.value = row.record.value.substr(0, shown_bytes);
     }
     push(std::move(row.record), is_present            ? From::present

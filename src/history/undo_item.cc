@@ -517,6 +517,14 @@ class ItemPlanner {
   ItemPlan plan_;
 };
 
+// Workers end a job with LREM or LTRIM as well as with a pop. So every tombstone of an item counts.
+bool is_popped(const Item& item) {
+  if (item.type() != types::Type::list) return false;
+  const auto* const last =
+      item.value.last([](const Version& one) { return one.source != Version::Source::floor; });
+  return last != nullptr && last->head.tombstone;
+}
+
 }
 
 // The copy of a value's TTL has the stamp of the command, and is amended by whoever has made it.
@@ -554,6 +562,7 @@ void Lifetime::replay(std::vector<TtlCommand> commands, const Circumstances& nod
 ItemPlan plan_item(const Item& string, const Item& item, const std::optional<Lifetime>& collection,
                    const UndoTerms& terms) {
   auto exact = ItemPlanner{string, item, collection, terms}.plan();
+  if (!terms.restores_popped && is_popped(item)) return {.stays_popped = exact.wanted.has_value()};
   if (!exact.is_unknown || !terms.is_partial) return exact;
   const auto is_wrong_delete = [&](const Version& one) {
     return one.head.tombstone && terms.selects(one) &&

@@ -16,6 +16,7 @@ struct UndoTerms {
   bool is_incomplete;  // An obstacle concerns all keys: see Query::is_partial.
   bool keeps_created;
   bool is_partial;
+  bool restores_popped = false;
 
   core::Hlc since() const { return core::end_of(selection.since); }
   bool selects(const Version& version) const {
@@ -57,7 +58,8 @@ struct ItemPlan {
   std::uint64_t valid_until_ms = 0;
   bool has_increments = false;  // Selected ones, which `wanted` leaves out.
   bool is_unknown = false;
-  bool must_stay = false;  // Others have changed it in a way that cannot be told apart.
+  bool stays_popped = false;  // See Query::restores_popped.
+  bool must_stay = false;     // Others have changed it in a way that cannot be told apart.
 };
 
 // `string`: that item of the same key. `collection`: the lifetime of the key's elements without the

@@ -146,6 +146,7 @@ class KeyPlanner {
   void add(const Item& item, const std::optional<Lifetime>& lifetime) {
     const auto& node = terms_.node;
     auto found = plan_item(part_.string, item, lifetime, terms_);
+    if (found.stays_popped) return note(Outcome::popped);
     const auto now = read_item(part_.string, item, Moment::present(node), node);
     const auto& present = now.value;
     const auto& wanted = found.wanted;

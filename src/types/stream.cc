@@ -16,6 +16,22 @@ constexpr char group_tag = 'g';
 constexpr std::size_t long_field = 255;  // In the place of a length: four bytes follow.
 constexpr std::size_t owner_name_bytes_max = 255;
 
+// Returns whether the payload has ended right after a field.
+bool read_fields(core::BytesView payload, std::vector<core::BytesView>& fields) {
+  bool is_whole = true;
+  const auto take = [&](std::size_t bytes) {
+    is_whole &= bytes <= payload.size();
+    const auto taken = payload.substr(0, bytes);
+    payload.remove_prefix(taken.size());
+    return taken;
+  };
+  for (take(8); !payload.empty() && fields.size() < 2 * entry_fields_max;) {
+    const auto bytes = core::from_little_endian(take(1));
+    fields.push_back(take(bytes == long_field ? core::from_little_endian(take(4)) : bytes));
+  }
+  return is_whole && payload.empty();
+}
+
 }
 
 std::string StreamId::text() const { return std::to_string(ms) + '-' + std::to_string(sequence); }
@@ -60,19 +76,9 @@ core::Bytes entry_payload(core::Hlc predecessor, std::span<const core::Bytes> fi
 core::Hlc predecessor_of(core::BytesView payload) { return {core::from_little_endian(payload)}; }
 
 std::vector<core::BytesView> fields_of(core::BytesView payload) {
-  bool is_whole = true;
-  const auto take = [&](std::size_t bytes) {
-    is_whole &= bytes <= payload.size();
-    const auto taken = payload.substr(0, bytes);
-    payload.remove_prefix(taken.size());
-    return taken;
-  };
   std::vector<core::BytesView> fields;
-  for (take(8); !payload.empty() && fields.size() < 2 * entry_fields_max;) {
-    const auto bytes = core::from_little_endian(take(1));
-    fields.push_back(take(bytes == long_field ? core::from_little_endian(take(4)) : bytes));
-  }
-  if (!is_whole || !payload.empty() || fields.size() % 2 != 0) fields.clear();
+  read_fields(payload, fields);
+  if (fields.size() % 2 != 0) fields.emplace_back();
   return fields;
 }
 
@@ -87,8 +93,9 @@ GroupOwner owner_of(core::BytesView payload) {
 
 bool is_stream_element(core::BytesView name, core::BytesView payload, const core::Stamp& stamp) {
   if (const auto entry = entry_of_name(name)) {
+    std::vector<core::BytesView> fields;
     return entry->origin && entry->hlc <= stamp.hlc && predecessor_of(payload) < entry->hlc &&
-           !fields_of(payload).empty();
+           read_fields(payload, fields) && !fields.empty() && fields.size() % 2 == 0;
   }
   if (!group_of_name(name)) return name == stream_marker && payload.empty();
   const auto owner = owner_of(payload);

@@ -60,7 +60,7 @@ inline constexpr std::size_t entry_fields_max = 64 * 1024;
 // `fields`: names and values in turn. `predecessor` zero: there is none.
 core::Bytes entry_payload(core::Hlc predecessor, std::span<const core::Bytes> fields);
 core::Hlc predecessor_of(core::BytesView payload);
-// Empty if the payload is malformed or cut short.
+// Of a payload that is cut short, as many as it has; the last pair may then be incomplete.
 std::vector<core::BytesView> fields_of(core::BytesView payload);
 
 struct GroupOwner {

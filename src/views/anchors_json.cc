@@ -3,6 +3,7 @@
 #include <ranges>
 
 #include "core/hex.h"
+#include "views/element_texts.h"
 #include "views/json_parts.h"
 
 namespace starling::views {
@@ -110,7 +111,11 @@ std::string evidence_line(const EvidenceSummary& summary) {
             {"added", summary.added},
             {"compared", summary.is_compared}};
   for (const auto& [item, kind, after, up_to] : summary.changes) {
-    auto& change = json["changes"].emplace_back(item_name_json(kind, item));
+    auto shown = item;
+    for (const auto type : {types::Type::list, types::Type::stream}) {
+      if (item.type == types::name_of(type)) shown.element = element_label(type, item.element, {});
+    }
+    auto& change = json["changes"].emplace_back(item_name_json(kind, shown));
     change["after_ms"] = after.second * 1000;
     if (up_to) change["up_to_ms"] = up_to->second * 1000;
   }

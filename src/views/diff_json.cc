@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "views/element_texts.h"
 #include "views/json.h"
 #include "views/json_parts.h"
 
@@ -52,9 +53,11 @@ std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, 
   json["a"] = state_object(entry.a, names);
   json["b"] = state_object(entry.b, names);
   if (entry.elements_differ > 0) json["elements_differ"] = entry.elements_differ;
-  for (const auto& [name, a, b] : entry.elements) {
+  for (auto [name, a, b] : entry.elements) {
+    const auto type = std::max(a.type, b.type);
+    for (auto* side : {&a, &b}) side->value = payload_text(type, name, side->value);
     auto element = roomy_object();
-    put_bytes(element, "element", name);
+    put_bytes(element, "element", element_label(type, name, names));
     element["a"] = state_object(a, names);
     element["b"] = state_object(b, names);
     json["elements"].push_back(std::move(element));

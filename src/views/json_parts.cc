@@ -9,6 +9,7 @@
 #include "core/key.h"
 #include "core/little_endian.h"
 #include "types/element.h"
+#include "views/element_texts.h"
 
 namespace starling::views {
 namespace {
@@ -61,9 +62,10 @@ void put_key(Json& json, core::BytesView encoded, const MemberNames& names, core
   const auto element = core::split_element(encoded);
   if (element.is_ttl) json["ttl_of"] = text_of(element.first_generation().hlc);
   if (element.kind == core::Kind::ttl) return;
-  json["key_type"] = types::name_of(types::type_of(element.kind));
+  const auto type = types::type_of(element.kind);
+  json["key_type"] = types::name_of(type);
   if (element.kind != core::Kind::number)
-    put_bytes(json, "element", types::name_of(element, value));
+    put_bytes(json, "element", element_label(type, types::name_of(element, value), names));
   if (element.is_share)
     json["share_of"] = name_in(
         names, {core::from_little_endian(encoded.substr(encoded.size() - core::share_bytes))});
@@ -80,7 +82,9 @@ core::Bytes readable_value(core::BytesView key, const core::Record& record) {
   };
   const bool is_scored = element.kind == core::Kind::scored;
   if (!element.is_share) {
-    return is_scored ? score_text(types::decode_score(payload)) : core::Bytes{payload};
+    return is_scored
+               ? score_text(types::decode_score(payload))
+               : payload_text(types::type_of(element.kind), types::name_of(element, {}), payload);
   }
   const auto share = *types::Share::decode(payload);
   return is_scored ? score_text(share.gain_of_score()) : share.gain().text();

@@ -60,7 +60,11 @@ std::string kind_text(const diff::Entry& entry, const std::string& a, const std:
   if (entry.elements_differ == 0) return "other value";
   const auto all = std::max({entry.a.elements, entry.b.elements, entry.elements_differ});
   return type + ", " + std::to_string(entry.elements_differ) + " of " + std::to_string(all) +
-         (entry.a.type == types::Type::hash ? " field" : " member") + (all == 1 ? "" : "s");
+         (entry.a.type == types::Type::hash     ? " field"
+          : entry.a.type == types::Type::list   ? " item"
+          : entry.a.type == types::Type::stream ? " element"
+                                                : " member") +
+         (all == 1 ? "" : "s");
 }
 
 Json difference_object(const Difference& difference, const std::string& a, const std::string& b,

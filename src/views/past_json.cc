@@ -7,6 +7,8 @@
 
 #include "core/hex.h"
 #include "history/limits.h"
+#include "types/stream.h"
+#include "views/element_texts.h"
 #include "views/json_parts.h"
 
 namespace starling::views {
@@ -15,9 +17,9 @@ namespace {
 // In the order of the enumerators.
 constexpr std::array change_names{"written", "deleted", "deleted_with_key", "incremented",
                                   "ttl_changed"};
-constexpr std::array undo_outcome_names{"unchanged", "spared", "popped",      "changed_since", "ttl_changed",
-                                        "counted",   "overwritten", "recreated",     "deleted",
-                                        "created",   "not_kept"};
+constexpr std::array undo_outcome_names{"unchanged",   "spared",  "popped",      "changed_since",
+                                        "ttl_changed", "counted", "overwritten", "recreated",
+                                        "deleted",     "created", "not_kept"};
 constexpr std::array obstacle_names{"bad_cursor",   "excluded", "future",
                                     "beyond_reach", "thinned",  "gap"};
 constexpr std::array hindrance_names{"none", "history_off", "behind", "frozen"};
@@ -40,14 +42,14 @@ void put_compact(Json& json, const std::string& name, core::BytesView bytes) {
 }
 
 // A score is a text, because JSON has no infinity.
-Json past_value(const history::Value& value, types::Type type) {
+Json past_value(const history::Value& value, types::Type type, core::BytesView name = {}) {
   auto json = Json::object();
   if (type == types::Type::zset) {
     std::array<char, 32> text{};
     json["value"] =
         std::string{text.data(), std::to_chars(text.begin(), text.end(), value.score).ptr};
   } else if (type != types::Type::set) {
-    put_compact(json, "value", value.text);
+    put_compact(json, "value", payload_text(type, name, value.text));
   }
   if (value.expiry_ms != 0) json["expiry"] = value.expiry_ms;
   return json;
@@ -60,7 +62,7 @@ Json past_entry(const char* type, core::BytesView key, types::Type key_type) {
   return json;
 }
 
-Json past_entry(const history::PastKey& key) {
+Json past_entry(const history::PastKey& key, const MemberNames& names) {
   auto json = past_entry("past", key.key, key.type);
   json["expiry"] = key.expiry_ms;
   json["not_kept"] = key.not_kept;
@@ -68,22 +70,28 @@ Json past_entry(const history::PastKey& key) {
   json["last"] = key.is_last;
   auto& values = json["values"] = Json::array();
   for (const auto& [name, value] : key.values) {
-    values.push_back(past_value(value, key.type));
-    if (key.type != types::Type::string) put_compact(values.back(), "element", name);
+    if (key.type == types::Type::stream && types::entry_of_name(name)) {
+      put_compact(values.emplace_back(), "value", fields_as_netstrings(value.text));
+    } else {
+      values.push_back(past_value(value, key.type, name));
+    }
+    if (key.type != types::Type::string)
+      put_compact(values.back(), "element", element_label(key.type, name, names));
   }
   return json;
 }
 
 Json past_entry(const history::Change& change, const MemberNames& names) {
   auto json = past_entry("change", change.key, change.type);
-  if (change.type > types::Type::string) put_bytes(json, "element", change.name);
+  if (change.type > types::Type::string)
+    put_bytes(json, "element", element_label(change.type, change.name, names));
   json["change"] = change_names[std::to_underlying(change.kind)];
   json["hlc"] = text_of(change.stamp.hlc);
   put_cut(json, "until_ms", core::cut_of(change.stamp.hlc));
   json["origin"] = name_in(names, change.stamp.origin);
   json["origin_id"] = core::to_text(change.stamp.origin);
-  if (change.before) json["before"] = past_value(*change.before, change.type);
-  if (change.after) json["after"] = past_value(*change.after, change.type);
+  if (change.before) json["before"] = past_value(*change.before, change.type, change.name);
+  if (change.after) json["after"] = past_value(*change.after, change.type, change.name);
   if (change.is_oldest_listed) json["has_earlier"] = true;
   return json;
 }
@@ -116,6 +124,9 @@ void put_undo_counts(Json& json, const std::vector<history::KeyPlan>& plans) {
     surplus = surplus + plan.surplus;
     for (const auto& one : plan.restores) {
       if (one.payload && !one.is_only_ttl && core::is_element(one.key)) ++elements;
+      if (!one.payload && core::is_element(one.key) &&
+          core::split_element(one.key).kind == core::Kind::item)
+        json["removes_items"] = true;
     }
   }
   for (std::size_t at = 0; at < keys.size(); ++at) json[undo_outcome_names[at]] = keys[at];
@@ -158,8 +169,9 @@ std::vector<std::string> past_json(const node::PastPage& past, const node::Statu
                                    bool lists_plans) {
   std::vector<std::string> lines;
   if (const auto& page = past.page) {
-    const auto names = page->changes.empty() ? MemberNames{} : names_of(status);
-    for (const auto& key : page->keys) lines.push_back(dump(past_entry(key)));
+    const auto names =
+        page->changes.empty() && page->keys.empty() ? MemberNames{} : names_of(status);
+    for (const auto& key : page->keys) lines.push_back(dump(past_entry(key, names)));
     for (const auto& change : page->changes) lines.push_back(dump(past_entry(change, names)));
     for (const auto& activity : page->activity) lines.push_back(dump(past_entry(activity)));
     for (const auto& plan : page->plans) {

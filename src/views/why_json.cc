@@ -193,7 +193,7 @@ Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& j
 std::string why_json(const node::WhyReport& report, const MemberNames& names, const Clocks& now) {
   const Judgement judgement{report};
   Json json{{"type", "why"}};
-  put_key(json, report.key);
+  put_key(json, report.key, names);
   const auto elements_equal = are_elements_equal(report);
   const bool is_partial = std::ranges::any_of(report.rows, [](const node::WhyRow& row) {
     return row.finding.elements >= core::limits::key_report_elements_max;

@@ -32,7 +32,7 @@ static_assert(are_equal(schema::Question::PING_REQUEST,
                         std::variant_size_v<membership::Question> - 1));
 static_assert(are_equal(schema::Verdict::STALLED, reconcile::Verdict::stalled));
 static_assert(are_equal(schema::Role::SPOKE, membership::Role::spoke));
-static_assert(are_equal(schema::diff::Type::ZSET, types::Type::zset));
+static_assert(are_equal(schema::diff::Type::STREAM, types::Type::stream));
 static_assert(are_equal(schema::diff::Kind::INVISIBLE, diff::Kind::invisible));
 static_assert(are_equal(schema::diff::Winner::MERGED, diff::Winner::merged));
 static_assert(are_equal(schema::diff::Reason::NO_MEMBER, diff::Declined::Reason::no_member));

@@ -16,6 +16,7 @@ import applications
 import counters
 import exemptions
 import health
+import queues
 import registers
 import scripts
 import sessions
@@ -25,6 +26,7 @@ from order import Order
 # workload -> the rules for one of its keys. They get its writes and reads in the order in which these were sent.
 RULES = {"string": registers.check_string, **dict.fromkeys(("hash", "set", "zset"), registers.check_collection),
          "counter": counters.check, "lease": registers.check_lease, "session": sessions.check, "script": registers.check_string,
+         "list": queues.check_list, "stream": queues.check_stream,
          "limiter": applications.check_limiter, "window": applications.check_window, "board": applications.check_board,
          **dict.fromkeys(("presence", "allowed"), registers.check_collection)}
 EXAMPLES_MAX = 20  # Findings kept for each rule, one for each key; all are counted.

@@ -350,4 +350,5 @@ class Nemesis:
         *entries, summary = map(json.loads, self.field.ask(node, "RESCUE", "LIST", "COUNT", 10_000))
         if summary["shown"] < summary["left"]:
             raise FieldError(f"the rescue list of {node} is too long: {summary}")
-        return ([entry["key"], entry.get("element", "")] for entry in entries)
+        # Clients cannot tell which item or entry a label names, so it stands for its key.
+        return ([entry["key"], "" if entry.get("key_type") in ("list", "stream") else entry.get("element", "")] for entry in entries)

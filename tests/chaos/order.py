@@ -36,6 +36,10 @@ class Order:
         for event in history.events_of("rescued"):
             for key, element in event.records:
                 self._listed[event.nodes[0], key].append((element, event))
+        self._ids = collections.defaultdict(list)  # node -> (time, its id)
+        for sample in sorted(history.samples, key=lambda sample: sample.at):
+            if sample.up:
+                self._ids[sample.node].append((sample.at, sample.id))
         self._agreements = history.agreements()
         self._agreed_at = [agreement.at for agreement in self._agreements]
         self._clock_bound = history.clock_bound
@@ -123,6 +127,14 @@ class Order:
     # ---- order --------------------------------------------------------------------------------
     def known_at(self, write):
         return self._known_at.get(id(write), write.completed)
+
+    def is_same_writer(self, first, then):
+        """Whether one node has certainly accepted both writes in this order, under one id and on one disk."""
+        if first.completed >= then.invoked or self.place(first) != self.place(then):
+            return False
+        ids = self._ids[first.node]
+        begin, end = (bisect.bisect(ids, at, key=lambda one: one[0]) for at in (first.invoked - self.margin, then.completed + self.margin))
+        return end < len(ids) and ids[max(0, begin - 1)][1] == ids[end][1]
 
     def before(self, a, b):
         """b's stamp is certainly the larger one, if both happened. False: not certain."""

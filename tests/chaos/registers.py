@@ -17,14 +17,14 @@ def check_string(report, order, writes, reads):
     Register(report, order, "", writes).check(reads)
 
 
-def check_collection(report, order, writes, reads):
+def check_collection(report, order, writes, reads, register=None):
     """DEL of the key is a delete in the register of each element, unless its transaction writes the element again."""
     deletes = [write for write in writes if not write.element]
     names = {write.element for write in writes if write.element}.union(*(read.elements() for read in reads))
     for name in sorted(names):
         own = [write for write in writes if write.element == name]
         batches = {write.batch for write in own} - {None}
-        Register(report, order, name, own + [delete for delete in deletes if delete.batch not in batches]).check(reads)
+        (register or Register)(report, order, name, own + [delete for delete in deletes if delete.batch not in batches]).check(reads)
 
 
 def check_lease(report, order, writes, reads):

@@ -423,5 +423,32 @@ class Scripts(Case):
         self.finds("dirty")
 
 
+class Queues(Case):
+    def add(self, key, *nodes):
+        return [{f"R{number}": self.h.set(node, key, element=f"R{number}")} for number, node in enumerate(nodes)]
+
+    def test_order_of_one_writer(self):
+        x, y = self.add("stream:k", "a", "a")
+        self.h.get("b", "stream:k", y | x)
+        self.finds("order")
+
+    def test_writers_of_a_stream_have_no_order(self):
+        x, y = self.add("stream:k", "a", "b")
+        self.h.get("a", "stream:k", x | y)
+        self.h.get("b", "stream:k", y | x)
+        self.passes()
+
+    def test_list_has_two_orders(self):
+        x, y = self.add("list:k", "a", "b")
+        self.h.get("a", "list:k", x | y)
+        self.h.get("b", "list:k", y | x)
+        self.finds("order")
+
+    def test_entry_waits_for_ever(self):
+        self.add("stream:k", "a")
+        self.h.ends(**{"stream:k": None})
+        self.finds("lost")
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -12,6 +12,7 @@ from history import ALIEN, UNNAMED, index_of, value_of
 
 TTL_MAX = 6.0  # Seconds.
 COLLECTIONS = ("hash", "set", "zset")
+QUEUES = ("list", "stream")
 
 
 def number_of(reply):
@@ -315,7 +316,44 @@ class Sessions(FreshKeys):
         self.note_expiry(read, replies[1])
 
 
+class Queues(FreshKeys):
+    """Lists or streams: see queues.py. Each element is its own name. The name of an item says at which end it was pushed."""
+    XDEL = """
+        for _, entry in ipairs(redis.call('XRANGE', KEYS[1], '-', '+')) do
+          if entry[2][2] == ARGV[1] then return redis.call('XDEL', KEYS[1], entry[1]) end
+        end
+        return 0"""
+
+    def __init__(self, name, history):
+        super().__init__(name, history, (name,), writes_max=16, depth=2)
+
+    def _element(self, number):
+        return f"{'L' if self.name == 'list' and number % 3 == 0 else 'R'}{number + 1}"
+
+    def write(self, client):
+        (key, number), lot, is_list = self.next_write(client), client.dice.random(), self.name == "list"
+        if lot < 0.03:
+            FixedKeys.delete(client, client.new("del", key), ["DEL", key])
+        elif lot < 0.25 and number > 0:
+            name = self._element(client.dice.randrange(number))
+            FixedKeys.delete(client, client.new("del", key, element=name), ["LREM", key, 1, name] if is_list else ["EVAL", self.XDEL, 1, key, name])
+        else:
+            name = self._element(number)
+            client.call([client.new("set", key, element=name, index=number + 1)],
+                        [name[0] + "PUSH", key, name] if is_list else ["XADD", key, "*", "n", name])
+
+    def query(self, key):
+        return [["LRANGE", key, 0, -1], ["LLEN", key]] if self.name == "list" else [["XRANGE", key, "-", "+"], ["XLEN", key]]
+
+    def decode(self, read, replies):
+        """`found` keeps the order. An element that is listed twice is ALIEN, and so is a wrong size."""
+        names = [(one if self.name == "list" else one[1][1]).decode(errors="replace") for one in replies[0]]
+        read.found = {name: number_of(name[1:]) if names.count(name) == 1 else ALIEN for name in names} or None
+        if replies[1] != len(names):
+            read.found = {**read.elements(), "(size)": ALIEN}
+
+
 def mix(history, large):
     """{workload: its weight among the calls of a client}."""
     return {Strings(history, large): 5, **{Collections(name, history): 2 for name in COLLECTIONS}, Counters(history): 3,
-            Leases(history): 3, Sessions(history): 2, Scripts(history): 1}
+            Leases(history): 3, Sessions(history): 2, Scripts(history): 1, **{Queues(name, history): 1.5 for name in QUEUES}}

@@ -52,7 +52,7 @@ def main():
             b.redis("SET", "configuration", "by the host ahead")
             b.redis("SET", "only here", "by the host ahead")
             for words in (("HSET", "user", "name", "Ada"), ("EXPIRE", "user", 1000), ("ZADD", "board", 1.5, "ada"),
-                          ("INCRBY", "hits", 5), ("SADD", "retyped", "m")):
+                          ("INCRBY", "hits", 5), ("SADD", "retyped", "m"), ("RPUSH", "jobs", 1, 2), ("XADD", "log", "*", "n", 1)):
                 b.redis(*words)
         with checks.case("when the clock is set right, it refuses writes and says what can be done"):
             clock.set_ahead(0)
@@ -76,14 +76,15 @@ def main():
             equal(a.redis("GET", "configuration"), b"the real last word")
             equal(a.redis("GET", "only here"), b"by the host ahead")
         with checks.case("elements on the list are added to their keys, and increments to their counters"):
-            contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ")
+            contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ", "jobs (item right:")
             b.redis("HSET", "retyped", "f", "v")
-            b.cli("rescue", "apply", "user", "board", "hits", "--yes", check=True)
+            b.cli("rescue", "apply", "user", "board", "hits", "jobs", "log", "--yes", check=True)
             contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "another type")
             contains(b.cli("rescue", "discard", "retyped", "--yes", check=True).stdout, "1 discarded")
             cluster.wait_equal()
             equal((a.redis("HGET", "user", "name"), a.redis("ZSCORE", "board", "ada"), a.redis("GET", "hits")),
                   (b"Ada", b"1.5", b"105"))
+            equal((a.redis("LRANGE", "jobs", 0, -1), a.redis("XRANGE", "log", "-", "+")[0][1]), ([b"1", b"2"], [b"n", b"1"]))
             assert a.redis("TTL", "user") > 0
             b.cli("verify", check=True)
         with checks.case("if all clocks were ahead, writes go on above the early ones, and nothing is set aside"):

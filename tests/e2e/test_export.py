@@ -383,13 +383,12 @@ def from_redis(new, folder):
             contains(done.stdout.decode(), "errors: 0")
             for database in (0, 3, 15):
                 equal(contents(second, database), contents(first, database))
-        with checks.case("keys of a type that Starling lacks are named and left out: exit 1"):
+        with checks.case("keys that cannot be read are named and left out: exit 1"):
             with Connection(first) as connection:
                 connection.command("FLUSHALL")
-                connection.pipeline([("RPUSH", f"list{i}", "v") for i in range(30)] + [("SET", "k", "v")])
+                connection.pipeline([("RPUSH", f"list{i}", "v") for i in range(30)] + [("SET", "k", "v"), ("ACL", "SETUSER", "default", "-lrange")])
             text = cli(first, "export", folder / "mixed", code=NO)[0].decode()
-            contains(text, "exported 1 key from 1 database", "30 keys are missing from the file", "\n  list",
-                     "the type list")
+            contains(text, "exported 1 key from 1 database", "30 keys are missing from the file", "\n  list")
             clear(new)
             cli(new.socket_path, "import", folder / "mixed")
             equal(contents(new.redis_port), {b"k": (b"v", -1)})

@@ -95,7 +95,7 @@ def under_load(node, port, keys):
         is_over.set()
         writer.join()
         importing.send_signal(signal.SIGINT)
-        equal(importing.wait(120), 1, "exit code")
+        equal(importing.wait(120), 0, "exit code")
         took = time.monotonic() - began
         printed.seek(0)
         *left_out, summary = map(json.loads, printed)
@@ -104,15 +104,12 @@ def under_load(node, port, keys):
         theirs, ours = contents(port, database), contents(node.redis_port, database)
         equal([key for key in theirs.keys() | ours.keys() if theirs.get(key) != ours.get(key)][:5], [],
               f"differences in database {database}")
-    with Connection(port, 60) as client:
-        named = {entry["key"].encode() for entry in left_out}
-        equal(set(client.command("KEYS", "*")) - set(theirs) - named, set(), "left out, and not named")
-    equal({entry["why"] for entry in left_out}, {"Starling has no keys of the type list"})
+    equal(left_out, [])
 
 
 def run(node, port, server, keys, folder):
     url = f"redis://127.0.0.1:{port}"
-    with checks.case("all keys arrive as they are in the end; lists are named"):
+    with checks.case("all keys arrive as they are in the end"):
         for numbers in itertools.batched(range(keys), 5000):
             server.pipeline(list(map(first_write, numbers)))
         server.command("SADD", "large", *range(3000))

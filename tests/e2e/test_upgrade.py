@@ -14,8 +14,9 @@ import tempfile
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, check_tree, contains, equal  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
+from resp import ReplyError  # noqa: E402
 from rolling_upgrade import roll  # noqa: E402
 
 STORES = TOP / "tests/golden/stores"
@@ -120,6 +121,57 @@ def fill_across_releases(folder, former_programs):
         cluster.destroy()
 
 
+def lists_wait_for_all(folder, former_programs):
+    cluster = Cluster(folder, 4)
+    programs, (a, b, c, d) = cluster.bin_folder, cluster.nodes
+    checks.nodes = cluster.nodes
+
+    def start(node, bin_folder=programs):
+        cluster.bin_folder = pathlib.Path(bin_folder)
+        return node.start().wait_ready(120)
+
+    def replies(node, *commands):
+        with node.connect() as client:
+            return client.pipeline(commands)
+
+    def join(node, *options):
+        return node.cli("join", a.invitation(), *options)
+
+    push = "RPUSH", "jobs", "v"
+    try:
+        if not start(b, former_programs).status()["version"].startswith("0.2."):
+            return
+        with checks.case("beside a member of 0.2, lists and streams are refused with its name; so are whole transactions and scripts"):
+            start(a).cli("join", b.invitation(), check=True)
+            script = "EVAL", "redis.call('SET', 'k', 'v') redis.pcall('RPUSH', 'jobs', 'v')", 0
+            for reply in replies(a, push, ("XADD", "s", "*", "f", "v"), ("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"), script):
+                contains(str(reply), f"{b.name} runs 0.2.")
+            assert isinstance(replies(a, ("MULTI",), ("SET", "k", "v"), push, ("EXEC",))[-1], ReplyError)
+            equal(replies(a, ("KEYS", "*"), ("LLEN", "jobs")), [[], 0])
+        with checks.case("a single node takes lists, and then cannot join that cluster"):
+            equal(start(c).redis(*push), 1)
+            contains(join(c, "--keep-data").stderr, "finish the upgrade")
+            c.stop()
+        with checks.case("a member of unknown release counts as old"):
+            b.stop()
+            a.stop()
+            contains(str(replies(start(a), push)[0]), f"the release of {b.name} is not known")
+        with checks.case("the end of the upgrade is stored, without any use of the types"):
+            start(b)
+            wait_until(lambda: a.members().get(b.name, {}).get("release") == a.status()["version"], 60, a.members)
+            cluster.wait_equal([a.name, b.name])
+            b.stop()
+            a.kill()
+            equal(start(a).redis(*push), 1)
+        with checks.case("0.2 cannot join any more; a new host has the types although a member is off"):
+            contains(join(start(d, former_programs)).stderr, "protocol version")
+            d.stop()
+            equal(join(start(d)).returncode, 0)
+            equal(d.redis("RPUSH", "other", "v"), 1)
+    finally:
+        cluster.destroy()
+
+
 def upgrade(cluster):
     a, b, c = checks.nodes = cluster.nodes
     release, protocol = a.status()["version"], a.members()[b.name]["protocol"]
@@ -174,6 +226,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
         roll(checks, pathlib.Path(scratch, "c"), former)
         history_beside_0_2(pathlib.Path(scratch, "mixed"), former)
         fill_across_releases(pathlib.Path(scratch, "filled"), former)
+        lists_wait_for_all(pathlib.Path(scratch, "lists"), former)
         checks.end()
     if sys.argv[1:2] == ["--keep"]:
         keep_store(pathlib.Path(scratch, "kept"), sys.argv[2])
@@ -184,4 +237,5 @@ with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
             read_store(pathlib.Path(scratch, "old"), one)
     with Cluster(pathlib.Path(scratch, "c"), 3) as three:
         upgrade(three)
+    lists_wait_for_all(pathlib.Path(scratch, "lists"), three.bin_folder.with_name("former"))
 checks.end()

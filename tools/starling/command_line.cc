@@ -25,8 +25,8 @@ const CommandGroup command_groups[] = {
     {"Look back, and undo mistakes", {"history", "undo", "points"}},
     {"Prove what the data were", {"anchors", "evidence"}},
     {"Monitor",
-     {"status", "members", "top", "doctor", "health", "metrics", "survey", "pairs", "forecast",
-      "tuning"}},
+     {"status", "members", "top", "doctor", "health", "metrics", "survey", "streams", "pairs",
+      "forecast", "tuning"}},
     {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
     {"Set up hosts",
      {"init", "invite", "join", "forget", "meet", "expose", "rotate-key", "upgrade"}},
@@ -300,6 +300,18 @@ class CommandLine {
     members->add_option("--name", members_.name, "Only members whose name matches")
         ->type_name("PATTERN");
     command(
+        "streams", streams_, "List the streams, their groups, and what is still on its way",
+        "  starling streams\n"
+        "  starling --db 2 streams --prefix orders --json\n"
+        "OLDEST: the age of the first entry. WAITING FOR ORDER: entries that this host holds, but\n"
+        "hides until earlier ones of their writer arrive. GROUPS: each with the host that owns "
+        "it.\n"
+        "NOT YET ON ALL MEMBERS: entries of this host that some member has not confirmed.\n"
+        "With --plain: key, entries, oldest, waiting, groups, unconfirmed, since; times in Unix "
+        "ms.\n")
+        ->add_option("--prefix", streams_.prefix, "Only keys with this prefix")
+        ->type_name("P");
+    command(
         "survey", survey_, "Ask all members for their keys, disks, lag and uptime",
         "  starling survey                            minimum, median, maximum, worst members\n"
         "  starling survey --plain                    one row per answer: name, id, keys,\n"
@@ -427,7 +439,7 @@ class CommandLine {
                 "  starling get cfg:rate-limit\n"
                 "  starling get cart:17 --at 10m       as it was ten minutes ago\n"
                 "  starling get image:1 > image.png    the exact bytes\n"
-                "  starling get user:7                 a hash, set or sorted set: one row for each "
+                "  starling get user:7                 any other type: one row for each "
                 "element\n"
                 "  starling get $'caf\\xc3\\xa9'           a key with escapes, as printed\n");
     get->add_option("KEY", get_.key)->required();
@@ -449,8 +461,9 @@ class CommandLine {
     auto* const scan =
         command("scan", scan_, "Print keys", "  starling scan --prefix pkg/ --limit 10\n");
     scan->add_option("--prefix", scan_.prefix, "Only keys with this prefix")->type_name("P");
-    scan->add_option("--type", scan_.type, "Only keys of this type: string, hash, set or zset")
-        ->check(one_of({"string", "hash", "set", "zset"}))
+    scan->add_option("--type", scan_.type,
+                     "Only keys of this type: string, hash, set, zset, list or stream")
+        ->check(one_of({"string", "hash", "set", "zset", "list", "stream"}))
         ->type_name("T");
     scan->add_option("--limit", scan_.keys_max, "Print at most N keys")->type_name("N");
   }
@@ -488,7 +501,7 @@ class CommandLine {
         "STARLING_CHANGES has one JSON object for each changed key: key, and value or deleted. If\n"
         "more than 1 MiB has changed, it only says so: {\"type\":\"more\"}. If the command calls\n"
         "starling, that call uses the same node and database.\n"
-        "A hash, set or sorted set is read whole after each change. Its object has key_type and\n"
+        "A key with elements is read whole after each change. Its object has key_type and\n"
         "elements, as that of starling get --json.\n");
     watch->add_option("PREFIX", watch_.prefix, "Only keys with this prefix");
     watch->add_option("--exec", watch_.program, "Shell command to run after changes")
@@ -620,9 +633,11 @@ class CommandLine {
         "number and hash, and the sum of a counter. A key with more than 100,000 elements is\n"
         "compared in part, and never counts as equal.\n");
     why->add_option("KEY", why_.key)->required();
-    auto* const element = why->add_option("ELEMENT", why_.element, "A field or member of the key");
-    why->add_option("--type", why_.type, "hash, set or zset, if this node does not hold the key")
-        ->check(one_of({"hash", "set", "zset"}))
+    auto* const element = why->add_option(
+        "ELEMENT", why_.element, "A field or member; an item or entry as diff or history names it");
+    why->add_option("--type", why_.type,
+                    "hash, set, zset, list or stream, if this node does not hold the key")
+        ->check(one_of({"hash", "set", "zset", "list", "stream"}))
         ->needs(element)
         ->type_name("T");
   }
@@ -692,7 +707,7 @@ class CommandLine {
         "Rules: latest; max, min (of numbers and versions); union (of lines, or of JSON arrays);\n"
         "merge-json (field by field); prefer (members in this order). Under all but latest, both\n"
         "writes are kept until a later write has seen them.\n"
-        "Rules are for strings only. Hashes, sets and sorted sets merge element by element, and\n"
+        "Rules are for strings only. The other types merge element by element, and\n"
         "increments add up, under any prefix.\n");
     precedents->usage("Usage: starling precedents [OPTIONS] list|add|test|revoke [RULE|ID]");
     precedents->add_option("ACTION", precedents_action_, "list, add, test or revoke")
@@ -940,6 +955,9 @@ class CommandLine {
                    "Also undo all other changes of the same keys, up to now");
     undo->add_flag("--keep-created", undo_.keeps_created,
                    "Do not delete the keys, fields and members that were created in the period");
+    undo->add_flag(
+        "--popped", undo_.restores_popped,
+        "Also restore the items that pops, LREM or LTRIM took from lists; jobs then run again");
     undo->add_flag("--partial", undo_.is_partial,
                    "If the history is incomplete: restore what is kept, delete nothing, and leave "
                    "numbers alone");
@@ -1404,6 +1422,7 @@ class CommandLine {
   Metrics metrics_;
   Members members_;
   Survey survey_;
+  Streams streams_;
   Pairs pairs_;
   Health health_;
   std::string health_specification_;

@@ -136,11 +136,12 @@ function about_key(words, entry) {
   return command(words, word, database ? `--db ${database[1]} ` : "");
 }
 
-// Which field, member or increments of its key an entry is about; empty: the key itself.
+// Which element or increments of its key an entry is about; empty: the key itself.
 function element_text(entry) {
   const name = typeof entry.element === "string" ? escaped(entry.element)
              : text(entry.element_b64) ? `base64:${escaped(entry.element_b64)}` : null;
-  const parts = [name !== null && `${entry.key_type === "hash" ? "field" : "member"} ${name}`,
+  const word = new Map([["hash", "field "], ["list", "item "], ["stream", ""]]).get(entry.key_type) ?? "member ";
+  const parts = [name !== null && word + name,
                  text(entry.share_of) && "increments", text(entry.ttl_of) && "TTL"].filter(Boolean);
   return parts.length === 0 ? "" : ` (${parts.join(", ")})`;
 }

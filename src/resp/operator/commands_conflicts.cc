@@ -23,6 +23,7 @@
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 #include "views/combine.h"
+#include "views/element_texts.h"
 #include "views/kept_json.h"
 #include "views/precedent_json.h"
 
@@ -31,7 +32,7 @@ namespace {
 
 struct ConflictOptions {
   core::Range range = core::all_keys();
-  std::optional<core::Bytes> element;  // Only the field or member with this name.
+  std::optional<core::Bytes> element;  // Only the element with this name or label.
   core::Hlc since{};                   // Found at this time or later.
   core::Bytes after;
   std::size_t shown_max = limits::diff_entries_default;
@@ -45,7 +46,8 @@ struct ConflictOptions {
 std::optional<core::Record> element_with(const ports::Kept& lost, core::BytesView name,
                                          core::BytesView value) {
   const auto key = core::split_element(lost.key);
-  if (key.is_share || key.kind == core::Kind::member) return std::nullopt;
+  if (key.is_share || key.kind == core::Kind::member || key.kind == core::Kind::entry)
+    return std::nullopt;
   core::Bytes payload{value};
   if (key.kind == core::Kind::scored) {
     const auto score = parse_double(value);
@@ -137,8 +139,12 @@ class ConflictsOperation final : public AskingOperation {
     if (!core::is_element(key)) return !options_.element && options_.range.contains(key);
     const auto found = core::split_element(key);
     if (options_.precedent || !options_.range.contains(found.base)) return false;
-    return !options_.element ||
-           found.element == types::element_key(found.base, found.kind, *options_.element);
+    if (!options_.element) return true;
+    if (found.kind == core::Kind::item || found.kind == core::Kind::entry) {
+      return options_.element ==
+             views::element_label(types::type_of(found.kind), types::name_of(found, {}), names_);
+    }
+    return found.element == types::element_key(found.base, found.kind, *options_.element);
   }
 
   // Whether the key would have read differently under the precedent.
@@ -180,12 +186,15 @@ class ConflictsOperation final : public AskingOperation {
   }
 
   bool take_value_of_element() {
-    const auto name = options_.element.value_or(
-        types::name_of(core::split_element(lost_->key), lost_->record.value));
+    const auto key = core::split_element(lost_->key);
+    const auto name = options_.element && key.kind != core::Kind::item
+                          ? *options_.element
+                          : types::name_of(key, lost_->record.value);
     const auto record = element_with(*lost_, name, *options_.value);
     if (record) lost_->record = *record;
     if (record && is_loser_well_formed()) return true;
-    summary_.trouble = "only a field takes another value, and a member of a sorted set a score";
+    summary_.trouble =
+        "only a field or an item takes another value, and a member of a sorted set a score";
     return false;
   }
 

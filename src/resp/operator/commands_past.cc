@@ -1,7 +1,7 @@
 // STARLING PAST cursor AT ms [KEY k | PREFIX p]
 // STARLING PAST cursor SINCE ms [UNTIL ms] [BY id]… [SUMMARY] [KEY k | PREFIX p]
 // STARLING UNDO cursor SINCE ms UNTIL ms [BY id]… (KEY k | PREFIX p) [EVENCHANGED ms] [PARTIAL]
-//                      [KEEPCREATED] [DRYRUN] [LIST]
+//                      [KEEPCREATED] [POPPED] [DRYRUN] [LIST]
 //
 // Each call handles one page of the history of the selected database: views/past_json.h. The cursor
 // is 0 at the start and at the end, and holds all state. Times are rounded down to whole seconds.
@@ -35,6 +35,7 @@ struct PastOptions {
   bool is_summary = false;
   bool is_partial = false;
   bool keeps_created = false;
+  bool restores_popped = false;
   bool is_dry_run = false;
   bool lists = false;
 };
@@ -51,7 +52,8 @@ class PastOperation final : public AskingOperation {
                options.even_changed,
                options.is_partial,
                options.cursor,
-               options.keeps_created},
+               options.keeps_created,
+               options.restores_popped},
         writes_{kind == history::Query::Kind::undo && !options.is_dry_run},
         lists_{options.lists} {}
 
@@ -136,6 +138,7 @@ std::string_view read_past_options(const Request& request, PastOptions& options)
     auto* const flag = is("summary")       ? &options.is_summary
                        : is("partial")     ? &options.is_partial
                        : is("keepcreated") ? &options.keeps_created
+                       : is("popped")      ? &options.restores_popped
                        : is("dryrun")      ? &options.is_dry_run
                        : is("list")        ? &options.lists
                                            : nullptr;
@@ -158,7 +161,7 @@ std::unique_ptr<Operation> starling_past(Caller caller, Request& request, Reply&
   if (const auto wrong = read_past_options(request, options); !wrong.empty())
     return refuse(reply, wrong);
   const bool is_for_undo = options.even_changed || options.is_partial || options.keeps_created ||
-                           options.is_dry_run || options.lists;
+                           options.restores_popped || options.is_dry_run || options.lists;
   const bool is_for_period =
       options.since || options.until || !options.by.empty() || options.is_summary;
   if (is_for_undo || (options.at ? is_for_period : !options.since))
@@ -191,7 +194,7 @@ Rows past_rows() {
        starling_past},
       {"starling|undo", -5, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
        "Takes changes back, in steps: CURSOR SINCE ms UNTIL ms [BY id] (KEY k | PREFIX p) "
-       "[EVENCHANGED ms] [PARTIAL] [KEEPCREATED] [DRYRUN] [LIST].",
+       "[EVENCHANGED ms] [PARTIAL] [KEEPCREATED] [POPPED] [DRYRUN] [LIST].",
        starling_undo},
   };
 }

@@ -1,13 +1,17 @@
-// Questions to all members. STARLING WHY key [type element] shows what each holds for one key, or
-// for one of its fields or members. STARLING SURVEY shows some metrics of each.
+// Questions about replication. STARLING WHY key [type element] shows what each member holds for one
+// key or element. STARLING SURVEY shows some metrics of each. STARLING ARRIVING and BACKLOG show
+// what is still on its way for one key.
 
 #include <algorithm>
+#include <cstdint>
 #include <utility>
 
 #include "core/limits.h"
+#include "replica/write/stream.h"
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/protocol/texts.h"
+#include "views/element_texts.h"
 #include "views/json.h"
 
 namespace starling::resp::commands {
@@ -52,6 +56,37 @@ std::unique_ptr<Operation> starling_survey(Caller caller, Request&, Reply&) {
   return std::make_unique<SurveyOperation>(caller);
 }
 
+void starling_backlog(DataCall& call) {
+  auto* const collection = call.open(2, types::Type::stream);
+  if (collection == nullptr) return;
+  replica::Stream stream{*collection};
+  if (!stream.exists()) return call.reply.map(0);
+  core::Stamp first;
+  stream.each({}, core::Direction::forwards, [&](const replica::Stream::Entry& entry) {
+    first = types::entry_of_name(entry.name).value_or(core::Stamp{});
+    return false;
+  });
+  const auto undelivered = stream.undelivered();
+  const std::pair<const char*, std::uint64_t> numbers[] = {
+      {"entries", stream.state().shown},
+      {"oldest_ms", first.hlc.ms()},
+      {"waiting", stream.state().waiting},
+      {"undelivered", undelivered.count},
+      {"undelivered_since_ms", undelivered.oldest.ms()}};
+  call.reply.map(std::size(numbers) + 1);
+  for (const auto& [name, number] : numbers) {
+    call.reply.bulk(name);
+    call.reply.integer(static_cast<std::int64_t>(number));
+  }
+  const auto groups = stream.groups();
+  call.reply.bulk("groups");
+  call.reply.map(groups.size());
+  for (const auto& group : groups) {
+    call.reply.bulk(group.name());
+    call.reply.bulk(group.owner().name);
+  }
+}
+
 }
 
 std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& reply) {
@@ -59,10 +94,17 @@ std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& 
   if (key.size() > core::limits::key_bytes_max) return refuse(reply, texts::key_too_large);
   const auto& words = request.arguments;
   if (words.size() == 3) return std::make_unique<WhyOperation>(caller, request.key(2));
-  for (const auto type : {types::Type::hash, types::Type::set, types::Type::zset}) {
+  for (const auto type : {types::Type::hash, types::Type::set, types::Type::zset, types::Type::list,
+                          types::Type::stream}) {
     if (words.size() != 5 || !core::equals_ignoring_case(words[3], types::name_of(type))) continue;
+    const auto name =
+        views::element_of_label(type, words[4], views::names_of(caller.service.world.status()));
+    if (!name)
+      return refuse(reply,
+                    "ERR name a pushed item, an entry or a group as starling diff --values or "
+                    "starling history prints it; ids and indexes differ between hosts");
     return std::make_unique<WhyOperation>(
-        caller, types::element_key(request.key(2), types::kind_of(type), words[4]));
+        caller, types::element_key(request.key(2), types::kind_of(type), *name));
   }
   return refuse(reply, texts::syntax);
 }
@@ -87,6 +129,9 @@ Rows why_rows() {
        "Empty, unless a peer may be replacing the key: then its version, and milliseconds to wait "
        "for the next one.",
        starling_arriving},
+      {"starling|backlog", 3, flags_looks, after_subcommand, "starling", "0.3.0",
+       "Counts the entries of a stream that are shown, wait, or are not yet on all members: key.",
+       starling_backlog},
   };
 }
 

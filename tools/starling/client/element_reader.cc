@@ -2,14 +2,41 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <iterator>
 #include <utility>
+
+#include "tools/starling/format/stream_elements.h"
 
 namespace starling::cli {
 namespace {
 
 // The reply to a question for a TTL says that there is no such key or field.
 bool says_gone(const Reply& reply) { return reply.integer == -2; }
+
+// A server walks to the first index of each range of a list, so few large ranges are faster.
+constexpr std::size_t range_elements_max = 10'000;
+constexpr std::size_t range_bytes = 1 << 20;
+
+std::pair<std::uint64_t, std::uint64_t> stream_id_of(const std::string& text) {
+  return {std::strtoull(text.c_str(), nullptr, 10),
+          std::strtoull(text.c_str() + (text.find('-') + 1), nullptr, 10)};
+}
+
+// `pairs`: names and values in turn.
+Reply value_called(const Reply& pairs, std::string_view name) {
+  for (std::size_t at = 0; at + 1 < pairs.elements.size(); at += 2) {
+    if (pairs.elements[at].text == name) return pairs.elements[at + 1];
+  }
+  return {};
+}
+
+Element entry_in(const Reply& reply) {
+  if (reply.elements.size() != 2) return {};
+  Element entry{reply.elements[0].text};
+  for (const auto& word : reply.elements[1].elements) add_word(entry, word.text);
+  return entry;
+}
 
 }
 
@@ -24,8 +51,13 @@ std::optional<std::uint64_t> ttl_in(const Reply& reply) {
 }
 
 std::vector<Element> elements_in(std::vector<Reply>& words, const CollectionType& type) {
-  const std::size_t step = type.value.empty() ? 1 : 2;
   std::vector<Element> elements;
+  if (&type == &list_type || &type == &stream_type) {
+    for (auto& one : words)
+      elements.push_back(&type == &list_type ? Element{"", std::move(one.text)} : entry_in(one));
+    return elements;
+  }
+  const std::size_t step = type.value.empty() ? 1 : 2;
   for (std::size_t at = 0; at + step <= words.size(); at += step) {
     elements.push_back({std::move(words[at].text)});
     if (step == 2) elements.back().value = std::move(words[at + 1].text);
@@ -48,9 +80,70 @@ Outcome<void> hand_over(KeyPart& page, const std::function<Outcome<void>(KeyPart
   return {};
 }
 
+void GroupPlacer::add(const Reply& group, const Reply& pending) {
+  std::pair where{stream_id_of(value_called(group, "last-delivered-id").text), true};
+  if (value_called(group, "pending").integer > 0) {
+    const auto oldest = pending.elements.size() > 1 ? stream_id_of(pending.elements[1].text) : Id{};
+    where = std::min(where, {oldest, false});
+  }
+  groups_.emplace(where, std::string{group_prefix} + value_called(group, "name").text);
+}
+
+void GroupPlacer::place(KeyPart& page, bool is_last) {
+  const auto place_next = [&] {
+    page.elements.push_back({groups_.extract(groups_.begin()).mapped(), "$"});
+  };
+  for (auto& entry : std::exchange(page.elements, {})) {
+    const std::pair before{stream_id_of(entry.name), false};
+    while (!groups_.empty() && groups_.begin()->first <= before) place_next();
+    page.elements.push_back(std::move(entry));
+  }
+  while (is_last && !groups_.empty()) place_next();
+  if (page.is_first && page.elements.empty()) page.elements.push_back({stream_marker});
+}
+
+std::vector<std::string> ElementReader::Page::question() const {
+  const std::string command{part.type->scans};
+  if (part.type == &list_type)
+    return {command, part.key, std::to_string(taken), std::to_string(taken + count - 1)};
+  if (part.type == &stream_type)
+    return {command, part.key, cursor, "+", "COUNT", std::to_string(count)};
+  return {command, part.key, cursor, "COUNT", std::to_string(part_elements_max)};
+}
+
+void ElementReader::Page::take_range(Reply& listed) {
+  part.elements = elements_in(listed.elements, *part.type);
+  taken += part.elements.size();
+  is_done = part.elements.size() < count;
+  count = std::clamp<std::size_t>(count * range_bytes / (part.bytes() + 1), 1, range_elements_max);
+  if (part.type != &stream_type) return;
+  if (!is_done) cursor = '(' + part.elements.back().name;
+  groups.place(part, is_done);
+}
+
+Outcome<void> ElementReader::ask_groups(Page& page) {
+  const auto listed = client_.ask_all({{"XINFO", "GROUPS", page.part.key}});
+  if (!listed) return std::unexpected(listed.error());
+  const auto& groups = listed->front();
+  if (groups.kind == Reply::Kind::error)
+    page.miss = groups.text.contains("no such key") ? "" : groups.text;
+  std::vector<std::vector<std::string>> commands;
+  for (const auto& group : groups.elements)
+    commands.push_back({"XPENDING", page.part.key, value_called(group, "name").text});
+  const auto pending = client_.ask_all(commands);
+  if (!pending) return std::unexpected(pending.error());
+  for (std::size_t at = 0; at < commands.size(); ++at)
+    page.groups.add(groups.elements[at], (*pending)[at]);
+  return {};
+}
+
 Outcome<void> ElementReader::read(std::vector<KeyPart> keys, const Takers& takers) {
   std::vector<Page> pages;
-  for (auto& key : keys) pages.push_back({std::move(key)});
+  for (auto& key : keys) {
+    pages.push_back({std::move(key)});
+    if (pages.back().part.type != &stream_type) continue;
+    if (auto asked = ask_groups(pages.back()); !asked) return asked;
+  }
   if (auto scanned = scan(pages); !scanned) return scanned;
   for (auto& page : pages) {
     if (auto done = read_to_end(page, takers); !done) return done;
@@ -61,7 +154,7 @@ Outcome<void> ElementReader::read(std::vector<KeyPart> keys, const Takers& taker
 Outcome<void> ElementReader::read_to_end(Page& page, const Takers& takers) {
   while (!page.miss) {
     if (auto taken = hand_over(page.part, takers.part); !taken) return taken;
-    if (page.cursor == "0") {
+    if (page.is_done) {
       return page.part.is_first ? takers.miss(page.part.key, "") : Outcome<void>{};
     }
     if (auto scanned = scan({&page, 1}); !scanned) return scanned;
@@ -71,26 +164,31 @@ Outcome<void> ElementReader::read_to_end(Page& page, const Takers& takers) {
 
 Outcome<void> ElementReader::scan(std::span<Page> pages) {
   std::vector<std::vector<std::string>> commands;
-  for (const auto& [part, cursor, miss] : pages) {
-    commands.push_back({std::string{part.type->scans}, part.key, cursor, "COUNT",
-                        std::to_string(part_elements_max)});
-    commands.push_back({ttl_form_ == TtlForm::absolute ? "PEXPIRETIME" : "PTTL", part.key});
+  for (const auto& page : pages) {
+    commands.push_back(page.question());
+    commands.push_back({ttl_form_ == TtlForm::absolute ? "PEXPIRETIME" : "PTTL", page.part.key});
   }
   auto replies = client_.ask_all(commands);
   if (!replies) return std::unexpected(replies.error());
-  for (auto reply = replies->begin(); auto& [part, cursor, miss] : pages) {
+  for (auto reply = replies->begin(); auto& page : pages) {
+    auto& part = page.part;
     auto& listed = *reply++;
     const auto& ttl = *reply++;
-    if (listed.kind == Reply::Kind::error || ttl.kind == Reply::Kind::error) {
-      miss = listed.kind == Reply::Kind::error ? listed.text : ttl.text;
+    part.ttl = ttl_in(ttl);
+    if (page.has_ranges() && page.count > 1 && listed.text.starts_with("ERR ")) {
+      page.count /= 2;  // A node refuses a range that is too large.
+    } else if (listed.kind == Reply::Kind::error || ttl.kind == Reply::Kind::error) {
+      page.miss = listed.kind == Reply::Kind::error ? listed.text : ttl.text;
+    } else if (says_gone(ttl)) {
+      page.miss = "";
+    } else if (page.has_ranges()) {
+      page.take_range(listed);
     } else if (listed.elements.size() != 2) {
       return trouble("cannot parse the reply to " + std::string{part.type->scans});
-    } else if (says_gone(ttl)) {
-      miss = "";
     } else {
-      cursor = listed.elements[0].text;
+      page.cursor = listed.elements[0].text;
+      page.is_done = page.cursor == "0";
       part.elements = elements_in(listed.elements[1].elements, *part.type);
-      part.ttl = ttl_in(ttl);
     }
   }
   return ask_field_ttls(pages);
@@ -125,10 +223,14 @@ Outcome<void> ElementReader::ask_field_ttls(std::span<Page> pages) {
 }
 
 Outcome<void> scan_keys(Client& client, const std::string& prefix,
-                        const std::function<Outcome<void>(std::vector<std::string>)>& take) {
+                        const std::function<Outcome<void>(std::vector<std::string>)>& take,
+                        const CollectionType* only) {
   std::string cursor = "0";
   do {
-    auto reply = client.ask({"SCAN", cursor, "MATCH", pattern_of_prefix(prefix), "COUNT", "1000"});
+    std::vector<std::string> words{"SCAN",  cursor, "MATCH", pattern_of_prefix(prefix),
+                                   "COUNT", "1000"};
+    if (only != nullptr) words.insert(words.end(), {"TYPE", std::string{only->name}});
+    auto reply = client.ask(words);
     if (!reply) return std::unexpected(reply.error());
     if (reply->elements.size() != 2) return trouble("cannot parse the reply to SCAN");
     cursor = reply->elements[0].text;

@@ -1,11 +1,15 @@
 #pragma once
-// Reads hashes, sets and sorted sets in parts, from a node or a Redis server. Small keys share
+// Reads keys with elements in parts, from a node or a Redis server. Small keys share
 // their round trips. An element that exists throughout the scan is returned at least once.
+// Only a list is read by index, so a change meanwhile can hide or repeat its items.
 
+#include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/starling/client/client.h"
@@ -17,10 +21,25 @@ namespace starling::cli {
 std::uint64_t unix_time_ms();
 // The TTL in a reply to PTTL, PEXPIRETIME and the like; none if it names no time.
 std::optional<std::uint64_t> ttl_in(const Reply& reply);
-// Moves the elements out of a list of names, each followed by its value if `type` has values.
+// Moves the elements out of a list of items, of entries, or of names with any values.
 std::vector<Element> elements_in(std::vector<Reply>& words, const CollectionType& type);
 // Moves the elements out of `page`, in parts within the limits.
 Outcome<void> hand_over(KeyPart& page, const std::function<Outcome<void>(KeyPart)>& take);
+
+// The consumer groups of a stream that is being read. A group goes before the first entry that it
+// has not acknowledged, so that it skips none in a copy.
+class GroupPlacer {
+ public:
+  // `group`: a part of the reply to XINFO GROUPS. `pending`: the reply to XPENDING for it.
+  void add(const Reply& group, const Reply& pending);
+  // Puts the groups between the entries of this page. An empty stream gets its marker.
+  void place(KeyPart& page, bool is_last);
+
+ private:
+  using Id = std::pair<std::uint64_t, std::uint64_t>;
+  // By an id, and whether the group goes after that entry.
+  std::multimap<std::pair<Id, bool>, std::string> groups_;
+};
 
 class ElementReader {
  public:
@@ -43,9 +62,19 @@ class ElementReader {
   struct Page {
     KeyPart part;
     std::string cursor = "0";
+    bool is_done = false;
     std::optional<std::string> miss{};
+    // Only for lists and streams, which are read by ranges.
+    std::size_t count = 100;  // Of the next step.
+    std::size_t taken = 0;
+    GroupPlacer groups{};
+
+    bool has_ranges() const { return part.type == &list_type || part.type == &stream_type; }
+    std::vector<std::string> question() const;
+    void take_range(Reply& listed);
   };
 
+  Outcome<void> ask_groups(Page& page);
   Outcome<void> scan(std::span<Page> pages);
   Outcome<void> ask_field_ttls(std::span<Page> pages);
   Outcome<void> read_to_end(Page& page, const Takers& takers);
@@ -57,10 +86,11 @@ class ElementReader {
 // Passes on the keys of the selected database that have this prefix, some at a time. Redis may list
 // a key twice.
 Outcome<void> scan_keys(Client& client, const std::string& prefix,
-                        const std::function<Outcome<void>(std::vector<std::string>)>& take);
+                        const std::function<Outcome<void>(std::vector<std::string>)>& take,
+                        const CollectionType* only = nullptr);
 
 // All elements of a key in their order, with absolute TTLs. None: the key does not exist, or
-// is not a hash, set or sorted set. `refusal` gets the reply if the server cannot read this key.
+// is a string. `refusal` gets the reply if the server cannot read this key.
 Outcome<std::optional<KeyPart>> read_collection(Client& client, const std::string& key,
                                                 std::string& refusal);
 

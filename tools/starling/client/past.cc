@@ -6,6 +6,8 @@
 #include <thread>
 #include <utility>
 
+#include "tools/starling/format/stream_elements.h"
+
 namespace starling::cli {
 namespace {
 
@@ -39,6 +41,9 @@ PastPart past_part_of(const Json& object) {
   for (const auto& value : part(object, "values")) {
     found.content.elements.push_back({bytes_field(value, "element").value_or(""),
                                       bytes_field(value, "value").value_or(""), expiry_of(value)});
+    auto& element = found.content.elements.back();
+    // The history has no positions of groups.
+    if (found.content.type == &stream_type && is_group(element)) element.value = '0';
   }
   return found;
 }

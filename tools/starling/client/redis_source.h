@@ -41,7 +41,7 @@ Outcome<Client> log_in(const RedisUrl& url, const std::string& certificate_file,
 Outcome<void> check_has_all_keys(Client& server);
 Outcome<std::map<unsigned, std::uint64_t>> count_keys_by_database(Client& server);
 
-// A key as the server held it at one moment, or a part of a hash, set or sorted set. If a key
+// A key as the server held it at one moment, or a part of a key with elements. If a key
 // changes between its parts, it is read again.
 struct SourceKey {
   unsigned database = 0;

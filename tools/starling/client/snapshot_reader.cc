@@ -27,24 +27,29 @@ constexpr int torn_reads_max = 10;
 constexpr Milliseconds retry_pause{50};
 constexpr const char* too_busy = "it changes faster than it can be read; pause its writers";
 
-// Returns type, expiry, elements, the expiries of the fields, and the reply to STARLING ARRIVING.
-// Nil if the key is no collection, or has more than ARGV[1] elements. Redis has no STARLING, and
-// before 7.4 no HPEXPIRETIME.
+// Returns type, expiry, elements, the expiries of the fields or the groups of a stream, and the
+// reply to STARLING ARRIVING. Nil if the key is no collection, or has more than ARGV[1] elements.
+// Redis has no STARLING, and before 7.4 no HPEXPIRETIME.
 constexpr const char* whole_key_script = R"(local key = KEYS[1]
 local kind = redis.call('TYPE', key).ok
-local count = ({hash = 'HLEN', set = 'SCARD', zset = 'ZCARD'})[kind]
+local count = ({hash = 'HLEN', set = 'SCARD', zset = 'ZCARD', list = 'LLEN', stream = 'XLEN'})[kind]
 if not count or redis.call(count, key) > tonumber(ARGV[1]) then return false end
 local all = kind == 'zset' and redis.call('ZRANGE', key, 0, -1, 'WITHSCORES')
+  or kind == 'list' and redis.call('LRANGE', key, 0, -1)
+  or kind == 'stream' and redis.call('XRANGE', key, '-', '+')
   or redis.call(kind == 'set' and 'SMEMBERS' or 'HGETALL', key)
-local ends = {}
+local more = {}
+for at, group in ipairs(kind == 'stream' and redis.call('XINFO', 'GROUPS', key) or {}) do
+  more[at] = {group, redis.pcall('XPENDING', key, group[2])}
+end
 for first = 1, kind == 'hash' and #all or 0, 2000 do
   local names = {}
   for at = first, math.min(first + 1999, #all), 2 do names[#names + 1] = all[at] end
   local some = redis.pcall('HPEXPIRETIME', key, 'FIELDS', #names, unpack(names))
   if some.err and not some.err:lower():find('unknown') then return some end
-  for at = 1, #some do ends[#ends + 1] = some[at] end
+  for at = 1, #some do more[#more + 1] = some[at] end
 end
-return {kind, redis.call('PEXPIRETIME', key), all, ends, redis.pcall('STARLING', 'ARRIVING', key)})";
+return {kind, redis.call('PEXPIRETIME', key), all, more, redis.pcall('STARLING', 'ARRIVING', key)})";
 
 // The replies of a transaction with this many commands. Returns the first error, or else the reply
 // to EXEC.
@@ -179,8 +184,16 @@ auto SnapshotReader::read_by_script(std::vector<Key> keys) -> Outcome<std::vecto
 Outcome<void> SnapshotReader::take_whole(const std::string& name, std::vector<Reply>& reply) {
   KeyPart whole{.key = name, .type = collection_type(reply[0].text), .ttl = ttl_in(reply[1])};
   whole.elements = elements_in(reply[2].elements, *whole.type);
-  for (auto&& [field, end] : std::views::zip(whole.elements, reply[3].elements))
-    field.ttl = ttl_in(end);
+  if (whole.type == &stream_type) {
+    GroupPlacer groups;
+    for (const auto& one : reply[3].elements) {
+      if (one.elements.size() == 2) groups.add(one.elements[0], one.elements[1]);
+    }
+    groups.place(whole, true);
+  } else {
+    for (auto&& [field, end] : std::views::zip(whole.elements, reply[3].elements))
+      field.ttl = ttl_in(end);
+  }
   commands_.clear();
   const auto done = hand_over(whole, [this](const KeyPart& part) {
     commands_.append(command_of(part));

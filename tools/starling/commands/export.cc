@@ -21,6 +21,7 @@
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/copy/exported.h"
 #include "tools/starling/format/fields.h"
+#include "tools/starling/format/stream_elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -181,6 +182,8 @@ class Exporter {
       return commands.status();
     }
     content.is_first = commands.size() == 0;
+    if (content.type == &stream_type && (!content.is_first || content.elements.size() > 1))
+      std::erase_if(content.elements, is_marker);
     return hand_over(content, [&](const KeyPart& piece) {
       commands.append(command_of(piece));
       return commands.status();

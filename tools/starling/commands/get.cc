@@ -6,6 +6,7 @@
 #include "tools/starling/client/past.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/fields.h"
+#include "tools/starling/format/stream_elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -26,11 +27,13 @@ void show_collection(const KeyPart& whole, Output& output) {
   if (!type.value.empty()) header.push_back(upper_case(type.value));
   if (habsolute) header.emplace_back("EXPIRES");
   std::vector<std::vector<std::string>> rows;
-  for (const auto& [name, value, end] : whole.elements) {
+  for (const auto& element : whole.elements) {
+    const auto& [name, value, end] = element;
     const auto ends = !end                ? ""
                       : output.is_plain() ? std::to_string(*end)
                                           : date_text(*end) + " " + clock_text(*end, false);
-    rows.push_back({escaped(name), escaped(value), ends});
+    rows.push_back(
+        {escaped(name), escaped(&type == &stream_type ? fields_text(element) : value), ends});
     rows.back().resize(header.size());
   }
   output.table(header, rows);

@@ -184,7 +184,7 @@ class HistoryView {
     const auto take = [&](const Json& page, unsigned) -> Outcome<void> {
       const auto& counts = part(page, "counts");
       for (const auto* work : {"deleted", "recreated", "overwritten", "counted", "ttl_changed",
-                               "created", "not_kept", "elements"}) {
+                               "created", "popped", "not_kept", "elements"}) {
         if (number_field(counts, work) > 0) return trouble("it is not undone");
       }
       unchanged += number_field(counts, "unchanged");

@@ -20,6 +20,7 @@
 #include "tools/starling/copy/spool.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
+#include "tools/starling/format/stream_elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -119,6 +120,8 @@ class Importer {
     std::uint64_t expired = 0;
     std::uint64_t left_out = 0;  // The node takes no such key or value.
     std::uint64_t hyperloglogs = 0;
+    bool has_lists = false;
+    bool has_streams = false;
   };
 
   Importer(bool overwrites, Client client, Output& output)
@@ -187,9 +190,10 @@ class Importer {
     if (large_key_.is_expired) return {};
     if (overwrites_) return write_part(part, TtlForm::absolute, part.is_first);
     for (const auto& element : part.elements) {
+      if (part.type == &stream_type && !is_entry(element)) continue;
       large_key_.elements += !element.ttl || *element.ttl > unix_time_ms();
     }
-    return part.is_first ? create(part) : extend(part);
+    return part.is_first ? send_part(part, TtlForm::absolute, unless_it_exists) : extend(part);
   }
 
   // `replaces`: the key is deleted first.
@@ -201,8 +205,7 @@ class Importer {
       large_key_.is_refused = !was_last_written_;
     }
     if (large_key_.is_refused) return {};  // Further parts would mix with the old elements.
-    return send(command_of(part, ttl_form, replaces ? delete_it_first : ""),
-                {part.key, part.bytes(), part.is_first ? Counts::key : Counts::bytes});
+    return send_part(part, ttl_form, replaces ? delete_it_first : "");
   }
 
   // The clocks of two hosts may differ, so this names no end, but a duration.
@@ -263,13 +266,26 @@ class Importer {
   struct LargeKey {
     bool is_expired = false;
     std::uint64_t elements = 0;        // Not expired, in its parts so far.
+    std::size_t groups = 0;            // Likewise, of a stream.
     bool is_answered = false;          // Its first part.
     bool is_refused = false;           // The same.
     std::optional<Reply> kept_size{};  // The key existed; the node's reply on its size.
   };
 
-  Outcome<void> create(const KeyPart& first) {
-    return send(command_of(first, TtlForm::absolute, unless_it_exists), {first.key, first.bytes()});
+  Outcome<void> send_part(KeyPart part, TtlForm ttl_form, const std::string& beginning) {
+    totals_.has_lists |= part.type == &list_type;
+    totals_.has_streams |= part.type == &stream_type;
+    if (part.is_first) large_key_.groups = 0;
+    const auto is_surplus = [this](const Element& one) {
+      return is_group(one) && ++large_key_.groups > stream_groups_max;
+    };
+    if (part.type == &stream_type && std::erase_if(part.elements, is_surplus) > 0) {
+      leave_out(database_, part.key,
+                "it has all entries, but only " + std::to_string(stream_groups_max) +
+                    " of its groups, which is the limit");
+    }
+    return send(command_of(part, ttl_form, beginning),
+                {part.key, part.bytes(), part.is_first ? Counts::key : Counts::bytes});
   }
 
   // Writes a further part, unless the key has existed before the first one.
@@ -343,7 +359,7 @@ class Importer {
   static bool concerns_this_key(const std::string& error) {
     return error.contains("exceeds maximum allowed size") ||
            error.contains("invalid expire time") || error.starts_with("ERR the stored record ") ||
-           error.starts_with("WRONGTYPE");
+           error.starts_with("WRONGTYPE") || error.contains("too many results to unpack");
   }
 
   static Trouble refusal_of(const std::string& key, const std::string& error) {
@@ -542,6 +558,13 @@ Outcome<Exit> run(const Import& command, Context context) {
   output.line(output.is_json() ? json_of(importer.totals(), done.has_value())
                                : text_of(importer.totals()));
   output.flush();
+  if (importer.totals().has_lists)
+    output.note(
+        "lists that are job queues need [resp] allow_pops on the one host that has the workers");
+  if (importer.totals().has_streams)
+    output.note(
+        "the entries of streams have new ids. Their groups belong to this host, and go on at their "
+        "oldest pending entry");
   if (!done) {
     const auto name = is_server             ? "the server's keys"
                       : command.file == "-" ? "standard input"

@@ -29,6 +29,9 @@ struct Members {
   std::string name{};  // A pattern, as in a shell.
 };
 struct Survey {};
+struct Streams {
+  std::string prefix;
+};
 struct Pairs {
   std::string action;  // "plan"; otherwise the members are listed.
   std::optional<std::size_t> count;
@@ -228,6 +231,7 @@ struct Undo {
   bool is_even_changed = false;
   bool is_partial = false;
   bool keeps_created = false;
+  bool restores_popped = false;
   bool is_dry_run = false;
   bool has_yes = false;
 };
@@ -281,11 +285,11 @@ struct Restore {
 };
 
 using Command =
-    std::variant<Init, Status, Metrics, Members, Survey, Health, Forecast, Tuning, Spec, Report,
-                 Top, Doctor, Version, Get, Set, Del, Scan, Redis, Export, Import, Watch, Check,
-                 Diff, Why, Conflicts, Precedents, Rescue, Adopt, Verify, Freeze, Forget, Invite,
-                 Join, RotateKey, Meet, Backup, Restore, Expose, Upgrade, MaxTtl, History, Undo,
-                 Points, Anchors, Evidence, Voters, Approve, Pairs>;
+    std::variant<Init, Status, Metrics, Members, Survey, Streams, Health, Forecast, Tuning, Spec,
+                 Report, Top, Doctor, Version, Get, Set, Del, Scan, Redis, Export, Import, Watch,
+                 Check, Diff, Why, Conflicts, Precedents, Rescue, Adopt, Verify, Freeze, Forget,
+                 Invite, Join, RotateKey, Meet, Backup, Restore, Expose, Upgrade, MaxTtl, History,
+                 Undo, Points, Anchors, Evidence, Voters, Approve, Pairs>;
 
 struct Invocation {
   Access access;
@@ -303,6 +307,7 @@ Outcome<Exit> run(const Status& command, Context context);
 Outcome<Exit> run(const Metrics& command, Context context);
 Outcome<Exit> run(const Members& command, Context context);
 Outcome<Exit> run(const Survey& command, Context context);
+Outcome<Exit> run(const Streams& command, Context context);
 Outcome<Exit> run(const Pairs& command, Context context);
 Outcome<Exit> run(const Health& command, Context context);
 Outcome<Exit> run(const Forecast& command, Context context);

@@ -35,6 +35,7 @@ constexpr UndoRow undo_rows[] = {
     {"created", "created", "would be DELETED; --keep-created spares them", "deleted"},
     {"changed_since", "changed again since", "left alone; --even-changed includes them", nullptr},
     {"spared", "got new elements", "these stay, because of --keep-created", nullptr},
+    {"popped", "items popped or removed", "left alone; --popped brings them back", nullptr},
     {"unchanged", "as before", "nothing to do", nullptr},
     {"not_kept", "not kept", "only known values can come back", nullptr}};
 
@@ -47,6 +48,7 @@ struct UndoTotals {
   long double surplus = 0;
   std::uint64_t written_until_ms = 0;
   std::vector<std::string> not_kept{};
+  bool removes_items = false;  // From lists. Only --popped takes that back.
 
   void add(const Json& page) {
     const auto& counts = part(page, "counts");
@@ -58,6 +60,7 @@ struct UndoTotals {
     }
     keys_read += number_field(page, "keys_read");
     elements += number_field(counts, "elements");
+    removes_items |= is_true(counts, "removes_items");
     surplus += std::strtold(text_field(counts, "surplus").c_str(), nullptr);
     written_until_ms = std::max(written_until_ms, number_field(page, "written_until_ms"));
   }
@@ -138,6 +141,7 @@ class UndoRun {
     if (command_.is_even_changed) options = {"EVENCHANGED", std::to_string(begun_ms_)};
     if (command_.is_partial) options.emplace_back("PARTIAL");
     if (command_.keeps_created) options.emplace_back("KEEPCREATED");
+    if (command_.restores_popped) options.emplace_back("POPPED");
     if (is_dry) options.emplace_back("DRYRUN");
     return past_.read("UNDO", selection_.scope, selection_.words(options),
                       [&](const Json& object, unsigned) { return take(object, is_dry); });
@@ -215,7 +219,8 @@ class UndoRun {
   std::string command_for(const Selection& selection) const {
     return past_.undo_command(selection) + (command_.is_even_changed ? " --even-changed" : "") +
            (command_.is_partial ? " --partial" : "") +
-           (command_.keeps_created ? " --keep-created" : "");
+           (command_.keeps_created ? " --keep-created" : "") +
+           (command_.restores_popped ? " --popped" : "");
   }
 
   // For a bound that is not kept. A longer period still has the whole mistake, so it comes first.
@@ -278,7 +283,8 @@ class UndoRun {
                                : past_.undo_command({selection_.scope,
                                                      begun_ms_,
                                                      totals_.written_until_ms,
-                                                     {past_.roster().self()->id}});
+                                                     {past_.roster().self()->id}}) +
+                                     (totals_.removes_items ? " --popped" : "");
     if (output_.is_json()) return report_json(is_dry, is_finished, take_back);
     if (output_.is_plain()) {
       for (std::size_t at = 0; at < totals_.by_row.size(); ++at)
@@ -326,7 +332,7 @@ class UndoRun {
     }
     if (!rows.empty()) output_.table({"KEYS", "CHANGE", "UNDO"}, rows);
     if (totals_.elements > 0)
-      output_.line(plural(totals_.elements, "field or member", "fields or members") +
+      output_.line(plural(totals_.elements, "element", "elements") +
                    (is_dry ? " would be restored" : " restored"));
   }
 

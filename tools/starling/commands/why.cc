@@ -21,8 +21,8 @@ Outcome<Reply> ask_why(const Why& command, const Access& access) {
     type = here->text;
   }
   if (collection_type(type) == nullptr) {
-    return trouble(escaped(command.key) + " is no hash, set or sorted set on this node",
-                   "the same command with --type hash, --type set or --type zset");
+    return trouble(escaped(command.key) + " has no elements on this node",
+                   "the same command with --type hash, set, zset, list or stream");
   }
   return ask(access, {"STARLING", "WHY", command.key, type, *command.element});
 }

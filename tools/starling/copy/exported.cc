@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/starling/format/stream_elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
@@ -22,11 +23,12 @@ constexpr std::size_t length_digits_max = 20;
 
 // 0: no export has this command.
 std::size_t words_max(std::string_view name) {
+  if (name == stream_type.adds) return 3 + 2 * entry_fields_max;
   for (const auto* type : collection_types) {
     if (name == type->adds) return 2 + 2 * part_elements_max;
   }
-  constexpr std::string_view others[] = {"SET", "SELECT", "ECHO",      "MULTI",
-                                         "DEL", "EXEC",   "PEXPIREAT", "HPEXPIREAT"};
+  constexpr std::string_view others[] = {"SET",  "SELECT",    "ECHO",       "MULTI", "DEL",
+                                         "EXEC", "PEXPIREAT", "HPEXPIREAT", "XGROUP"};
   return std::ranges::contains(others, name) ? 6 : 0;
 }
 
@@ -51,17 +53,29 @@ std::optional<std::uint64_t> number_of(std::string_view text) {
   return number;
 }
 
-// False: `words` are no HSET, SADD or ZADD.
+// False: `words` write no element of this stream, or the part is full.
+bool read_stream_element(std::span<const std::string> words, KeyPart& part) {
+  if (part.type != nullptr && part.type != &stream_type) return false;
+  if (part.elements.size() == part_elements_max || part.bytes() > part.key.size() + part_bytes_max)
+    return false;
+  auto element = stream_element(part.key, words);
+  if (!element || (is_marker(*element) && (!part.is_first || part.type != nullptr))) return false;
+  part.type = &stream_type;
+  part.elements.push_back(*std::move(element));
+  return true;
+}
+
+// False: `words` are no HSET, SADD, ZADD or RPUSH.
 bool read_elements(std::span<std::string> words, KeyPart& part) {
   for (const auto* type : collection_types) {
     if (words[0] == type->adds) part.type = type;
   }
-  if (part.type == nullptr) return false;
-  const std::size_t step = part.type == &set_type ? 1 : 2;
+  if (part.type == nullptr || part.type == &stream_type) return false;
+  const std::size_t step = part.type == &set_type || part.type == &list_type ? 1 : 2;
   if (words.size() == 2 || words.size() % step != 0) return false;
   for (std::size_t at = 2; at < words.size(); at += step) {
     Element element{std::move(words[at]), step == 2 ? std::move(words[at + 1]) : ""};
-    if (part.type == &zset_type) std::swap(element.name, element.value);
+    if (part.type == &zset_type || part.type == &list_type) std::swap(element.name, element.value);
     part.elements.push_back(std::move(element));
   }
   return true;
@@ -151,6 +165,7 @@ Outcome<ExportedItem> ExportReader::take_part() {
       part.is_first = true;
       continue;
     }
+    if (open_key_ && read_stream_element(words, part)) continue;
     const bool fits = words.size() >= 2 && words[1] == open_key_ &&
                       (has_elements ? read_ttl(words, part) : read_elements(words, part));
     if (!fits) return refused(words);
@@ -178,7 +193,7 @@ Outcome<ExportedItem> ExportReader::item_of(std::span<std::string> words) {
 std::unexpected<Trouble> ExportReader::refused(std::span<const std::string> words) const {
   return damaged("the command \"" + shortened(words.empty() ? "" : words[0], key_columns_max) +
                  "\" with these arguments is refused here: an export has only SELECT, SET, "
-                 "transactions that write a hash, set or sorted set, and its end mark");
+                 "transactions that write a key with elements, and its end mark");
 }
 
 Outcome<ExportedItem> ExportReader::item_of_mark(std::string_view mark) {

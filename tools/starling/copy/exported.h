@@ -5,9 +5,9 @@
 //   SELECT 0
 //   SET key value
 //   SET key value PXAT milliseconds
-//   MULTI                            one part of a hash, set or sorted set
+//   MULTI                            one part of a key with elements
 //     DEL key                        in its first part only
-//     HSET key field value …         or SADD, or ZADD
+//     HSET key field value …         or SADD, ZADD, RPUSH, or several XADD and XGROUP CREATE
 //     HPEXPIREAT key milliseconds FIELDS 1 field
 //     PEXPIREAT key milliseconds
 //   EXEC

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "tools/starling/format/signature.h"
+#include "tools/starling/format/stream_elements.h"
 
 namespace starling::cli {
 namespace {
@@ -34,7 +35,9 @@ const std::string* next_element(const KeyBatch& batch, std::size_t index) {
 }
 
 KeyState take_element(KeyBatch& batch, std::size_t index) {
-  const auto row = batch.elements.pop();
+  // A scan may list an element twice. But entries with equal fields are different entries.
+  const auto row =
+      batch.keys[index].type == stream_type.name ? batch.elements.pop_one() : batch.elements.pop();
   ++batch.keys[index].elements;
   return {.type = batch.keys[index].type,
           .expiry_ms = unpacked(row.value),
@@ -133,11 +136,18 @@ void KeyBatch::put_string(std::size_t index, std::string value, std::optional<st
 
 void KeyBatch::add_part(std::size_t index, KeyPart part) {
   if (part.ttl && *part.ttl <= expired_up_to_ms) return;
-  for (auto& [name, value, ttl] : part.elements) {
+  if (part.is_first) next_item = 0;
+  for (auto& element : part.elements) {
+    auto& [name, value, ttl] = element;
     if (ttl && *ttl <= expired_up_to_ms) continue;
     keys[index].type = part.type->name;
     keys[index].expiry_ms = part.ttl.value_or(0);
     if (part.type == &zset_type) value = canonical_score(value);
+    if (part.type == &list_type) name = std::to_string(next_item++);
+    if (part.type == &stream_type) {
+      if (is_marker(element)) continue;
+      element = {is_group(element) ? name : fields_text(element)};
+    }
     const auto head = packed(ttl.value_or(0)) + packed(value.size());
     elements.add({packed(index) + abridged(std::move(name)), head + abridged(std::move(value))});
   }

@@ -25,6 +25,7 @@ struct KeyBatch {
   std::vector<KeyState> keys;
   std::vector<bool> is_torn;  // The key was deleted or got another type while it was read.
   Sorter elements{1 << 20};
+  std::uint64_t next_item = 0;  // The index within the list whose parts are being added.
 };
 
 struct KeyVerdict {

@@ -55,6 +55,8 @@ class Sorter {
   const std::string* front() const;
   // Removes all rows with that name, and returns the one with the largest value.
   Row pop();
+  // Removes only the least row.
+  Row pop_one();
   const Outcome<void>& status() const { return spool_.status(); }
 
  private:
@@ -70,7 +72,6 @@ class Sorter {
   void write_run();
   std::string take(Run& run, std::size_t bytes);
   void advance(Run& run);
-  Row pop_one();
 
   const std::size_t run_bytes_max_;
   std::vector<Row> rows_;  // Not in a run. After sort(), the least one is last.

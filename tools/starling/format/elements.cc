@@ -2,11 +2,26 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <functional>
 
 #include "tools/starling/format/fields.h"
+#include "tools/starling/format/stream_elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {
+namespace {
+
+Json entry_json(const Element& entry) {
+  auto fields = Json::array();
+  const auto words = words_of_entry(entry);
+  for (std::size_t at = 0; at + 1 < words.size(); at += 2) {
+    put_bytes(fields.emplace_back(), "field", words[at]);
+    put_bytes(fields.back(), "value", words[at + 1]);
+  }
+  return fields;
+}
+
+}
 
 const CollectionType* collection_type(std::string_view name) {
   for (const auto* type : collection_types) {
@@ -23,11 +38,17 @@ std::size_t KeyPart::bytes() const {
 
 std::vector<std::vector<std::string>> commands_of(const KeyPart& part, TtlForm ttl_form) {
   const std::string expire = ttl_form == TtlForm::absolute ? "PEXPIREAT" : "PEXPIRE";
-  std::vector<std::vector<std::string>> commands{{std::string{part.type->adds}, part.key}};
-  for (const auto& [name, value, ttl] : part.elements) {
+  std::vector<std::vector<std::string>> commands;
+  for (const auto& element : part.elements) {
+    if (part.type == &stream_type) {
+      commands.push_back(stream_command(part.key, element));
+      continue;
+    }
+    const auto& [name, value, ttl] = element;
+    if (commands.empty()) commands.push_back({std::string{part.type->adds}, part.key});
     auto& adding = commands.front();
     if (part.type == &zset_type) adding.push_back(value);
-    adding.push_back(name);
+    adding.push_back(part.type == &list_type ? value : name);
     if (part.type == &hash_type) adding.push_back(value);
     if (!ttl) continue;
     commands.push_back({"H" + expire, part.key, std::to_string(*ttl), "FIELDS", "1", name});
@@ -38,6 +59,11 @@ std::vector<std::vector<std::string>> commands_of(const KeyPart& part, TtlForm t
 
 void put_in_order(KeyPart& whole) {
   auto& elements = whole.elements;
+  if (whole.type == &stream_type) return void(std::erase_if(elements, std::not_fn(is_entry)));
+  if (whole.type == &list_type) {
+    for (std::size_t at = 0; at < elements.size(); ++at) elements[at].name = std::to_string(at);
+    return;
+  }
   std::ranges::stable_sort(elements, {}, &Element::name);
   const auto repeated = std::ranges::unique(elements, {}, &Element::name);
   elements.erase(repeated.begin(), repeated.end());
@@ -48,10 +74,15 @@ void put_in_order(KeyPart& whole) {
 
 std::string elements_json(const KeyPart& whole) {
   auto array = Json::array();
-  for (const auto& [name, value, ttl] : whole.elements) {
+  for (const auto& element : whole.elements) {
+    const auto& [name, value, ttl] = element;
     auto object = Json::object();
-    put_bytes(object, std::string{whole.type->element}, name);
-    if (!whole.type->value.empty()) put_bytes(object, std::string{whole.type->value}, value);
+    if (whole.type != &list_type) put_bytes(object, std::string{whole.type->element}, name);
+    if (whole.type == &stream_type) {
+      object["fields"] = entry_json(element);
+    } else if (!whole.type->value.empty()) {
+      put_bytes(object, std::string{whole.type->value}, value);
+    }
     if (ttl) object["expiry"] = *ttl;
     array.push_back(std::move(object));
   }
@@ -63,6 +94,8 @@ std::string ElementName::text() const {
                     : ttl_of.empty()  ? ""
                                       : "TTL";
   if (!name) return part;
+  if (type == list_type.name) return "item " + escaped(*name);
+  if (type == stream_type.name) return escaped(*name);
   const auto shown = shortened(*name, key_columns_max);
   const auto element = type == hash_type.name  ? "field " + shown
                        : type == set_type.name ? "member " + shown

@@ -1,5 +1,5 @@
 #pragma once
-// Hashes, sets and sorted sets: their elements, the commands that write them, and how they are
+// Keys with elements: their elements, the commands that write them, and how they are
 // shown. Pure.
 
 #include <cstddef>
@@ -22,13 +22,17 @@ struct CollectionType {
 inline constexpr CollectionType hash_type{"hash", "HSET", "HSCAN", "HLEN", "field", "value"};
 inline constexpr CollectionType set_type{"set", "SADD", "SSCAN", "SCARD", "member", ""};
 inline constexpr CollectionType zset_type{"zset", "ZADD", "ZSCAN", "ZCARD", "member", "score"};
-inline constexpr const CollectionType* collection_types[] = {&hash_type, &set_type, &zset_type};
+inline constexpr CollectionType list_type{"list", "RPUSH", "LRANGE", "LLEN", "index", "value"};
+inline constexpr CollectionType stream_type{"stream", "XADD", "XRANGE", "XLEN", "id", "fields"};
+inline constexpr const CollectionType* collection_types[] = {&hash_type, &set_type, &zset_type,
+                                                             &list_type, &stream_type};
 // Null: a key of this type has no elements, or Starling does not have the type.
 const CollectionType* collection_type(std::string_view name);
 
 // A TTL is in milliseconds: the Unix time of expiry (absolute), or the remaining time (relative).
 enum class TtlForm : std::uint8_t { absolute, relative };
 
+// An item of a list needs no name. For the elements of a stream, see stream_elements.h.
 struct Element {
   std::string name;
   std::string value{};                 // A field's value, or a member's score.
@@ -54,9 +58,12 @@ inline constexpr std::size_t part_bytes_max = 256 << 10;
 std::vector<std::vector<std::string>> commands_of(const KeyPart& part, TtlForm ttl_form);
 
 // Sorts the elements by name, or by score, and removes those that a scan has listed twice.
+// A list keeps its order, and its items get their indexes as names. A stream keeps only its
+// entries.
 void put_in_order(KeyPart& whole);
 // An array with one object for each element: {"field": …, "value": …, "expiry": …}, {"member": …}
 // or {"member": …, "score": …}. A score is a text, because JSON has no infinity.
+// An item is {"value": …}, and an entry {"id": …, "fields": [{"field": …, "value": …}]}.
 std::string elements_json(const KeyPart& whole);
 
 // The part of a key that a record of a node belongs to.

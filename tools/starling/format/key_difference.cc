@@ -30,7 +30,10 @@ Json state_json(const KeyState& state) {
 
 // "3 fields"
 std::string elements_text(const std::string& type, std::uint64_t count) {
-  const std::string word = type == hash_type.name ? "field" : "member";
+  const std::string word = type == hash_type.name     ? "field"
+                           : type == list_type.name   ? "item"
+                           : type == stream_type.name ? "element"
+                                                      : "member";
   return plural(count, word, word + "s");
 }
 
@@ -84,7 +87,8 @@ std::string state_text(const KeyState& state, const KeyState& other) {
   std::string text = "(present)";
   if (state.elements > 0) {
     text = "(" + escaped(state.type) + ", " + elements_text(state.type, state.elements) + ")";
-  } else if (state.value && state.type != set_type.name) {
+  } else if (state.value && state.type != set_type.name &&
+             (state.type != stream_type.name || !state.value->empty())) {
     const auto& value = *state.value;
     std::size_t from = 0;
     if (other.value && other.value != value) {

@@ -1,0 +1,95 @@
+// streams: lists the streams of one database, with their groups and the entries on their way.
+
+#include <algorithm>
+#include <cstdint>
+#include <ranges>
+#include <string>
+#include <vector>
+
+#include "tools/starling/client/element_reader.h"
+#include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/fields.h"
+#include "tools/starling/format/text.h"
+
+namespace starling::cli {
+namespace {
+
+// `reply`: to STARLING BACKLOG.
+Json stream_object(const std::string& key, const Reply& reply) {
+  Json stream{{"type", "stream"}};
+  put_bytes(stream, "key", key);
+  for (const auto field : reply.elements | std::views::chunk(2)) {
+    if (field.front().text != "groups") {
+      stream[escaped(field.front().text)] = static_cast<std::uint64_t>(field.back().integer);
+      continue;
+    }
+    auto& groups = stream["groups"] = Json::array();
+    for (const auto group : field.back().elements | std::views::chunk(2)) {
+      put_bytes(groups.emplace_back(), "name", group.front().text);
+      put_bytes(groups.back(), "owner", group.back().text);
+    }
+  }
+  return stream;
+}
+
+std::vector<std::string> stream_row(const std::string& key, const Json& stream, bool is_plain) {
+  std::string groups;
+  for (const auto& group : part(stream, "groups")) {
+    groups += (groups.empty() ? "" : ", ") + escaped(bytes_field(group, "name").value_or("")) +
+              " (" + escaped(text_field(group, "owner")) + ")";
+  }
+  const auto entries = number_field(stream, "entries");
+  const auto oldest_ms = number_field(stream, "oldest_ms");
+  const auto waiting = number_field(stream, "waiting");
+  const auto undelivered = number_field(stream, "undelivered");
+  const auto since_ms = number_field(stream, "undelivered_since_ms");
+  if (is_plain) {
+    return {escaped(key),
+            std::to_string(entries),
+            std::to_string(oldest_ms),
+            std::to_string(waiting),
+            groups,
+            std::to_string(undelivered),
+            std::to_string(since_ms)};
+  }
+  const Milliseconds age{std::max(unix_time_ms(), oldest_ms) - oldest_ms};
+  return {shortened(key, key_columns_max),
+          grouped(entries),
+          entries == 0 ? "–" : age_text(age),
+          grouped(waiting),
+          groups.empty() ? "–" : groups,
+          grouped(undelivered) + (undelivered == 0 ? "" : ", since " + moment_word(since_ms))};
+}
+
+}
+
+Outcome<Exit> run(const Streams& command, Context context) {
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  auto& output = context.output;
+  std::vector<std::vector<std::string>> rows;
+  const auto take = [&](const std::vector<std::string>& keys) -> Outcome<void> {
+    for (const auto& key : keys) {
+      const auto reply = client->ask({"STARLING", "BACKLOG", key});
+      if (!reply) return std::unexpected(reply.error());
+      if (reply->elements.empty()) continue;  // It was deleted meanwhile.
+      const auto stream = stream_object(key, *reply);
+      output.is_json() ? output.line(stream.dump())
+                       : rows.push_back(stream_row(key, stream, output.is_plain()));
+    }
+    return {};
+  };
+  if (auto done = scan_keys(*client, command.prefix, take, &stream_type); !done)
+    return std::unexpected(done.error());
+  if (!rows.empty()) {
+    output.table(
+        {"STREAM", "ENTRIES", "OLDEST", "WAITING FOR ORDER", "GROUPS", "NOT YET ON ALL MEMBERS"},
+        rows);
+  } else if (!output.is_json()) {
+    output.note("no streams found in database " +
+                std::to_string(context.access.database.value_or(0)));
+  }
+  return Exit::yes;
+}
+
+}
