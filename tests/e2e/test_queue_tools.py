@@ -7,7 +7,8 @@ import sys
 import tempfile
 import time
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/bench")]
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402

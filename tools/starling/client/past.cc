@@ -6,7 +6,7 @@
 #include <thread>
 #include <utility>
 
-#include "tools/starling/format/stream_elements.h"
+#include "tools/starling/format/entries.h"
 
 namespace starling::cli {
 namespace {

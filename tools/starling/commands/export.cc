@@ -20,8 +20,8 @@
 #include "tools/starling/client/snapshot_reader.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/copy/exported.h"
+#include "tools/starling/format/entries.h"
 #include "tools/starling/format/fields.h"
-#include "tools/starling/format/stream_elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

@@ -5,8 +5,8 @@
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/past.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/format/entries.h"
 #include "tools/starling/format/fields.h"
-#include "tools/starling/format/stream_elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

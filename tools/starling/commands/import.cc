@@ -18,9 +18,9 @@
 #include "tools/starling/commands/outside_diff.h"
 #include "tools/starling/copy/exported.h"
 #include "tools/starling/copy/spool.h"
+#include "tools/starling/format/entries.h"
 #include "tools/starling/format/fields.h"
 #include "tools/starling/format/files.h"
-#include "tools/starling/format/stream_elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

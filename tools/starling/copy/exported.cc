@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/starling/format/stream_elements.h"
+#include "tools/starling/format/entries.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

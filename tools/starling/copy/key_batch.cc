@@ -7,8 +7,8 @@
 #include <functional>
 #include <utility>
 
+#include "tools/starling/format/entries.h"
 #include "tools/starling/format/signature.h"
-#include "tools/starling/format/stream_elements.h"
 
 namespace starling::cli {
 namespace {

@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <functional>
 
+#include "tools/starling/format/entries.h"
 #include "tools/starling/format/fields.h"
-#include "tools/starling/format/stream_elements.h"
 #include "tools/starling/format/text.h"
 
 namespace starling::cli {

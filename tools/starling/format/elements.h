@@ -32,7 +32,7 @@ const CollectionType* collection_type(std::string_view name);
 // A TTL is in milliseconds: the Unix time of expiry (absolute), or the remaining time (relative).
 enum class TtlForm : std::uint8_t { absolute, relative };
 
-// An item of a list needs no name. For the elements of a stream, see stream_elements.h.
+// An item of a list needs no name. For the elements of a stream, see entries.h.
 struct Element {
   std::string name;
   std::string value{};                 // A field's value, or a member's score.

@@ -1,4 +1,4 @@
-#include "tools/starling/format/stream_elements.h"
+#include "tools/starling/format/entries.h"
 
 #include <algorithm>
 #include <charconv>
