@@ -79,7 +79,7 @@ bool take_room(DataCall& call, Type type, const Element& element) {
                call.request.command->has(flag_copies) ? call.argument(2).size() : 0);
   const auto name = element.name.substr(0, core::limits::short_name_bytes_max);
   const bool has_index = type == Type::zset || type == Type::list || element.expiry_ms != 0;
-  const std::size_t records = has_index ? 2 : 1;
+  const std::size_t records = type == Type::stream ? 3 : has_index ? 2 : 1;
   // The bytes of an element are also in the cache, in the copy, in the batch and in a rumour.
   const auto bytes = records * (record_bytes + 6 * (key_bytes + name.size()) +
                                 4 * (element.name.size() + element.value.size()));

@@ -18,7 +18,7 @@ from redis_compare import redis_server  # noqa: E402
 from resp import Connection  # noqa: E402
 
 UNITS = ("type/string", "type/incr", "type/hash", "type/set", "type/zset", "geo", "expire", "keyspace", "scan", "multi", "pubsub",
-         "scripting", "tracking", "bitops", "bitfield", "type/list", "type/list-2", "type/list-3")
+         "scripting", "tracking", "bitops", "bitfield", "type/list", "type/list-2", "type/list-3", "type/stream", "type/stream-cgroups")
 SHARE_LEAST = 0.95
 # By redis-server; by a node, which also refuses CONFIG SET of most settings.
 REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|' is not supported: |"
