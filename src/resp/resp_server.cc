@@ -198,7 +198,10 @@ struct RespServer::Inside {
     for (const auto id : std::exchange(touched, {})) {
       if (auto* const client = find(id)) settle(*client);
     }
-    for (const auto id : std::exchange(revoked, {})) remove(id);
+    for (const auto id : std::exchange(revoked, {})) {
+      // A finishing client gets only the replies that it has already, such as that to ACL LOAD.
+      if (const auto* const client = find(id); client && !client->is_finishing) remove(id);
+    }
     evict_the_largest();
     std::erase_if(held_up, [this](std::uint64_t id) {
       auto* const client = find(id);

@@ -21,9 +21,9 @@ SCRIPT = "if KEYS[1] then redis.call('SET', KEYS[1], 'changed') end pcall(redis.
 # Their keys or rights depend on options.
 WITH_OPTIONS = ["set 1 1 ex 1 get", "georadius 1 1 1 1 m store 1", "georadiusbymember 1 1 1 m storedist 1", "bitfield 1 set u8 1 1",
                 "xread count 1 streams 1 2 0 0", "xreadgroup group g c streams 1 2 0 0"]
-# Redis lets a user learn the type and size of a key that it may only write, and lets a reader move a group.
+# Redis lets a user learn the type and size of a key that it may only write, and claim its entries. It lets a reader move a group.
 STRICTER = {"exists", "touch", "type", "strlen", "hlen", "hexists", "hstrlen", "scard", "sismember", "zcard", "llen", "xlen", "watch",
-            "memory", "object", "bitfield", "xreadgroup"}
+            "memory", "object", "bitfield", "xreadgroup", "xclaim", "xautoclaim"}
 checks = Checks()
 
 
@@ -106,9 +106,9 @@ def whole_table(redis):
         equal(contents(), before)
     with checks.case("commands have the categories of Redis, apart from their speed"):
         differences = {name: (set(ours[name][6]) ^ set(theirs[name][6])) - {"@fast", "@slow"} for name in ours.keys() & theirs.keys()}
-        # The first has no effect here, nor has the second; libraries send ROLE to check a server.
+        # The first two have no effect here. Libraries send ROLE to check a server.
         equal({name: found for name, found in differences.items() if found},
-              {"client|no-evict": {"@admin", "@dangerous"}, "function|flush": {"@write"}, "role": {"@admin"}})
+              {"client|no-evict": {"@admin", "@dangerous"}, "function|flush": {"@write"}, "role": {"@admin"}, "pubsub|help": {"@pubsub"}})
     with checks.case("+@all does not open the commands that reach all keys, nor does +@read"), login("till") as client:
         on_node = [name for name, row in ours.items() if name.startswith(("starling|", "acl|")) and "@admin" in row[6]]
         contains(on_node, *(f"starling|{name}" for name in ("diff", "diffnext", "why", "conflicts", "rescue", "monitor", "invite")))
@@ -176,9 +176,10 @@ def reloads(redis):
             client.receive()
         return client
     with checks.case("a reload closes the clients of removed users, and those that have begun something with other rights"):
-        begun = ["MULTI", "SUBSCRIBE news", "MONITOR", "CLIENT TRACKING ON BCAST", "WAIT 1 0", "BLPOP jobs 0", "XREAD BLOCK 0 STREAMS events 0"]
+        begun = ["MULTI", "SUBSCRIBE news", "CLIENT TRACKING ON BCAST", "WAIT 1 0", "BLPOP jobs 0", "XREAD BLOCK 0 STREAMS events 0"]
         ended = [login("reader"), login("mixed"), *(begin("default", text) for text in begun)]
         idle, unchanged = login("default"), begin("till", "SUBSCRIBE cart.1")
+        ended.append(begin("default", "MONITOR"))
         write_users(reader=None, mixed=MIXED + " off", default="~cart:* +@all", till=USERS["till"] + " resetpass >new")
         node.kill(signal.SIGHUP)
         assert all(map(is_closed, ended))
