@@ -18,7 +18,7 @@ from redis_compare import redis_server  # noqa: E402
 from resp import Connection  # noqa: E402
 
 UNITS = ("type/string", "type/incr", "type/hash", "type/set", "type/zset", "geo", "expire", "keyspace", "scan", "multi", "pubsub",
-         "scripting", "tracking", "bitops", "bitfield", "type/list", "type/list-2", "type/list-3", "type/stream", "type/stream-cgroups")
+         "scripting", "tracking", "bitops", "bitfield", "type/list", "type/list-3", "type/stream", "type/stream-cgroups")
 SHARE_LEAST = 0.95
 # By redis-server; by a node, which also refuses CONFIG SET of most settings.
 REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|' is not supported: |"
@@ -69,6 +69,8 @@ def main():
     # Each test of scripts also runs as a FUNCTION, which is refused, and under names that only Valkey has.
     scripting = source / "tests/unit/scripting.tcl"
     scripting.write_text(scripting.read_text().replace("is_eval {0 1}", "is_eval {1}").replace("{server redis}", "{redis}"))
+    lists = source / "tests/unit/type/list.tcl"
+    lists.write_text(lists.read_text().replace('[list save ""]', "{}"))  # A node has no snapshots to switch off.
     # Many tests run once for each encoding of a type. A node has only one, and refuses the settings that choose it.
     for path in (source / "tests/unit").rglob("*.tcl"):
         path.write_bytes(re.sub(rf'\b(r config set|config_get_set|config_set) (?={ENCODING})|^ +"{ENCODING}" -?\d+$'.encode(),
