@@ -128,7 +128,7 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
 
   found.newest = reading.newest;
   found.value = {{}, reading.score, reading.expiry_ms};
-  if (item.type() != Type::hash) return found;
+  if (item.type() == Type::set || item.type() == Type::zset) return found;
   auto sum = reading.gain ? types::sum_of(reading.payload, *reading.gain) : std::nullopt;
   found.value->text = sum ? *std::move(sum) : core::Bytes{reading.payload.value_or("")};
   return found;
