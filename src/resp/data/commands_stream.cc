@@ -201,6 +201,10 @@ void xadd(DataCall& call) {
   auto stream = open_stream(call, 1);
   if (!stream) return;
   auto trim = Trim::resume(call);
+  if (!trim && !take_room(call, Type::stream, {{}, call.request.arguments.back()})) {
+    call.room->has_more = true;  // A long transaction goes on in a further part.
+    return;
+  }
   if (!trim) trim = add_entry(call, *stream, *options);
   if (trim && run_trim(call, *stream, *trim)) call.reply.bulk(trim->added.text());
 }
