@@ -85,14 +85,19 @@ def main():
     parser.add_argument("--against", type=pathlib.Path, metavar="FOLDER", help="the programs of another build, which runs in turn")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, contextlib.ExitStack() as stack:
-        cluster = Cluster(pathlib.Path(folder, "c"), 2)
-        stack.callback(cluster.destroy)
-        load(cluster.nodes[0].start().wait_ready(), options.records)
-        cluster.stop()
-        kinds = [("this build", cluster.bin_folder, False), ("beside clients", cluster.bin_folder, True)]
+        def loaded(name, build=None):
+            """An older build may not open the store of this one."""
+            cluster = Cluster(pathlib.Path(folder, name), 2, bin_folder=build)
+            stack.callback(cluster.destroy)
+            load(cluster.nodes[0].start().wait_ready(), options.records)
+            cluster.stop()
+            return cluster
+
+        ours = loaded("ours")
+        kinds = [("this build", ours, False), ("beside clients", ours, True)]
         if options.against:
-            kinds.append(("the other build", options.against.resolve(), False))
-        for title, cluster.bin_folder, has_clients in kinds * options.runs:
+            kinds.append(("the other build", loaded("other", options.against.resolve()), False))
+        for title, cluster, has_clients in kinds * options.runs:
             print(f"{title}: {options.records:,} records in {fill(cluster, options.records, has_clients)}", flush=True)
 
 
