@@ -131,6 +131,8 @@ def limits(node):
         restart(node)
         equal([len(node.redis("XREADGROUP", "GROUP", "g", "w", "STREAMS", "long", ">", timeout=60)[0][1]) for _ in range(3)], [2000, 2000, 1000])
         equal(node.redis("XGROUP", "DELCONSUMER", "long", "g", "w", timeout=60), 5_000)
+    with checks.case("a transaction may add 10,000 entries"), node.connect(120) as client:
+        equal(len(set(client.pipeline([("MULTI",), *[("XADD", "batch", "*", "f", "v")] * 10_000, ("EXEC",)])[-1])), 10_000)
     with checks.case("a new consumer takes the place of the one that has been idle longest"), node.connect(120) as client:
         equal(set(client.pipeline([("XGROUP", "CREATECONSUMER", "long", "g", f"{number:04}") for number in range(1025)])), {1})
         equal([row[1] for row in client.command("XINFO", "CONSUMERS", "long", "g")], [b"%04d" % number for number in range(1, 1025)])

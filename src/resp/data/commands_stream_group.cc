@@ -267,12 +267,13 @@ void reply_group_in_full(Reply& reply, Stream& stream, ConsumerGroup& group, std
   }
 }
 
-// Seven entries of a map. Clients expect those about the radix tree of Redis.
+// Seven entries of a map. Clients expect those about the radix tree, which are estimates for Redis.
 void reply_stream_state(Reply& reply, Stream& stream) {
   const auto& state = stream.state();
   labelled(reply, "length").count(state.shown);
-  labelled(reply, "radix-tree-keys").count(0);
-  labelled(reply, "radix-tree-nodes").count(0);
+  const auto blocks = (state.shown + limits::trimmed_together - 1) / limits::trimmed_together;
+  labelled(reply, "radix-tree-keys").count(blocks);
+  labelled(reply, "radix-tree-nodes").count(blocks + 1);
   labelled(reply, "last-generated-id").bulk(state.last_id.text());
   labelled(reply, "max-deleted-entry-id").bulk(state.max_deleted_id.text());
   labelled(reply, "entries-added").count(state.added);

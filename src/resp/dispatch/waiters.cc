@@ -94,6 +94,16 @@ void Waiters::wake(Waiter& waiter) {
   if (!waiter.is_running) due_.emplace(waiter.arrival, &waiter);
 }
 
+std::size_t Waiters::count_keys(bool only_of_groups) const {
+  std::size_t count = 0;
+  core::BytesView last;
+  for (const auto& [name, queue] : queues_) {
+    if (only_of_groups && queue.begin()->second->request.command->name != "xreadgroup") continue;
+    if (std::exchange(last, name.first) != name.first) ++count;
+  }
+  return count;
+}
+
 void Waiters::wake_all() {
   for (const auto& [client, waiter] : by_client_) wake(*waiter);
 }

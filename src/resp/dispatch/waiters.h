@@ -58,6 +58,8 @@ class Waiters {
   node::ClientId take_due();
 
   std::size_t size() const { return by_client_.size(); }
+  // The keys that commands wait for. `only_of_groups`: those whose delete ends a wait.
+  std::size_t count_keys(bool only_of_groups) const;
   // Whether the node must report changed keys. Switching that on costs a listing of the store, so
   // it stays on until a tick finds no waiter.
   bool is_listening() const { return is_listening_; }

@@ -70,6 +70,8 @@ void clients(Section section, Service& service, const views::Measurements&) {
   section.add("connected_clients", service.sessions.size());
   section.add("maxclients", service.settings.clients_max);
   section.add("blocked_clients", service.waiters.size());
+  section.add("total_blocking_keys", service.waiters.count_keys(false));
+  section.add("total_blocking_keys_on_nokey", service.waiters.count_keys(true));
   section.add("tracking_clients", service.tracking.clients());
   section.add("client_buffers_bytes", service.buffered_bytes);
 }
