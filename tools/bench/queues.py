@@ -71,7 +71,8 @@ def report_growth(node, items, title, *commands):
     with node.connect(300) as client:
         client.command("RPUSH", commands[0][1], "old")
         costs = [seconds_of_batch(client, *commands) / BATCH * 1e6 for _ in range(items // BATCH)]
-    first, last = statistics.median(costs[:9]), statistics.median(costs[-9:])
+    compared = min(9, len(costs) // 2)
+    first, last = statistics.median(costs[:compared]), statistics.median(costs[-compared:])
     print(f"{title}, {items:,} times: first {first:.1f} µs, last {last:.1f} µs: {last / first:.2f} x (aim: at most 1.5)")
 
 
