@@ -176,6 +176,7 @@ void Storage::request_recount(core::BytesView base, bool may_lack_entry) {
     auto entry = types::KeyMetadata::decode({});
     entry.epoch = former.epoch;
     entry.stream = former.stream;
+    if (former.stream.added > 0) entry.writers = former.writers;
     entry.has_groups = former.has_groups;
     records.write_derived(pin, {ports::Presence::found, {{}, entry.encode()}});
     on_recount_needed_(core::base_of_derived(key));

@@ -19,6 +19,18 @@ using types::Type;
 
 namespace {
 
+// A new epoch forgets the dead entries of this writer, which other nodes may not have got yet.
+// Returns an upper bound for their readings.
+core::Hlc last_forgotten(const types::KeyMetadata& metadata, core::NodeId writer) {
+  const auto& writers = metadata.writers;
+  auto bound = std::ranges::find(writers, writer, &core::Stamp::origin);
+  if (bound == writers.end() && writers.size() >= core::limits::context_entries_max) {
+    bound = std::ranges::min_element(writers);
+  }
+  if (metadata.epoch == 0 || bound == writers.end()) return metadata.floor.hlc;
+  return std::max(metadata.floor.hlc, bound->hlc);
+}
+
 // The value of an entry in the index of waiting entries.
 core::Bytes wait_of(const core::Stamp& entry, const types::Reading& reading) {
   if (reading.written != entry || !reading.payload) return {};
@@ -100,13 +112,18 @@ Stream::Undelivered Stream::undelivered() {
 // ---- changes of this node -----------------------------------------------------------------------
 
 void Stream::create() {
-  if (!exists()) collection_.put(Type::stream, {types::stream_marker});
+  // The delete of another host may have ended the marker, and left later entries.
+  const bool has_marker = collection_.entry_.floor == core::Stamp{}
+                              ? exists()
+                              : collection_.find(Type::stream, types::stream_marker).has_value();
+  if (!has_marker) collection_.put(Type::stream, {types::stream_marker});
 }
 
 StreamId Stream::add(std::span<const core::Bytes> fields, std::optional<StreamId> id) {
+  const auto self = collection_.storage_.options.id;
+  const auto last = std::max(last_shown(self), last_forgotten(collection_.entry_, self));
   create();
   const auto generation = collection_.generation_to_write(Type::stream);
-  const auto last = last_shown(collection_.storage_.options.id);
   const auto now = collection_.new_stamp(generation);
   const auto payload = types::entry_payload(last < now.hlc ? last : core::Hlc{}, fields);
   collection_.id_to_give_ = id ? *id : new_id();
@@ -223,7 +240,10 @@ core::Hlc Stream::last_shown(core::NodeId writer) {
 
 std::optional<core::Hlc> Stream::awaited(const core::Stamp& entry, core::BytesView wait) {
   if (wait.empty()) return std::nullopt;
-  return types::awaited_by({entry.hlc, types::predecessor_of(wait), last_shown(entry.origin)});
+  const auto predecessor = types::predecessor_of(wait);
+  const bool is_dead = predecessor <= collection_.entry_.floor.hlc;
+  return types::awaited_by(
+      {entry.hlc, is_dead ? core::Hlc{} : predecessor, last_shown(entry.origin)});
 }
 
 // The ids of all streams come from one series. So they also grow across a delete of the stream.
