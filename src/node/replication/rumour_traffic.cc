@@ -72,8 +72,12 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   }
   const auto newest =
       gossip::has_all_successors(rumours) ? gossip::newest_of(rumours) : core::Hlc{};
+  const core::Stamp first{rumours.records->front().record.head.made().hlc, peer};
+  replica_.writer.heard().begin_merge(first);
   take(peer, std::move(rumours),
-       [this, receipt = arrival->receipt, newest, is_refused = refuses()](std::uint64_t refused) {
+       [this, receipt = arrival->receipt, first, newest,
+        is_refused = refuses()](std::uint64_t refused) {
+         replica_.writer.heard().end_merge(first);
          refused > 0 ? replica_.writer.heard().on_rumours_missed(receipt.peer, clock_.hlc())
                      : replica_.writer.heard().on_rumours_taken(receipt.peer, newest, clock_.hlc());
          if (is_refused) return intake_.on_kept(receipt, refused);

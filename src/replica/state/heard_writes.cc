@@ -50,7 +50,12 @@ core::Hlc HeardWrites::up_to(core::NodeId origin) const {
   }
   const auto stream = streams_.find(origin);
   if (stream == streams_.end() || held < stream->second.gap_at) return held;
-  return std::max(held, stream->second.newest);
+  auto taken = stream->second.newest;
+  if (const auto open = merging_.lower_bound({origin, {}});
+      open != merging_.end() && open->first == origin) {
+    taken = std::min(taken, {open->second.value - 1});
+  }
+  return std::max(held, taken);
 }
 
 std::vector<core::Stamp> HeardWrites::dots_of(std::uint64_t key_hash) const {

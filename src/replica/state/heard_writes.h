@@ -29,6 +29,10 @@ class HeardWrites {
   // This node has taken all rumours of `peer` since the last gap, up to the reading `newest`.
   void on_rumours_taken(core::NodeId peer, core::Hlc newest, core::Hlc now);
   void on_rumours_missed(core::NodeId peer, core::Hlc now);
+  // A message with rumours of one writer, from this stamp on, is being merged; it has been. Later
+  // messages may overtake it while it waits for the disk.
+  void begin_merge(const core::Stamp& first) { merging_.emplace(first.origin, first.hlc); }
+  void end_merge(const core::Stamp& first) { merging_.extract({first.origin, first.hlc}); }
   // It has taken all writes of `origin` above `follows`, up to `newest`.
   void on_forwarded(core::NodeId origin, core::Hlc follows, core::Hlc newest);
   // It has stored an element of the collection whose key has this hash.
@@ -55,6 +59,7 @@ class HeardWrites {
   core::NodeId self_;
   const stability::Stability& stability_;
   std::map<core::NodeId, Stream> streams_;
+  std::multiset<std::pair<core::NodeId, core::Hlc>> merging_;
   std::map<core::NodeId, Writer> writers_;  // Members whose elements this store has got.
   std::set<std::pair<std::uint64_t, core::Stamp>> dots_;
 };

@@ -30,6 +30,13 @@ TEST_CASE("elements beyond a gap are dots, and the bound before it outlives a re
   CHECK(heard.dots_of(6).empty());
   CHECK(HeardWrites{us, stability, saved}.up_to(writer) == core::Hlc{10});
   CHECK(HeardWrites{{3}, stability, saved}.up_to(writer) == core::Hlc{});
+
+  HeardWrites overtaken{us, stability, {}};
+  overtaken.begin_merge({{20}, writer});
+  overtaken.on_rumours_taken(writer, {30}, {});
+  CHECK(overtaken.up_to(writer) == core::Hlc{19});
+  overtaken.end_merge({{20}, writer});
+  CHECK(overtaken.up_to(writer) == core::Hlc{30});
 }
 
 TEST_CASE("a dot stands for one write, also after it was stored or joined") {
