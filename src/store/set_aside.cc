@@ -6,6 +6,7 @@
 #include "core/limits.h"
 #include "core/range.h"
 #include "store/history_row.h"
+#include "types/key_metadata.h"
 
 namespace starling::store {
 namespace {
@@ -73,13 +74,16 @@ class SetAside {
     return is_full ? write() : core::Result<void>{};
   }
 
-  // An empty entry of the directory has the key counted again.
+  // An empty entry of the directory has the key counted again. A stream keeps its ids: its readers
+  // would skip lower ones.
   core::Result<void> doubt_entry_of(core::BytesView key) {
     auto place = core::metadata_key(core::key_for_users(key));
-    const auto entry = store_.fetch(place, ports::Want::heads);
+    const auto entry = store_.fetch(place, ports::Want::values);
     if (!entry) return std::unexpected(entry.error());
     if (entry->presence != ports::Presence::absent) {
-      batch_.records.add_derived(place, "");
+      auto doubted = types::KeyMetadata::in_doubt(entry->record.value);
+      doubted.writers.clear();
+      batch_.records.add_derived(place, doubted.stream.added > 0 ? doubted.encode() : "");
     }
     return {};
   }

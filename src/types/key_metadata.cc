@@ -367,6 +367,16 @@ KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
   return entry;
 }
 
+KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
+  const auto former = decode(bytes);
+  auto entry = unknown_entry();
+  entry.epoch = former.epoch;
+  entry.stream = former.stream;
+  entry.has_groups = former.has_groups;
+  if (former.stream.added > 0) entry.writers = former.writers;
+  return entry;
+}
+
 [[gnu::flatten]] void KeyMetadata::decode(core::BytesView bytes, KeyMetadata& entry) {
   bool is_whole = true;
   const auto take = [&](std::size_t width = 8) {

@@ -140,6 +140,9 @@ struct KeyMetadata {
   static KeyMetadata decode(core::BytesView bytes);
   // The same, into an entry that is as new. It uses the memory of its empty lists.
   static void decode(core::BytesView bytes, KeyMetadata& entry);
+  // For a key whose records have changed without this encoded entry. The result knows only what
+  // no count can find: which epoch must not be used again, and the ids of a stream.
+  static KeyMetadata in_doubt(core::BytesView bytes);
   // is_key() of an encoded entry.
   static bool is_key(core::BytesView bytes) { return !bytes.empty() && (bytes[0] & 1) != 0; }
 

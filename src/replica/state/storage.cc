@@ -170,14 +170,7 @@ void Storage::request_recount(core::BytesView base, bool may_lack_entry) {
   when_readable({key}, ports::Want::values, key.size(), [this, key, may_lack_entry] {
     const auto pin = records.pin_of(key);
     if (!may_lack_entry && pin.stored().presence == ports::Presence::absent) return;
-    // It knows nothing, except that the indexes of this epoch must not be used again, and what no
-    // count can find.
-    const auto former = types::KeyMetadata::decode(pin.stored().record.value);
-    auto entry = types::KeyMetadata::decode({});
-    entry.epoch = former.epoch;
-    entry.stream = former.stream;
-    if (former.stream.added > 0) entry.writers = former.writers;
-    entry.has_groups = former.has_groups;
+    const auto entry = types::KeyMetadata::in_doubt(pin.stored().record.value);
     records.write_derived(pin, {ports::Presence::found, {{}, entry.encode()}});
     on_recount_needed_(core::base_of_derived(key));
   });

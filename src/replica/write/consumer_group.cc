@@ -38,6 +38,10 @@ ConsumerGroup::ConsumerGroup(Transaction& transaction, core::BytesView base, cor
       name_{name},
       payload_{*element.payload} {}
 
+bool ConsumerGroup::has_position() const {
+  return transaction_->derived(begin_ + position_tag).has_value();
+}
+
 ConsumerGroup::Position ConsumerGroup::position() {
   const auto stored = transaction_->derived(begin_ + position_tag).value_or(core::Bytes{});
   const auto read = core::from_little_endian(stored);

@@ -60,6 +60,7 @@ class ConsumerGroup {
   const core::Bytes& name() const { return name_; }
   types::GroupOwner owner() const { return types::owner_of(payload_); }
 
+  bool has_position() const;
   Position position();
   void set_position(const Position& position);
 

@@ -211,7 +211,8 @@ bool Stream::destroy_group(core::BytesView name) {
 bool Stream::owns(const ConsumerGroup& group, core::BytesView host) const {
   const auto& storage = collection_.storage_;
   const auto [id, name] = group.owner();
-  return id == storage.options.id || (name == host && !storage.stability.frontier_of(id));
+  return id == storage.options.id ||
+         (name == host && (!storage.stability.frontier_of(id) || group.has_position()));
 }
 
 bool Stream::remove_ended_groups() {
@@ -321,7 +322,13 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const types:
 void Stream::on_counted(const core::ElementKey& key, const types::Reading& reading) {
   const auto name = core::unescape(key.escaped);
   collection_.entry_.has_index = true;
-  collection_.entry_.has_groups |= types::group_of_name(name).has_value();
+  if (const auto of_group = types::group_of_name(name)) {
+    collection_.entry_.has_groups = true;
+    // If the metadata was lost, new ids must still lie beyond the group.
+    const auto last = ConsumerGroup{transaction_, key.base, *of_group, reading}.position().last_id;
+    if (state_.added == 0 && last.ms <= core::Hlc::ms_max)
+      state_.last_id = std::max(state_.last_id, last);
+  }
   const auto entry = types::entry_of_name(name);
   if (!entry) return;
   auto wait = wait_of(*entry, reading);

@@ -73,7 +73,8 @@ class Stream {
   // `host`: the name of this node, which owns the group. None: records are lacking.
   std::optional<ConsumerGroup> create_group(core::BytesView name, core::BytesView host);
   bool destroy_group(core::BytesView name);
-  // A node also owns the groups of a former member with its name.
+  // A node also owns the groups of another id with its name, if that id is no member any more or
+  // has used this store.
   bool owns(const ConsumerGroup& group, core::BytesView host) const;
 
  private:
