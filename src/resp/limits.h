@@ -114,6 +114,7 @@ inline constexpr std::size_t group_name_bytes_max = 1'000;  // Also of a consume
 // backlog.
 inline constexpr std::size_t entries_read_max = 10'000;
 inline constexpr std::size_t entries_delivered_max = 2'000;
+inline constexpr std::size_t entries_bytes_max = 2 * 1024 * 1024;  // Also for ~ in a script.
 // A consumer that waits in vain is stored as seen only this often. So its timeouts spare the disk.
 inline constexpr std::uint64_t waiting_consumer_seen_ms = 60'000;
 // A trim with ~ removes whole hundreds, and no more than Redis does. A script cannot run in parts.

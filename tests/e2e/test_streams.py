@@ -131,6 +131,13 @@ def limits(node):
         restart(node)
         equal([len(node.redis("XREADGROUP", "GROUP", "g", "w", "STREAMS", "long", ">", timeout=60)[0][1]) for _ in range(3)], [2000, 2000, 1000])
         equal(node.redis("XGROUP", "DELCONSUMER", "long", "g", "w", timeout=60), 5_000)
+    with checks.case("large pending entries are claimed after a restart, a few at a time"):
+        node.redis("XGROUP", "CREATE", "large", "g", 0, "MKSTREAM")
+        for _ in range(60):
+            node.redis("XADD", "large", "*", "f", "x" * 200_000)
+            node.redis("XREADGROUP", "GROUP", "g", "w", "STREAMS", "large", ">")
+        restart(node)
+        equal(len(node.redis("XAUTOCLAIM", "large", "g", "v", 0, 0, timeout=60)[1]), 11)
     with checks.case("a transaction may add 10,000 entries"), node.connect(120) as client:
         equal(len(set(client.pipeline([("MULTI",), *[("XADD", "batch", "*", "f", "v")] * 10_000, ("EXEC",)])[-1])), 10_000)
     with checks.case("a new consumer takes the place of the one that has been idle longest"), node.connect(120) as client:

@@ -292,6 +292,7 @@ struct LocalCall : CallTerms {
   std::weak_ptr<KeyListings> listings{};      // A part of `held`.
   std::uint64_t work_dropped = 0;             // The work of its runs that lacked records.
   bool is_part = false;                       // It is one part of a split call.
+  bool reads_ahead = true;  // False: each run gets only the first record that the last one lacked.
 };
 
 // Releases the answers that came as Ran up to this turn, for calls that asked for this `ack`.

@@ -44,6 +44,13 @@ bool is_released(const LocalCall& call) { return needs_second_host(call.ack) && 
 // Callers name only base records.
 bool is_added(const core::Bytes& key) { return core::is_element(key) || core::is_derived(key); }
 
+// Walks over lists and streams ask for records that they may not need.
+bool may_be_read_ahead(const core::Bytes& key) {
+  if (!core::is_element(key)) return false;
+  const auto kind = core::split_element(key).kind;
+  return kind == core::Kind::item || kind == core::Kind::entry;
+}
+
 std::size_t bytes_of(const std::vector<core::Bytes>& keys) {
   std::size_t bytes = 0;
   for (const auto& key : keys) bytes += key.size();
@@ -222,6 +229,11 @@ void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
   if (call.work_dropped / limits::dropped_budgets_max > storage_.options.call_work_max) {
     return refuse(call, Refusal::too_many_runs);
   }
+  if (!call.reads_ahead) {
+    std::erase_if(lacks.keys, [&](const auto& key) {
+      return key != lacks.first_key && may_be_read_ahead(key);
+    });
+  }
   // A key that the call has waited for lacks its value.
   const auto is_lacking = [&](const core::Bytes& key) { return lacks.keys.erase(key) > 0; };
   if (std::ranges::count_if(call.keys, is_lacking) > 0) call.want = ports::Want::values;
@@ -375,6 +387,13 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
       left_out += stored.bytes_left_out;
       in_memory += stored.record.value.size();
     }
+  }
+  if (objection == Refusal::too_large && call.reads_ahead &&
+      std::erase_if(call.keys, may_be_read_ahead) > 0) {
+    call.reads_ahead = false;
+    call.must_wait = true;
+    call.held.reset();
+    return void(for_values_.emplace_back(std::move(call), value_bytes));
   }
   if (objection) return refuse(call, *objection);
   // Large values that were read for another call need memory again, for the answer to this one. For

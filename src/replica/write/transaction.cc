@@ -102,6 +102,7 @@ Transaction::Slot* Transaction::find(core::BytesView key) {
 
 void Transaction::lack(core::BytesView key) {
   has_lacks_ = true;
+  if (lacks_.keys.empty()) lacks_.first_key = key;
   if (lacks_.keys.size() < core::limits::call_records_max) lacks_.keys.emplace(key);
 }
 
@@ -614,6 +615,7 @@ core::Hlc Transaction::apply() {
 void Transaction::drop(Lacks* lacks) {
   if (has_lacks_ && lacks != nullptr) {
     lacks->keys.merge(lacks_.keys);
+    lacks->first_key = std::move(lacks_.first_key);
     for (auto& range : lacks_.ranges) lacks->add(std::move(range));
     if (lacks_.count) lacks->count = std::move(lacks_.count);
     if (lacks_.refusal) lacks->refusal = lacks_.refusal;

@@ -40,6 +40,7 @@ struct Lacks {
   std::optional<core::Bytes> count;         // The base record of a key that must be counted first.
   std::optional<Refusal> refusal;           // No later run would count either.
   std::size_t ranges_bytes = 0;             // The memory of `ranges`.
+  core::Bytes first_key{};                  // The run has certainly needed this one of `keys`.
 
   // Leaves the range to a later run if there are too many.
   void add(RangeWanted wanted);

@@ -83,7 +83,8 @@ struct Trim {
   StreamId last{};         // No later entry goes.
   std::uint64_t left = 0;  // At most this many more go.
   std::uint64_t removed = 0;
-  StreamId added{};  // By the XADD that it belongs to.
+  StreamId added{};                  // By the XADD that it belongs to.
+  std::size_t bytes_max = SIZE_MAX;  // It may stop after these.
 
   std::vector<core::Bytes> encode() const {
     return {last.encode(), core::little_endian(left), core::little_endian(removed), added.encode()};
@@ -105,6 +106,7 @@ Trim plan_trim(const DataCall& call, Stream& stream, const TrimOptions& options)
   if (options.is_approximate) {
     const auto usual = call.room ? limits::trimmed_max : limits::trimmed_in_script_max;
     const auto limit = options.limit ? static_cast<std::uint64_t>(*options.limit) : usual;
+    if (call.room == nullptr) trim.bytes_max = limits::entries_bytes_max;
     if (limit > 0) trim.left = std::min(trim.left, limit);
     if (options.id_min) trim.left = stream.count({{}, trim.last}, trim.left);
     if (trim.left < shown) trim.left -= trim.left % limits::trimmed_together;
@@ -117,10 +119,12 @@ bool run_trim(DataCall& call, Stream& stream, Trim& trim) {
   if (trim.left == 0) return true;
   std::vector<core::Bytes> names;
   bool has_more = false;
+  std::size_t bytes = 0;
   stream.each({{}, trim.last}, core::Direction::forwards, [&](const Stream::Entry& entry) {
     has_more = !take_room(call, Type::stream, {entry.name, entry.payload});
     if (!has_more) names.emplace_back(entry.name);
-    return !has_more && names.size() < trim.left;
+    bytes += entry.payload.size();
+    return !has_more && names.size() < trim.left && bytes < trim.bytes_max;
   });
   if (call.records.lacks_records()) return true;
   // Peers may remove entries between two parts. Then the count alone would take too many.

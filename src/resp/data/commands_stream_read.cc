@@ -15,6 +15,10 @@
 namespace starling::resp::commands {
 namespace {
 
+std::size_t delivered_bytes_max(const DataCall& call) {
+  return std::min(limits::entries_bytes_max, call.service.settings.reply_bytes_max() / 4);
+}
+
 // ---- XREAD and XREADGROUP -----------------------------------------------------------------------
 
 struct StreamRead {
@@ -82,6 +86,7 @@ class StreamsReply {
   // Returns their ids.
   std::vector<StreamId> add_entries_after(Stream& stream, StreamId after) {
     std::vector<StreamId> ids;
+    if (entries_left_ == 0) return ids;
     stream.each(IdRange::after(after), core::Direction::forwards, [&](const Stream::Entry& entry) {
       if (!add(entry)) return false;
       ids.push_back(entry.id);
@@ -92,8 +97,9 @@ class StreamsReply {
   // False: there is no room. An entry without a payload has been deleted.
   bool add(const Stream::Entry& entry) {
     const auto bytes = call_.reply.size() - begin_;
-    const bool fits = bytes + entry.payload.size() <= call_.service.settings.reply_bytes_max() / 4;
-    if (entries_left_ == 0 || (bytes > 0 && !fits)) return false;
+    const bool fits = bytes + entry.payload.size() <= delivered_bytes_max(call_);
+    if (bytes > 0 && !fits) entries_left_ = 0;
+    if (entries_left_ == 0) return false;
     --entries_left_;
     ++entries_;
     if (!entry.payload.empty()) {
@@ -357,7 +363,7 @@ void claim_first(DataCall& call, Receiver& to, const Claim& claim, const IdRange
                  std::size_t count) {
   auto& reply = call.reply;
   const auto begin = reply.size();
-  const auto bytes_max = begin + call.service.settings.reply_bytes_max() / 4;
+  const auto bytes_max = begin + delivered_bytes_max(call);
   const auto found = first_pending(to.group, {}, range, 10 * count + 1);
   std::vector<StreamId> deleted;
   std::size_t claimed = 0;
