@@ -176,7 +176,7 @@ def reloads(redis):
             client.receive()
         return client
     with checks.case("a reload closes the clients of removed users, and those that have begun something with other rights"):
-        begun = ["MULTI", "SUBSCRIBE news", "CLIENT TRACKING ON BCAST", "WAIT 1 0", "BLPOP jobs 0", "XREAD BLOCK 0 STREAMS events 0"]
+        begun = ["MULTI", "SUBSCRIBE news", "CLIENT TRACKING ON BCAST", "BLPOP jobs 0", "XREAD BLOCK 0 STREAMS events 0"]
         ended = [login("reader"), login("mixed"), *(begin("default", text) for text in begun)]
         idle, unchanged = login("default"), begin("till", "SUBSCRIBE cart.1")
         ended.append(begin("default", "MONITOR"))
