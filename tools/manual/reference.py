@@ -164,10 +164,13 @@ def cli_page(program):
 def settings_page(daemon):
     path = "src/config/catalogue.cc"
     sections, flags = collections.defaultdict(list), {"--config", "--print-config", "--help", "--version"}
-    for row in source_of(path).split("Setting{")[1:]:
+    source = source_of(path)
+    for name, literal in re.findall(rf"constexpr std::string_view (\w+) ={LITERAL};", source):
+        source = source.replace(f" {name},", f" {literal},")
+    for row in source.split("Setting{")[1:]:
         fields = re.match(rf"{LITERAL},{LITERAL},\s*Shape::\w+,{LITERAL},{LITERAL},{LITERAL}", row)
         section, key, default, allowed, meaning = map(json.loads, fields.groups())
-        applied_by = "reload" if re.search(r"},\s*true},", row) else "restart"
+        applied_by = "reload" if re.search(r",\s*true},", row) else "restart"
         sections[section].append([f"`{key}`", f"`{default}`" if default else "", meaning + ".", allowed, applied_by])
         flags.add("--" + f"{section}_{key}".strip("_").replace("_", "-"))
     assert flags == set(options_in(help_of(daemon))), f"the rows read from {path} differ from starlingd --help"
