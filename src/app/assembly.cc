@@ -48,7 +48,6 @@
 #include "transport/link_pool.h"
 #include "views/findings.h"
 #include "views/pairs.h"
-#include "views/queue_findings.h"
 #include "views/report_json.h"
 #include "views/rules_json.h"
 

@@ -30,9 +30,9 @@
 #include "core/stamp.h"
 #include "history/query.h"
 #include "policy/member_report.h"
+#include "policy/pop_rights.h"
 #include "policy/precedent.h"
 #include "policy/specification.h"
-#include "policy/pop_rights.h"
 
 namespace starling::policy {
 

@@ -8,7 +8,6 @@
 
 #include "node/api/options.h"
 #include "views/pairs.h"
-#include "views/queue_findings.h"
 
 namespace starling::views {
 namespace {

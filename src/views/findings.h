@@ -4,11 +4,13 @@
 // the web page show these sentences.
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "policy/pop_rights.h"
 #include "views/monitor_json.h"
 
 namespace starling::views {
@@ -53,6 +55,13 @@ std::vector<core::Cut> lost_points(const node::HistoryStatus& status);
 
 // One finding "rules" for each specification, and "forecast" if the disk may soon be full.
 void add_findings(const policy::Outlook& outlook, std::vector<HealthFinding>& findings);
+
+// Job queues (queue_findings.cc). The first fills in Daemon::pop_overlaps and
+// Daemon::member_for_refused_pop.
+void compare_pop_rights(const std::map<core::NodeId, policy::PopRights>& published,
+                        Measurements& measured);
+void add_queue_findings(const Measurements& from, core::Instant now,
+                        std::vector<HealthFinding>& findings);
 
 // One finding for each topic, always in the same order; for "refused", "member", "network" and
 // "data" one for each member or peer that is concerned, up to a limit. "history" comes only while a

@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "core/ids.h"
+#include "core/key.h"
 #include "core/time.h"
 #include "node/api/status.h"
 #include "policy/anchors.h"
 #include "policy/compliance.h"
-#include "core/key.h"
 
 namespace starling::policy {
 struct Outlook;

@@ -1,9 +1,13 @@
-#include "views/queue_findings.h"
+// The findings of `starling doctor` about job queues.
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <map>
 #include <string>
+#include <vector>
+
+#include "views/findings.h"
 
 namespace starling::views {
 namespace {

@@ -8,7 +8,7 @@ OWNER_OF_LIBRARY = {  # Prefix of the include, and the one folder whose sources 
     "uv.h": "net", "openssl/": "identity", "nlohmann/": "views", "lua5.1/": "resp", "microhttpd.h": "admin",
     "toml": "config", "CLI/": "config", "prometheus/": "observe", "spdlog/": "observe",
     "systemd/": "app", "jemalloc/": "app"}
-PURE = set("""algorithm array bit charconv chrono compare concepts cstddef cstdint cstring deque expected
+PURE = set("""algorithm array bit bitset charconv chrono compare concepts cstddef cstdint cstring deque expected
     functional initializer_list iterator limits list map memory numeric optional queue ranges set span
     string string_view tuple type_traits utility variant vector version""".split())
 OF_THE_WORLD = re.compile(  # Forbidden names that need none of the other headers.

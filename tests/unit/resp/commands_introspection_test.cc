@@ -28,8 +28,8 @@ TEST_CASE("every row of the command table can be found and has a description") {
     // DBSIZE counts all keys and names none. Scripts name theirs while they run. Messages have
     // none.
     if (std::holds_alternative<DataHandler>(row.handler) && !row.has(flag_script)) {
-      CHECK((row.keys.first > 0 || row.keys.count_at > 0 || row.name == "dbsize" ||
-             row.group == "pubsub"));
+      CHECK((row.keys.first > 0 || row.keys.count_at > 0 || row.has(flag_streams) ||
+             row.name == "dbsize" || row.group == "pubsub"));
     }
     if (row.has(flag_per_node)) CHECK(row.has(flag_write));
   }
