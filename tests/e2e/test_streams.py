@@ -138,8 +138,9 @@ def limits(node):
             node.redis("XREADGROUP", "GROUP", "g", "w", "STREAMS", "large", ">")
         restart(node)
         equal(len(node.redis("XAUTOCLAIM", "large", "g", "v", 0, 0, timeout=60)[1]), 11)
-    with checks.case("a transaction may add 10,000 entries"), node.connect(120) as client:
-        equal(len(set(client.pipeline([("MULTI",), *[("XADD", "batch", "*", "f", "v")] * 10_000, ("EXEC",)])[-1])), 10_000)
+    with checks.case("a transaction may add 10,000 entries, or items"), node.connect(120) as client:
+        for words in ("XADD", "entries", "*", "f", "v"), ("RPUSH", "items", "x" * 100):
+            equal(len(set(client.pipeline([("MULTI",), *[words] * 10_000, ("EXEC",)])[-1])), 10_000)
     with checks.case("a new consumer takes the place of the one that has been idle longest"), node.connect(120) as client:
         equal(set(client.pipeline([("XGROUP", "CREATECONSUMER", "long", "g", f"{number:04}") for number in range(1025)])), {1})
         equal([row[1] for row in client.command("XINFO", "CONSUMERS", "long", "g")], [b"%04d" % number for number in range(1, 1025)])

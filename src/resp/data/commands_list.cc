@@ -108,6 +108,8 @@ void push_items(DataCall& call, ListEnd side) {
     end = begin;
     while (end < call.arguments() && take_room(call, Type::list, {{}, call.argument(end)})) ++end;
     if (end < call.arguments() && !continue_with(call, {core::little_endian(end)})) return;
+  } else if (!take_room(call, Type::list, {{}, call.argument(2)})) {
+    return void(continue_with(call, {}));  // The transaction has thousands of pushes.
   }
   if (!may_change(call, end - begin)) return;
   for (auto at = begin; at < end; ++at) {

@@ -82,6 +82,8 @@ class StreamsReply {
                                            std::max<std::size_t>(1, entries_max / read.at.keys))} {}
 
   std::uint64_t count_max() const { return count_max_; }
+  // No entry of this stream has fitted. An empty list would say that it has none.
+  bool is_left_out() const { return entries_ == 0 && entries_left_ == 0; }
 
   // Returns their ids.
   std::vector<StreamId> add_entries_after(Stream& stream, StreamId after) {
@@ -264,7 +266,7 @@ void xreadgroup(DataCall& call) {
     const auto after = parse_stream_id(call.argument(key + keys));
     const bool has_new = !after && deliver_new(to, reply, read->needs_ack, now_ms);
     if (after) deliver_again(to, reply, *after, now_ms);
-    if (after || has_new) reply.end_stream(key);
+    if ((after && !reply.is_left_out()) || has_new) reply.end_stream(key);
     to.note_seen(now_ms, has_new && read->needs_ack,
                  read->timeout_ms ? limits::waiting_consumer_seen_ms : 1);
     ++key;
