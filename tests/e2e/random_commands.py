@@ -48,7 +48,8 @@ class RandomCommands:
         self.type = self.pick(TYPES)
         groups = (getattr(self, "on_" + self.type), self.on_any_key, self.on_names, self.on_places, self.on_bits)
         words = self.pick(self.dice.choices(groups, (84, 10, 3, 3, 5))[0]())()
-        if words[0] != "EVAL" and self.chance(0.05):
+        # Lua rounds a bit field up to 2^63, and what Redis makes of that depends on the processor.
+        if words[0] != "EVAL" and self.chance(0.05) and not words[0].startswith("BITFIELD"):
             return ("EVAL", CALL, 0, self.pick((2, 3)), *words)
         return words
 

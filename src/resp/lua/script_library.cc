@@ -1164,8 +1164,9 @@ void write_value(lua_State* lua, ScriptWork& work, Reply& reply, int depth) {
       return reply.bulk(view_of(lua, -1));
     case LUA_TNUMBER: {
       const auto number = lua_tonumber(lua, -1);
+      if (number >= 0x1p63) return reply.integer(INT64_MAX);
       return reply.integer(
-          std::isnan(number) ? 0 : static_cast<std::int64_t>(std::clamp(number, -9.2e18, 9.2e18)));
+          std::isnan(number) ? 0 : static_cast<std::int64_t>(std::max(number, -0x1p63)));
     }
     case LUA_TBOOLEAN:
       if (work.protocol == Protocol::resp3 && reply.protocol() == Protocol::resp3) {
