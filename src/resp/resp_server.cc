@@ -521,6 +521,7 @@ RespServer::RespServer(net::EventLoop& loop, RespSettings settings, World world)
     client->connection.on_reply(ticket, std::move(answer));
     inside->touch(*client);
   };
+  inside_->service.clients.rejected["pops"] = 0;  // An alert must see the first one as an increase.
   inside_->service.has_left = [inside = inside_.get()](node::ClientId id) {
     const auto* const client = inside->find(id.value);
     return client == nullptr || client->stream->stream().has_peer_closed();
