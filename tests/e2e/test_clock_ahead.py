@@ -42,6 +42,9 @@ def main():
         a.redis("SET", "configuration", "old")
         a.redis("INCRBY", "hits", 100)
         cluster.wait_equal()
+        b.redis("XGROUP", "CREATE", "log", "g", 0, "MKSTREAM")
+        read_log = ("XREADGROUP", "GROUP", "g", "w", "STREAMS", "log", ">")
+        cluster.wait_equal()
         former = b.status()["id"]
         for node in cluster.nodes:
             node.stop()
@@ -52,7 +55,7 @@ def main():
             b.redis("SET", "configuration", "by the host ahead")
             b.redis("SET", "only here", "by the host ahead")
             for words in (("HSET", "user", "name", "Ada"), ("EXPIRE", "user", 1000), ("ZADD", "board", 1.5, "ada"),
-                          ("INCRBY", "hits", 5), ("SADD", "retyped", "m"), ("RPUSH", "jobs", 1, 2), ("XADD", "log", "*", "n", 1)):
+                          ("INCRBY", "hits", 5), ("SADD", "retyped", "m"), ("RPUSH", "jobs", 1, 2), ("XADD", "log", "*", "n", 1), read_log):
                 b.redis(*words)
         with checks.case("when the clock is set right, it refuses writes and says what can be done"):
             clock.set_ahead(0)
@@ -85,6 +88,7 @@ def main():
             equal((a.redis("HGET", "user", "name"), a.redis("ZSCORE", "board", "ada"), a.redis("GET", "hits")),
                   (b"Ada", b"1.5", b"105"))
             equal((a.redis("LRANGE", "jobs", 0, -1), a.redis("XRANGE", "log", "-", "+")[0][1]), ([b"1", b"2"], [b"n", b"1"]))
+            assert b.redis(*read_log), "the group has skipped the entry"
             assert a.redis("TTL", "user") > 0
             b.cli("verify", check=True)
         with checks.case("if all clocks were ahead, writes go on above the early ones, and nothing is set aside"):

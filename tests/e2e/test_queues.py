@@ -158,6 +158,13 @@ def outages(cluster):
             equal(sorted(int(worker.receive()[1]) for _ in range(100)), list(range(100)))
         cluster.wait_equal()
         equal([node.redis("EXISTS", "work") for node in cluster.nodes], [0, 0, 0])
+    with checks.case("a host does not pop once a member has told it that it was forgotten"):
+        far.stop()
+        wait_until(lambda: office.cli("forget", far.name, "--yes").returncode == 0, 60, "the host is forgotten", 0.5)
+        near.stop()
+        far.start(resp__allow_pops=[""]).wait_ready()
+        wait_until(lambda: "has to join its cluster again" in error_of(far.redis, "RPOP", "work"), 60, "the refusal", 0.1)
+        far.stop()
     with checks.case("a restored backup does not pop"):
         office.cli("backup", office.folder / "backup", check=True)
         office.stop()
