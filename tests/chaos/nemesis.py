@@ -341,7 +341,10 @@ class Nemesis:
             if status["rescued_records"]:
                 self.recorder.event("rescued", nodes=[node], since=since, records=list(self._rescued(node)))
                 self._starling(node, "rescue", "discard", "--all", "--yes")
-        asked, in_use = self.field.nodes[0], {status["id"] for status in statuses.values()}
+        self.forget_unused_ids()
+
+    def forget_unused_ids(self):
+        asked, in_use = self.field.nodes[0], {json.loads(self.field.ask(node, "STATUS"))["id"] for node in self.field.nodes}
         for member in self._members(asked):
             if member["id"] not in in_use and member["state"] in ("dead", "left"):
                 self._starling(asked, "forget", member["id"], "--yes")

@@ -208,11 +208,22 @@ class Run:
             return False
         return True
 
+    def _release_entries(self):
+        """Whether no entry of a stream waits. Entries of a lost disk's id may do so until that id is forgotten."""
+        keys = [key for workload in self.clients.mix for key in workload.keys if key.startswith("stream:")]
+        with contextlib.suppress(FieldError):
+            backlogs = (self.field.ask(node, "BACKLOG", key) for node in self.field.nodes for key in keys)
+            if not any(one[one.index(b"waiting") + 1] for one in backlogs if one):
+                return True
+            self.nemesis.forget_unused_ids()
+        return False
+
     def _read_finals(self):
         """Waits until all TTLs have ended and all nodes are equal, then reads every key on every node."""
         is_equal = self._is_equal_from_now(after=1)
         self._for(workloads.TTL_MAX + 1)
         self._until(is_equal, TIMEOUT)
+        self._until(self._release_entries, TIMEOUT)
         self.recorder.event("final")
         for node in self.field.nodes:
             try:
