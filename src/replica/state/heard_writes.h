@@ -29,7 +29,7 @@ class HeardWrites {
   // This node has taken all rumours of `peer` since the last gap, up to the reading `newest`.
   void on_rumours_taken(core::NodeId peer, core::Hlc newest, core::Hlc now);
   void on_rumours_missed(core::NodeId peer, core::Hlc now);
-  // A message with rumours of one writer, from this stamp on, is being merged; it has been. Later
+  // Call these around the merge of a message of rumours. `first` is its oldest stamp. Later
   // messages may overtake it while it waits for the disk.
   void begin_merge(const core::Stamp& first) { merging_.emplace(first.origin, first.hlc); }
   void end_merge(const core::Stamp& first) { merging_.extract({first.origin, first.hlc}); }
