@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "core/key.h"
@@ -30,17 +31,23 @@ class QueueRun {
                 .offices = seed % 3 == 0 ? 1U : 0U,
                 .has_history = seed % 5 == 0,
                 .misses_per_1000 = prng_.below(3) * 100}},
-        applications_(fleet_.size()) {}
+        applications_(fleet_.size()),
+        changes_hosts_{seed % 7 >= 4} {}
 
   QueueOutcome play() {
     fleet_.found(fleet_.size());
     fleet_.run_for(10s);
-    for (int round = 0; round < 10; ++round) suffer_some_fault();
+    for (int round = 0; round < 10; ++round) {
+      suffer_some_fault();
+      if (changes_hosts_) change_some_host();
+    }
     fleet_.network().heal();
     is_writing_ = false;
     for (int round = 0; round < 3; ++round) {
       check(fleet_.run_until([this] { return fleet_.is_equal(); }, 5min).has_value(),
             "hosts agree");
+      for (const auto id : std::exchange(lost_ids_, {}))
+        fleet_.deliver(0, node::LocalForget{fleet_.reply_to(0), core::to_text(id)});
       fleet_.run_for(40s);
       work(12);
     }
@@ -62,6 +69,7 @@ class QueueRun {
   };
   struct Application {
     bool is_busy = false;
+    std::size_t disks_lost = 0;
     std::array<Reader, jobs> readers{};
     std::vector<Tag> list{};
   };
@@ -74,13 +82,16 @@ class QueueRun {
   };
 
   static core::Bytes text_of(const Tag& tag) {
-    return std::format("{:02}{:0198}", tag.first, tag.second);
+    return std::format("{:03}{:0197}", tag.first, tag.second);
   }
   static Tag tag_of(core::BytesView text) {
-    return {std::stoul(std::string{text.substr(0, 2)}), std::stoul(std::string{text.substr(2)})};
+    return {std::stoul(std::string{text.substr(0, 3)}), std::stoul(std::string{text.substr(3)})};
   }
   static node::Collection& open(node::RecordAccess& records, std::size_t key) {
     return records.collection(core::encode_key(std::to_string(key)));
+  }
+  std::size_t writer_of(std::size_t host) const {
+    return host + fleet_.size() * applications_[host].disks_lost;
   }
   void check(bool holds, const char* promise) {
     if (!holds) outcome_.broken.emplace(promise);
@@ -107,6 +118,26 @@ class QueueRun {
     if (prng_.chance(1, 8)) fleet_.run_for(80s);  // Time to purge.
   }
 
+  // The clocks stay so close that no node refuses writes.
+  void change_some_host() {
+    const auto host = prng_.below(fleet_.size());
+    fleet_.host(host).step_clock(static_cast<std::int64_t>(prng_.below(401)) - 200);
+    fleet_.host(host).slow_down(prng_.chance(1, 3));
+    if (host != 0 && prng_.chance(1, 3)) replace_disk(host);
+  }
+
+  // The others may have got any part of its last writes.
+  void replace_disk(std::size_t host) {
+    fleet_.kill(host);
+    lost_ids_.push_back(fleet_.host(host).id());
+    for (auto& tags : confirmed_)
+      std::erase_if(tags, [&](const Tag& tag) { return tag.first == writer_of(host); });
+    applications_[host] = {.disks_lost = applications_[host].disks_lost + 1};
+    fleet_.run_for(1min);
+    fleet_.host(host).put_image(nullptr);
+    fleet_.invite(host);
+  }
+
   void work(std::uint64_t steps) {
     for (; steps > 0; --steps) {
       for (std::size_t host = 0; host < fleet_.size(); ++host) {
@@ -117,7 +148,7 @@ class QueueRun {
   }
 
   void call(std::size_t host) {
-    const Tag tag{host, ++calls_};
+    const Tag tag{writer_of(host), ++calls_};
     const std::size_t key = is_writing_ ? prng_.below(keys) : std::size_t{keys};
     const auto seen = std::make_shared<Seen>();  // By the body and the answer.
     node::LocalCall call;
@@ -222,9 +253,10 @@ class QueueRun {
     check(std::ranges::includes(first.readers[orders].read, confirmed_[orders]),
           "a trim takes only what was shown");
     for (std::size_t host = 0; host < fleet_.size(); ++host) {
-      const auto& [is_busy, readers, list] = applications_[host];
+      const auto& [is_busy, disks_lost, readers, list] = applications_[host];
       check(!is_busy, "each call is answered");
       check(std::ranges::includes(readers[log].read, confirmed_[log]), "no entry is skipped");
+      check(readers[log].read == first.readers[log].read, "all hosts show the same entries");
       check(std::ranges::none_of(readers, &Reader::waiting), "no entry waits for ever");
       check(list == first.list, "a list has one order");
       Stored stored;
@@ -240,6 +272,8 @@ class QueueRun {
   core::Prng prng_;
   Fleet fleet_;
   std::vector<Application> applications_;  // They outlive the crashes of their hosts.
+  const bool changes_hosts_;
+  std::vector<core::NodeId> lost_ids_;
   std::array<std::set<Tag>, keys> confirmed_;
   std::set<Tag> popped_;
   std::set<Tag> maybe_popped_;  // Also by calls whose answer was lost in a crash.

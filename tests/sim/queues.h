@@ -1,7 +1,8 @@
 #pragma once
 // Lists and streams on real nodes, through partitions, thin links, pauses, kills and power losses.
 // Every host adds entries and pushes jobs, and reads all streams with a cursor. The first host pops
-// the jobs, and trims what it has read. Members, disks and clocks do not change.
+// the jobs, and trims what it has read. In three of seven runs, clocks make small steps, and disks
+// become slow or are replaced. No disk is copied or corrupt, and no clock is far off.
 
 #include <cstdint>
 #include <set>
