@@ -7,6 +7,7 @@
 
 Run it under isolate.py: the switch is made in the caller's network.
 """
+import contextlib
 import json
 import os
 import pathlib
@@ -49,6 +50,16 @@ class Namespace:
 
     def run(self, *words, check=True):
         return run(*self.enter, *words, check=check)
+
+    @contextlib.contextmanager
+    def entered(self):
+        """The calling thread makes its new sockets in this network."""
+        with open(f"/proc/{self.holder.pid}/ns/net") as inner, open("/proc/thread-self/ns/net") as outer:
+            os.setns(inner)
+            try:
+                yield
+            finally:
+                os.setns(outer)
 
     def iptables(self, *rules):
         for rule in rules:

@@ -24,7 +24,7 @@ chaos      chaos      60  every chaos plan, in compose
 apps       chaos      10  six applications with TTLs, through partitions and kills
 tsan       chaos      10  daemons under TSan, with faults and typed load
 walk       chaos      30  random faults on 12 nodes, in compose
-clients    daemons     3  client libraries and the schemas of Kubernetes, from PyPI
+clients    daemons    10  libraries, job queues and servers that use Redis; the schemas of Kubernetes
 valkey     daemons     5  the test suite of Valkey
 crash      daemons    10  200 kills under load
 streams    daemons     3  100,000 entries through a partition, kills and a replaced disk

@@ -170,8 +170,12 @@ test_suite() {
 test_clients() {
   build_stage "building daemon and client" "$chosen" starlingd starling
   need_libraries
-  watched isolated "$libraries/bin/python" tests/e2e/clients/libraries.py &&
-    watched isolated "$libraries/bin/python" tests/e2e/clients/job_queues.py
+  need_packages_of tests/e2e/clients/*.py
+  clients_status=0
+  for name in libraries job_queues programs; do
+    watched isolated "$libraries/bin/python" "tests/e2e/clients/$name.py" || clients_status=1
+  done
+  return "$clients_status"
 }
 
 test_manifests() {
@@ -189,7 +193,9 @@ need_libraries() {
 install_libraries() {
   need_packages python3-venv
   [ ! -e "$certificates" ] || export PIP_CERT="$certificates"
-  python3 -m venv --clear "$libraries" && "$libraries/bin/pip" install -r "$wanted" && cp "$wanted" "$libraries/installed"
+  # arq asks for an older redis-py than the other libraries are tested with.
+  python3 -m venv --clear "$libraries" && "$libraries/bin/pip" install -r "$wanted" &&
+    "$libraries/bin/pip" install --no-deps arq==0.28.0 && cp "$wanted" "$libraries/installed"
 }
 
 test_valkey() {

@@ -21,7 +21,7 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   test suite NAME [OPTION...]
                             run the suite contract, golden, model, property or sim, with options of doctest
   test manifests            check deploy/kubernetes against the schemas of Kubernetes, from PyPI
-  test clients              run libraries that applications use with Redis, which it gets from PyPI
+  test clients              run libraries, job queues and servers that use Redis, from PyPI and Debian
   test valkey [UNIT...]     run tests of Valkey, such as pubsub, against a node and against redis-server
   test release [PART...]    try the files of "release" on fresh hosts: install, image, arm64, fleet
   build [TARGET...]         build all programs, or some targets

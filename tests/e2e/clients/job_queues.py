@@ -1,8 +1,10 @@
-"""Job libraries from PyPI, with their own workers: each job runs once.
+"""Job libraries, with their own workers: each job runs once.
 
-Celery and Huey get jobs from two shops, through a partition, kills and a link of 1 Mbit/s. The others run on one host.
+Celery, Huey, Sidekiq and Laravel get jobs from two shops, through a partition, kills and a link of 1 Mbit/s. The others run on one host.
 
-    job_queues.py [LIBRARY...]      with the packages of requirements.txt; tools/dev test clients installs them
+    job_queues.py [LIBRARY...]      tools/dev test clients installs the packages, also those of requirements.txt
+
+Packages: ruby-sidekiq php-cli php-redis php-illuminate-queue php-illuminate-redis
 """
 import collections
 import contextlib
@@ -19,49 +21,95 @@ from checks import Checks, equal  # noqa: E402
 from cluster import wait_until  # noqa: E402
 from network_hosts import Site  # noqa: E402
 
-# `module` defines give(number), which enqueues record(number). `worker`: the arguments of python -m.
-Library = collections.namedtuple("Library", "worker module")
-COMMON = """
+# `file` holds `source`. `worker` and `producer` are commands. The producer enqueues a job for each further argument,
+# which appends that number to the file "ran".
+Library = collections.namedtuple("Library", "file worker producer source")
+
+
+def python(worker, source):
+    """`source` defines give(number), which enqueues record(number). `worker`: the arguments of python -m."""
+    producer = [sys.executable, "-c", "import sys, tasks\nfor number in sys.argv[1:]: tasks.give(int(number))"]
+    return Library("tasks.py", [sys.executable, "-m", *worker.split()], producer, """
 URL = "redis://127.0.0.1:7379/0"
 def record(number):
     with open("ran", "a") as file:
         print(number, file=file)
-"""
+""" + source)
+
+
 ACROSS_HOSTS = {
-    "celery": Library("celery -A tasks worker -P solo", """
+    "celery": python("celery -A tasks worker -P solo", """
 import celery
 app = celery.Celery(broker=URL)
 task = app.task(record)
 def give(number):
     task.apply_async([number], countdown=None if number % 10 else 1)
 """),
-    "huey": Library("huey.bin.huey_consumer tasks.app", """
+    "huey": python("huey.bin.huey_consumer tasks.app", """
 import huey
 app = huey.RedisHuey(url=URL)
 task = app.task()(record)
 def give(number):
     task(number) if number % 10 else task.schedule((number,), delay=1)
+"""),
+    "sidekiq": Library("tasks.rb", ["sidekiq", "--require", "./tasks.rb"], ["ruby", "tasks.rb"], """
+ENV["REDIS_URL"] = "redis://127.0.0.1:7379/0"
+require "sidekiq"
+class Record
+  include Sidekiq::Job
+  def perform(number)
+    File.open("ran", "a") { |file| file.puts number }
+  end
+end
+ARGV.each { |number| Record.perform_in(number.end_with?("0") ? 1 : 0, number) } unless Sidekiq.server?
+"""),
+    "laravel": Library("tasks.php", ["php", "tasks.php"], ["php", "tasks.php"], r"""<?php
+foreach (["Queue", "Redis"] as $part) require "Illuminate/$part/autoload.php";
+class Record {
+  function fire($job, $number) {
+    file_put_contents("ran", "$number\n", FILE_APPEND);
+    $job->delete();
+  }
+}
+$container = new Illuminate\Container\Container;
+$store = new Illuminate\Redis\RedisManager($container, "phpredis", ["default" => ["url" => "tcp://127.0.0.1:7379"]]);
+$queue = new Illuminate\Queue\RedisQueue($store, blockFor: 1);
+$queue->setContainer($container);
+foreach (array_slice($argv, 1) as $number) $number % 10 ? $queue->push("Record", $number) : $queue->later(1, "Record", $number);
+while ($argc == 1) $queue->pop()?->fire();
 """)}
 ON_ONE_HOST = {
-    "rq": Library("rq.cli worker -w rq.worker.SimpleWorker -u redis://127.0.0.1:7379", """
+    "rq": python("rq.cli worker -w rq.worker.SimpleWorker -u redis://127.0.0.1:7379", """
 import redis, rq
 def give(number):
     rq.Queue(connection=redis.from_url(URL)).enqueue(record, number)
 """),
-    "dramatiq": Library("dramatiq tasks -p 1 -t 2", """
+    "dramatiq": python("dramatiq tasks -p 1 -t 2", """
 import dramatiq.brokers.redis
 dramatiq.set_broker(dramatiq.brokers.redis.RedisBroker(url=URL))
 give = dramatiq.actor(record).send
+"""),
+    "arq": python("arq tasks.Worker", """
+import arq, asyncio
+async def task(_, number):
+    record(number)
+class Worker:
+    functions, redis_settings = [task], arq.connections.RedisSettings.from_dsn(URL)
+async def enqueue(number):
+    async with await arq.create_pool(Worker.redis_settings) as pool:
+        await pool.enqueue_job("task", number)
+def give(number):
+    asyncio.run(enqueue(number))
 """)}
 
 
 class Application:
-    def __init__(self, folder):
-        self.folder, self.given = folder, 0
+    def __init__(self, library, folder):
+        self.library, self.folder, self.given = library, folder, 0
 
     def give(self, host, count):
-        program = f"import tasks\nfor number in range({self.given}, {self.given + count}): tasks.give(number)"
-        subprocess.run([*host.enter, sys.executable, "-c", program], cwd=self.folder, check=True)
+        numbers = map(str, range(self.given, self.given + count))
+        subprocess.run([*host.enter, *self.library.producer, *numbers], cwd=self.folder, check=True)
         self.given += count
 
     def ran(self):
@@ -76,12 +124,11 @@ def application(library, office):
     """Runs a worker. At the end, each job must have run once."""
     with tempfile.TemporaryDirectory(prefix="starling-") as name, open(pathlib.Path(name, "log"), "w") as log:
         folder = pathlib.Path(name)
-        (folder / "tasks.py").write_text(COMMON + library.module)
+        (folder / library.file).write_text(library.source)
         (folder / "ran").touch()
-        worker = subprocess.Popen([*office.enter, sys.executable, "-m", *library.worker.split()], cwd=folder, stdout=log, stderr=log,
-                                  start_new_session=True)
+        worker = subprocess.Popen([*office.enter, *library.worker], cwd=folder, stdout=log, stderr=log, start_new_session=True)
         try:
-            yield (app := Application(folder))
+            yield (app := Application(library, folder))
             app.await_jobs(app.given)
             office.cli("check", "--all", "--within", "100s", check=True)
             app.give(office, 1)  # Runs after any job that a repair has brought back.

@@ -15,6 +15,7 @@ sys.path += [str(TOP / "tools/harness"), str(TOP / "tests/e2e")]
 
 import flask  # noqa: E402
 import flask_limiter  # noqa: E402
+import limits  # noqa: E402
 import pottery  # noqa: E402
 import redis  # noqa: E402
 import rq.job  # noqa: E402
@@ -151,15 +152,26 @@ def limited_site(node, strategy):
 
 
 def rate_limits(cluster):
-    # The third strategy, the moving window, needs lists.
-    sites = [[limited_site(node, strategy) for node in cluster.nodes] for strategy in ("fixed-window", "sliding-window-counter")]
+    sites = [[limited_site(node, strategy) for node in cluster.nodes] for strategy in ("fixed-window", "sliding-window-counter", "moving-window")]
     # The sliding window counts its first request with SET. Two hosts that did so at once would lose one request.
-    equal([ours(1) for ours, _ in sites], [1] * 2)
+    equal([ours(1) for ours, _ in sites], [1] * 3)
     with partition(cluster):
-        equal([(ours(3), theirs(3)) for ours, theirs in sites], [(3, 3)] * 2)
-    equal([ours(5) for ours, _ in sites], [3] * 2, "served of the ten that both hosts may serve together")
+        equal([(ours(3), theirs(3)) for ours, theirs in sites], [(3, 3)] * 3)
+    equal([ours(5) for ours, _ in sites], [3] * 3, "served of the ten that both hosts may serve together")
     cluster.wait_equal()
-    equal([theirs(1) for _, theirs in sites], [0] * 2)
+    equal([theirs(1) for _, theirs in sites], [0] * 3)
+
+
+def cleared_limit(cluster):
+    ours, theirs = (limits.strategies.FixedWindowRateLimiter(limits.storage.storage_from_string(url_of(node))) for node in cluster.nodes)
+    rule = limits.parse("3 per hour")
+    ours.hit(rule, "login")
+    with partition(cluster):
+        ours.clear(rule, "login")
+        theirs.hit(rule, "login")
+    for limiter in ours, theirs:
+        window = limiter.get_window_stats(rule, "login")
+        assert window.remaining == 2 and 3000 < window.reset_time - time.time() <= 3600, window
 
 
 def cached_counter(cluster):
@@ -234,6 +246,8 @@ def main():
             asyncio.run(channels(here, there))
         with checks.case("Flask-Limiter: requests to both hosts count against one limit, also those during a partition"):
             rate_limits(cluster)
+        with checks.case("limits: a window still ends if one host clears it while another one counts"):
+            cleared_limit(cluster)
         with checks.case("django-redis: increments on both sides of a partition add up"):
             cached_counter(cluster)
         with checks.case("Spring Session's commands: attributes of both hosts are kept, and a logout holds"):
