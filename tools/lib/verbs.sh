@@ -35,7 +35,8 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
                             (--list, --minutes N, --seed S, --nodes N, --rate OPS, --json,
                             --field compose|namespaces)
   fuzz [NAME...]            run all fuzzers, or some, and print their line coverage (--minutes N for each, --list)
-  bench [NAME...]           build and run all benchmarks, or those with these names or first words
+  bench                     measure, and write the manual's benchmarks.md and the figures of the README
+  bench NAME...             run the benchmarks with these names or first words; "all": all of them
   bench against COMMIT      compare this build with that of another commit: throughput, and instructions
                             for each command; exit code 1 if it is slower
   tidy                      check the rules for sources, and list the longest functions and files
@@ -194,11 +195,11 @@ verb_fuzz() {
   python3 -B "$top/tests/fuzz/fuzz.py" "$@"
 }
 
-is_wanted() { # is_wanted NAME WANTED...: without WANTED, every name matches.
+is_wanted() { # is_wanted NAME WANTED...: "all" matches every name.
   name=$1
   shift
-  [ $# -gt 0 ] || return 0
   for wanted; do
+    [ "$wanted" != all ] || return 0
     case $name in "$wanted" | "$wanted"_*) return 0 ;; esac
   done
   return 1
@@ -222,6 +223,11 @@ verb_bench() {
     shift
     bench_against "$@"
     return
+  fi
+  if [ $# = 0 ]; then
+    build_stage "building" release starlingd starling starling_sim starling_bench_reconcile
+    need_packages_of "$top/tools/manual/benchmarks.py"
+    exec python3 -B "$top/tools/manual/benchmarks.py"
   fi
   verb_build benchmarks starlingd starling
   cd "$top" || exit

@@ -1,0 +1,195 @@
+#!/usr/bin/env python3
+"""Runs the benchmarks of the manual, and writes its benchmarks.md, the plots, and the five figures of the README: tools/dev bench
+
+It needs a quiet machine. The output of each command is kept in build/bench, so an interrupted run of the same sources goes on where it was.
+
+Packages: python3-matplotlib
+"""
+import datetime
+import math
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+from matplotlib import pyplot, ticker
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+FOLDER = TOP / "deploy/manual/reference"
+SOURCES = "CMakeLists.txt src schema tools/starling tools/bench tools/cmake deploy/toolchain tests/sim"
+
+KEYS = 100_000
+RECONCILE = f"starling_bench_reconcile {KEYS}"
+POWER = "tests/e2e/test_power_loss.py"
+IDLE = "tools/bench/idle_traffic.py"
+MEMORY = "tests/e2e/test_memory.py --records 10000000"
+COMMANDS = ("GET", "SET", "HSET", "INCR")
+THROUGHPUT = "tools/bench/redis_compare.py --only SET GET HSET INCR HGET SADD ZADD EVALSHA"
+
+
+def shell(command):
+    return subprocess.check_output(command, shell=True, cwd=TOP, text=True).strip()
+
+
+COMMIT = shell(f"git log -1 --format=%h -- {SOURCES}")
+
+
+def output(command):
+    kept = TOP / "build/bench" / COMMIT / re.sub(r"\W+", "-", command)
+    if not kept.exists():
+        print(f"measuring: {command}", file=sys.stderr, flush=True)
+        text = shell(f"PYTHONPATH=tools/harness python3 tools/harness/isolate.py -- python3 {command}" if ".py" in command
+                     else f"build/release/bin/{command}")
+        kept.parent.mkdir(parents=True, exist_ok=True)
+        kept.write_text(text)
+    return kept.read_text()
+
+
+def figure(command, pattern):
+    """The number that stands for # in the pattern."""
+    found = re.search(pattern.replace("#", r"(\d[\d,.]*)"), output(command), re.M)
+    if not found:
+        sys.exit(f"'{pattern}' is not in the output of {command}:\n{output(command)}")
+    return float(found[1].replace(",", ""))
+
+
+def shown(command):
+    return f"```console\n$ {command}\n{output(command)}\n```"
+
+
+def plot(name, x_label, y_label, xs, lines, y_scale="log"):
+    """Writes the plot of {label: function of x}. Returns its link, and the same numbers as a table."""
+    pyplot.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": name, "axes.spines.top": False, "axes.spines.right": False})
+    drawing, axes = pyplot.subplots(figsize=(7, 3.5), layout="constrained")
+    rows = [[x_label, *(f"{x:,}" for x in xs)], ["---"] * (len(xs) + 1)]
+    for (label, function), marker in zip(lines.items(), "os^"):
+        ys = list(map(function, xs))
+        axes.plot(xs, ys, marker=marker, label=label)
+        rows.append([label, *(f"{y:,.0f}" if y >= 100 else f"{y:.3g}" for y in ys)])
+    axes.set(xscale="log", yscale=y_scale, xlabel=x_label, ylabel=y_label)
+    if y_scale == "linear":
+        axes.set_ylim(0, 1.2 * axes.get_ylim()[1])
+    for axis in axes.xaxis, axes.yaxis:
+        axis.set_major_formatter(ticker.StrMethodFormatter("{x:,.10g}"))
+    axes.grid(alpha=0.3)
+    axes.legend(frameon=False)
+    drawing.savefig(FOLDER / f"{name}.svg", metadata={"Date": None})
+    return f"![{y_label} against {x_label}]({name}.svg)\n\n" + "\n".join(f"| {' | '.join(row)} |" for row in rows)
+
+
+def differences_plot():
+    return plot("differences", "differing keys", "bytes to find them", (1, 3, 10, 30, 100, 1000, KEYS // 25), {
+        "tree alone": lambda count: count * figure(RECONCILE, rf"^scattered +{count} +\|.*\| +#"),
+        "tree and sketch": lambda count: count * figure(RECONCILE, rf"^scattered +{count} +\| +#"),
+        "least possible": lambda count: math.log2(math.comb(KEYS, count)) / 8})
+
+
+def fill_plot():
+    def seconds(kind):
+        return lambda records: figure(f"tools/bench/fill.py --records {records}", rf"^{kind}: .* records in # s")
+
+    return plot("fill", "records", "seconds to fill a node", (100_000, 300_000, 1_000_000, 3_000_000),
+                {"beside clients": seconds("beside clients"), "alone": seconds("this build")})
+
+
+def members_plot():
+    def traffic(scene):
+        return lambda members: figure(f"starling_sim --scene {scene} --nodes {members}", r"a node sends, with all headers\W+#")
+
+    return plot("members", "members", "bytes that a node sends each second", (10, 30, 100, 300, 1250),
+                {"ten writes a second in the cluster": traffic("writes"), "idle": traffic("idle")}, "linear")
+
+
+def five_figures():
+    throughput = ", ".join(f"{name} {figure(THROUGHPUT, f'^{name} +ratio +#'):.2f} ×" for name in COMMANDS)
+    return f"""| what | result |
+| --- | --- |
+| durable writes lost in {figure(POWER, "# power cuts"):.0f} power failures under load | 0 of {figure(POWER, "# durable writes: none lost"):,.0f} |
+| traffic to find 1,000 scattered differences among {KEYS:,} keys | {figure(RECONCILE, r"^scattered +1000 +. +#"):.0f} bytes each, plus the records |
+| traffic of an idle node in a cluster of three | {figure(IDLE, "3 nodes: each sends #"):.0f} bytes/s |
+| memory with ten million records of 100 bytes | {figure(MEMORY, "settled # MiB"):.0f} MiB; {figure(MEMORY, "loading # MiB"):.0f} MiB while loading |
+| pipelined throughput, against Redis with its log synced each second | {throughput} |
+"""
+
+
+def machine():
+    processor = re.search(r"Model name: +(.*)", shell("lscpu"))[1]
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE") / 2**30
+    return f"{os.process_cpu_count()} cores of {processor}, {memory:.0f} GiB, Linux {os.uname().release}"
+
+
+def page():
+    return f"""# Benchmarks
+
+`tools/dev bench` has written this page on {datetime.date.today()}. All results are of commit {COMMIT}, on {machine()}.
+Nodes and clients share these cores. Times differ from run to run; counts and ratios differ less.
+
+{five_figures()}
+`tools/dev bench NAME` runs one program of `tools/bench/`, and `tools/dev test e2e NAME` one of `tests/e2e/`. The head of each says how it measures.
+
+## Faults
+
+{shown(POWER)}
+
+{shown("tests/e2e/test_wait.py")}
+
+## Repair
+
+Bytes in both directions that find scattered differences among {KEYS:,} keys, without the records themselves, TLS and TCP.
+The least possible is the size of the answer alone: log₂ of the number of ways to choose these keys.
+
+{differences_plot()}
+
+Seconds in which an empty node takes all records of its peer. Values have 100 bytes.
+
+{fill_plot()}
+
+{shown("tools/bench/fill.py --records 3000000")}
+
+{shown("tools/bench/slow_link.py")}
+
+## Traffic
+
+Idle daemons, with Ethernet headers:
+
+{shown(IDLE)}
+
+Bytes a second of simulated nodes, with the headers of IP. [Large clusters](../operations/large-clusters.md#measurements) describes the simulation.
+
+{members_plot()}
+
+## Speed
+
+Against `redis-server` that syncs its log each second, with 50 clients and 16 commands in a pipeline. The script releases a lock.
+
+{shown(THROUGHPUT)}
+
+{shown("tools/bench/queues.py --only throughput waiter long")}
+
+{shown("tools/bench/wait.py")}
+
+## Memory and disk
+
+{shown(MEMORY)}
+
+Bytes that reach the disk for each small write. In brackets: without the journal of the file system.
+
+{shown("tools/bench/disk_writes.py")}
+"""
+
+
+def main():
+    if changed := shell(f"git status --porcelain -- {SOURCES}"):
+        sys.exit(f"the page names the commit that it measures; commit these changes first:\n{changed}")
+    (FOLDER / "benchmarks.md").write_text(page())
+    readme = TOP / "README.md"
+    section = f"Of commit {COMMIT}, on {os.process_cpu_count()} cores. [Benchmarks](deploy/manual/reference/benchmarks.md) has the commands, plots and more results."
+    readme.write_text(re.sub(r"(?<=## Five measurements\n\n).*?(?=\n## )", f"{section}\n\n{five_figures()}", readme.read_text(), flags=re.S))
+    print(f"written: README.md, {FOLDER.relative_to(TOP)}/benchmarks.md and its plots")
+
+
+try:
+    main()
+except subprocess.CalledProcessError as error:
+    sys.exit(f"{error.output}\nthe page is not written, because this has failed: {error.cmd}")
