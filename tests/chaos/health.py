@@ -23,7 +23,7 @@ QUIET_FOR = 3.0  # Seconds without a session after the clients have stopped and 
 # Faults of a node itself: it may refuse its clients or not answer. All other faults are in the network, and a node
 # must serve its own clients during them.
 LOCAL_FAULTS = {"kill", "storm", "pause", "clock", "disk_full", "wipe", "put_back", "restore", "clone", "corrupt_sst",
-                "upgrade", "slow", "forget"}
+                "upgrade", "roll_out", "slow", "forget"}
 # Only these faults let their nodes put writes on a rescue list.
 RESCUING_FAULTS = {"forget", "put_back", "restore", "clone", "wipe", "corrupt_sst", "clock"}
 DROPPING_FAULTS = {"halves", "one_way", "isolate", "bridge", "ring", "flap", "slow", "loss", "forget"}

@@ -18,7 +18,7 @@ NEEDS = {
     "slow": ("rate",), "loss": ("loss",), "delay": ("delay",),
     "kill": ("kill",), "storm": ("kill",), "pause": ("pause",), "clock": ("clock",), "disk_full": ("fill_disk",),
     "wipe": ("wipe",), "put_back": ("put_back",), "clone": ("put_back",), "corrupt_sst": ("corrupt_sst",),
-    "upgrade": ("upgrade",), "forget": ("partition",), "restore": ("wipe",),
+    "upgrade": ("upgrade",), "roll_out": ("upgrade",), "forget": ("partition",), "restore": ("wipe",),
 }
 ON_PACKETS = {"partition", "rate", "loss", "delay"}  # These have no effect until a packet comes.
 # Seconds for a node to notice that it must give up its id, and to restart.
@@ -220,13 +220,20 @@ class Nemesis:
 
     def _upgrade(self, victims):
         """Changes one node after the other to the second build, and at the end back to the first."""
-        for build in (self.second_build, self.first_build):
-            for victim in victims:
-                self.down.add(victim)
-                self.field.upgrade(victim, build)
-                self.down.discard(victim)
-                yield
+        yield from self._install(victims, self.second_build)
+        yield from self._roll_out(victims)
+
+    def _roll_out(self, victims):
+        """Changes one node after the other to the first build, for good."""
+        yield from self._install(victims, self.first_build)
         yield from until_over()
+
+    def _install(self, victims, build):
+        for victim in victims:
+            self.down.add(victim)
+            self.field.upgrade(victim, build)
+            self.down.discard(victim)
+            yield
 
     def _clock(self, victims, ms):
         for victim in victims:

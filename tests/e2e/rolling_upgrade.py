@@ -1,12 +1,18 @@
-"""Upgrades a cluster of a former release host by host, while clients write on all hosts. No write may be lost."""
+"""Upgrades a cluster of a former release host by host, while clients write on all hosts. Halfway, one host goes back.
+
+No write may be lost or refused.
+"""
+import pathlib
 import threading
 
 from checks import check_tree, contains, equal
 from cluster import Cluster, wait_until
 from contents import contents
+from procedures import follow
 
 END = 7_258_118_400  # The year 2200.
-ROUNDS_PER_STEP = 100
+HOSTS = 9
+ROUNDS_PER_STEP = 30
 
 
 class Writer(threading.Thread):
@@ -18,7 +24,7 @@ class Writer(threading.Thread):
         self.start()
 
     def run(self):
-        while not self.ends.wait(0.02):
+        while not self.ends.wait(0.2):
             name, last = f"{self.node.name}:{self.rounds}", f"{self.node.name}:{self.rounds - 1}"
             commands = [("SET", name, name, "EXAT", END), ("HSET", "hash", name, name), ("SADD", "set", name), ("ZADD", "zset", 1, name),
                         ("INCR", "counter"), ("HINCRBY", "sums", "f", 2)]
@@ -45,10 +51,29 @@ def expected_of(writers):
             b"counter": (b"%d" % rounds, END * 1000), b"sums": ({b"f": (b"%d" % (2 * rounds), -1)}, -1)}
 
 
+def go_back(writer, member, former_programs):
+    """Follows the manual. Returns the new id."""
+    node = writer.node
+    with writer.lock:
+        node.cli("check", "--all", "--within", "90s", check=True)
+        node.cluster.bin_folder = pathlib.Path(former_programs)
+        follow({"edge-a": member, "edge-b": node}, "backup.md", "Restore a host", monday=node.name)
+        node.cli("rescue", "discard", "--all", "--yes")
+    return node.status()["id"]
+
+
+def upgrade(writer, programs):
+    node = writer.node
+    node.cluster.bin_folder = programs
+    with writer.lock:
+        node.stop()
+        node.start().wait_ready(120)
+
+
 def roll(checks, folder, former_programs):
     present_programs = Cluster(folder).bin_folder
-    with Cluster(folder, 3, bin_folder=former_programs) as cluster:
-        first, *_, last = checks.nodes = cluster.nodes
+    with Cluster(folder, HOSTS, bin_folder=former_programs) as cluster:
+        first, second, *_, last = checks.nodes = cluster.nodes
         ids = [node.status()["id"] for node in cluster.nodes]
         is_split = first.status()["version"].startswith("0.1.")
         first.redis("SET", "counter", 0, "EXAT", END)
@@ -57,12 +82,16 @@ def roll(checks, folder, former_programs):
         first.cli("upgrade", "--check", "--within", "60s", check=True)
         writers = [Writer(node) for node in cluster.nodes]
         let_write(writers)
-        cluster.bin_folder = present_programs
+        second.cli("backup", folder / f"starling-{second.name}", check=True)
         for node, writer in zip(cluster.nodes, writers):
+            if node.index == HOSTS // 2 and not is_split:
+                with checks.case(f"{second.name} goes back, takes writes, and is upgraded again"):
+                    ids[1] = go_back(writers[1], first, former_programs)
+                    equal(second.status()["version"], last.status()["version"])
+                    let_write(writers)
+                    upgrade(writers[1], present_programs)
             with checks.case(f"{node.name} is upgraded, and all hosts take writes"):
-                with writer.lock:
-                    node.stop()
-                    node.start().wait_ready(120)
+                upgrade(writer, present_programs)
                 if node is first:
                     equal((first.redis("DEL", "deleted by the new"), last.redis("DEL", "deleted by the old")), (1, 1))
                 let_write(writers)

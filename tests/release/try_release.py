@@ -1,7 +1,7 @@
 """Tries the files of a release as their users do, in containers without a compiler: tools/dev test release [PART...]
 
 install: the package on Debian 12 and 13 with systemd, the first day; the archive.   image: the README's first minute.
-arm64: package and archive under qemu-user.   fleet: nine hosts with Ansible, an upgrade under load; cloud-init.
+arm64: package and archive under qemu-user.   fleet: nine hosts with Ansible, an upgrade from the last release under load; cloud-init.
 """
 import contextlib
 import json
@@ -15,9 +15,11 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(TOP / "tools/harness"), str(TOP / "tests/e2e")]
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import wait_until  # noqa: E402
+from procedures import code_of  # noqa: E402
 
 DIST = TOP / "build/dist"
 VERSION = next(DIST.glob("*_amd64.deb")).name.split("_")[1]
+FORMER = next(TOP.glob("build/package-former/*.deb")).name.split("_")[1]
 NAME = f"starling-release-{os.getpid()}"
 SYSTEMD = "systemd systemd-sysv dbus"
 # systemd needs control groups that it can write to: those below the container's own.
@@ -72,6 +74,10 @@ class Host:
     def __call__(self, script, **options):
         return run("docker", "exec", "-i", self.container, "sh", "-ec", script, **options)
 
+    def type_in(self, script):
+        """Commands of the manual. It answers the question of apt, and has downloaded only the package for its processor."""
+        return self(script.replace("apt install", "apt -y install").replace("*.deb", "*_amd64.deb"))
+
     def status(self):
         return json.loads(self("starling status --json"))
 
@@ -98,16 +104,24 @@ def install():
 
 def first_day(suite, a, b):
     with checks.case(f"{suite}: from apt install to two equal nodes"):
-        for host in (a, b):
-            contains(host("apt-get -y install ./starling_*_amd64.deb"), "starling init")
-        a("starling init && systemctl enable --now starlingd && starling set greeting hello")
-        line = a("starling invite -q").strip()
-        b(f"starling join {line} && starling check --all")
+        founding, joining = re.split(r"\n(?=apt)", code_of("install.md", "Debian and Ubuntu"))
+        line = re.search(r"^s1\S+", a.type_in(founding), re.M)[0]
+        contains(b.type_in(re.sub(r"s1\S+", line, joining)), "starling init")
+        a("starling set greeting hello && starling check --all")
         equal(b("starling get greeting").strip(), "hello")
     with checks.case(f"{suite}: the same steps again change nothing; the journal has no error"):
         contains(a("starling init"), "nothing has changed")
         contains(b(f"starling join {line}"), "nothing has changed")
         assert "level=" not in b("journalctl -u starlingd -p err")
+    with checks.case(f"{suite}: the manual's commands for trouble, and to add users"):
+        b.type_in(code_of("troubleshooting.md", "Troubleshooting"))
+        b("cat > /etc/starling/users.acl", stdin=code_of("users.md", "Add users", "text"))
+        config = b("cat /etc/starling/starling.toml").replace("\n[resp]\n", "\n" + code_of("users.md", "Add users", "toml"))
+        b("cat > /etc/starling/starling.toml; umask 77; echo PASSWORD > /tmp/till", stdin=config)
+        b.type_in(code_of("users.md", "Add users"))
+        till = "starling --addr 127.0.0.1:7379 --user till --password-file /tmp/till"
+        b(f"{till} set cart:1 tea")
+        contains(b(f"{till} set price:tea 0", code=2), "permission")
     with checks.case(f"{suite}: one command lets other hosts connect; if the node cannot start so, it runs as before"):
         contains(a("starling expose 0.0.0.0:7381 --yes", code=2), "runs as before")
         a("starling expose --yes")
@@ -126,7 +140,8 @@ def first_day(suite, a, b):
 
 def image():
     with checks.case("the first minute of the README, word for word; the image has at most 40 MB"):
-        script = re.search(r"```sh\n(docker load.*?)```", (TOP / "README.md").read_text(), re.DOTALL)[1]
+        script = code_of("start.md", "Two nodes from a release")
+        contains(code_of("README.md", "Try it in a minute"), script)
         contains(run("sh", "-ec", script, cwd=DIST), "edge-b is a member", "hello\n")
         size = int(run("docker", "image", "inspect", "--format", "{{.Size}}", f"starling:{VERSION}-amd64"))
         print(f"      {size / 1e6:.1f} MB")
@@ -149,6 +164,17 @@ def arm64():
         Host("old", "starling/base:bookworm", has_systemd=False)("dpkg-deb -x starling_*_arm64.deb /tmp")
 
 
+def go_back(host, member):
+    host("systemctl kill --signal STOP writer")
+    host.type_in("cd ../package-former\n" + code_of("upgrade.md", "Go back"))
+    steps = code_of("backup.md", "Restore a host", placeholders={"monday": f"before-{VERSION}", "edge-b": host.name})
+    restoring, inviting, joining = steps.split("\n\n")
+    host.type_in(restoring)
+    host.type_in(joining.replace("INVITATION", re.search(r"^s1\S+", member.type_in(inviting), re.M)[0]))
+    host("systemctl kill --signal CONT writer")
+    equal(host.status()["version"], FORMER)
+
+
 def fleet():
     with_ssh = image_with("bookworm", f"{SYSTEMD} python3-apt openssh-server")
     hosts = [Host(f"edge-{number}", with_ssh) for number in range(1, 10)]
@@ -157,30 +183,33 @@ def fleet():
     operator("cat > /root/hosts", stdin="[starling]\nedge-[1:9]\n[starling:vars]\nansible_user=root\nansible_python_interpreter=/usr/bin/python3\n")
     for host in hosts:
         host("mkdir -p /root/.ssh; cat > /root/.ssh/authorized_keys", stdin=key)
-    following = f"{VERSION}-next"
+    former = f"starling_version={FORMER} starling_release_folder=/project/build/package-former"
 
     def play(book, variables, **options):
         return operator("ANSIBLE_HOST_KEY_CHECKING=0 ANSIBLE_PIPELINING=1 ansible-playbook -i /root/hosts "
                         f"/project/deploy/ansible/{book}.yml -e '{variables}'", **options)
 
     def upgrade(**options):
-        play("upgrade", f"starling_version={following} starling_release_folder=/project/build/package-next starling_equal_within=20s",
-             **options)
+        play("upgrade", f"starling_version={VERSION} starling_equal_within=40s", **options)
         return [host.status()["version"] for host in hosts]
 
     with checks.case("the role makes one cluster of nine hosts, and a second run changes nothing"):
-        play("install", f"starling_version={VERSION}")
+        play("install", former)
         contains(hosts[8]("starling check --all --within 60s"), "9 of 9")
-        equal(re.findall(r"changed=(\d+)", play("install", f"starling_version={VERSION}")), ["0"] * 9)
+        equal(re.findall(r"changed=(\d+)", play("install", former)), ["0"] * 9)
     for host in hosts:
         host("cat > /root/writer.py; systemd-run -u writer -p StandardOutput=file:/root/written python3 /root/writer.py", stdin=WRITER)
+    with checks.case("one host is upgraded as the manual says"):
+        hosts[1].type_in(code_of("upgrade.md", "Upgrade"))
     with checks.case("an upgrade under load stops at the fourth host, which replicates no more after its restart"):
         hosts[3]("mkdir /run/systemd/system/starlingd.service.d; cat > /run/systemd/system/starlingd.service.d/fault.conf",
                  stdin="[Service]\nExecStartPost=starling freeze\n")
-        equal(upgrade(code=2), [following] * 4 + [VERSION] * 5)
-    with checks.case("then it goes on, skips no host, and every host has every acknowledged write"):
+        equal(upgrade(code=2), [VERSION] * 4 + [FORMER] * 5)
         hosts[3]("starling thaw")
-        equal(upgrade(), [following] * 9)
+    with checks.case("one host goes back as the manual says"):
+        go_back(hosts[1], hosts[0])
+    with checks.case("then the upgrade goes on, skips no host, and every host has every acknowledged write"):
+        equal(upgrade(), [VERSION] * 9)
         written = {key for host in hosts for key in host("systemctl stop writer; cat /root/written").split()}
         hosts[0]("starling check --all --within 60s")
         print(f"      {len(written):,} writes")
