@@ -14,6 +14,7 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from procedures import follow  # noqa: E402
 from shifted_clock import DAY_NS, Clock  # noqa: E402
 
 checks = Checks()
@@ -81,9 +82,10 @@ def main():
         with checks.case("elements on the list are added to their keys, and increments to their counters"):
             contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ", "jobs (item right:")
             b.redis("HSET", "retyped", "f", "v")
-            b.cli("rescue", "apply", "user", "board", "hits", "jobs", "log", "--yes", check=True)
+            b.cli("rescue", "apply", "user", "hits", "jobs", "log", "--yes", check=True)
             contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "another type")
             contains(b.cli("rescue", "discard", "retyped", "--yes", check=True).stdout, "1 discarded")
+            follow({"here": b}, "members.md", "The rescue list", **{"cart:8123": "board --yes"})
             cluster.wait_equal()
             equal((a.redis("HGET", "user", "name"), a.redis("ZSCORE", "board", "ada"), a.redis("GET", "hits")),
                   (b"Ada", b"1.5", b"105"))

@@ -20,6 +20,7 @@ from capture import peer_frames  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import wait_until  # noqa: E402
 from network_hosts import BEHIND_NAT, NETWORK, Site  # noqa: E402
+from procedures import code_of  # noqa: E402
 from timing import timed  # noqa: E402
 
 TIMEOUT = 60
@@ -46,7 +47,7 @@ def listening(host):
 def close_all_but_the_documented(host):
     host.run("nft", "add table inet filter; add chain inet filter input { type filter hook input priority 0; policy drop; }; "
                     "add rule inet filter input iif lo accept; add rule inet filter input ct state established accept")
-    rules = re.findall(r"^nft .*", (TOP / "deploy/manual/operations/network.md").read_text(), re.MULTILINE)
+    rules = code_of("network.md", "Ports").splitlines()
     equal(len(rules), 2, "rules on the page")
     for rule in rules:
         host.run(*rule.split())

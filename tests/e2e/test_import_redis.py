@@ -22,6 +22,7 @@ sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/bench")]
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
+from procedures import code_of, follow  # noqa: E402
 from redis_compare import redis_server  # noqa: E402
 from resp import Connection  # noqa: E402
 
@@ -68,8 +69,7 @@ def from_rdb_file(node, server, folder):
     server.pipeline([("FLUSHALL",), ("SELECT", 11), ("HSET", "saved", "f", "v"), ("ZADD", "board", 1.5, "m"), ("SAVE",)])
     (folder / "copy").mkdir()
     shutil.copy(folder / "redis/dump.rdb", folder / "copy")
-    page = (TOP / "deploy/manual/applications/from-redis.md").read_text()
-    start, read, stop = page.partition("## From an RDB file")[2].split("```")[1].splitlines()[1:]
+    start, read, stop = code_of("from-redis.md", "From an RDB file").splitlines()
     environment = os.environ | {"STARLING_ADDR": str(node.socket_path),
                                 "PATH": f"{pathlib.Path(node.cluster.binary('starling')).parent}:{os.environ['PATH']}"}
 
@@ -153,8 +153,11 @@ def run(node, port, server, keys, folder):
         contains(node.cli("import", f"{url}/7", "--overwrite").stderr, "REPLICAOF NO ONE")
         server.command("REPLICAOF", "NO", "ONE")
         node.cli("import", f"{url}/7", "--overwrite", check=True)
-    with checks.case("the advice for an RDB file works"):
+    with checks.case("the commands of the manual work"):
         from_rdb_file(node, server, folder)
+        server.pipeline([("FLUSHALL",), ("SET", "live", "v")])
+        follow({"here": node}, "from-redis.md", "Migrate from Redis or Valkey", **{"redis://10.0.0.9:6379": url})
+        contains(contents(node.redis_port, 11), b"live")
     with checks.case("a password comes from the URL or the environment, and is never shown"):
         server.command("CONFIG", "SET", "requirepass", "se@me")
         contains(node.cli("import", url).stderr, "REDISCLI_AUTH")

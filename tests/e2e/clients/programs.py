@@ -9,9 +9,9 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import signal
 import socket
+import string
 import subprocess
 import sys
 import uuid
@@ -25,13 +25,11 @@ import redis  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import wait_until  # noqa: E402
 from network_hosts import Site  # noqa: E402
+from procedures import code_of  # noqa: E402
 
-MANUAL = (TOP / "deploy/manual/applications/programs.md").read_text()
 
-
-def from_manual(heading):
-    """The first block of code below it."""
-    return re.search(rf"^## {heading}\n.*?^```\w*\n(.*?)^```", MANUAL, re.M | re.S)[1]
+def from_manual(heading, language="text"):
+    return code_of("programs.md", heading, language)
 
 
 def write(host, name, text):
@@ -139,7 +137,7 @@ def nginx(office, shop):
     config = write(office, "nginx.conf", """include /etc/nginx/modules-enabled/*.conf;
 events {}
 http { access_log off; server { location / { content_by_lua_block { %s ngx.print(route, ":", hits) } } } }
-""" % from_manual("nginx with Lua"))
+""" % from_manual("nginx with Lua", "lua"))
     office.redis("HSET", "routes", "shop", "backend")
     with server(office), server(shop):
         with cut_off(shop):
@@ -154,7 +152,8 @@ def rspamd(office, shop):
         return running(host, 11334, "rspamd", "--no-fork", "--insecure", *(f"--var={name}={path}" for name, path in folders.items()))
 
     def post(host, path):
-        mail = f"From: {host.name}@example.org\nSubject: {host.name}\nMessage-ID: <{uuid.uuid4()}@example.org>\n\n{host.name} {MANUAL[:500]}"
+        text = " ".join(f"{host.name}{letter}" for letter in string.ascii_lowercase)
+        mail = f"From: {host.name}@example.org\nSubject: {host.name}\nMessage-ID: <{uuid.uuid4()}@example.org>\n\n{text}\n"
         return fetch(host, "--data-binary", mail, f"127.0.0.1:11334/{path}")
 
     # The hosts have no DNS. Compiling the patterns and all top-level domains would take minutes.
