@@ -12,6 +12,7 @@
 #include "resp/dispatch/commands.h"
 #include "resp/dispatch/operations.h"
 #include "resp/operator/text_operation.h"
+#include "resp/operator/why_operation.h"
 #include "resp/protocol/numbers.h"
 #include "resp/protocol/texts.h"
 #include "views/rules_json.h"
@@ -28,24 +29,9 @@ std::unique_ptr<Operation> change_history_rules(Caller caller, policy::Action ac
 }
 
 // Asks the members whether they hold a document.
-class DocumentWhyOperation final : public AskingOperation {
- public:
-  DocumentWhyOperation(Caller caller, const std::string& key)
-      : AskingOperation{caller}, key_{core::encode_key(key, core::documents)} {}
-
-  void ask() override { service_.world.submit(node::LocalWhy{reply_to_, key_}); }
-  std::size_t held_bytes() const override { return sizeof *this + key_.size(); }
-
-  Step on_reply(node::LocalReply answer, Reply& reply) override {
-    const auto* report = std::get_if<node::WhyReport>(&answer);
-    if (report == nullptr) return fail(reply, trouble_of(answer));
-    reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), clocks()));
-    return Step::done;
-  }
-
- private:
-  const core::Bytes key_;
-};
+std::unique_ptr<Operation> why_document(Caller caller, const std::string& key) {
+  return std::make_unique<WhyOperation>(caller, core::encode_key(key, core::documents));
+}
 
 std::unique_ptr<Operation> add_point(Caller caller, const Arguments& words, Reply& reply) {
   const auto seconds =
@@ -82,7 +68,7 @@ std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply
   if (is("add")) return add_point(caller, words, reply);
   if (is("remove")) return change_history_rules(caller, policy::Action::remove_point, words[3]);
   if (!is("why")) return refuse(reply, texts::syntax);
-  return std::make_unique<DocumentWhyOperation>(caller, policy::key_of_point(words[3]));
+  return why_document(caller, policy::key_of_point(words[3]));
 }
 
 std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply& reply) {
@@ -93,7 +79,7 @@ std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply
   }
   if (words.size() != 4) return refuse(reply, texts::syntax);
   if (is("why") && core::from_hex(words[3])) {
-    return std::make_unique<DocumentWhyOperation>(caller, policy::key_of_erasure(words[3]));
+    return why_document(caller, policy::key_of_erasure(words[3]));
   }
   if (!is("prefix")) return refuse(reply, texts::syntax);
   if (words[3].empty() || words[3].size() > policy::erased_prefix_bytes_max) {

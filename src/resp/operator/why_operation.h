@@ -1,0 +1,30 @@
+#pragma once
+// Asks all members what they hold for one record, and replies with their answers as JSON.
+
+#include <utility>
+
+#include "resp/dispatch/operations.h"
+#include "views/json.h"
+
+namespace starling::resp::commands {
+
+class WhyOperation final : public AskingOperation {
+ public:
+  WhyOperation(Caller caller, core::Bytes key) : AskingOperation{caller}, key_{std::move(key)} {}
+
+  void ask() override { service_.world.submit(node::LocalWhy{reply_to_, key_}); }
+
+  std::size_t held_bytes() const override { return sizeof *this + key_.size(); }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    const auto* report = std::get_if<node::WhyReport>(&answer);
+    if (report == nullptr) return fail(reply, trouble_of(answer));
+    reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), clocks()));
+    return Step::done;
+  }
+
+ private:
+  const core::Bytes key_;  // Encoded.
+};
+
+}
