@@ -18,6 +18,11 @@ auto rank(const KeyChange& change) { return std::tuple{change.seen, change.key};
 
 }
 
+bool has_had_key(const Contact& member, core::BytesView key) {
+  return beginning_of(key) == member.id.value ||
+         std::ranges::contains(member.key_changes, beginning_of(key), &KeyChange::key);
+}
+
 void combine_keys(Contact& ours, const Contact& theirs) {
   if (theirs.key.empty()) return;
   auto& changes = ours.key_changes;

@@ -17,6 +17,9 @@
 
 namespace starling::membership {
 
+// Whether `key` is the first key of the member, or one of its changes.
+bool has_had_key(const Contact& member, core::BytesView key);
+
 // Merges two contacts of the same member: `ours` gets the valid key and the changes that led to it.
 // Commutative and idempotent.
 void combine_keys(Contact& ours, const Contact& theirs);

@@ -702,6 +702,8 @@ void LinkPool::drop(core::NodeId peer, const std::string& reason) {
 }
 
 void LinkPool::renew(const std::string& reason) {
+  // A handshake that has begun proves the old key, which members may refuse by now.
+  while (!inside_->greeting.empty()) inside_->bury(inside_->take(*inside_->greeting.front()));
   while (!inside_->asleep.empty()) drop(inside_->asleep.begin()->first, reason);
   while (!inside_->up.empty()) drop(inside_->up.begin()->first, reason);
 }

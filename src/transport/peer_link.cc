@@ -397,6 +397,9 @@ Verdict PeerLink::judge(bool may_be_asked) {
   const auto& key = tls().peer_key();
   greeting.trust = terms_.security.trust_of(peer_.node, key);
   greeting.is_vouched_for = is_vouched_for(greeting.trust);
+  // On the refusal `other_key`, the peer would give up its id.
+  if (greeting.trust == PeerTrust::unknown_key && !greeting.is_vouched_for && has_missed_keys())
+    greeting.trust = PeerTrust::stranger;
   greeting.may_be_asked = may_be_asked;
   return terms_.greetings.judge(greeting, loop_.now().instant);
 }
@@ -431,13 +434,25 @@ bool PeerLink::is_vouched_for(PeerTrust trust) {
   if (trust == PeerTrust::member) keys_ = {key};
   if (trust == PeerTrust::member || trust == PeerTrust::forgotten) return false;
   keys_ = identity::keys_vouched_for(
-      peer_.node, key, peer_.voucher, trust == PeerTrust::other_key,
+      peer_.node, key, peer_.voucher, trust != PeerTrust::stranger,
       [this](const identity::Signer& signer) {
         if (terms_.security.trust_of(signer.id, signer.key) != PeerTrust::member) return false;
         if (signer.id != peer_.node) inviter_ = signer.id;
         return true;
       });
   return !keys_.empty();
+}
+
+// Whether the peer shows changes of its key, and none begins with a key that this node knows.
+bool PeerLink::has_missed_keys() const {
+  bool has_changes = false;
+  const auto is_replaced = [&](const identity::Signer& signer) {
+    has_changes |= signer.id == peer_.node;
+    return terms_.security.trust_of(peer_.node, signer.key) == PeerTrust::other_key;
+  };
+  const auto branch =
+      identity::keys_vouched_for(peer_.node, tls().peer_key(), peer_.voucher, true, is_replaced);
+  return has_changes && branch.empty();
 }
 
 bool PeerLink::is_member() const {

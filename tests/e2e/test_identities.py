@@ -12,7 +12,7 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import PEER_PORT, Cluster, wait_until  # noqa: E402
+from cluster import PEER_PORT, Cluster, iptables, wait_until  # noqa: E402
 from timing import timed  # noqa: E402
 
 checks = Checks()
@@ -173,6 +173,35 @@ def clean_stop(a, b, c):
         refused_join(a, invitation(a), "this node has made that invitation")
 
 
+def late_members(a, b, c):
+    first_id = a.status()["id"]
+    with checks.case("a node keeps its id if it changes its key during a handshake"):
+        rule = f"INPUT -s {a.host} -d {c.host} -p tcp -m length --length 200:65535 -j DROP".split()
+        c.stop()
+        iptables("-I", *rule)
+        try:
+            c.start().wait_ready()
+            a.cluster.wait_linked([b.name, c.name])
+            a.cli("rotate-key", check=True)
+            b.cli("check", "--all", "--within", "60s", check=True)
+        finally:
+            iptables("-D", *rule)
+        a.cluster.wait_linked()
+        equal(a.status()["id"], first_id)
+    with checks.case("a node keeps its id if a member has missed more of its keys than it can vouch for"):
+        c.stop()
+        for _ in range(5):
+            a.cli("rotate-key", check=True)
+            a.cli("check", "--within", "60s", check=True)
+        b.stop()
+        c.start().wait_ready()
+        wait_until(lambda: "it does not know this node's key yet" in a.cli("doctor").stdout, 60, "the refusal", 0.5)
+        c.cli("join", "--keep-data", invitation(a), check=True)
+        b.start().wait_ready()
+        a.cluster.wait_linked()
+        equal(a.status()["id"], first_id)
+
+
 def stolen(a, b, c):
     with checks.case("once a node has changed its key, a copy of its old directory is refused by all members"):
         data, copy, real = (c.folder / name for name in ("data", "copy", "real"))
@@ -293,4 +322,6 @@ with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
         raise
     finally:
         cluster.destroy()
+    with Cluster(pathlib.Path(scratch, "late"), 3) as cluster:
+        late_members(*cluster.nodes)
 checks.end()

@@ -230,7 +230,7 @@ std::vector<core::Bytes> Host::accepted_keys(const Host& peer) const {
   if (trust == node::PeerTrust::member) return {theirs.key.hash()};
   if (trust == node::PeerTrust::forgotten) return {};
   return identity::keys_vouched_for(
-      peer.id(), theirs.key.hash(), theirs.vouchers, trust == node::PeerTrust::other_key,
+      peer.id(), theirs.key.hash(), theirs.vouchers, trust != node::PeerTrust::stranger,
       [&](const identity::Signer& signer) {
         return node.trust_of(signer.id, signer.key) == node::PeerTrust::member;
       });

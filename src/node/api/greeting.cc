@@ -41,6 +41,7 @@ Verdict Greetings::judge(const Greeting& theirs, core::Instant now) {
       if (!core::holds(core::Guard::forgotten_refused)) break;
       return refuse(LinkRefusal::forgotten);
     case PeerTrust::other_key:
+    case PeerTrust::unknown_key:
       if (!core::holds(core::Guard::other_key_refused)) break;
       [[fallthrough]];
     case PeerTrust::stranger:

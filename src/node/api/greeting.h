@@ -16,9 +16,14 @@
 
 namespace starling::node {
 
-// The roster's view of a node that has proved that it owns a key (Joining::trust_of). `other_key`:
-// the roster has a different key for this id.
-enum class PeerTrust : std::uint8_t { member, forgotten, other_key, stranger };
+// The roster's view of a node that has proved that it owns a key (Joining::trust_of).
+enum class PeerTrust : std::uint8_t {
+  member,
+  forgotten,
+  other_key,    // The member with this id has replaced that key.
+  unknown_key,  // The member with this id is not known to have had that key.
+  stranger,
+};
 
 // The reason for refusing a link. It is sent as one word (word_of), so a node never displays text
 // that a peer wrote.

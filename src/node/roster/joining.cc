@@ -169,8 +169,8 @@ PeerTrust Joining::trust_of(core::NodeId id, core::BytesView key) const {
       const auto has_key = [&](const auto& entry) { return entry.second.key == key; };
       if (std::ranges::any_of(roster->contacts(), has_key)) return PeerTrust::member;
     } else if (const auto* const known = roster->find(id); known && !known->key.empty()) {
-      const bool is_newest = core::meets(core::Guard::newest_key, known->key == key);
-      return is_newest ? PeerTrust::member : PeerTrust::other_key;
+      if (core::meets(core::Guard::newest_key, known->key == key)) return PeerTrust::member;
+      return membership::has_had_key(*known, key) ? PeerTrust::other_key : PeerTrust::unknown_key;
     }
   }
   return PeerTrust::stranger;
