@@ -2,6 +2,7 @@
 
 #include <rocksdb/cache.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/flush_block_policy.h>
 #include <rocksdb/memtablerep.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
@@ -136,6 +137,34 @@ class SkipLists final : public rocksdb::SkipListFactory {
   EntryOrder order_;
 };
 
+// Gives long keys larger blocks. The elements of a collection differ only behind its name, so the
+// index has that name for each block, and with long names the pinned top level of the index has it
+// as often. In blocks of 4 KiB, a name of 4 KiB would cost that much memory for each element.
+class BlockSizes final : public rocksdb::FlushBlockBySizePolicyFactory {
+ public:
+  rocksdb::FlushBlockPolicy* NewFlushBlockPolicy(
+      const rocksdb::BlockBasedTableOptions& table,
+      const rocksdb::BlockBuilder& block) const override {
+    using BySize = FlushBlockBySizePolicyFactory;
+    auto policy = std::make_unique<Policy>();
+    policy->usual.reset(BySize::NewFlushBlockPolicy(table, block));
+    policy->large.reset(BySize::NewFlushBlockPolicy(large_block_bytes, 0, block));
+    return policy.release();
+  }
+
+ private:
+  static constexpr std::size_t long_key_bytes = 512;
+  static constexpr std::size_t large_block_bytes = 64 * 1024;
+
+  struct Policy final : rocksdb::FlushBlockPolicy {
+    bool Update(const rocksdb::Slice& key, const rocksdb::Slice& value) override {
+      return (key.size() < long_key_bytes ? usual : large)->Update(key, value);
+    }
+    std::unique_ptr<rocksdb::FlushBlockPolicy> usual;
+    std::unique_ptr<rocksdb::FlushBlockPolicy> large;
+  };
+};
+
 rocksdb::CacheEntryRoleOptions charged() {
   return {.charged = rocksdb::CacheEntryRoleOptions::Decision::kEnabled};
 }
@@ -151,6 +180,7 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
                                             std::uint64_t file_bytes) {
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = memory.cache;
+  table.flush_block_policy_factory = std::make_shared<BlockSizes>();
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   table.cache_index_and_filter_blocks = true;  // Otherwise their memory is not bounded.
   // Filters and indexes of 7 million records exceed the usual cache. Whole ones would then be read
