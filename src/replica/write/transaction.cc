@@ -362,7 +362,36 @@ class Transaction::Walk {
 
 std::uint64_t Transaction::each(const core::Range& range, Direction direction, std::uint64_t skip,
                                 Visit visit) {
-  return skip - Walk{*this, direction, skip, visit}.over(range);
+  if (skip > 0 || element_slots_ < core::limits::run_rows)
+    return skip - Walk{*this, direction, skip, visit}.over(range);
+  each_behind_emptied(range, direction, visit);
+  return 0;
+}
+
+// Begins where the last walk from this end has found its first row. Otherwise each pop of a long
+// transaction would step over the rows that all earlier ones have removed.
+void Transaction::each_behind_emptied(const core::Range& range, Direction direction, Visit visit) {
+  constexpr std::size_t emptied_max = 8;
+  const bool is_forwards = direction == Direction::forwards;
+  const auto is_at_start = [&](const core::Range& one) {
+    return is_forwards ? one.begin == range.begin : one.end == range.end;
+  };
+  auto rest = range;
+  if (const auto known = std::ranges::find_if(emptied_, is_at_start); known != emptied_.end()) {
+    is_forwards ? rest.begin = known->end : rest.end = known->begin;
+  }
+  if (rest.is_empty()) return;
+  bool is_first = true;
+  const auto note_first = [&](const types::Row& row) {
+    if (std::exchange(is_first, false)) {
+      std::erase_if(emptied_, is_at_start);
+      if (emptied_.size() == emptied_max) emptied_.erase(emptied_.begin());
+      auto& before = emptied_.emplace_back(range);
+      is_forwards ? before.end = row.key : before.begin = core::Bytes{row.key} + '\0';
+    }
+    return visit(row);
+  };
+  Walk{*this, direction, 0, note_first}.over(rest);
 }
 
 std::uint64_t Transaction::count(const core::Range& range) {
@@ -417,6 +446,7 @@ const core::Record* Transaction::change(Slot& slot, How how, core::Record&& afte
                                         Presence presence) {
   const auto& key = slot.pin.key();
   const bool was_there = is_there(slot.present());
+  std::erase_if(emptied_, [&](const core::Range& one) { return one.contains(key); });
   const auto is_own = [](How one) { return one == How::written || one == How::amended; };
   if (is_own(how) && !is_own(slot.how)) own_.push_back(&slot);
   if (slot.how == How::unchanged && (core::is_element(key) || how == How::derived)) {
@@ -639,6 +669,7 @@ void Transaction::clear() {
     std::vector<Slot*>{}.swap(own_);
   }
   slots_.clear();
+  emptied_.clear();
   last_ = nullptr;
   own_.clear();
   if (!by_key_.empty()) by_key_.clear();

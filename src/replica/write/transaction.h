@@ -188,6 +188,7 @@ class Transaction {
   const core::Record* change(Slot& slot, How how, core::Record&& after,
                              ports::Presence presence = ports::Presence::found);
   RangeCache::Run* run_at(const Span& rest, core::Direction direction, bool needs_rows);
+  void each_behind_emptied(const core::Range& range, core::Direction direction, Visit visit);
   void note_unused(const core::Bytes& prefix);
   void wait_for_count(core::BytesView base);
   void answer_after_sweep(core::BytesView base);
@@ -228,7 +229,8 @@ class Transaction {
   std::vector<core::Bytes> being_cleared_;
   core::BySpace bases_added_{};
   std::vector<ports::Kept> conflicts_;
-  std::vector<core::Bytes> unused_;  // See note_unused().
+  std::vector<core::Bytes> unused_;   // See note_unused().
+  std::vector<core::Range> emptied_;  // Known to have no rows in this run; the newest last.
   types::StreamId last_stream_id_;
   Collections collections_;
   // Most runs use one collection, and need no allocation for it.
