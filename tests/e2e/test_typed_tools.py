@@ -107,6 +107,9 @@ def conflicts(cluster, a, b):
         wait_until(lambda: listed() == expected, 5, lambda: f"these entries, not {listed() ^ expected}")
         contains(says(a, "conflicts", "show", "c:board"), "c:board (score of m)", "1.5")
         contains(says(a, "conflicts", "show", "c:count"), "\n  7\n")
+    with checks.case("the page, which needs no password, names none of these elements"):
+        page = wait_until(lambda: (text := a.http("/api/v1/monitor")[1]) and "lost_origin" in text and text, 30, "conflicts on the page")
+        assert '"element' not in page.replace('"elements"', ""), page
     with checks.case("restore writes an element with the command of its type"):
         for words in (("c:hash", "f"), ("c:board",), ("c:gone",), ("c:long",)):
             says(a, "conflicts", "restore", *words)

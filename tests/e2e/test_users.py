@@ -127,6 +127,10 @@ def names_of_keys():
         for prefix in (), ("EVAL", "return redis.call(unpack(ARGV))", 0):
             equal(client.pipeline([(*prefix, "KEYS", "*"), (*prefix, "SCAN", 0, "COUNT", 1000)]), [readable, [b"0", readable]])
         equal(set(client.pipeline([["RANDOMKEY"]] * 10)), set(readable))
+    with checks.case("the cursor in a script does not tell whether hidden keys match"), login("till") as client:
+        operator.command("MSET", *(f"other:{number // 2}" for number in range(300)))
+        for pattern in "other:*[0-9]", "other:*[a-z]":
+            equal(client.command("EVAL", "return redis.call('SCAN', 0, 'MATCH', ARGV[1])", 0, pattern), [b"0", []])
     with checks.case("so do broadcasts, and they cannot be sent to another user"), login("till") as client:
         assert is_denied(ask(client, f"CLIENT TRACKING ON REDIRECT {operator.command('CLIENT', 'ID')}"))
         client.pipeline([("HELLO", 3), ("CLIENT", "TRACKING", "ON", "BCAST")])

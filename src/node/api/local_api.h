@@ -146,7 +146,7 @@ struct KeyQuery {
   core::Range range;  // Not empty.
   core::Bytes pattern;
   // It runs beside writes, so it must be quick. In doubt it returns true.
-  bool (*may_match)(core::BytesView pattern, core::BytesView key);
+  std::function<bool(core::BytesView pattern, core::BytesView key)> may_match;
   std::size_t count;  // About this many; at least 1.
 };
 struct KeyPage {

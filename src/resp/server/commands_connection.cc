@@ -205,8 +205,8 @@ void reset(Caller caller, const Request&, Reply& reply) {
   session.name.clear();
   session.ack = caller.service.settings.ack;
   session.streams = false;
+  if (session.is_authenticated) session.unproven_since = caller.service.world.now().instant;
   session.log_out(caller.service.settings.users);
-  session.unproven_since = caller.service.world.now().instant;
   reply.simple("RESET");
 }
 
