@@ -549,8 +549,8 @@ class CommandLine {
         "counts as written are on the node's disk. Keys and values that are too large for the "
         "node\n"
         "are left out and named. Exit 1: some were left out.\n"
-        "From a server, import needs empty databases or --overwrite, leaves out lists and\n"
-        "streams, and takes the password from REDISCLI_AUTH. rediss:// uses TLS.\n");
+        "From a server, import needs empty databases or --overwrite, gives stream entries new\n"
+        "ids, and takes the password from REDISCLI_AUTH. rediss:// uses TLS.\n");
     from_file
         ->add_option("FILE", import_.file,
                      "File to read; - is standard input; or redis://[USER@]HOST[:PORT][/DATABASE]")
@@ -576,7 +576,7 @@ class CommandLine {
     auto* const upgrade = command(
         "upgrade", upgrade_, "Check whether a host may be upgraded now; exit 1 if not",
         "  starling upgrade --check                   before the first host\n"
-        "  starling upgrade --check --to 0.2.0        before each further one\n"
+        "  starling upgrade --check --to 0.3.0        before each further one\n"
         "All members must be alive and equal, and the previous upgrade must be complete. A "
         "release\n"
         "works with the one before it, so upgrade one host after another, and skip no release.\n");

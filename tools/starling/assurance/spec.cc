@@ -276,6 +276,11 @@ void show_kept_out(const Json& specification, Output& output) {
   const auto id = text_field(specification, "id");
   if (output.is_json())
     return output.line(Json{{"id", id}, {"result", "unknown"}, {"refused", refused}}.dump());
+  if (!refused.is_object()) {
+    return output.line(escaped(id) + ": this node has not finished the trial of version " +
+                       number_text(part(specification, "newest")) +
+                       " yet; ask again in some seconds");
+  }
   output.line(escaped(id) + ": this node does not follow version " +
               number_text(part(specification, "newest")) + "; score of its trial " +
               score_text(refused));

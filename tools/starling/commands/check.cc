@@ -90,6 +90,10 @@ Outcome<CheckRound> round_from(const Json& status) {
                                          number_field(counters, "exchanged_in")};
 }
 
+bool seeks_cluster(const Json& status) {
+  return status.contains("restored") || !part(status, "rejoin_addresses").empty();
+}
+
 // Members are compared one by one. This node may have been equal to one of them, and then have got
 // a record from another that the first still lacks. So if records have come, a second round
 // follows.
@@ -109,7 +113,12 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
     }
     const auto roster = ask_roster(asked->client);
     if (!roster) return std::unexpected(roster.error());
-    const auto verdict = judge(*roster, cut, command.is_whole_roster);
+    auto verdict = judge(*roster, cut, command.is_whole_roster);
+    if (verdict.members == 1 && seeks_cluster(asked->object)) {
+      verdict.doubts.push_back(
+          {"the cluster", "this node has to join it again", "starling doctor"});
+      ++verdict.members;
+    }
     if (verdict.is_equal() && verdict.members > 2 && !std::exchange(is_last_round, true)) {
       const auto status = asked->client.ask({"STARLING", "STATUS"});
       if (!status) return std::unexpected(status.error());
@@ -209,7 +218,7 @@ Outcome<Exit> run(const Check& command, Context context) {
 Outcome<Exit> run(const Upgrade& command, Context context) {
   if (unsigned last = 0;
       !command.to.empty() && std::sscanf(command.to.c_str(), "%*u.%*u.%u", &last) != 1) {
-    return trouble(escaped(command.to) + " is no release", "starling upgrade --check --to 0.2.0");
+    return trouble(escaped(command.to) + " is no release", "starling upgrade --check --to 0.3.0");
   }
   const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
   if (!checked) return std::unexpected(checked.error());
