@@ -40,6 +40,29 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
         for _ in range(60):
             equal(only.redis("EVAL", FAILS_AFTER_7_MB, 0), None)
         assert only.peak_bytes() < 128 << 20, f"{only.peak_bytes() >> 20} MiB"
+    with checks.case("the error codes of scripts are not kept"), only.connect() as client:
+        client.pipeline([("EVAL", "return {err = ARGV[1]}", 0, code) for size in range(1, 200) for code in (f"locked:{size}", "X" * size)])
+        counted = client.command("INFO", "errorstats")
+        assert b"locked" not in counted and len(counted) < 2000, counted[:200]
+    with checks.case("a reply of empty strings is bounded, too"), only.connect(120) as client:
+        client.pipeline([("XADD", "s", 1, *[""] * 100_000), ("XGROUP", "CREATE", "s", "g", 0)])
+        assert isinstance(client.pipeline([("XCLAIM", "s", "g", "c", 0, *[1] * 500, "FORCE")])[0], ReplyError)
+        assert only.peak_bytes() < 160 << 20, f"{only.peak_bytes() >> 20} MiB"
+    with checks.case("a transaction pops thousands of items from each end, and sees its own pushes"), only.connect(120) as client:
+        for pop, push, order in ("LPOP", "LPUSH", 1), ("RPOP", "RPUSH", -1):
+            items = [b"%d" % number for number in range(8000)]
+            client.command("RPUSH", "q", *items[::order])
+            pops = [(pop, "q")] * 4000
+            replies = client.pipeline([("MULTI",), *pops, (push, "q", "new"), (pop, "q"), *pops, ("EXEC",)])[-1]
+            assert replies == [*items[:4000], 4001, b"new", *items[4000:]], str(replies)[:200]
+    with checks.case("a long name takes no memory for each element of its key, and a group can read them"), only.connect(120) as client:
+        name = "n" * 4090
+        for _ in range(30):
+            client.pipeline([("XADD", name, "*", "f", "v")] * 100)
+        client.command("XGROUP", "CREATE", name, "g", 0)
+        only.stop()
+        assert only.start().wait_ready().resident_bytes() < 80 << 20, f"{only.resident_bytes() >> 20} MiB"
+        assert only.redis("XREADGROUP", "GROUP", "g", "c", "STREAMS", name, ">")
     with checks.case("JSON with many names costs about as much as a list of that length"):
         names = [f"{number:05}" for number in range(70_000)]
         of_list, of_object = cost_of_precedent(only, names), cost_of_precedent(only, dict.fromkeys(names, 1))

@@ -19,6 +19,7 @@ sys.path.append(str(TOP / "tools/harness"))
 from checks import AMPLE_MEMORY, Checks, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from procedures import BLOCKS, code_of  # noqa: E402
+from timing import stretched  # noqa: E402
 
 # These need packages, containers, a firewall or hosts to destroy. Each test names the headings of its blocks.
 ELSEWHERE = {"e2e/test_procedures.py": ("backup.md", "members.md"), "e2e/test_head_office.py": ("head-office.md",),
@@ -45,9 +46,17 @@ def script_of(page, heading, placeholders):
 
 
 def type_in(node, page, heading, placeholders=None):
-    """Each command must succeed. Returns what they print."""
-    equal(start(node, script_of(page, heading, placeholders)).wait(300), 0, said(node))
-    return said(node)
+    def is_answered(line):
+        start(node, line).wait(stretched(120))
+        return re.search(r"staleness|confirmed", said(node))
+
+    for line in script_of(page, heading, placeholders).splitlines():
+        if re.match(r"starling (health|anchors$)", line):  # Their exit code is a verdict on this machine, or on this moment.
+            wait_until(lambda: is_answered(line), 60, lambda: said(node), 0.5)
+        elif re.match(r"starling (why|spec|anchors)", line):  # A write may be on its way, and a busy machine may fail a trial.
+            wait_until(lambda: start(node, line).wait() == 0, 60, lambda: said(node), 0.5)
+        else:
+            equal(start(node, line).wait(stretched(120)), 0, said(node))
 
 
 @contextlib.contextmanager
@@ -77,7 +86,7 @@ def applications(a, b):
     with checks.case("a command and a subscriber hear of a change on another host"):
         with listening(a, "Run a command after each change", {"render-config": "starling get cfg:mode", "systemctl": "echo"}):
             b.redis("SET", "cfg:mode", "night")
-            wait_until(lambda: "night\nreload nginx" in said(a), 30, lambda: said(a))
+            wait_until(lambda: re.search(r"night\s*reload nginx", said(a)), 30, lambda: said(a))
         with listening(a, "Keyspace events"):
             wait_until(lambda: b.redis("SET", "cfg:mode", "day") and "cfg:mode" in said(a), 30, lambda: said(a), 0.2)
     with checks.case("the programs in Python run"):
@@ -89,7 +98,7 @@ def applications(a, b):
         users.chmod(0o640)
         for block in BLOCKS:
             if block.language == "toml" and block.page != "rules.md":
-                config.write_text(block.code.replace("/etc/starling", str(a.folder)))
+                config.write_text(f'name = "example"\ndata_dir = "{a.folder}/data"\n' + block.code.replace("/etc/starling", str(a.folder)))
                 equal(start(a, f"starlingd check-config --config {config}").wait(), 0, said(a))
 
 

@@ -289,6 +289,7 @@ std::optional<Deletion> deletion_from(DataCall& call, std::size_t at) {
 // Returns the code for the reply. Nobody here knows what the groups of other nodes have read.
 int delete_entry(DataCall& call, Stream& stream, std::span<ConsumerGroup> groups,
                  References references, StreamId id) {
+  if (call.records.is_too_large()) return -1;
   for (auto& group : groups) {
     if (references == References::remove) group.acknowledge(id);
     if (references != References::respect || !stream.has(id)) continue;

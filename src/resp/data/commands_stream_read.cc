@@ -19,6 +19,14 @@ std::size_t delivered_bytes_max(const DataCall& call) {
   return std::min(limits::entries_bytes_max, call.service.settings.reply_bytes_max() / 4);
 }
 
+// Each pending entry repeats the names of its stream and consumer, so long ones allow fewer.
+std::size_t delivered_count_max(const DataCall& call) {
+  constexpr std::size_t short_name_bytes = 128;
+  std::size_t longest = short_name_bytes;
+  for (const auto& word : call.request.arguments) longest = std::max(longest, word.size());
+  return std::max<std::size_t>(2, limits::entries_delivered_max * short_name_bytes / longest);
+}
+
 // ---- XREAD and XREADGROUP -----------------------------------------------------------------------
 
 struct StreamRead {
@@ -200,6 +208,12 @@ struct Receiver {
 // The name of the consumer follows that of the group.
 std::optional<Receiver> open_receiver(DataCall& call, std::size_t key, std::size_t name,
                                       std::string_view context = {}) {
+  if (!call.service.world.is_current()) {
+    stop_call(call,
+              "ERR this host delivers nothing to groups while it is behind or has to join its "
+              "cluster again: it may hold entries that are finished; see starling doctor");
+    return std::nullopt;
+  }
   auto group = open_group(call, key, name, context);
   auto consumer = group ? open_consumer(call, *group, call.argument(name + 1)) : std::nullopt;
   if (!consumer) return std::nullopt;
@@ -261,7 +275,7 @@ void xreadgroup(DataCall& call) {
     receivers.push_back(*std::move(receiver));
   }
   const auto now_ms = call.records.now_ms();
-  StreamsReply reply{call, *read, limits::entries_delivered_max};
+  StreamsReply reply{call, *read, delivered_count_max(call)};
   for (auto key = first_key; auto& to : receivers) {
     const auto after = parse_stream_id(call.argument(key + keys));
     const bool has_new = !after && deliver_new(to, reply, read->needs_ack, now_ms);
@@ -347,6 +361,7 @@ void xclaim(DataCall& call) {
   const auto begin = call.reply.size();
   std::size_t claimed = 0;
   for (std::size_t at = 5; at < options; ++at) {
+    if (call.reply.is_cut() || call.records.is_too_large()) break;
     const auto id = *parse_stream_id(call.argument(at));
     const auto entry = to->group.pending(id);
     if (!to->stream.has(id)) {
@@ -407,7 +422,7 @@ void xautoclaim(DataCall& call) {
     }
   }
   auto to = open_receiver(call, 1, 2);
-  if (to) claim_first(call, *to, claim, *range, std::min(count, limits::entries_delivered_max / 2));
+  if (to) claim_first(call, *to, claim, *range, std::min(count, delivered_count_max(call) / 2));
 }
 
 }

@@ -69,9 +69,12 @@ std::optional<Stream> open_stream(DataCall& call, std::size_t index) {
 
 bool check_owner(DataCall& call, const Stream& stream, const ConsumerGroup& group) {
   if (stream.owns(group, call.service.settings.node_name)) return true;
-  call.reply.error("ERR group '" + group.name() + "' belongs to " +
-                   std::string{group.owner().name} +
-                   "; to move it, XGROUP DESTROY and XGROUP CREATE here");
+  const auto [id, name] = group.owner();
+  const auto advice = name == call.service.settings.node_name
+                          ? ", but with another id; if that was this host, type starling forget " +
+                                core::to_text(id)
+                          : "; to move it, XGROUP DESTROY and XGROUP CREATE here";
+  call.reply.error("ERR group '" + group.name() + "' belongs to " + std::string{name} + advice);
   return false;
 }
 

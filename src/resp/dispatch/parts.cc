@@ -142,7 +142,8 @@ node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
       const auto text = service.scripts().text_of(request.arguments[1]);
       if (!std::ranges::contains(scripts, text)) scripts.emplace_back(text);
     }
-    const bool is_isolated = request.command->has(flag_copies) || request.command->group == "list";
+    // LTRIM goes on by counts, which the items of other hosts would shift.
+    const bool is_isolated = request.command->has(flag_copies) || request.command->name == "ltrim";
     for (auto& key : keys_to_lock(request)) {
       if (is_isolated) plan.isolated.push_back(key);
       plan.keys.push_back(std::move(key));

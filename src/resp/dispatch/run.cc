@@ -276,8 +276,14 @@ void count_answer(Service& service, const Command& command, core::BytesView enco
   if (!encoded.starts_with('-')) return;
   ++service.statistics_of(command).failed;
   const auto code = encoded.substr(1, encoded.find_first_of(" \r") - 1);
-  // Bounded: codes come from our own error texts.
-  ++service.clients.errors[std::string{code}];
+  // Scripts choose their own codes, and may put data into them.
+  constexpr std::size_t code_bytes_max = 32;
+  constexpr std::size_t codes_max = 128;
+  auto& errors = service.clients.errors;
+  const bool is_kept = code.size() <= code_bytes_max &&
+                       code.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == code.npos &&
+                       (errors.size() < codes_max || errors.contains(std::string{code}));
+  ++errors[std::string{is_kept ? code : "ERR"}];
 }
 
 }

@@ -28,7 +28,7 @@ char* put_line(char* out, char type, std::int64_t number) {
 }
 
 bool Reply::takes(std::size_t bytes) {
-  const bool fits = bytes <= bytes_max_ - std::min(size(), bytes_max_);
+  const bool fits = size() <= bytes_max_ && bytes <= bytes_max_ - size();
   if (!fits) is_cut_ = true;
   return fits;
 }
