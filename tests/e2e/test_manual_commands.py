@@ -12,6 +12,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
@@ -48,7 +49,7 @@ def script_of(page, heading, placeholders):
 def type_in(node, page, heading, placeholders=None):
     def is_answered(line):
         start(node, line).wait(stretched(120))
-        return re.search(r"staleness|confirmed", said(node))
+        return re.search(r"staleness|in an hour|confirmed", said(node))
 
     for line in script_of(page, heading, placeholders).splitlines():
         if re.match(r"starling (health|anchors$)", line):  # Their exit code is a verdict on this machine, or on this moment.
@@ -125,10 +126,12 @@ def operations(a, b):
 
         a.redis("SET", "figures:2026-12-21", 4711)
         type_in(a, "evidence.md", "Start")
-        hashes = {one["key"]: one["hash"] for one in wait_until(confirmed, 120, "a confirmed hour", 0.5)[0]["anchors"]}
+        hour = wait_until(confirmed, 120, "a confirmed hour", 0.5)[0]
+        moment = time.strftime("%FT%TZ", time.gmtime(hour["hour_ms"] // 1000))
+        hashes = {one["key"]: one["hash"] for one in hour["anchors"]}
         keys = {one["name"]: one["key"] for one in anchors()["witnesses"]}
         type_in(a, "evidence.md", "Give evidence",
-                {"yesterday 18:00": "0s", "HASH": hashes[keys[a.name]], "OTHER_KEY": keys[b.name], "KEY": keys[a.name]})
+                {"yesterday 18:00": moment, "HASH": hashes[keys[a.name]], "OTHER_KEY": keys[b.name], "KEY": keys[a.name]})
 
 
 def completeness():

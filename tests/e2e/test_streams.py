@@ -6,6 +6,7 @@ import argparse
 import concurrent.futures
 import pathlib
 import shutil
+import subprocess
 import sys
 import tempfile
 
@@ -132,6 +133,26 @@ def two_hosts(cluster):
         wait_until(lambda: "ERR" not in refusal(shop, *read), 60, "a delivery")
 
 
+def tight_disk(cluster):
+    office, shop = checks.nodes = cluster.nodes
+    with checks.case("entries behind a gap do not fill a tight disk, and all come when it has room"):
+        wait_until(lambda: "ERR" not in refusal(shop, "XADD", "first", "*", "f", "v"), 60, "the release of the office")
+        office.stop()
+        Writer(shop).add(2_000)
+        restart(shop)
+        office.start(disk_tight="1GiB").wait_ready()
+        cluster.wait_linked()
+        for number in range(40):
+            shop.redis("XADD", "orders", "*", "photo", bytes(200_000))
+            shop.redis("SET", "sent", number)
+            wait_until(lambda: office.redis("GET", "sent") == b"%d" % number, 60, "the rumour")
+        backlog = office.redis("STARLING", "BACKLOG", "orders")
+        assert backlog[backlog.index(b"waiting") + 1] < 30, backlog
+        office.stop()
+        office.start(disk_tight="auto").wait_ready()
+        wait_until(lambda: office.redis("XLEN", "orders") == 2_040, 120, "all entries")
+
+
 def limits(node):
     with checks.case("a consumer without COUNT gets through a backlog, and is removed with all its pending entries"):
         Writer(node).add(5_000, "long")
@@ -168,4 +189,11 @@ with tempfile.TemporaryDirectory(prefix="starling-") as scratch, Cluster(pathlib
     for member in four.nodes[1:]:
         member.stop()
     limits(four.nodes[0])
+with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=128m", "none", scratch], check=True)
+    try:
+        with Cluster(scratch, 2) as two:
+            tight_disk(two)
+    finally:
+        subprocess.run(["umount", "-l", scratch])
 checks.end()

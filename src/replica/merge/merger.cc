@@ -20,6 +20,15 @@
 namespace starling::replica {
 namespace {
 
+// On a tight disk, no repair closes a large gap in a stream. No client can delete the entries that
+// wait behind it, so they must not fill the disk. Each is taken to be as large as this one.
+bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
+                      const ports::KeyedRecord& entry) {
+  constexpr std::uint64_t share = 32;
+  const auto bytes = 2 * entry.key.size() + entry.record.value.size();
+  return !disk.is_tight() || waiting * bytes <= disk.free_bytes() / share;
+}
+
 // The record amends the very version that is stored here.
 bool amends(const core::RecordHead& head, const ports::ReadResult& stored) {
   const auto& held = stored.record.head;
@@ -285,8 +294,14 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
       split.is_ttl ||
       (is_found && !split.is_share &&
        (have_equal_payloads(split, ours, record) || (wins && collection.is_hidden(split, ours))));
+  const auto waiting = collection.entry().stream.waiting;
   if (wins) collection.stage(key, record);
   if (!transaction.finish()) return take_again(work, std::move(incoming));
+  const bool must_wait = collection.entry().stream.waiting > waiting;
+  if (must_wait && !work.terms && !has_room_to_wait(storage_.disk, waiting, incoming)) {
+    ++work.merged.refused;
+    return transaction.drop();
+  }
   if (older) storage_.records.merge_in(key, *older);
   const bool is_stored = split.is_share ? wins && take_share(work, std::move(incoming))
                                         : take_record(work, std::move(incoming), is_no_conflict);

@@ -73,7 +73,8 @@ std::string text_of(const node::Refused& refused) {
       return "ERR the stored record is corrupt; repair replaces it with the copy of a peer";
     case node::Refusal::disk_full:
       return "ERR disk is " + amount +
-             " % full, writes are refused until space is freed: DEL and UNLINK are accepted";
+             " % full, writes are refused until space is freed: DEL, UNLINK, pops and trims are "
+             "accepted";
     case node::Refusal::rules:
       return "ERR this node violates the rules of the fleet, writes are refused: see starling "
              "health --spec";

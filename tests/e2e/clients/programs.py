@@ -208,7 +208,7 @@ def tools(office, _):
     for option, shown in {"--scan": "basket", "--bigkeys": "77 items", "--memkeys": '"basket" has', "--keystats": "77 items", "role": "master"}.items():
         contains(office.run("redis-cli", option).stdout, shown)
     contains(office.run("sh", "-c", "echo lindex basket 0 | iredis").stdout, "pear")
-    proxy = write(office, "twemproxy.yml", "store:\n  listen: 127.0.0.1:6391\n  redis: true\n  servers: [127.0.0.1:6379:1]\n")
+    proxy = write(office, "twemproxy.yml", "store:\n  listen: 127.0.0.1:6391\n  redis: true\n  servers:\n   - 127.0.0.1:6379:1\n")
     with running(office, 6391, "nutcracker", "-c", proxy):
         equal(office.run("redis-cli", "-p", 6391, "llen", "basket").stdout, "77\n")
     with running(office, 9121, "prometheus-redis-exporter", "-check-keys=basket"):
