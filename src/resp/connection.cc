@@ -92,9 +92,11 @@ std::size_t keys_or_one(const Request& request) {
   return std::max<std::size_t>(1, count_keys(request));
 }
 
-// An answer that only shows the writes of others waits until these are in the store.
+// A read waits until the writes that it shows are in the store. A write without a stamp may have
+// changed the state of a consumer group, which no second host holds, or confirm an earlier write.
 node::Ack ack_awaited(const node::Ran& ran, node::Ack ack) {
-  return ran.written == core::Hlc{} ? node::Ack::fast : ack;
+  if (ran.written != core::Hlc{}) return ack;
+  return ran.is_write && ack != node::Ack::fast ? node::Ack::durable : node::Ack::fast;
 }
 
 template <typename... Visitors>

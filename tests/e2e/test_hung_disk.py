@@ -4,6 +4,7 @@ restarts the node, and recovers with the disk.
 A library that is loaded into the daemon stops its calls of fdatasync as long as a file exists.
 """
 import pathlib
+import select
 import subprocess
 import sys
 import tempfile
@@ -28,11 +29,16 @@ def main():
                        input=LIBRARY, text=True, check=True)
         with Cluster(pathlib.Path(folder, "cluster"), 1, wrapper=["env", f"LD_PRELOAD={library}"]) as cluster:
             node = cluster["edge-a"]
+            consumer = node.connect()
+            consumer.pipeline([("STARLING", "ACK", "durable"), ("XADD", "s", 1, "f", "v"), ("XGROUP", "CREATE", "s", "g", 0)])
             hung.touch()
+            consumer.send(["XREADGROUP GROUP g c STREAMS s >".split()])
             equal(node.redis("SET", "key", "value"), "OK")
             wait_until(lambda: node.http("/livez")[0] == 503, 60, "/livez to fail", interval=0.5)
             equal(node.redis("GET", "key"), b"value")
+            assert not select.select([consumer.socket], [], [], 0)[0], "a durable delivery was answered without a sync"
             hung.unlink()
+            assert consumer.receive()
             wait_until(lambda: node.http("/livez")[0] == 200, 60, "/livez to recover")
     print("syncs hung: /livez failed while reads were served, and recovered")
 

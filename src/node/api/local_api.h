@@ -60,6 +60,7 @@ struct Answer {
 // records that the body read or wrote are safe: see AnswersDue.
 struct Ran : Answer {
   std::uint64_t turn = 0;  // Wait for AnswersDue of this turn; zero: the answer may leave at once.
+  bool is_write = false;   // As in its LocalCall.
 };
 struct Holders {
   std::size_t peers = 0;  // Members other than this node that durably hold the writes.

@@ -90,6 +90,7 @@ LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
   const auto outcome = run_body(call, 0, ran, nullptr);
   if (outcome == Outcome::has_run && (call.is_write || transaction.has_read_unwritten())) {
     ran.turn = notify_when_due(call, ran);
+    ran.is_write = call.is_write;
   }
   return outcome;
 }
@@ -97,7 +98,8 @@ LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
 std::uint64_t LocalCalls::notify_when_due(const LocalCall& call, const Answer& answer) {
   if (awaits_second_host(call.ack, answer)) second_holders_.hold_turn(call.ack);
   has_run_ = true;
-  has_run_durable_ |= call.is_write && call.ack == Ack::durable;
+  has_run_durable_ |=
+      call.is_write && call.ack != Ack::fast && !awaits_second_host(call.ack, answer);
   return turn_;
 }
 
@@ -420,7 +422,7 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
     const auto& being_cleared = replica_.transaction.being_cleared();
     if (call.takes_ran && being_cleared.empty()) {
       const auto turn = notify_when_due(call, answer);
-      return out_.at_once(Reply{call.reply_to.answer, Ran{std::move(answer), turn}});
+      return out_.at_once(Reply{call.reply_to.answer, Ran{std::move(answer), turn, true}});
     }
     return answer_write(call.reply_to, call.ack, std::move(answer), being_cleared);
   }
