@@ -789,7 +789,7 @@ core::Result<void> Assembly::Inside::open_clients() {
             rules->vote(std::move(order), answer);
           },
           [this] { return node->release_gate().try_open(); },
-          [this] { return node->is_current() && !secure_peers->credentials().restored_from; },
+          [this] { return node->has_caught_up() && !secure_peers->credentials().restored_from; },
           [this] { return reload_users(); }});
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
   if (auto made = open_client_tls(); !made) return made;

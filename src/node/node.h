@@ -70,9 +70,9 @@ class Node {
   bool is_clock_trusted() const { return clock_.is_trusted(); }
   const CoherenceHours& coherence() const { return second_holders_.hours(); }
   bool is_undoing() const { return past_.is_undoing(); }
-  // It is neither behind nor forgotten, and does not look for its cluster under a new id.
-  bool is_current() const {
-    return storage_.stability.is_current() && joining_.rejoin_addresses().empty() &&
+  // See Stability::has_caught_up. Also false while it is forgotten, or looks for its cluster.
+  bool has_caught_up() const {
+    return storage_.stability.has_caught_up() && joining_.rejoin_addresses().empty() &&
            !refused_peers_.is_forgotten(clock_.instant());
   }
   // For a reader of the history that has just taken its own snapshot.

@@ -84,6 +84,7 @@ void Stability::raise_frontiers(core::NodeId member, core::Cut cut,
                                 std::span<const core::Cut> frontier, core::Cut rests_on) {
   auto* const them = find(member);
   if (them == nullptr) return;
+  covered_one_ = std::max(covered_one_, core::end_of(cut));
   raise_frontier(*them, cut, rests_on);
   if (frontier.size() == members_.size()) {
     for (std::size_t i = 0; i < members_.size(); ++i) {
@@ -137,6 +138,7 @@ void Stability::raise_acknowledged(Member& member, core::Cut cut) {
 void Stability::set_horizon(core::Hlc horizon) { horizon_ = std::max(horizon_, horizon); }
 
 void Stability::start_from_nothing() {
+  covered_one_ = {};
   for (auto& member : members_) {
     if (member.id != self_) member.frontier = {};
   }

@@ -101,6 +101,11 @@ class Stability {
   // Whether this node holds everything at or below the horizon that any member holds. If not, it is
   // behind.
   bool is_current() const { return completeness_ >= must_be_complete_to(); }
+  // Whether it is current, or has covered some member since it fell behind. Unlike is_current(),
+  // that needs no member that is off. It proves too little for a purge, and is not stored.
+  bool has_caught_up() const {
+    return std::max(completeness_, covered_one_) >= must_be_complete_to();
+  }
   // This node and every current member hold all records stamped up to this reading.
   core::Hlc known_to_all() const;
   // See Position::reach in history_merge.h. `told` is the largest completeness that was ever sent,
@@ -185,6 +190,7 @@ class Stability {
   std::uint64_t step_seconds_;
   core::Hlc horizon_;
   core::Hlc completeness_;
+  core::Hlc covered_one_;  // The end of the latest cut at which it has covered any member.
   core::Hlc acknowledged_;
   core::Cut own_cut_;
   std::optional<core::Cut> own_cut_max_;

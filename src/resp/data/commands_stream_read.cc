@@ -208,7 +208,7 @@ struct Receiver {
 // The name of the consumer follows that of the group.
 std::optional<Receiver> open_receiver(DataCall& call, std::size_t key, std::size_t name,
                                       std::string_view context = {}) {
-  if (!call.service.world.is_current()) {
+  if (!call.service.world.has_caught_up()) {
     stop_call(call,
               "ERR this host delivers nothing to groups while it is behind or has to join its "
               "cluster again: it may hold entries that are finished; see starling doctor");

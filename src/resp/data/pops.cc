@@ -84,7 +84,7 @@ bool may_pop(DataCall& call, const PopOrder& order) {
     refuse_pop_from(call, call.argument(at));
     return false;
   }
-  if (!call.service.world.is_current()) refuse_pop(call, no_pops_while_behind);
+  if (!call.service.world.has_caught_up()) refuse_pop(call, no_pops_while_behind);
   return !call.is_stopped;
 }
 

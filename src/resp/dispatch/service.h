@@ -145,7 +145,7 @@ struct World {
   // node::ReleaseGate::try_open.
   std::function<std::string()> allow_lists = [] { return std::string{}; };
   // False: the node is behind or has to join again, so it may hold items that were popped long ago.
-  std::function<bool()> is_current = [] { return true; };
+  std::function<bool()> has_caught_up = [] { return true; };
   // Reads the file of users again, and gives them to RespServer::reload.
   std::function<core::Result<void>()> load_users = [] { return core::Result<void>{}; };
 };
