@@ -136,6 +136,8 @@ class QueueRun {
     fleet_.run_for(1min);
     fleet_.host(host).put_image(nullptr);
     fleet_.invite(host);
+    const auto is_ready = [&] { return fleet_.host(host).status()->refuses_writes.empty(); };
+    check(fleet_.run_until(is_ready, 1min).has_value(), "a new host gets ready");
   }
 
   void work(std::uint64_t steps) {
