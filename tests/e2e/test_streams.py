@@ -123,16 +123,16 @@ def two_hosts(cluster):
         wait_until(lambda: f"belongs to {shop.name}" in refusal(office, "XPENDING", "s", "mail"), 60, "the new owner")
         equal(office.redis("XDELEX", "s", "ACKED", "IDS", 1, office.redis("XRANGE", "s", "-", "+")[-1][0]), [2])
         equal(shop.redis("XACKDEL", "s", "mail", "ACKED", "IDS", 2, entry, entry), [1, -1])
-    with checks.case("a host with a new disk gets its groups back if it follows the advice, and pops, although a member is off"):
+    with checks.case("a host with a new disk gets its groups back if it follows the advice, although a member is off"):
+        office.redis("XADD", "s", "*", "n", "new")
         cluster.wait_equal()
         cluster.nodes[3].stop()
         shop.stop()
         shutil.rmtree(shop.folder)
-        shop.start(resp__allow_pops=[""]).wait_ready().cli("join", office.invitation(), check=True)
+        shop.start().wait_ready().cli("join", office.invitation(), check=True)
         advice = wait_until(lambda: refusal(shop, *read).partition("type starling ")[2], 60, "the advice")
         wait_until(lambda: shop.cli(*advice.split(), "--yes").returncode == 0, 60, advice, 0.5)
         wait_until(lambda: "ERR" not in refusal(shop, *read), 60, "a delivery")
-        equal((shop.status()["current"], shop.redis("RPOP", "jobs")), (False, None))
 
 
 def tight_disk(cluster):

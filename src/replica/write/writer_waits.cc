@@ -42,7 +42,7 @@ bool WriterWaits::is_over(const core::Stamp& awaited) const {
   if (heard == heard_at_.end() || !core::holds(core::Guard::silence_ends_wait)) return false;
   const auto silence = clock_.instant() - heard->second;
   return silence >= limits::writer_silence ||
-         (!is_peer && stability_.is_current() && silence >= limits::former_writer_silence);
+         (!is_peer && stability_.has_caught_up() && silence >= limits::former_writer_silence);
 }
 
 WriterWaits::Due WriterWaits::on_time() {

@@ -40,6 +40,18 @@ void hear_all(Stability& stability, Cut cut) {
   stability.on_acknowledged(bob, roster, cut);
 }
 
+TEST_CASE("one member lets a node catch up, but only all make it current") {
+  auto stability = of_three(end_of({90}));
+  stability.on_own_cut({100});
+  stability.on_equal(ann, {89}, {});
+  CHECK_FALSE(stability.has_caught_up());
+  stability.on_equal(ann, {95}, {});
+  CHECK(stability.has_caught_up());
+  CHECK_FALSE(stability.is_current());
+  stability.start_from_nothing();
+  CHECK_FALSE(stability.has_caught_up());
+}
+
 TEST_CASE("the acknowledgement is the least frontier") {
   auto stability = of_three();
   stability.on_own_cut({100});
