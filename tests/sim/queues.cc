@@ -121,7 +121,8 @@ class QueueRun {
   // The clocks stay so close that no node refuses writes.
   void change_some_host() {
     const auto host = prng_.below(fleet_.size());
-    fleet_.host(host).step_clock(static_cast<std::int64_t>(prng_.below(401)) - 200);
+    const auto offset_ms = static_cast<std::int64_t>(prng_.below(401)) - 200;
+    fleet_.host(host).step_clock(offset_ms - std::exchange(offsets_ms_[host], offset_ms));
     fleet_.host(host).slow_down(prng_.chance(1, 3));
     if (host != 0 && prng_.chance(1, 3)) replace_disk(host);
   }
@@ -275,6 +276,7 @@ class QueueRun {
   Fleet fleet_;
   std::vector<Application> applications_;  // They outlive the crashes of their hosts.
   const bool changes_hosts_;
+  std::map<std::size_t, std::int64_t> offsets_ms_;  // Of the clocks, by host.
   std::vector<core::NodeId> lost_ids_;
   std::array<std::set<Tag>, keys> confirmed_;
   std::set<Tag> popped_;
