@@ -56,6 +56,13 @@ def waiter(cluster, _):
           f"p99 {statistics.quantiles(delays, n=100)[-1]:.2f} ms")
 
 
+def seconds_of_pop(client, key):
+    client.command("LPUSH", key, JOB)
+    began = time.perf_counter()
+    assert client.command("RPOP", key)
+    return time.perf_counter() - began
+
+
 def long(cluster, items):
     node = cluster.nodes[0]
     with node.connect(300) as client:
@@ -63,7 +70,9 @@ def long(cluster, items):
             for pushed in range(0, length, BATCH):
                 client.command("LPUSH", length, *[JOB] * min(BATCH, length - pushed))
             seconds = statistics.median(seconds_of_batch(client, ("LPUSH", length, JOB), ("RPOP", length)) for _ in range(21))
-            print(f"LPUSH with RPOP on {length:,} jobs: {seconds / BATCH * 1e6:.1f} µs; at most {node.peak_bytes() >> 20} MiB resident")
+            print(f"pipelined LPUSH with RPOP on {length:,} jobs: {seconds / BATCH * 1e6:.1f} µs; at most {node.peak_bytes() >> 20} MiB resident")
+        ten, many = map(statistics.median, zip(*([seconds_of_pop(client, key) for key in (10, items)] for _ in range(5 * BATCH))))
+        print(f"one RPOP at a time, from both in turn: {ten * 1e6:.0f} and {many * 1e6:.0f} µs: {many / ten:.2f} x")
 
 
 def report_growth(node, items, title, *commands):
