@@ -371,7 +371,7 @@ std::uint64_t Transaction::each(const core::Range& range, Direction direction, s
 // Begins where the last walk from this end has found its first row. Otherwise each pop of a long
 // transaction would step over the rows that all earlier ones have removed.
 void Transaction::each_behind_emptied(const core::Range& range, Direction direction, Visit visit) {
-  constexpr std::size_t emptied_max = 8;
+  constexpr std::size_t emptied_max = 32;
   const bool is_forwards = direction == Direction::forwards;
   const auto is_at_start = [&](const core::Range& one) {
     return is_forwards ? one.begin == range.begin : one.end == range.end;

@@ -78,8 +78,7 @@ std::optional<ListSection> open_section(DataCall& call) {
                      without_sign(size - 1 - last)};
 }
 
-// ---- parts: meanwhile the key takes no records of peers, so counts stay valid
-// --------------------
+// ---- parts; during those of LTRIM the key takes no records of peers -----------------------------
 
 // Empty in the first part.
 core::BytesView list_progress(const DataCall& call, std::size_t index) {

@@ -142,8 +142,11 @@ node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
       const auto text = service.scripts().text_of(request.arguments[1]);
       if (!std::ranges::contains(scripts, text)) scripts.emplace_back(text);
     }
-    // LTRIM goes on by counts, which the items of other hosts would shift.
-    const bool is_isolated = request.command->has(flag_copies) || request.command->name == "ltrim";
+    // The items of other hosts would shift the indexes on which most commands of lists rely.
+    const auto& command = *request.command;
+    const bool uses_indexes = command.group == "list" && command.name != "lrem" &&
+                              !command.name.substr(1).starts_with("push");
+    const bool is_isolated = command.has(flag_copies) || uses_indexes;
     for (auto& key : keys_to_lock(request)) {
       if (is_isolated) plan.isolated.push_back(key);
       plan.keys.push_back(std::move(key));
