@@ -116,7 +116,8 @@ def first_day(suite, a, b):
     with checks.case(f"{suite}: the manual's commands for trouble, and to add users"):
         b.type_in(code_of("troubleshooting.md", "Troubleshooting"))
         b("cat > /etc/starling/users.acl", stdin=code_of("users.md", "Add users", "text"))
-        b("cat >> /etc/starling/starling.toml; umask 77; echo PASSWORD > /tmp/till", stdin=code_of("users.md", "Add users", "toml"))
+        config = re.sub(r"(?m)^\[resp\].*\n", code_of("users.md", "Add users", "toml"), b("cat /etc/starling/starling.toml"))
+        b("cat > /etc/starling/starling.toml; umask 77; echo PASSWORD > /tmp/till", stdin=config)
         b.type_in(code_of("users.md", "Add users"))
         till = "starling --addr 127.0.0.1:7379 --user till --password-file /tmp/till"
         b(f"{till} set cart:1 tea")
