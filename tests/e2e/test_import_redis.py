@@ -155,9 +155,9 @@ def run(node, port, server, keys, folder):
         node.cli("import", f"{url}/7", "--overwrite", check=True)
     with checks.case("the commands of the manual work"):
         from_rdb_file(node, server, folder)
-        server.pipeline([("FLUSHALL",), ("SELECT", 12), ("SET", "live", "v")])
+        server.pipeline([("FLUSHALL",), ("SELECT", 14), ("SET", "live", "v")])
         follow({"here": node}, "from-redis.md", "Migrate from Redis or Valkey", **{"redis://10.0.0.9:6379": url})
-        contains(contents(node.redis_port, 12), b"live")
+        contains(contents(node.redis_port, 14), b"live")
     with checks.case("a password comes from the URL or the environment, and is never shown"):
         server.command("CONFIG", "SET", "requirepass", "se@me")
         contains(node.cli("import", url).stderr, "REDISCLI_AUTH")
