@@ -95,7 +95,8 @@ def fill_plot():
 
 def members_plot():
     def traffic(scene):
-        return lambda members: figure(f"starling_sim --scene {scene} --nodes {members}", r"a node sends, with all headers\W+#")
+        # Exit code 1: the scene has missed a threshold. Those are for 1,250 nodes.
+        return lambda members: figure(f"starling_sim --scene {scene} --nodes {members} || [ $? = 1 ]", r"a node sends, with all headers\W+#")
 
     return plot("members", "members", "bytes that a node sends each second", (10, 30, 100, 300, 1250),
                 {"ten writes a second in the cluster": traffic("writes"), "idle": traffic("idle")}, "linear")
