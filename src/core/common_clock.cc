@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <chrono>
 
-#include "core/limits.h"
-
 namespace starling::core {
 namespace {
+
+// After the clocks of all members were ahead, their common clock loses one second in this many, so
+// it makes up an hour in four days. If it lost time faster, a reading that a member sent some
+// seconds ago would seem to be ahead.
+constexpr std::int64_t common_clock_slowness = 100;
 
 std::int64_t ms_between(Instant from, Instant to) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(to - from).count();
@@ -18,7 +21,7 @@ WallTime CommonClock::read(Now now) {
   auto reading = now.wall;
   if (course_) {
     const auto passed = ms_between(course_->last.at, now.instant);
-    const auto slow = passed - passed / limits::common_clock_slowness;
+    const auto slow = passed - passed / common_clock_slowness;
     reading = std::max(reading, WallTime{course_->last.reading.ms + slow});
     if (reading == now.wall) course_.reset();
   }

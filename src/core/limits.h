@@ -38,10 +38,6 @@ inline constexpr std::size_t run_rows = 128;
 // are no further ahead than this. Otherwise it sets aside what it stamped ahead, and goes on under
 // a new id. Peers hold records that are ahead for as long.
 inline constexpr std::uint64_t clock_wait_ms_max = 10'000;
-// After the clocks of all members were ahead, their common clock loses one second in this many, so
-// it makes up an hour in four days. If it lost time faster, a reading that a member sent some
-// seconds ago would seem to be ahead.
-inline constexpr std::int64_t common_clock_slowness = 100;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
 // A cut is applied this long after its second ended. Rumours of its writes have arrived by then. If
