@@ -14,11 +14,10 @@
 namespace starling::model::model_test {
 namespace {
 
-constexpr std::uint64_t states_max = 30'000;
 constexpr std::uint64_t walks_default = 1'500;
 constexpr int steps = 120;
 
-TEST_CASE("no small history breaks a promise") {
+void search_plays(std::uint64_t states_max) {
   for (const bool is_coarse : {false, true}) {
     for (const auto& play : plays) {
       auto bounds = play.bounds;
@@ -33,6 +32,12 @@ TEST_CASE("no small history breaks a promise") {
       CHECK_MESSAGE(outcome.broken.empty(), tell(bounds, outcome.way));
     }
   }
+}
+
+TEST_CASE("no small history breaks a promise") { search_plays(6'000); }
+
+TEST_CASE("no history breaks a promise in a deeper search" * doctest::test_suite("long")) {
+  search_plays(60'000);
 }
 
 // Host 1 is right, and the other members take new ids and go on far ahead. It hears none of them.
