@@ -109,7 +109,6 @@ Effects Node::end_turn(core::Now now) {
   exchange_.send_horizon();
   // After the tracker, which may want a history id: joining adds it to the roster.
   joining_.end_turn();
-  release_gate_.end_turn();
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
     out_.at_once(std::move(changed));
   }
@@ -199,7 +198,10 @@ core::Result<void> Node::take(const membership::Address& from, core::NodeId send
     if (result.error().code == core::Errc::refused) return {};
     return result;
   }
-  if (datagram.heartbeat) exchange_.on_heartbeat(sender, *datagram.heartbeat);
+  if (datagram.heartbeat) {
+    exchange_.on_heartbeat(sender, *datagram.heartbeat);
+    release_gate_.on_heartbeat(*datagram.heartbeat);
+  }
   return {};
 }
 
@@ -335,6 +337,7 @@ core::Result<void> Node::on_body(core::NodeId peer, membership::Claims&& claims)
 
 core::Result<void> Node::on_body(core::NodeId peer, gossip::FullHeartbeat&& full) {
   exchange_.on_full_heartbeat(peer, full);
+  release_gate_.on_heartbeat(full.heartbeat);
   return {};
 }
 

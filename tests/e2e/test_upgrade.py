@@ -122,8 +122,8 @@ def fill_across_releases(folder, former_programs):
 
 
 def lists_wait_for_all(folder, former_programs):
-    cluster = Cluster(folder, 4)
-    programs, (a, b, c, d) = cluster.bin_folder, cluster.nodes
+    cluster = Cluster(folder, 5)
+    programs, (a, b, c, d, e) = cluster.bin_folder, cluster.nodes
     checks.nodes = cluster.nodes
 
     def start(node, bin_folder=programs):
@@ -156,10 +156,22 @@ def lists_wait_for_all(folder, former_programs):
             b.stop()
             a.stop()
             contains(str(replies(start(a), push)[0]), f"the release of {b.name} is not known")
-        with checks.case("the end of the upgrade is stored, without any use of the types"):
-            start(b)
-            wait_until(lambda: a.members().get(b.name, {}).get("release") == a.status()["version"], 60, a.members)
+        with checks.case("a node that was off does not lock out a host of 0.2 that has joined meanwhile"):
+            a.stop()
+            start(e, former_programs).cli("join", start(b, former_programs).invitation(), check=True)
+            cluster.wait_equal([b.name, e.name])
+            e.stop()
+            b.stop()
+            start(b), start(a)
             cluster.wait_equal([a.name, b.name])
+            start(e, former_programs)
+            cluster.wait_linked([a.name, b.name, e.name])
+        with checks.case("the end of the upgrade is stored, without any use of the types"):
+            e.stop()
+            start(e)
+            wait_until(lambda: a.members().get(e.name, {}).get("release") == a.status()["version"], 60, a.members)
+            cluster.wait_equal([a.name, b.name, e.name])
+            e.stop()
             b.stop()
             a.kill()
             equal(start(a).redis(*push), 1)

@@ -48,8 +48,9 @@ void ReleaseGate::on_link_up(const LinkUp& link) {
   if (link.version.needs_lists) open();
 }
 
-void ReleaseGate::end_turn() {
+void ReleaseGate::on_heartbeat(const gossip::Heartbeat& heartbeat) {
   if (is_open_ || joining_.roster().size() == 1 || is_joining() || may_be_old(awaited_)) return;
+  if (heartbeat.roster_hash != joining_.roster().hash() || joining_.is_growing()) return;
   awaited_ = first_old_member();
   if (!awaited_) open();
 }

@@ -7,10 +7,14 @@
 // An open gate is stored and never closes. The node then no longer speaks the protocol of older
 // releases, so these get neither a link nor a welcome. A single node waits for the first use,
 // because it may yet join a cluster that is being upgraded.
+//
+// A node that was away may not know all members. So unless a client asks, it waits for a heartbeat
+// that confirms its roster.
 
 #include <string>
 #include <string_view>
 
+#include "gossip/messages.h"
 #include "membership/membership.h"
 #include "node/context/shared.h"
 #include "node/roster/joining.h"
@@ -31,7 +35,7 @@ class ReleaseGate {
   std::string try_open();
 
   void on_link_up(const LinkUp& link);
-  void end_turn();
+  void on_heartbeat(const gossip::Heartbeat& heartbeat);
 
  private:
   // Empty: not known.
@@ -46,7 +50,7 @@ class ReleaseGate {
   const membership::Membership& members_;
   const Joining& joining_;
   bool is_open_;
-  core::NodeId awaited_;  // A turn checks only this member, for as long as it may be old.
+  core::NodeId awaited_;  // Only this member is checked, for as long as it may be old.
 };
 
 }
