@@ -4,9 +4,9 @@
 
 namespace starling::resp {
 
-std::optional<std::int64_t> integer_at(DataCall& call, std::size_t index) {
+std::optional<std::int64_t> integer_at(DataCall& call, std::size_t index, std::string_view error) {
   const auto number = parse_integer(call.argument(index));
-  return number ? number : complain(call, texts::not_an_integer);
+  return number ? number : complain(call, error);
 }
 
 std::optional<std::uint64_t> count_at(DataCall& call, std::size_t index, std::int64_t least,

@@ -21,7 +21,8 @@ inline std::nullopt_t complain(DataCall& call, core::BytesView error) {
   return std::nullopt;
 }
 
-std::optional<std::int64_t> integer_at(DataCall& call, std::size_t index);
+std::optional<std::int64_t> integer_at(DataCall& call, std::size_t index,
+                                       std::string_view error = texts::not_an_integer);
 // An integer that is at least `least`.
 std::optional<std::uint64_t> count_at(DataCall& call, std::size_t index, std::int64_t least,
                                       std::string_view error);

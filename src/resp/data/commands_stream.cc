@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "core/little_endian.h"
+#include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/data/streams.h"
 #include "resp/dispatch/commands.h"
@@ -33,18 +34,18 @@ struct TrimOptions {
 // `options.end` is at MAXLEN or MINID.
 std::optional<TrimOptions> with_threshold(DataCall& call, TrimOptions options) {
   if (options.trims()) {
-    return reject(call,
-                  "ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
+    return complain(
+        call, "ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
   }
   auto& at = options.end;
-  const bool is_length = is_word(call, at++, "maxlen");
-  if (at + 1 < call.arguments() && (is_word(call, at, "~") || is_word(call, at, "="))) {
-    options.is_approximate = is_word(call, at++, "~");
+  const bool is_length = is_word_at(call, at++, "maxlen");
+  if (at + 1 < call.arguments() && (is_word_at(call, at, "~") || is_word_at(call, at, "="))) {
+    options.is_approximate = is_word_at(call, at++, "~");
   }
   if (is_length) {
-    options.length_max = number_at(call, at);
+    options.length_max = integer_at(call, at);
     if (options.length_max.value_or(0) < 0)
-      return reject(call, "ERR The MAXLEN argument must be >= 0.");
+      return complain(call, "ERR The MAXLEN argument must be >= 0.");
   } else {
     options.id_min = id_of(call, call.argument(at));
   }
@@ -55,24 +56,24 @@ std::optional<TrimOptions> trim_options(DataCall& call, bool is_add) {
   TrimOptions options;
   for (auto& at = options.end; at < call.arguments(); ++at) {
     const bool has_value = at + 1 < call.arguments();
-    if (has_value && (is_word(call, at, "maxlen") || is_word(call, at, "minid"))) {
+    if (has_value && (is_word_at(call, at, "maxlen") || is_word_at(call, at, "minid"))) {
       const auto next = with_threshold(call, options);
       if (!next) return std::nullopt;
       options = *next;
-    } else if (has_value && is_word(call, at, "limit")) {
-      options.limit = number_at(call, ++at);
+    } else if (has_value && is_word_at(call, at, "limit")) {
+      options.limit = integer_at(call, ++at);
       if (!options.limit) return std::nullopt;
-      if (options.limit < 0) return reject(call, "ERR The LIMIT argument must be >= 0.");
+      if (options.limit < 0) return complain(call, "ERR The LIMIT argument must be >= 0.");
     } else if (!is_add) {
-      return reject(call, texts::syntax);
-    } else if (is_word(call, at, "nomkstream")) {
+      return complain(call, texts::syntax);
+    } else if (is_word_at(call, at, "nomkstream")) {
       options.creates = false;
     } else {
       break;
     }
   }
   if (!options.limit || options.is_approximate) return options;
-  return reject(
+  return complain(
       call, options.trims()
                 ? "ERR syntax error, LIMIT cannot be used without the special ~ option"
                 : "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
@@ -150,14 +151,14 @@ std::optional<StreamId> chosen_id(DataCall& call, const Stream& stream, core::By
   auto id = id_of(call, counts_on ? text.substr(0, text.size() - 2) : text);
   if (!id) return std::nullopt;
   if (id == StreamId{} && !counts_on) {
-    return reject(call, "ERR The ID specified in XADD must be greater than 0-0");
+    return complain(call, "ERR The ID specified in XADD must be greater than 0-0");
   }
-  if (!stream.takes_ids()) return reject(call, "ERR ids belong to a host here: use *");
+  if (!stream.takes_ids()) return complain(call, "ERR ids belong to a host here: use *");
   const auto last = stream.state().last_id;
   if (counts_on && id->ms == last.ms) id->sequence = last.sequence + 1;
   if (id > last) return id;
-  return reject(call,
-                "ERR The ID specified in XADD is equal or smaller than the target stream top item");
+  return complain(
+      call, "ERR The ID specified in XADD is equal or smaller than the target stream top item");
 }
 
 // Returns false, and stops the call, if they are too many or too large.
@@ -184,8 +185,8 @@ std::optional<Trim> add_entry(DataCall& call, Stream& stream, const TrimOptions&
     return std::nullopt;
   }
   if (stream.state().last_id == StreamId::max()) {
-    return reject(call,
-                  "ERR The stream has exhausted the last possible ID, unable to add more items");
+    return complain(call,
+                    "ERR The stream has exhausted the last possible ID, unable to add more items");
   }
   const auto& wanted = call.argument(options.end);
   const auto id = wanted == "*" ? std::nullopt : chosen_id(call, stream, wanted);
@@ -232,8 +233,8 @@ void reply_id_range(DataCall& call, core::Direction direction) {
   if (!range) return;
   std::optional<std::int64_t> count = INT64_MAX;
   for (std::size_t at = 4; count && at < call.arguments(); at += 2) {
-    const bool is_count = is_word(call, at, "count") && at + 1 < call.arguments();
-    count = is_count ? number_at(call, at + 1) : reject(call, texts::syntax);
+    const bool is_count = is_word_at(call, at, "count") && at + 1 < call.arguments();
+    count = is_count ? integer_at(call, at + 1) : complain(call, texts::syntax);
   }
   auto stream = count ? open_stream(call, 1) : std::nullopt;
   if (!stream) return;
@@ -263,26 +264,26 @@ std::optional<Deletion> deletion_from(DataCall& call, std::size_t at) {
   std::optional<References> references;
   std::optional<std::vector<StreamId>> ids;
   for (; at < call.arguments(); ++at) {
-    if (!references && is_word(call, at, "keepref")) {
+    if (!references && is_word_at(call, at, "keepref")) {
       references = References::keep;
-    } else if (!references && is_word(call, at, "delref")) {
+    } else if (!references && is_word_at(call, at, "delref")) {
       references = References::remove;
-    } else if (!references && is_word(call, at, "acked")) {
+    } else if (!references && is_word_at(call, at, "acked")) {
       references = References::respect;
-    } else if (!ids && is_word(call, at, "ids") && ++at < call.arguments()) {
+    } else if (!ids && is_word_at(call, at, "ids") && ++at < call.arguments()) {
       const auto count = parse_unsigned(call.argument(at)).value_or(0);
-      if (count == 0) return reject(call, "ERR Number of IDs must be a positive integer");
+      if (count == 0) return complain(call, "ERR Number of IDs must be a positive integer");
       if (count >= call.arguments() - at) {
-        return reject(call, "ERR The `numids` parameter must match the number of arguments");
+        return complain(call, "ERR The `numids` parameter must match the number of arguments");
       }
       ids = ids_in(call, at + 1, at + 1 + count);
       if (!ids) return std::nullopt;
       at += count;
     } else {
-      return reject(call, texts::syntax);
+      return complain(call, texts::syntax);
     }
   }
-  if (!ids) return reject(call, "ERR IDS option is required");
+  if (!ids) return complain(call, "ERR IDS option is required");
   return Deletion{references.value_or(References::keep), *ids};
 }
 
@@ -350,12 +351,12 @@ void xsetid(DataCall& call) {
   ids.last_id = *last;
   for (std::size_t at = 3; at < call.arguments(); at += 2) {
     const bool has_value = at + 1 < call.arguments();
-    if (has_value && is_word(call, at, "entriesadded")) {
-      const auto added = number_at(call, at + 1);
+    if (has_value && is_word_at(call, at, "entriesadded")) {
+      const auto added = integer_at(call, at + 1);
       if (!added) return;
       if (added < 0) return call.reply.error("ERR entries_added must be positive");
       ids.added = static_cast<std::uint64_t>(*added);
-    } else if (has_value && is_word(call, at, "maxdeletedid")) {
+    } else if (has_value && is_word_at(call, at, "maxdeletedid")) {
       const auto deleted = id_of(call, call.argument(at + 1));
       if (!deleted) return;
       if (last < deleted) {

@@ -13,6 +13,7 @@
 #include "resp/data/streams.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
+#include "resp/data/arguments.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -25,7 +26,7 @@ constexpr std::string_view info_without_key = "ERR no such key";
 // The key of a subcommand.
 std::optional<Stream> existing_stream(DataCall& call, std::string_view error) {
   auto stream = open_stream(call, 2);
-  if (stream && !stream->exists()) return reject(call, error);
+  if (stream && !stream->exists()) return complain(call, error);
   return stream;
 }
 
@@ -46,18 +47,18 @@ std::optional<ConsumerGroup::Position> position_from(DataCall& call, const Strea
   std::optional<std::uint64_t> entries_read;
   bool has_stream = stream.exists();
   for (std::size_t at = 5; at < call.arguments(); ++at) {
-    if (is_new && is_word(call, at, "mkstream")) {
+    if (is_new && is_word_at(call, at, "mkstream")) {
       has_stream = true;
       continue;
     }
-    if (!is_word(call, at, "entriesread") || ++at == call.arguments())
-      return reject(call, texts::syntax);
-    const auto number = number_at(call, at);
+    if (!is_word_at(call, at, "entriesread") || ++at == call.arguments())
+      return complain(call, texts::syntax);
+    const auto number = integer_at(call, at);
     if (!number) return std::nullopt;
-    if (number < -1) return reject(call, "ERR value for ENTRIESREAD must be positive or -1");
+    if (number < -1) return complain(call, "ERR value for ENTRIESREAD must be positive or -1");
     entries_read = parse_unsigned(call.argument(at));
   }
-  if (!has_stream) return reject(call, group_without_key);
+  if (!has_stream) return complain(call, group_without_key);
   const auto& text = call.argument(4);
   if (text == "$") return {{stream.state().last_id, entries_read}};
   if (!is_new && (text == "-" || text == "+"))
@@ -179,10 +180,10 @@ void xpending(DataCall& call) {
     if (auto group = open_group(call, 1, 2)) reply_pending_summary(reply, *group);
     return;
   }
-  const std::size_t at = is_word(call, 3, "idle") ? 5 : 3;
+  const std::size_t at = is_word_at(call, 3, "idle") ? 5 : 3;
   if (call.arguments() < at + 3 || call.arguments() > at + 4) return reply.error(texts::syntax);
-  const auto idle_ms_min = at == 5 ? number_at(call, 4) : 0;
-  const auto count_max = idle_ms_min ? number_at(call, at + 2) : std::nullopt;
+  const auto idle_ms_min = at == 5 ? integer_at(call, 4) : 0;
+  const auto count_max = idle_ms_min ? integer_at(call, at + 2) : std::nullopt;
   const auto range =
       count_max ? id_range_of(call, call.argument(at), call.argument(at + 1)) : std::nullopt;
   auto group = range ? open_group(call, 1, 2) : std::nullopt;
@@ -282,10 +283,10 @@ void reply_stream_state(Reply& reply, Stream& stream) {
 
 void reply_stream_in_full(DataCall& call, Stream& stream) {
   auto& reply = call.reply;
-  const bool has_count = call.arguments() == 6 && is_word(call, 4, "count");
-  if (!is_word(call, 3, "full") || (call.arguments() > 4 && !has_count))
+  const bool has_count = call.arguments() == 6 && is_word_at(call, 4, "count");
+  if (!is_word_at(call, 3, "full") || (call.arguments() > 4 && !has_count))
     return reply.error(texts::syntax);
-  const auto given = has_count ? number_at(call, 5) : -1;
+  const auto given = has_count ? integer_at(call, 5) : -1;
   if (!given) return;
   const auto count = given == 0 ? UINT64_MAX : static_cast<std::uint64_t>(given < 0 ? 10 : *given);
   reply.map(9);

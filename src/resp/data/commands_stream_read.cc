@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/data/streams.h"
 #include "resp/dispatch/commands.h"
@@ -40,34 +41,34 @@ std::optional<StreamRead> stream_read_of(DataCall& call, bool is_of_group) {
   StreamRead read{StreamArguments{call.request.arguments}};
   for (std::size_t at = 1; at < call.arguments(); ++at) {
     const auto rest = call.arguments() - at - 1;
-    if (rest > 0 && is_word(call, at, "streams")) {
+    if (rest > 0 && is_word_at(call, at, "streams")) {
       if (rest % 2 != 0) {
-        return reject(call, "ERR Unbalanced '" + std::string{call.request.command->name} +
-                                "' list of streams: for each stream key an ID or " +
-                                (is_of_group ? "'>'" : "'$'") + " must be specified.");
+        return complain(call, "ERR Unbalanced '" + std::string{call.request.command->name} +
+                                  "' list of streams: for each stream key an ID or " +
+                                  (is_of_group ? "'>'" : "'$'") + " must be specified.");
       }
       if (is_of_group && read.at.group == 0)
-        return reject(call, "ERR Missing GROUP option for XREADGROUP");
+        return complain(call, "ERR Missing GROUP option for XREADGROUP");
       return read;
     }
-    if (rest > 0 && is_word(call, at, "block")) {
-      const auto ms = number_at(call, ++at, "ERR timeout is not an integer or out of range");
+    if (rest > 0 && is_word_at(call, at, "block")) {
+      const auto ms = integer_at(call, ++at, "ERR timeout is not an integer or out of range");
       if (!ms) return std::nullopt;
-      if (ms < 0) return reject(call, "ERR timeout is negative");
+      if (ms < 0) return complain(call, "ERR timeout is negative");
       read.timeout_ms = static_cast<std::uint64_t>(*ms);
-    } else if (rest > 0 && is_word(call, at, "count")) {
-      const auto count = number_at(call, ++at);
+    } else if (rest > 0 && is_word_at(call, at, "count")) {
+      const auto count = integer_at(call, ++at);
       if (!count) return std::nullopt;
       read.count = count > 0 ? static_cast<std::uint64_t>(*count) : UINT64_MAX;
-    } else if (rest > 1 && is_word(call, at, "group")) {
+    } else if (rest > 1 && is_word_at(call, at, "group")) {
       if (!is_of_group)
-        return reject(
+        return complain(
             call,
             "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
       at += 2;
-    } else if (is_word(call, at, "noack")) {
+    } else if (is_word_at(call, at, "noack")) {
       if (!is_of_group)
-        return reject(
+        return complain(
             call,
             "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
       read.needs_ack = false;
@@ -75,7 +76,7 @@ std::optional<StreamRead> stream_read_of(DataCall& call, bool is_of_group) {
       break;
     }
   }
-  return reject(call, texts::syntax);
+  return complain(call, texts::syntax);
 }
 
 // Writes the reply, stream by stream. It ends early instead of growing too large, so that a reader
@@ -161,9 +162,9 @@ std::optional<StreamId> cursor_in(DataCall& call, Stream& stream, core::BytesVie
     return stream.first_id(core::Direction::backwards).previous();
   if (text == "$" || text == "+") return stream.state().last_id;
   if (text != ">") return id_of(call, text);
-  return reject(call,
-                "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
-                "<group> <consumer> option.");
+  return complain(call,
+                  "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
+                  "<group> <consumer> option.");
 }
 
 void xread(DataCall& call) {
@@ -316,22 +317,23 @@ struct Claim {
 std::optional<Claim> with_claim_options(DataCall& call, std::size_t at, Claim claim) {
   for (; at < call.arguments(); ++at) {
     const auto has = [&](std::string_view word) {
-      return at + 1 < call.arguments() && is_word(call, at, word);
+      return at + 1 < call.arguments() && is_word_at(call, at, word);
     };
-    if (is_word(call, at, "force")) {
+    if (is_word_at(call, at, "force")) {
       claim.is_forced = true;
-    } else if (is_word(call, at, "justid")) {
+    } else if (is_word_at(call, at, "justid")) {
       claim.is_just_id = true;
     } else if (const bool is_idle = has("idle"); is_idle || has("time")) {
-      const auto given = number_at(call, ++at,
-                                   is_idle ? "ERR Invalid IDLE option argument for XCLAIM"
-                                           : "ERR Invalid TIME option argument for XCLAIM");
+      const auto given = integer_at(call, ++at,
+                                    is_idle ? "ERR Invalid IDLE option argument for XCLAIM"
+                                            : "ERR Invalid TIME option argument for XCLAIM");
       if (!given) return std::nullopt;
       // A time before 1970 wraps around. Like a time in the future, it counts as now.
       const auto ms = static_cast<std::uint64_t>(*given);
       claim.delivered_ms = std::min(claim.now_ms, is_idle ? claim.now_ms - ms : ms);
     } else if (has("retrycount")) {
-      const auto count = number_at(call, ++at, "ERR Invalid RETRYCOUNT option argument for XCLAIM");
+      const auto count =
+          integer_at(call, ++at, "ERR Invalid RETRYCOUNT option argument for XCLAIM");
       if (!count) return std::nullopt;
       claim.deliveries = *count;
     } else if (has("lastid")) {
@@ -339,8 +341,8 @@ std::optional<Claim> with_claim_options(DataCall& call, std::size_t at, Claim cl
       if (!id) return std::nullopt;
       claim.last_id = *id;
     } else {
-      return reject(call,
-                    "ERR Unrecognized XCLAIM option '" + call.argument(at).substr(0, 128) + "'");
+      return complain(call,
+                      "ERR Unrecognized XCLAIM option '" + call.argument(at).substr(0, 128) + "'");
     }
   }
   return claim;
@@ -349,7 +351,7 @@ std::optional<Claim> with_claim_options(DataCall& call, std::size_t at, Claim cl
 void xclaim(DataCall& call) {
   auto to = open_receiver(call, 1, 2);
   const auto idle_ms =
-      to ? number_at(call, 4, "ERR Invalid min-idle-time argument for XCLAIM") : std::nullopt;
+      to ? integer_at(call, 4, "ERR Invalid min-idle-time argument for XCLAIM") : std::nullopt;
   if (!idle_ms) return;
   std::size_t options = 5;
   while (options < call.arguments() && parse_stream_id(call.argument(options))) ++options;
@@ -406,15 +408,15 @@ void claim_first(DataCall& call, Receiver& to, const Claim& claim, const IdRange
 }
 
 void xautoclaim(DataCall& call) {
-  const auto idle_ms = number_at(call, 4, "ERR Invalid min-idle-time argument for XAUTOCLAIM");
+  const auto idle_ms = integer_at(call, 4, "ERR Invalid min-idle-time argument for XAUTOCLAIM");
   const auto range = idle_ms ? id_range_of(call, call.argument(5), "+") : std::nullopt;
   if (!range) return;
   Claim claim{call.records.now_ms(), *idle_ms};
   std::size_t count = 100;
   for (std::size_t at = 6; at < call.arguments(); ++at) {
-    if (is_word(call, at, "justid")) {
+    if (is_word_at(call, at, "justid")) {
       claim.is_just_id = true;
-    } else if (is_word(call, at, "count") && ++at < call.arguments()) {
+    } else if (is_word_at(call, at, "count") && ++at < call.arguments()) {
       count = parse_unsigned(call.argument(at)).value_or(0);
       if (count == 0 || count > INT64_MAX / 16) return call.reply.error("ERR COUNT must be > 0");
     } else {

@@ -10,7 +10,6 @@
 
 #include "replica/write/stream.h"
 #include "resp/dispatch/command.h"
-#include "resp/protocol/texts.h"
 
 namespace starling::resp {
 
@@ -18,16 +17,6 @@ using replica::ConsumerGroup;
 using replica::IdRange;
 using replica::Stream;
 using types::StreamId;
-
-inline bool is_word(const DataCall& call, std::size_t at, std::string_view word) {
-  return at < call.arguments() && core::equals_ignoring_case(call.argument(at), word);
-}
-inline std::nullopt_t reject(DataCall& call, core::BytesView error) {
-  call.reply.error(error);
-  return std::nullopt;
-}
-std::optional<std::int64_t> number_at(DataCall& call, std::size_t at,
-                                      std::string_view error = texts::not_an_integer);
 
 // "MS-SEQUENCE", or "MS" with this sequence. It writes no error.
 std::optional<StreamId> parse_stream_id(core::BytesView text, std::uint64_t sequence = 0);
