@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "core/little_endian.h"
+#include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/data/streams.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
-#include "resp/data/arguments.h"
 
 namespace starling::resp::commands {
 namespace {
@@ -209,12 +209,6 @@ void xpending(DataCall& call) {
 
 // ---- XINFO --------------------------------------------------------------------------------------
 
-// Writes the key of a map's entry. Its value follows.
-Reply& labelled(Reply& reply, std::string_view label) {
-  reply.bulk(label);
-  return reply;
-}
-
 // The positions of other nodes' groups are unknown here.
 std::vector<ConsumerGroup> own_groups(const DataCall& call, Stream& stream) {
   auto groups = stream.groups();
@@ -227,7 +221,7 @@ std::vector<ConsumerGroup> own_groups(const DataCall& call, Stream& stream) {
 void reply_position(Reply& reply, Stream& stream, ConsumerGroup& group) {
   const auto position = group.position();
   const auto lag = ReadCounter{stream}.lag(position);
-  labelled(reply, "last-delivered-id").bulk(position.last_id.text());
+  reply.field("last-delivered-id").bulk(position.last_id.text());
   reply.bulk("entries-read");
   position.entries_read ? reply.count(*position.entries_read) : reply.null();
   reply.bulk("lag");
@@ -237,8 +231,8 @@ void reply_position(Reply& reply, Stream& stream, ConsumerGroup& group) {
 // Two entries of a map.
 void reply_pending_in_full(Reply& reply, ConsumerGroup& group, ConsumerGroup::OfConsumer consumer,
                            std::uint64_t count_max) {
-  labelled(reply, "pel-count").count(group.count_pending(consumer));
-  const auto begin = labelled(reply, "pending").size();
+  reply.field("pel-count").count(group.count_pending(consumer));
+  const auto begin = reply.field("pending").size();
   std::size_t count = 0;
   group.each_pending(consumer, {}, [&](const ConsumerGroup::Pending& entry) {
     reply.array(consumer ? 3 : 4);
@@ -253,15 +247,15 @@ void reply_pending_in_full(Reply& reply, ConsumerGroup& group, ConsumerGroup::Of
 
 void reply_group_in_full(Reply& reply, Stream& stream, ConsumerGroup& group, std::uint64_t count) {
   reply.map(7);
-  labelled(reply, "name").bulk(group.name());
+  reply.field("name").bulk(group.name());
   reply_position(reply, stream, group);
   reply_pending_in_full(reply, group, {}, count);
   const auto consumers = group.consumers();
-  labelled(reply, "consumers").array(consumers.size());
+  reply.field("consumers").array(consumers.size());
   for (const auto& [name, seen_ms, active_ms] : consumers) {
     reply.map(5);
-    labelled(reply, "name").bulk(name);
-    labelled(reply, "seen-time").count(seen_ms);
+    reply.field("name").bulk(name);
+    reply.field("seen-time").count(seen_ms);
     reply.bulk("active-time");
     active_ms == 0 ? reply.integer(-1) : reply.count(active_ms);
     reply_pending_in_full(reply, group, name, count);
@@ -271,14 +265,14 @@ void reply_group_in_full(Reply& reply, Stream& stream, ConsumerGroup& group, std
 // Seven entries of a map. Clients expect those about the radix tree, which are estimates for Redis.
 void reply_stream_state(Reply& reply, Stream& stream) {
   const auto& state = stream.state();
-  labelled(reply, "length").count(state.shown);
+  reply.field("length").count(state.shown);
   const auto blocks = (state.shown + limits::trimmed_together - 1) / limits::trimmed_together;
-  labelled(reply, "radix-tree-keys").count(blocks);
-  labelled(reply, "radix-tree-nodes").count(blocks + 1);
-  labelled(reply, "last-generated-id").bulk(state.last_id.text());
-  labelled(reply, "max-deleted-entry-id").bulk(state.max_deleted_id.text());
-  labelled(reply, "entries-added").count(state.added);
-  labelled(reply, "recorded-first-entry-id").bulk(stream.first_id().text());
+  reply.field("radix-tree-keys").count(blocks);
+  reply.field("radix-tree-nodes").count(blocks + 1);
+  reply.field("last-generated-id").bulk(state.last_id.text());
+  reply.field("max-deleted-entry-id").bulk(state.max_deleted_id.text());
+  reply.field("entries-added").count(state.added);
+  reply.field("recorded-first-entry-id").bulk(stream.first_id().text());
 }
 
 void reply_stream_in_full(DataCall& call, Stream& stream) {
@@ -291,9 +285,9 @@ void reply_stream_in_full(DataCall& call, Stream& stream) {
   const auto count = given == 0 ? UINT64_MAX : static_cast<std::uint64_t>(given < 0 ? 10 : *given);
   reply.map(9);
   reply_stream_state(reply, stream);
-  reply_entries(labelled(reply, "entries"), stream, {}, core::Direction::forwards, count);
+  reply_entries(reply.field("entries"), stream, {}, core::Direction::forwards, count);
   auto groups = own_groups(call, stream);
-  labelled(reply, "groups").array(groups.size());
+  reply.field("groups").array(groups.size());
   for (auto& group : groups) reply_group_in_full(reply, stream, group, count);
 }
 
@@ -304,7 +298,7 @@ void xinfo_stream(DataCall& call) {
   if (call.arguments() > 3) return reply_stream_in_full(call, *stream);
   reply.map(10);
   reply_stream_state(reply, *stream);
-  labelled(reply, "groups").count(own_groups(call, *stream).size());
+  reply.field("groups").count(own_groups(call, *stream).size());
   for (const auto direction : {core::Direction::forwards, core::Direction::backwards}) {
     reply.bulk(direction == core::Direction::forwards ? "first-entry" : "last-entry");
     const auto id = stream->first_id(direction);
@@ -320,9 +314,9 @@ void xinfo_groups(DataCall& call) {
   reply.array(groups.size());
   for (auto& group : groups) {
     reply.map(6);
-    labelled(reply, "name").bulk(group.name());
-    labelled(reply, "consumers").count(group.consumers().size());
-    labelled(reply, "pending").count(group.count_pending());
+    reply.field("name").bulk(group.name());
+    reply.field("consumers").count(group.consumers().size());
+    reply.field("pending").count(group.count_pending());
     reply_position(reply, *stream, group);
   }
 }
@@ -335,9 +329,9 @@ void xinfo_consumers(DataCall& call) {
   reply.array(consumers.size());
   for (const auto& [name, seen_ms, active_ms] : consumers) {
     reply.map(4);
-    labelled(reply, "name").bulk(name);
-    labelled(reply, "pending").count(group->count_pending(name));
-    labelled(reply, "idle").count(ms_since(call, seen_ms));
+    reply.field("name").bulk(name);
+    reply.field("pending").count(group->count_pending(name));
+    reply.field("idle").count(ms_since(call, seen_ms));
     reply.bulk("inactive");
     active_ms == 0 ? reply.integer(-1) : reply.count(ms_since(call, active_ms));
   }

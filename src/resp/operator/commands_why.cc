@@ -56,17 +56,10 @@ void starling_backlog(DataCall& call) {
       {"undelivered", undelivered.count},
       {"undelivered_since_ms", undelivered.oldest.ms()}};
   call.reply.map(std::size(numbers) + 1);
-  for (const auto& [name, number] : numbers) {
-    call.reply.bulk(name);
-    call.reply.integer(static_cast<std::int64_t>(number));
-  }
+  for (const auto& [name, number] : numbers) call.reply.field(name).count(number);
   const auto groups = stream.groups();
-  call.reply.bulk("groups");
-  call.reply.map(groups.size());
-  for (const auto& group : groups) {
-    call.reply.bulk(group.name());
-    call.reply.bulk(group.owner().name);
-  }
+  call.reply.field("groups").map(groups.size());
+  for (const auto& group : groups) call.reply.field(group.name()).bulk(group.owner().name);
 }
 
 }

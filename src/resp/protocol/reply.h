@@ -39,6 +39,11 @@ class Reply {
   void array(std::size_t count);
   void map(std::size_t count);
   void set(std::size_t count);
+  // Writes the key of a map's entry. The caller writes its value next.
+  Reply& field(core::BytesView name) {
+    bulk(name);
+    return *this;
+  }
   // A message that answers no command: in RESP2 an array.
   void push(std::size_t count) { head(protocol_ == Protocol::resp3 ? '>' : '*', count); }
   // A text for people. RESP3 clients show it unescaped; in RESP2 it is a bulk string.

@@ -24,31 +24,21 @@ void reply_each(Reply& reply, const auto& words) {
   for (const auto& word : words) reply.bulk(word);
 }
 
-void reply_named(Reply& reply, std::string_view name, core::BytesView text) {
-  reply.bulk(name);
-  reply.bulk(text);
-}
-
 void reply_denial(Reply& reply, const DenialLog::Entry& entry, core::WallTime now) {
   // In the order of Denial::Reason.
   constexpr std::string_view reasons[] = {"command", "key",      "command",
                                           "channel", "database", "auth"};
   reply.map(10);
-  reply.bulk("count");
-  reply.count(entry.count);
-  reply_named(reply, "reason", reasons[std::to_underlying(entry.denial.reason)]);
-  reply_named(reply, "context", entry.context);
-  reply_named(reply, "object", entry.denial.object);
-  reply_named(reply, "username", entry.user);
-  reply.bulk("age-seconds");
-  reply.number(static_cast<double>(now.ms - entry.last_at.ms) / 1000);
-  reply_named(reply, "client-info", "addr=" + entry.address);
-  reply.bulk("entry-id");
-  reply.count(entry.id);
-  reply.bulk("timestamp-created");
-  reply.integer(entry.first_at.ms);
-  reply.bulk("timestamp-last-updated");
-  reply.integer(entry.last_at.ms);
+  reply.field("count").count(entry.count);
+  reply.field("reason").bulk(reasons[std::to_underlying(entry.denial.reason)]);
+  reply.field("context").bulk(entry.context);
+  reply.field("object").bulk(entry.denial.object);
+  reply.field("username").bulk(entry.user);
+  reply.field("age-seconds").number(static_cast<double>(now.ms - entry.last_at.ms) / 1000);
+  reply.field("client-info").bulk("addr=" + entry.address);
+  reply.field("entry-id").count(entry.id);
+  reply.field("timestamp-created").integer(entry.first_at.ms);
+  reply.field("timestamp-last-updated").integer(entry.last_at.ms);
 }
 
 }
@@ -73,17 +63,15 @@ void acl_getuser(Caller caller, const Request& request, Reply& reply) {
   const auto user = caller.service.settings.users.find(request.arguments[2]);
   if (!user) return reply.null();
   reply.map(6);
-  reply.bulk("flags");
-  reply.set(user->needs_password ? 1 : 2);
+  reply.field("flags").set(user->needs_password ? 1 : 2);
   reply.bulk(user->is_on ? "on" : "off");
   if (!user->needs_password) reply.bulk("nopass");
   reply.bulk("passwords");
   reply_each(reply, user->password_hashes);
-  reply_named(reply, "commands", user->command_rules);
-  reply_named(reply, "keys", user->key_rules());
-  reply_named(reply, "channels", user->channel_rules());
-  reply.bulk("selectors");
-  reply.array(0);
+  reply.field("commands").bulk(user->command_rules);
+  reply.field("keys").bulk(user->key_rules());
+  reply.field("channels").bulk(user->channel_rules());
+  reply.field("selectors").array(0);
 }
 
 void acl_cat(Caller, const Request& request, Reply& reply) {

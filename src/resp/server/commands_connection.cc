@@ -44,20 +44,13 @@ bool log_in(Caller caller, core::BytesView name, core::BytesView password, Reply
 
 void reply_hello(const Caller& caller, Reply& reply) {
   reply.map(7);
-  reply.bulk("server");
-  reply.bulk("redis");
-  reply.bulk("version");
-  reply.bulk(texts::redis_version);
-  reply.bulk("proto");
-  reply.integer(static_cast<int>(caller.session.protocol));
-  reply.bulk("id");
-  reply.integer(static_cast<std::int64_t>(caller.session.id.value));
-  reply.bulk("mode");
-  reply.bulk("standalone");
-  reply.bulk("role");
-  reply.bulk("master");
-  reply.bulk("modules");
-  reply.array(0);
+  reply.field("server").bulk("redis");
+  reply.field("version").bulk(texts::redis_version);
+  reply.field("proto").integer(static_cast<int>(caller.session.protocol));
+  reply.field("id").integer(static_cast<std::int64_t>(caller.session.id.value));
+  reply.field("mode").bulk("standalone");
+  reply.field("role").bulk("master");
+  reply.field("modules").array(0);
 }
 
 // A longer timeout counts as none.

@@ -54,10 +54,7 @@ void describe_primary(const Caller& caller, Reply& reply) {
        {"num-other-sentinels", "0"},
        {"quorum", "1"}});
   reply.map(fields.size());
-  for (const auto& [name, value] : fields) {
-    reply.bulk(name);
-    reply.bulk(value);
-  }
+  for (const auto& [name, value] : fields) reply.field(name).bulk(value);
 }
 
 // CRC-16/XMODEM of the key, or of its hash tag (Redis Cluster specification).
@@ -139,24 +136,20 @@ void cluster_slot_ranges(Caller caller, const Request&, Reply& reply) {
 
 void cluster_shards(Caller caller, const Request&, Reply& reply) {
   const auto [host, port, id] = primary_for(caller);
-  const auto field = [&](std::string_view name) -> Reply& {
-    reply.bulk(name);
-    return reply;
-  };
   reply.array(1);
   reply.map(2);
-  field("slots").array(2);
+  reply.field("slots").array(2);
   reply.integer(0);
   reply.integer(cluster_slots - 1);
-  field("nodes").array(1);
+  reply.field("nodes").array(1);
   reply.map(7);
-  field("id").bulk(id);
-  field("port").count(port);
-  field("ip").bulk(host);
-  field("endpoint").bulk(host);
-  field("role").bulk("master");
-  field("replication-offset").integer(0);
-  field("health").bulk("online");
+  reply.field("id").bulk(id);
+  reply.field("port").count(port);
+  reply.field("ip").bulk(host);
+  reply.field("endpoint").bulk(host);
+  reply.field("role").bulk("master");
+  reply.field("replication-offset").integer(0);
+  reply.field("health").bulk("online");
 }
 
 Rows topology_rows() {

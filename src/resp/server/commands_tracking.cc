@@ -161,13 +161,11 @@ void client_trackinginfo(Caller caller, const Request& request, Reply& reply) {
   if (redirect.value != 0 && !caller.service.sessions.contains(redirect))
     flags.push_back("broken_redirect");
   reply.map(3);
-  reply.bulk("flags");
-  reply.set(flags.size());
+  reply.field("flags").set(flags.size());
   for (const auto flag : flags) reply.bulk(flag);
   reply.bulk("redirect");
   client_getredir(caller, request, reply);
-  reply.bulk("prefixes");
-  reply.array(prefixes.size());
+  reply.field("prefixes").array(prefixes.size());
   for (const auto& prefix : prefixes) reply.bulk(prefix);
 }
 
