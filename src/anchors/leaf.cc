@@ -1,9 +1,8 @@
 #include "anchors/leaf.h"
 
-#include <charconv>
-
 #include "core/little_endian.h"
 #include "identity/node_key.h"
+#include "types/element.h"
 
 namespace starling::anchors {
 
@@ -24,9 +23,7 @@ core::BytesView long_name_of(const history::LastingItem& item) {
 }
 
 core::Bytes value_of(const history::LastingItem& item) {
-  if (item.type != types::Type::zset) return item.value.text;
-  std::array<char, 32> text{};
-  return {text.data(), std::to_chars(text.begin(), text.end(), item.value.score).ptr};
+  return item.type == types::Type::zset ? types::score_text(item.value.score) : item.value.text;
 }
 
 LeafHasher::LeafHasher(core::BytesView cluster_secret)

@@ -1,7 +1,6 @@
 #include "diff/key_reader.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "core/prng.h"
@@ -9,6 +8,7 @@
 #include "diff/excerpts.h"
 #include "diff/limits.h"
 #include "merkle/hash.h"
+#include "types/element.h"
 #include "types/stream.h"
 
 namespace starling::diff {
@@ -107,9 +107,7 @@ Content KeyReader::end_element(core::BytesView element, core::Kind kind) {
   if (kind == core::Kind::number) {
     gain_ = gain_.value_or(types::Decimal{}) + reading.gain.value_or(types::Decimal{});
   } else if (kind == core::Kind::scored) {
-    std::array<char, 32> text{};
-    read =
-        content_of_text({text.data(), std::to_chars(text.begin(), text.end(), reading.score).ptr});
+    read = content_of_text(types::score_text(reading.score));
   } else if (auto sum =
                  reading.gain ? types::sum_of(reading.payload, *reading.gain) : std::nullopt) {
     read = content_of_text(*std::move(sum));

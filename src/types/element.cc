@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <charconv>
 #include <cmath>
 
 #include "core/assert.h"
@@ -97,6 +98,11 @@ core::Bytes encode_score(double score) {
 
 double decode_score(core::BytesView payload) {
   return std::bit_cast<double>(core::from_little_endian(payload));
+}
+
+core::Bytes score_text(double score) {
+  std::array<char, 32> text{};
+  return {text.data(), std::to_chars(text.begin(), text.end(), score).ptr};
 }
 
 ElementValue split_value(const core::ElementKey& key, core::BytesView value) {

@@ -44,6 +44,8 @@ core::Bytes share_value(core::BytesView name, const Share& share);
 core::Bytes encode_score(double score);
 // Requires that is_well_formed() holds for the record.
 double decode_score(core::BytesView payload);
+// The shortest text that parses to this score. Anchors hash it, so it must not change.
+core::Bytes score_text(double score);
 
 // The parts of a value. They refer to its bytes, and are empty if the value was left out.
 struct ElementValue {

@@ -1,8 +1,6 @@
 #include "views/json_parts.h"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <chrono>
 #include <string_view>
 
@@ -76,18 +74,14 @@ core::Bytes readable_value(core::BytesView key, const core::Record& record) {
   const auto element = core::split_element(key);
   if (!types::is_well_formed(element, record)) return record.value;
   const auto payload = types::split_value(element, record.value).payload;
-  const auto score_text = [](double score) {
-    std::array<char, 32> text{};
-    return std::string{text.data(), std::to_chars(text.begin(), text.end(), score).ptr};
-  };
   const bool is_scored = element.kind == core::Kind::scored;
   if (!element.is_share) {
     return is_scored
-               ? score_text(types::decode_score(payload))
+               ? types::score_text(types::decode_score(payload))
                : payload_text(types::type_of(element.kind), types::name_of(element, {}), payload);
   }
   const auto share = *types::Share::decode(payload);
-  return is_scored ? score_text(share.gain_of_score()) : share.gain().text();
+  return is_scored ? types::score_text(share.gain_of_score()) : share.gain().text();
 }
 
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,

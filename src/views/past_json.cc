@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
 
 #include "core/hex.h"
 #include "history/limits.h"
+#include "types/element.h"
 #include "types/stream.h"
 #include "views/element_texts.h"
 #include "views/json_parts.h"
@@ -45,9 +45,7 @@ void put_compact(Json& json, const std::string& name, core::BytesView bytes) {
 Json past_value(const history::Value& value, types::Type type, core::BytesView name = {}) {
   auto json = Json::object();
   if (type == types::Type::zset) {
-    std::array<char, 32> text{};
-    json["value"] =
-        std::string{text.data(), std::to_chars(text.begin(), text.end(), value.score).ptr};
+    json["value"] = types::score_text(value.score);
   } else if (type != types::Type::set) {
     put_compact(json, "value", payload_text(type, name, value.text));
   }
