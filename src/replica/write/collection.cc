@@ -273,30 +273,25 @@ void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visi
   const auto index_bytes = types::name_index_key(key_, entry_.epoch, prefix).size();
   const core::Range names{types::name_index_key(key_, entry_.epoch, range.begin),
                           types::name_index_key(key_, entry_.epoch, range.end)};
-  std::size_t may_lack = limits::dead_shares_max;  // Each run asks for more than the one before.
+  ReadAhead ahead{.left = limits::dead_shares_max, .growth = 2};
   transaction_.each(names, Direction::forwards, skip, [&](const Row& row) {
     const auto place = core::Bytes{prefix}.append(row.key.substr(index_bytes));
     const auto reading = read(place);
-    if (transaction_.lacks_records()) return --may_lack > 0;
-    may_lack += 2;
-    if (!reading.is_live) return true;
+    if (!reading.is_live) return visit_indexed({}, ahead, visit);
     core::Bytes name;
     core::Bytes text;
     auto element = element_of(core::split_element(place, key_.size()), reading, name, text);
-    // The visit may read other records into the same memory.
     element.name = name = core::Bytes{element.name};
-    element.value = text = core::Bytes{element.value};
-    return visit(element);
+    return visit_indexed(element, ahead, visit);
   });
 }
 
-// Visits an element that an index has named. False: the walk over the index ends.
-bool Collection::visit_named(Type type, core::BytesView name, ReadAhead& ahead, Visit visit) {
-  const auto element = find(type, name);
+// Visits an element that an index has named; the caller owns the name. False: the walk ends.
+bool Collection::visit_indexed(const std::optional<Element>& found, ReadAhead& ahead, Visit visit) {
   if (transaction_.lacks_records()) return --ahead.left > 0;
-  ++ahead.left;
+  ahead.left += ahead.growth;
   // The visit may read other records into the same memory.
-  return !element || visit({name, core::Bytes{element->value}});
+  return !found || visit({found->name, core::Bytes{found->value}, found->score, found->expiry_ms});
 }
 
 core::Range Collection::range_of(const ScoreRange& range) const {

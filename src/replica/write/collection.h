@@ -190,6 +190,7 @@ class Collection {
   // How many more lacking records a visit asks for. Each run asks for more than the one before.
   struct ReadAhead {
     std::size_t left = 4;
+    std::size_t growth = 1;  // For each record that is in memory.
   };
   using VisitReading = core::FunctionRef<bool(const core::ElementKey&, const types::Reading&)>;
   using Admit = types::Reading::Admit;
@@ -216,7 +217,7 @@ class Collection {
   types::Reading read(core::BytesView element, core::Hlc mark, Admit admit);
   void each_reading(const core::Range& range, std::uint64_t skip, Admit admit, VisitReading visit);
   void each_by_name(const core::Range& range, std::uint64_t skip, Visit visit);
-  bool visit_named(types::Type type, core::BytesView name, ReadAhead& ahead, Visit visit);
+  bool visit_indexed(const std::optional<Element>& found, ReadAhead& ahead, Visit visit);
   static Element element_of(const core::ElementKey& key, const types::Reading& reading,
                             core::Bytes& name, core::Bytes& text);
   core::Bytes begin_of_index(core::Kind kind) const;

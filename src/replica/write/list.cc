@@ -36,7 +36,8 @@ void List::walk(End from, core::BytesView first, std::uint64_t skip, Collection:
   transaction.each(index, direction_from(from), skip, [&](const types::Row& row) {
     const auto position = row.key.substr(begin.size());
     if (++visited <= core::limits::run_rows) {
-      return collection_.visit_named(types::Type::list, position, ahead, visit) && --left > 0;
+      const auto item = collection_.find(types::Type::list, position);
+      return collection_.visit_indexed(item, ahead, visit) && --left > 0;
     }
     const auto value = listed_value(position, from);
     if (transaction.lacks_records()) return false;

@@ -54,7 +54,8 @@ void Stream::each(const IdRange& range, Direction direction, Visit visit) {
   if (state_.shown == 0 || range.first > state_.last_id) return;
   Collection::ReadAhead ahead;
   transaction_.each(range.keys(place(StreamIndex::names)), direction, 0, [&](const Row& row) {
-    return collection_.visit_named(Type::stream, row.value, ahead, [&](const Element& element) {
+    const auto found = collection_.find(Type::stream, row.value);
+    return collection_.visit_indexed(found, ahead, [&](const Element& element) {
       return visit({StreamId::decode(row.key), element.name, element.value});
     });
   });
