@@ -35,9 +35,7 @@ core::Result<void> walk_section(
         if (key.size() <= hour_bytes || key.front() != std::to_underlying(from.section))
           return false;
         const auto end = key.size() - hour_bytes;
-        return visit({from.section,
-                      {std::byteswap(core::little_endian_at(key, end))},
-                      key.substr(1, end - 1)},
+        return visit({from.section, {core::big_endian_at(key, end)}, key.substr(1, end - 1)},
                      value);
       });
 }

@@ -29,7 +29,7 @@ core::Result<std::vector<AuditEntry>> read_audit(const ports::Snapshot& store, A
       ports::Table::audit, audit_prefix(kind, since.ms),
       [&](core::BytesView key, core::BytesView text) {
         if (key.size() < audit_prefix_bytes || AuditKind{key[0]} != kind) return false;
-        const auto ms = static_cast<std::int64_t>(std::byteswap(core::little_endian_at(key, 1)));
+        const auto ms = static_cast<std::int64_t>(core::big_endian_at(key, 1));
         entries.push_back(
             {kind, {ms}, std::string{key.substr(audit_prefix_bytes)}, core::Bytes{text}});
         return true;

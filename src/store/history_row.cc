@@ -45,7 +45,7 @@ core::Bytes row_value(const ports::Row& row) {
 
 core::Hlc end_at(core::BytesView position) {
   if (position.size() < ports::row_suffix_bytes) return {};
-  return {std::byteswap(core::little_endian_at(position, position.size() - 16))};
+  return {core::big_endian_at(position, position.size() - 16)};
 }
 
 std::optional<ports::Row> decode_row(ports::Family family, core::BytesView position,

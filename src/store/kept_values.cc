@@ -33,10 +33,10 @@ struct KeptValues::Entry {
   std::uint64_t bytes;
 
   std::size_t family() const { return static_cast<std::uint8_t>(age[0]) % ports::families; }
-  core::Hlc end() const { return {std::byteswap(core::little_endian_at(age, 1))}; }
+  core::Hlc end() const { return {core::big_endian_at(age, 1)}; }
   core::Bytes key() const { return place.substr(2, place.size() - value_key_bytes_min); }
   core::Stamp stamp() const {
-    return {{std::byteswap(core::little_endian_at(place, place.size() - 16))},
+    return {{core::big_endian_at(place, place.size() - 16)},
             {core::little_endian_at(place, place.size() - 8)}};
   }
 };
