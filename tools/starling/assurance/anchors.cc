@@ -117,7 +117,7 @@ Outcome<void> check_releases_for_anchors(const Roster& roster, Output& output) {
   for (const auto& member : roster.members) {
     if (member.is_self || !member.is_in_roster) continue;
     unknown += member.release.empty();
-    if (member.release.starts_with("0.1.") || member.release.starts_with("0.2."))
+    if (member.is_before_0_3())
       return trouble(escaped(member.name) + " is too old for anchors: it runs " +
                          escaped(member.release) + ", and needs 0.3.0",
                      "starling upgrade --check");

@@ -27,7 +27,7 @@ struct PairedMember {
 std::string pairing_problem(const Json& answer, const Member& member) {
   const auto& figures = part(answer, "pairs");
   if (figures.is_null()) {
-    if (member.release.starts_with("0.1.") || member.release.starts_with("0.2.")) {
+    if (member.is_before_0_3()) {
       return "is too old: it runs " + member.release + ", and needs 0.3.0";
     }
     return is_true(answer, "answered")

@@ -34,7 +34,7 @@ struct Followers {
 // Empty: the member follows the document.
 std::string why_unreached(const Member& member, bool holds) {
   if (member.is_self) return "";
-  if (member.release.starts_with("0.1.") || member.release.starts_with("0.2.")) {
+  if (member.is_before_0_3()) {
     return "is too old: it runs " + escaped(member.release) + ", and needs 0.3.0";
   }
   if (holds)
