@@ -126,7 +126,7 @@ void AnchorService::on_time(const policy::Enforcer& enforcer, const node::Status
   if (!followed_ || !status.is_ready) return;
   find_problem();
   if (is_halted()) {
-    figures_.missed_in_a_row.reset();
+    metrics_.missed_in_a_row.reset();
     are_recent_hours_stale_ = true;
     return;
   }
@@ -167,7 +167,7 @@ void AnchorService::follow(const policy::Enforcer& enforcer) {
   if (first == nullptr) return followed_.reset();
   if (followed_ == *first) return;
   followed_ = *first;
-  figures_.missed_in_a_row.reset();
+  metrics_.missed_in_a_row.reset();
   skipped_because_.clear();
   due_.reset();
   are_recent_hours_stale_ = true;
@@ -198,7 +198,7 @@ void AnchorService::begin_pass() {
       [=, this, began = parts_.loop.now().instant] {
         is_passing_ = false;
         if (*anchor)
-          figures_.pass_ms = (parts_.loop.now().instant - began) / std::chrono::milliseconds{1};
+          metrics_.pass_ms = (parts_.loop.now().instant - began) / std::chrono::milliseconds{1};
         on_pass(hour, *anchor);
       });
 }
@@ -276,9 +276,9 @@ void AnchorService::on_tally(Tally& tally) {
   if (!followed_) return;
   hours_ = std::move(tally.hours);
   if (due_) align_hours_with(*due_);
-  const auto pass_ms = figures_.pass_ms;
-  figures_ = policy::count_hours(*hours_, {terms().since}, computes_roots());
-  figures_.pass_ms = pass_ms;
+  const auto pass_ms = metrics_.pass_ms;
+  metrics_ = policy::count_hours(*hours_, {terms().since}, computes_roots());
+  metrics_.pass_ms = pass_ms;
   find_problem();
   for (const auto cut : tally.changed) {
     const auto found = hours_->find(cut);
@@ -320,12 +320,12 @@ void AnchorService::publish(core::Cut hour, core::Bytes document) {
   parts_.submit(std::move(call));
 }
 
-// ---- figures and answers ------------------------------------------------------------------------
+// ---- metrics and answers ------------------------------------------------------------------------
 
 void AnchorService::find_problem() {
   const auto say = [this](std::string problem, std::string advice) {
-    figures_.problem = std::move(problem);
-    figures_.advice = std::move(advice);
+    metrics_.problem = std::move(problem);
+    metrics_.advice = std::move(advice);
   };
   if (is_halted()) return say(anchors_halted, "starling status");
   if (!ignored_.empty())
@@ -344,24 +344,24 @@ void AnchorService::find_problem() {
   if (!skipped_because_.empty())
     return say("this node has no root for the last hour: " + skipped_because_,
                "wait for the next hour; if it stays so: starling verify");
-  if (figures_.missed_in_a_row.value_or(0) == 0) return say("", "");
+  if (metrics_.missed_in_a_row.value_or(0) == 0) return say("", "");
   say("hours in a row without a confirmed root, or with another root here: " +
-          std::to_string(*figures_.missed_in_a_row),
+          std::to_string(*metrics_.missed_in_a_row),
       "starling check --all, and starling doctor on each witness");
 }
 
 void AnchorService::measure(views::Daemon& daemon) const {
   auto& check = daemon.checks[policy::Check::anchors];
   if (!followed_) return void(check.about = "anchors are off: starling anchors start");
-  daemon.anchors = figures_;
+  daemon.anchors = metrics_;
   if (computes_roots()) daemon.anchors->items_per_second = rate_.per_second();
   if (parts_.settings.history_bytes == 0) {
     check.about = "this node keeps no history";
   } else if (is_halted()) {
     check.about = anchors_halted;
   } else {
-    check = {figures_.missed_in_a_row,
-             figures_.missed_in_a_row ? "hours missed in a row" : "no hour can be judged yet"};
+    check = {metrics_.missed_in_a_row,
+             metrics_.missed_in_a_row ? "hours missed in a row" : "no hour can be judged yet"};
   }
 }
 
@@ -372,7 +372,7 @@ void AnchorService::answer(const node::OnReply& reply, const policy::AnchorReque
   if (request.kind == hours) {
     return reply(node::AdminResult{
         true, views::anchors_json(followed_ ? &*followed_ : nullptr,
-                                  hours_.value_or(policy::AnchoredHours{}), figures_, roster,
+                                  hours_.value_or(policy::AnchoredHours{}), metrics_, roster,
                                   parts_.node.circumstances().now)});
   }
   if (std::exchange(is_proving_, true))

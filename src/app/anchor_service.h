@@ -44,7 +44,7 @@ class AnchorService {
   void on_load(const node::LoadMeasured& load);
   bool is_passing() const { return is_passing_; }
 
-  // Adds the figures, and the check `anchors`.
+  // Adds the metrics, and the check `anchors`.
   void measure(views::Daemon& daemon) const;
   void answer(const node::OnReply& reply, const policy::AnchorRequest& request);
 
@@ -81,7 +81,7 @@ class AnchorService {
   std::string ignored_;                            // The id of a second one.
   std::optional<core::Cut> due_;
   std::optional<policy::AnchoredHours> hours_;  // None: not read yet.
-  policy::AnchorFigures figures_;
+  policy::AnchorMetrics metrics_;
 
   std::optional<policy::Anchor> own_;  // Of the last pass.
   std::string skipped_because_;

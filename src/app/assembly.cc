@@ -1326,7 +1326,7 @@ void Assembly::Inside::report(const node::OnReply& answer, std::size_t minutes, 
                 unwritten = audit->unwritten(), key = secure_peers->credentials().key]() mutable {
         using enum policy::AuditKind;
         policy::Observations observed;
-        for (const auto kind : {violation, correction, figures, event}) {
+        for (const auto kind : {violation, correction, metrics, event}) {
           if (auto read = observed.read(*snapshot, kind, since); !read)
             return node::AdminResult{false, read.error().detail};
         }

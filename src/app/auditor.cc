@@ -11,7 +11,7 @@ namespace {
 
 using policy::hour_ms;
 
-// A longer pause, as that of a suspended host, leaves a gap in the figures.
+// A longer pause, as that of a suspended host, leaves a gap in the metrics.
 constexpr std::int64_t sample_pause_ms_max = 120'000;
 
 // Metrics of the catalogue. Ratios and durations are kept in thousandths.
@@ -39,7 +39,7 @@ core::Result<void> Auditor::begin(const ports::Snapshot& store, core::WallTime n
   first_start_ = now;
   log_.add({event, now, "start", "the daemon has started"});
   policy::Observations past;
-  for (const auto kind : {figures, event}) {
+  for (const auto kind : {metrics, event}) {
     if (auto read = past.read(store, kind, {}); !read) return read;
   }
   // Other events can concern a time before this node, such as an hour in which witnesses differ.
@@ -106,13 +106,13 @@ void Auditor::sample(const views::Measurements& measured, core::WallTime now) {
   }
 }
 
-void Auditor::add_to_series(const policy::HourFigures& figures) {
-  const auto end = figures.from.ms / hour_ms + 1;
-  if (figures.until.ms + sample_pause_ms_max < end * hour_ms) return;
+void Auditor::add_to_series(const policy::HourMetrics& metrics) {
+  const auto end = metrics.from.ms / hour_ms + 1;
+  if (metrics.until.ms + sample_pause_ms_max < end * hour_ms) return;
   for (const auto& [name, fold] : hourly_metrics) {
-    if (fold != HourlyMetric::Fold::last || !figures.values.contains(name)) continue;
+    if (fold != HourlyMetric::Fold::last || !metrics.values.contains(name)) continue;
     auto& series = series_[name];
-    series[end] = figures.values.at(name);
+    series[end] = metrics.values.at(name);
     if (std::ssize(series) > policy::series_hours) series.erase(series.begin());
   }
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Notes violations, corrections and hourly figures in the audit log, and keeps the outlook that
+// Notes violations, corrections and hourly metrics in the audit log, and keeps the outlook that
 // follows from them.
 
 #include <map>
@@ -21,7 +21,7 @@ class Auditor {
   core::Result<void> begin(const ports::Snapshot& store, core::WallTime now);
   // About once a second, after the enforcer.
   void on_time(const views::Measurements& measured, core::Now now);
-  // Notes the figures of the running hour, as for a report or before a stop.
+  // Notes the metrics of the running hour, as for a report or before a stop.
   void note_hour();
   // Adds the outlook, which lives as long as this object, and the check `history`.
   void fill(views::Measurements& measured) const;
@@ -29,7 +29,7 @@ class Auditor {
  private:
   void note_enforcer(core::WallTime now);
   void sample(const views::Measurements& measured, core::WallTime now);
-  void add_to_series(const policy::HourFigures& figures);
+  void add_to_series(const policy::HourMetrics& metrics);
   void look_ahead(const views::Measurements& measured, core::Now now);
 
   AuditLog& log_;
@@ -37,7 +37,7 @@ class Auditor {
   core::WallTime first_start_{};
   std::map<core::Bytes, core::Bytes> noted_;  // The enforcer's entries as the log has got them.
   policy::Observations recent_;               // The violations of 24 hours.
-  policy::HourFigures hour_;
+  policy::HourMetrics hour_;
   std::map<std::string, std::int64_t> totals_;  // Of counters, at the last sample.
   std::map<std::string, policy::HourlySeries> series_;
   policy::Outlook outlook_;

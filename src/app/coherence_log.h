@@ -1,5 +1,5 @@
 #pragma once
-// Keeps the node's hourly coherence figures in the audit log, so that a restart does not improve
+// Keeps the node's hourly coherence metrics in the audit log, so that a restart does not improve
 // them. A change for the worse is saved at once, any other once a minute.
 
 #include "app/audit_log.h"

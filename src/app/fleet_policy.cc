@@ -129,8 +129,8 @@ std::string free_id_for(policy::Precedent precedent, const policy::Precedents& k
 }
 
 // Errors are left to the driver, which notices a broken store.
-policy::Documents read_book(const ports::Store& store, const policy::Decision* decision,
-                            core::NodeId self, std::uint64_t now_ms) {
+policy::Documents read_documents(const ports::Store& store, const policy::Decision* decision,
+                                 core::NodeId self, std::uint64_t now_ms) {
   policy::Documents documents;
   documents.is_governed = decision != nullptr;
   const auto governed = decision != nullptr
@@ -208,8 +208,8 @@ core::Result<void> FleetPolicy::begin(core::Now now, core::NodeId self, core::By
   if (auto begun = votes_.begin(welcomed); !begun) return begun;
   const auto stored = store_.read_meta(ports::Meta::followed);
   if (!stored) return std::unexpected(stored.error());
-  documents_ =
-      read_book(store_, votes_.followed().get(), self, static_cast<std::uint64_t>(now.wall.ms));
+  documents_ = read_documents(store_, votes_.followed().get(), self,
+                              static_cast<std::uint64_t>(now.wall.ms));
   followed_ = policy::decode_member_report(stored->value_or("")).value_or(policy::MemberReport{});
   dropped_for_ = noted_drop_ = noted_drop_in(stored->value_or(""));
   // Release 0.2 has noted the followed versions only in its record.
@@ -267,7 +267,7 @@ void FleetPolicy::read() {
       [this, documents, self = self_, decision = votes_.followed()] {
         const auto now = std::chrono::system_clock::now().time_since_epoch();
         const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-        *documents = read_book(store_, decision.get(), self, static_cast<std::uint64_t>(ms));
+        *documents = read_documents(store_, decision.get(), self, static_cast<std::uint64_t>(ms));
       },
       [this, documents, waiting = after_reading_] {
         is_reading_ = false;

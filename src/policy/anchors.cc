@@ -119,21 +119,21 @@ AnchoredHour AnchoredHour::decode(core::BytesView bytes) {
   return hour;
 }
 
-AnchorFigures count_hours(const AnchoredHours& hours, core::Cut since, bool computes_roots) {
-  AnchorFigures figures;
+AnchorMetrics count_hours(const AnchoredHours& hours, core::Cut since, bool computes_roots) {
+  AnchorMetrics metrics;
   for (const auto& [cut, hour] : hours) {
     const bool is_open = cut == hours.rbegin()->first;  // Its passes may still be running.
     const auto* const confirmed = hour.confirmed();
-    figures.disputed += hour.is_disputed();
+    metrics.disputed += hour.is_disputed();
     if (is_open && confirmed == nullptr) break;
-    ++figures.hours;
-    figures.confirmed += confirmed != nullptr;
+    ++metrics.hours;
+    metrics.confirmed += confirmed != nullptr;
     if (cut < since || (is_open && computes_roots && hour.own_root.empty())) continue;
     const bool is_good =
         confirmed != nullptr && (!computes_roots || hour.own_root == confirmed->root);
-    figures.missed_in_a_row = is_good ? 0 : figures.missed_in_a_row.value_or(0) + 1;
+    metrics.missed_in_a_row = is_good ? 0 : metrics.missed_in_a_row.value_or(0) + 1;
   }
-  return figures;
+  return metrics;
 }
 
 }

@@ -84,7 +84,7 @@ struct AnchoredHour {
 };
 using AnchoredHours = std::map<core::Cut, AnchoredHour>;
 
-struct AnchorFigures {
+struct AnchorMetrics {
   std::uint64_t hours = 0;  // The newest one counts only once it is confirmed.
   std::uint64_t confirmed = 0;
   std::uint64_t disputed = 0;  // Hours in which witnesses differ.
@@ -98,7 +98,7 @@ struct AnchorFigures {
 
 // Fills the first four. If this node `computes_roots`, it misses an hour unless its own root is
 // the confirmed one.
-AnchorFigures count_hours(const AnchoredHours& hours, core::Cut since, bool computes_roots);
+AnchorMetrics count_hours(const AnchoredHours& hours, core::Cut since, bool computes_roots);
 
 struct AnchorRequest {
   enum class Kind : std::uint8_t { hours, keys, evidence };

@@ -43,7 +43,7 @@ core::Result<std::vector<ports::TableChange>> trim_audit(const ports::Snapshot& 
   using enum AuditKind;
   const auto oldest_ms = now.ms - std::chrono::milliseconds{audit_kept_for}.count();
   std::vector<ports::TableChange> changes;
-  for (const auto kind : {violation, correction, figures, attendance, coherence, event}) {
+  for (const auto kind : {violation, correction, metrics, attendance, coherence, event}) {
     const auto entries = read_audit(store, kind);
     if (!entries) return std::unexpected(entries.error());
     std::size_t bytes = 0;

@@ -15,7 +15,7 @@ namespace starling::policy {
 enum class AuditKind : char {
   violation = 'v',
   correction = 'c',
-  figures = 'f',     // The values of an hour.
+  metrics = 'f',     // The values of an hour.
   attendance = 'a',  // The members that were not in order.
   coherence = 'p',   // The writes that a second host has held in time.
   event = 'e',       // A sentence for the report, as about a decision or an anchor.

@@ -1,5 +1,5 @@
 #pragma once
-// Forecasts a figure from its values at past full hours, and scores that method on the same values.
+// Forecasts a metric from its values at past full hours, and scores that method on the same values.
 // The method is the seasonal naive one, applied to changes. Its score is the relative mean absolute
 // error (Hyndman and Koehler 2006).
 
@@ -40,7 +40,7 @@ struct HoursLeft {
   std::optional<std::int64_t> most{};  // None: only one slope is known, or rises.
 };
 
-// Until the figure reaches `limit`, by the slopes of three and of seven days. None: no known slope
+// Until the metric reaches `limit`, by the slopes of three and of seven days. None: no known slope
 // rises.
 std::optional<HoursLeft> hours_until(const HourlySeries& series, std::int64_t present,
                                      core::WallTime now, std::int64_t limit);

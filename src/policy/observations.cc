@@ -63,11 +63,11 @@ AuditEntry entry_of(const CorrectionEntry& correction) {
                       correction.before, correction.after})};
 }
 
-AuditEntry entry_of(const HourFigures& figures) {
-  auto text = audit_text({std::to_string(figures.until.ms)});
-  for (const auto& [name, value] : figures.values)
+AuditEntry entry_of(const HourMetrics& metrics) {
+  auto text = audit_text({std::to_string(metrics.until.ms)});
+  for (const auto& [name, value] : metrics.values)
     text += audit_text({name, std::to_string(value)});
-  return {AuditKind::figures, figures.from, "", std::move(text)};
+  return {AuditKind::metrics, metrics.from, "", std::move(text)};
 }
 
 std::int64_t Observations::Noted::end_ms() const {
@@ -79,9 +79,9 @@ void Observations::add(const AuditEntry& entry) {
   const Key key{entry.at.ms, entry.id};
   AuditFields fields{entry.text};
   if (entry.kind == AuditKind::event) events[key] = entry.text;
-  if (entry.kind == AuditKind::figures) {
-    auto& figures = hours[key] = {entry.at, {fields.number()}};
-    while (!fields.is_empty()) figures.values.insert({fields.text(), fields.number()});
+  if (entry.kind == AuditKind::metrics) {
+    auto& metrics = hours[key] = {entry.at, {fields.number()}};
+    while (!fields.is_empty()) metrics.values.insert({fields.text(), fields.number()});
   }
 
   AuditFields id{entry.id};

@@ -1,5 +1,5 @@
 #pragma once
-// Violations, corrections and hourly figures as entries of the audit log.
+// Violations, corrections and hourly metrics as entries of the audit log.
 
 #include <map>
 #include <string>
@@ -11,8 +11,8 @@
 
 namespace starling::policy {
 
-// The figures of the part of an hour that one process has seen.
-struct HourFigures {
+// The metrics of the part of an hour that one process has seen.
+struct HourMetrics {
   core::WallTime from{};
   core::WallTime until{};
   std::map<std::string, std::int64_t> values{};  // Those that were never known are missing.
@@ -21,7 +21,7 @@ struct HourFigures {
 // A violation that goes on gets a new entry each hour, so that it does not age out of the log.
 AuditEntry entry_of(const Violation& violation, core::WallTime now);
 AuditEntry entry_of(const CorrectionEntry& correction);
-AuditEntry entry_of(const HourFigures& figures);
+AuditEntry entry_of(const HourMetrics& metrics);
 
 // The contents of entries, in the order of their times.
 struct Observations {
@@ -35,7 +35,7 @@ struct Observations {
 
   std::map<Key, Noted> violations;
   std::map<Key, CorrectionEntry> corrections;
-  std::map<Key, HourFigures> hours;
+  std::map<Key, HourMetrics> hours;
   std::map<Key, std::string> events;
 
   // Ignores an entry that it cannot read: a newer version may have written it.

@@ -64,7 +64,7 @@ std::string member_keys_json(const membership::Roster& roster) {
 }
 
 std::string anchors_json(const policy::Specification* followed, const policy::AnchoredHours& hours,
-                         const policy::AnchorFigures& figures, const membership::Roster& roster,
+                         const policy::AnchorMetrics& metrics, const membership::Roster& roster,
                          core::Hlc now) {
   Json json{{"type", "anchors"}, {"now_ms", now.ms()}, {"on", followed != nullptr}};
   if (followed == nullptr) return dump(json);
@@ -81,13 +81,13 @@ std::string anchors_json(const policy::Specification* followed, const policy::An
       witness["name"] = member->name;
     }
   }
-  json["judged"] = figures.hours;
-  json["confirmed"] = figures.confirmed;
-  json["disputed"] = figures.disputed;
-  json["missed_in_a_row"] = figures.missed_in_a_row ? Json(*figures.missed_in_a_row) : Json{};
-  if (figures.pass_ms) json["pass_ms"] = *figures.pass_ms;
-  json["problem"] = figures.problem;
-  json["advice"] = figures.advice;
+  json["judged"] = metrics.hours;
+  json["confirmed"] = metrics.confirmed;
+  json["disputed"] = metrics.disputed;
+  json["missed_in_a_row"] = metrics.missed_in_a_row ? Json(*metrics.missed_in_a_row) : Json{};
+  if (metrics.pass_ms) json["pass_ms"] = *metrics.pass_ms;
+  json["problem"] = metrics.problem;
+  json["advice"] = metrics.advice;
   json["hours"] = anchored_hours_json(hours);
   return dump(json);
 }

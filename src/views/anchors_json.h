@@ -24,7 +24,7 @@ std::string member_keys_json(const membership::Roster& roster);
 
 // `followed` has [anchors]. Without it, anchors are off, and the other two are not shown.
 std::string anchors_json(const policy::Specification* followed, const policy::AnchoredHours& hours,
-                         const policy::AnchorFigures& figures, const membership::Roster& roster,
+                         const policy::AnchorMetrics& metrics, const membership::Roster& roster,
                          core::Hlc now);
 
 // {"hours": as in anchors_json, "signed": as in evidence, "signatures_left_out": N}, newest first.

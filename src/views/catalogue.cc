@@ -46,7 +46,7 @@ Number daemon(const Measurements& from) {
   return number(from.daemon.*member);
 }
 template <auto member>
-Number anchor_figure(const Measurements& from) {
+Number anchor_metric(const Measurements& from) {
   return from.daemon.anchors ? number(*from.daemon.anchors.*member) : std::nullopt;
 }
 template <auto both, auto direction>
@@ -250,7 +250,7 @@ constexpr Metric rows[] = {
     gauge("restore_points_lost", Unit::count,
           "Restore points that have fallen out of the history of this node.", points_lost),
 
-    // Writes on two hosts. The figures of the fleet exist while a live view is open.
+    // Writes on two hosts. The metrics of the fleet exist while a live view is open.
     gauge("coherence", Unit::ratio,
           "Share of this node's writes of 24 hours that a second host has held in time.",
           own_coherence),
@@ -528,13 +528,13 @@ constexpr Metric rows[] = {
 
     // Anchors.
     gauge("anchor_hours", Unit::count, "Hours for which an anchor was due, at most the last 1,000.",
-          anchor_figure<&policy::AnchorFigures::hours>),
+          anchor_metric<&policy::AnchorMetrics::hours>),
     gauge("anchor_hours_confirmed", Unit::count,
           "Of these, the hours for which two witnesses have signed equal data.",
-          anchor_figure<&policy::AnchorFigures::confirmed>),
+          anchor_metric<&policy::AnchorMetrics::confirmed>),
     gauge("anchor_hours_disputed", Unit::count,
           "Hours for which witnesses have signed different data.",
-          anchor_figure<&policy::AnchorFigures::disputed>),
+          anchor_metric<&policy::AnchorMetrics::disputed>),
 
     // Disk, memory and time.
     gauge("disk_free_ratio", Unit::ratio, "Fraction of the store's disk that is free.",

@@ -44,7 +44,7 @@ struct VoterMetrics {
 // The partners and the coherence of all members, from a survey.
 struct FleetPairs {
   std::uint64_t members = 0;
-  std::uint64_t answered = 0;  // The figures below cover only these members.
+  std::uint64_t answered = 0;  // The metrics below cover only these members.
   std::uint64_t with_partner = 0;
   std::uint64_t times_alone = 0;            // In 24 hours.
   std::optional<double> coherence_least{};  // 0 to 1. None: no client has written.
@@ -101,7 +101,7 @@ struct Daemon {
 
   // The lowest score of this node under any specification, 0 to 1. None: it follows none.
   std::optional<double> rules_score;
-  std::optional<policy::AnchorFigures> anchors;      // None: this node follows no [anchors].
+  std::optional<policy::AnchorMetrics> anchors;      // None: this node follows no [anchors].
   std::optional<VoterMetrics> voters;                // None: this node trusts no decision.
   std::map<policy::Check, policy::Measured> checks;  // Those that the node cannot measure itself.
 

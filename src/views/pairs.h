@@ -1,5 +1,5 @@
 #pragma once
-// Writes on two hosts, as operators see them: the check, the finding, and the figures of the fleet.
+// Writes on two hosts, as operators see them: the check, the finding, and the metrics of the fleet.
 
 #include "node/api/member_metrics.h"
 #include "views/findings.h"

@@ -75,7 +75,7 @@ std::string finish_report(const std::string& begun, const policy::Observations& 
   put_rows(json, "events", observed.events, [](std::int64_t ms, const std::string& what) {
     return Json{{"at_ms", ms}, {"text", what}};
   });
-  put_rows(json, "hours", observed.hours, [](std::int64_t ms, const policy::HourFigures& one) {
+  put_rows(json, "hours", observed.hours, [](std::int64_t ms, const policy::HourMetrics& one) {
     Json row{{"from_ms", ms}, {"until_ms", one.until.ms}};
     for (const auto& [name, value] : one.values) row[name] = value;
     return row;

@@ -36,7 +36,7 @@ Tuned tuned_repair_rate(const Measurements& from) {
           "[peers] repair_rate"};
 }
 
-Tuned tuned_anchor_pace(const policy::AnchorFigures& anchors) {
+Tuned tuned_anchor_pace(const policy::AnchorMetrics& anchors) {
   const auto& pace = anchors.items_per_second;
   return {"anchor pace",
           "items/s",
@@ -90,7 +90,7 @@ std::string tuning_json(const Measurements& from) {
        count(node.roster_members) + " members; the disk " +
            (node.is_disk_tight ? "is tight" : "has room")},
       tuned_history_step(node.history),
-      tuned_anchor_pace(from.daemon.anchors.value_or(policy::AnchorFigures{})),
+      tuned_anchor_pace(from.daemon.anchors.value_or(policy::AnchorMetrics{})),
       tuned_partner(node)};
   auto rows = Json::array();
   for (const auto& [name, unit, value, least, most, cause, setting] : all) {

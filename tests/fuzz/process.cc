@@ -63,7 +63,7 @@ resp::World Process::make_world() {
           .rules = nothing,
           .anchors = refuse,
           .specify = refuse,
-          .book = [this]() -> const policy::Documents& { return documents_; },
+          .documents = [this]() -> const policy::Documents& { return documents_; },
           .report = refuse,
           .prefetch = [this](auto... record) { node_.prefetch(record...); },
           .run = [this](node::LocalCall& call) { return node_.run(call, now_); },

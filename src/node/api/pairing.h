@@ -1,5 +1,5 @@
 #pragma once
-// The levels of acknowledgement, and the settings and figures of writes on two hosts
+// The levels of acknowledgement, and the settings and metrics of writes on two hosts
 // (node/context/second_holders.h).
 
 #include <chrono>
@@ -36,7 +36,7 @@ enum class Pairing : std::uint8_t {
   other_site,
 };
 
-// The figures of a period. A write is a call of a client that has changed something.
+// The metrics of a period. A write is a call of a client that has changed something.
 struct CoherenceTally {
   std::uint64_t writes = 0;
   std::uint64_t late = 0;  // The writes that no second host has held in time.

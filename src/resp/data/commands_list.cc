@@ -157,9 +157,9 @@ void pop_from_list(DataCall& call, ListEnd side) {
 }
 
 void pop_item_or_block(DataCall& call, ListEnd side) {
-  const auto order = parse_blocking_pop(call);
-  if (!order || !may_pop(call, *order)) return;
-  pop_from_first(call, Type::list, *order, [&](node::Collection& list, std::size_t index) {
+  const auto options = parse_blocking_pop(call);
+  if (!options || !may_pop(call, *options)) return;
+  pop_from_first(call, Type::list, *options, [&](node::Collection& list, std::size_t index) {
     call.reply.array(2);
     call.reply.bulk(call.argument(index));
     pop_item(call, List{list}, side);
@@ -173,17 +173,17 @@ std::optional<ListEnd> list_end_at(DataCall& call, std::size_t index) {
 }
 
 void move_item(DataCall& call, ListEnd from, ListEnd to) {
-  PopOrder order;
+  PopOptions options;
   if (call.request.command->has(flag_blocking)) {
-    order.timeout_ms = pop_timeout_at(call, call.arguments() - 1);
-    if (!order.timeout_ms) return;
+    options.timeout_ms = pop_timeout_at(call, call.arguments() - 1);
+    if (!options.timeout_ms) return;
   }
-  if (!may_pop(call, order)) return;
+  if (!may_pop(call, options)) return;
   // Redis replies a null array only after a wait. A transaction never waits.
   const bool is_in_transaction = call.room != nullptr && !call.room->is_alone;
-  if ((!order.timeout_ms || is_in_transaction) && call.describe(1).type == Type::none)
+  if ((!options.timeout_ms || is_in_transaction) && call.describe(1).type == Type::none)
     return call.reply.null();
-  pop_from_first(call, Type::list, order, [&](node::Collection& collection, std::size_t) {
+  pop_from_first(call, Type::list, options, [&](node::Collection& collection, std::size_t) {
     List source{collection};
     auto target = open_list(call, 2);
     const auto item = item_at(source, from == ListEnd::left ? 0 : -1);
@@ -393,12 +393,12 @@ void lmove(DataCall& call) {
 }
 
 void lmpop(DataCall& call) {
-  const auto order = parse_multiple_pop(call, Type::list);
-  if (!order || !may_pop(call, *order)) return;
-  const auto side = order->is_from_front ? ListEnd::left : ListEnd::right;
-  pop_from_first(call, Type::list, *order, [&](node::Collection& list, std::size_t index) {
+  const auto options = parse_multiple_pop(call, Type::list);
+  if (!options || !may_pop(call, *options)) return;
+  const auto side = options->is_from_front ? ListEnd::left : ListEnd::right;
+  pop_from_first(call, Type::list, *options, [&](node::Collection& list, std::size_t index) {
     Gathered popped{call};
-    if (!pop_items(call, list, side, order->count, popped)) return;
+    if (!pop_items(call, list, side, options->count, popped)) return;
     call.reply.array(2);
     call.reply.bulk(call.argument(index));
     reply_elements(call, Type::list, Shape::values, popped.elements);

@@ -111,9 +111,9 @@ void pop_from_end(DataCall& call, Direction direction) {
 }
 
 void pop_member_or_block(DataCall& call, Direction direction) {
-  const auto order = parse_blocking_pop(call);
-  if (!order || !may_pop(call, *order)) return;
-  pop_from_first(call, Type::zset, *order, [&](node::Collection& zset, std::size_t index) {
+  const auto options = parse_blocking_pop(call);
+  if (!options || !may_pop(call, *options)) return;
+  pop_from_first(call, Type::zset, *options, [&](node::Collection& zset, std::size_t index) {
     Gathered popped{call};
     if (!pop_members(call, zset, direction, 1, popped)) return;
     if (popped.elements.empty()) return call.reply.null_array();
@@ -160,12 +160,12 @@ void bzpopmin(DataCall& call) { pop_member_or_block(call, Direction::forwards); 
 void bzpopmax(DataCall& call) { pop_member_or_block(call, Direction::backwards); }
 
 void zmpop(DataCall& call) {
-  const auto order = parse_multiple_pop(call, Type::zset);
-  if (!order || (order->timeout_ms && !may_pop(call, *order))) return;
-  const auto direction = order->is_from_front ? Direction::forwards : Direction::backwards;
-  pop_from_first(call, Type::zset, *order, [&](node::Collection& zset, std::size_t index) {
+  const auto options = parse_multiple_pop(call, Type::zset);
+  if (!options || (options->timeout_ms && !may_pop(call, *options))) return;
+  const auto direction = options->is_from_front ? Direction::forwards : Direction::backwards;
+  pop_from_first(call, Type::zset, *options, [&](node::Collection& zset, std::size_t index) {
     Gathered popped{call};
-    if (!pop_members(call, zset, direction, order->count, popped)) return;
+    if (!pop_members(call, zset, direction, options->count, popped)) return;
     call.reply.array(2);
     call.reply.bulk(call.argument(index));
     reply_elements(call, Type::zset, Shape::nested, popped.elements);

@@ -49,36 +49,36 @@ std::optional<std::uint64_t> pop_timeout_at(DataCall& call, std::size_t index) {
   return static_cast<std::uint64_t>(ms);
 }
 
-std::optional<PopOrder> parse_blocking_pop(DataCall& call) {
+std::optional<PopOptions> parse_blocking_pop(DataCall& call) {
   const auto last = call.arguments() - 1;
   const auto timeout_ms = pop_timeout_at(call, last);
   if (!timeout_ms) return std::nullopt;
-  return PopOrder{.end_of_keys = last, .timeout_ms = timeout_ms};
+  return PopOptions{.end_of_keys = last, .timeout_ms = timeout_ms};
 }
 
-std::optional<PopOrder> parse_multiple_pop(DataCall& call, Type type) {
+std::optional<PopOptions> parse_multiple_pop(DataCall& call, Type type) {
   const bool blocks = call.request.command->has(flag_blocking);
-  PopOrder order{.first_key = blocks ? 3u : 2u};
-  const auto keys = count_at(call, order.first_key - 1, 1, texts::no_numkeys);
+  PopOptions options{.first_key = blocks ? 3u : 2u};
+  const auto keys = count_at(call, options.first_key - 1, 1, texts::no_numkeys);
   if (!keys) return std::nullopt;
-  const auto end = order.end_of_keys = order.first_key + *keys;
-  order.is_from_front = is_word_at(call, end, type == Type::list ? "left" : "min");
-  if (!order.is_from_front && !is_word_at(call, end, type == Type::list ? "right" : "max"))
+  const auto end = options.end_of_keys = options.first_key + *keys;
+  options.is_from_front = is_word_at(call, end, type == Type::list ? "left" : "min");
+  if (!options.is_from_front && !is_word_at(call, end, type == Type::list ? "right" : "max"))
     return complain(call, texts::syntax);
   if (end + 1 < call.arguments()) {
     if (!is_word_at(call, end + 1, "count") || end + 3 != call.arguments())
       return complain(call, texts::syntax);
     const auto count = count_at(call, end + 2, 1, "ERR count should be greater than 0");
     if (!count) return std::nullopt;
-    order.count = *count;
+    options.count = *count;
   }
-  if (!blocks) return order;
-  order.timeout_ms = pop_timeout_at(call, 1);
-  return order.timeout_ms ? std::optional{order} : std::nullopt;
+  if (!blocks) return options;
+  options.timeout_ms = pop_timeout_at(call, 1);
+  return options.timeout_ms ? std::optional{options} : std::nullopt;
 }
 
-bool may_pop(DataCall& call, const PopOrder& order) {
-  for (auto at = order.first_key; at < order.end_of_keys; ++at) {
+bool may_pop(DataCall& call, const PopOptions& options) {
+  for (auto at = options.first_key; at < options.end_of_keys; ++at) {
     note_queue(call, at);
     if (call.service.settings.pops.covers(call.request.database, call.argument(at))) continue;
     refuse_pop_from(call, call.argument(at));
@@ -93,9 +93,9 @@ void note_queue(DataCall& call, std::size_t index) {
     call.service.clients.queues.dramatiq_at = call.service.world.now().instant;
 }
 
-void pop_from_first(DataCall& call, Type type, const PopOrder& order,
+void pop_from_first(DataCall& call, Type type, const PopOptions& options,
                     core::FunctionRef<void(node::Collection&, std::size_t)> pop) {
-  for (auto at = order.first_key; at < order.end_of_keys; ++at) {
+  for (auto at = options.first_key; at < options.end_of_keys; ++at) {
     // As in Redis, a key that gets another type does not end the wait.
     if (call.request.has_blocked && call.describe(at).type != type) continue;
     auto* const collection = call.open(at, type);
@@ -103,7 +103,7 @@ void pop_from_first(DataCall& call, Type type, const PopOrder& order,
     if (collection->state().size > 0) return pop(*collection, at);
   }
   call.reply.null_array();
-  if (order.timeout_ms) call.block(*order.timeout_ms);
+  if (options.timeout_ms) call.block(*options.timeout_ms);
 }
 
 }

@@ -11,7 +11,7 @@
 
 namespace starling::resp {
 
-struct PopOrder {
+struct PopOptions {
   std::size_t first_key = 1;  // Indexes of arguments.
   std::size_t end_of_keys = 2;
   bool is_from_front = true;  // LEFT or MIN.
@@ -23,18 +23,18 @@ struct PopOrder {
 // Milliseconds, from an argument in seconds.
 std::optional<std::uint64_t> pop_timeout_at(DataCall& call, std::size_t index);
 // KEY... TIMEOUT
-std::optional<PopOrder> parse_blocking_pop(DataCall& call);
+std::optional<PopOptions> parse_blocking_pop(DataCall& call);
 // [TIMEOUT] NUMKEYS KEY... END [COUNT n]
-std::optional<PopOrder> parse_multiple_pop(DataCall& call, types::Type type);
+std::optional<PopOptions> parse_multiple_pop(DataCall& call, types::Type type);
 
 // False: this host may not pop from one of the keys now, and the call is stopped.
-bool may_pop(DataCall& call, const PopOrder& order);
+bool may_pop(DataCall& call, const PopOptions& options);
 // Notes for `starling doctor` if the key belongs to a library that loses jobs between hosts.
 void note_queue(DataCall& call, std::size_t index);
 
 // Calls `pop` with the first key that has elements, and with its index. If there is none, replies
-// a null array, and blocks if the order says so.
-void pop_from_first(DataCall& call, types::Type type, const PopOrder& order,
+// a null array, and blocks if the command has a timeout.
+void pop_from_first(DataCall& call, types::Type type, const PopOptions& options,
                     core::FunctionRef<void(node::Collection&, std::size_t index)> pop);
 
 }

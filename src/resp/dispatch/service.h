@@ -133,7 +133,7 @@ struct World {
   // Answered later, by node::AdminResult.
   std::function<void(node::OnReply, policy::Action order, const std::string& text)> specify;
   // The documents of the fleet. Valid until the next event.
-  std::function<const policy::Documents&()> book;
+  std::function<const policy::Documents&()> documents;
   // This node's observations of the last minutes, signed by it: lines of JSON. Answered later, by
   // node::AdminResult.
   std::function<void(node::OnReply, std::size_t minutes, bool is_full)> report;

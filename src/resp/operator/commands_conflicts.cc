@@ -85,7 +85,7 @@ class ConflictsOperation final : public AskingOperation {
         ack_{caller.session.ack},
         options_{std::move(options)},
         names_{views::names_of(service_.world.status())},
-        rules_{policy::rules_of(service_.world.book().precedents, views::combine, now().ms())},
+        rules_{policy::rules_of(service_.world.documents().precedents, views::combine, now().ms())},
         from_{options_.after} {
     const auto kept_ms = std::chrono::milliseconds{limits::conflicts_kept_for}.count();
     const auto oldest_ms = now().ms() - std::min(now().ms(), static_cast<std::uint64_t>(kept_ms));

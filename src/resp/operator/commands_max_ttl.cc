@@ -97,7 +97,7 @@ std::optional<MaxTtlChange> max_ttl_change(Caller caller, const Request& request
 std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request, Reply& reply) {
   auto change = max_ttl_change(caller, request, reply);
   if (!change) return std::nullopt;
-  if (caller.service.world.book().is_governed) {
+  if (caller.service.world.documents().is_governed) {
     reply.error("ERR voters decide about maximum TTLs: send STARLING PROPOSETTL to a voter");
     return std::nullopt;
   }

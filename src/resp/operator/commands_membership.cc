@@ -165,7 +165,7 @@ std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
 void starling_precedents(Caller caller, const Request&, Reply& reply) {
   const auto& world = caller.service.world;
   const auto now_ms = core::hlc_of(world.now().wall).ms();
-  reply.bulk(views::precedents_json(world.book(), world.status(), now_ms));
+  reply.bulk(views::precedents_json(world.documents(), world.status(), now_ms));
 }
 
 std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, Reply& reply) {

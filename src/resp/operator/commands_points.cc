@@ -56,7 +56,7 @@ std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply
   const auto is = [&](core::BytesView name) { return core::equals_ignoring_case(words[2], name); };
   if (is("list") && words.size() == 3) {
     const auto status = caller.service.world.status();
-    reply.bulk(views::points_json(caller.service.world.book(), status));
+    reply.bulk(views::points_json(caller.service.world.documents(), status));
     return nullptr;
   }
   if (words.size() != 4 && !(is("add") && words.size() == 5)) return refuse(reply, texts::syntax);

@@ -44,7 +44,7 @@ World FakeNode::world() {
                         const policy::AnchorRequest&) { say(std::move(answer), "ANCHORS"); },
       .specify = [this](node::OnReply answer, policy::Action,
                         const std::string& text) { say(std::move(answer), "SPECIFY " + text); },
-      .book = [this]() -> const policy::Documents& { return book; },
+      .documents = [this]() -> const policy::Documents& { return documents; },
       .report = [this](node::OnReply answer, std::size_t minutes,
                        bool) { say(std::move(answer), "REPORT " + std::to_string(minutes)); },
       .prefetch = [this](core::BytesView key, auto...) { expected.emplace_back(key); },

@@ -59,7 +59,7 @@ class FakeNode final : public node::RecordAccess {
   std::vector<node::LocalVerify> verified;
   node::LocalReply past = node::PastPage{node::PastPage::Hindrance::history_off};
   std::vector<node::LocalPast> asked_past;
-  policy::Documents book;
+  policy::Documents documents;
   std::deque<node::LocalReply> journal;  // The reply to each LocalConflicts, in order.
   std::vector<node::LocalConflicts> asked_conflicts;
   diff::Query compared;

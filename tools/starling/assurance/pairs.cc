@@ -17,16 +17,16 @@ constexpr std::size_t pair_problems_shown_max = 20;
 struct PairedMember {
   std::string name;
   std::string id;
-  Json figures;  // Null: not known.
+  Json metrics;  // Null: not known.
   std::string problem;
 
-  bool has_partner() const { return part(figures, "partner").is_string(); }
+  bool has_partner() const { return part(metrics, "partner").is_string(); }
 };
 
 // Empty: the member has the best kind of partner that it can have.
 std::string pairing_problem(const Json& answer, const Member& member) {
-  const auto& figures = part(answer, "pairs");
-  if (figures.is_null()) {
+  const auto& metrics = part(answer, "pairs");
+  if (metrics.is_null()) {
     if (member.is_before_0_3()) {
       return "is too old: it runs " + member.release + ", and needs 0.3.0";
     }
@@ -34,12 +34,12 @@ std::string pairing_problem(const Json& answer, const Member& member) {
                ? "not known: it is older than 0.3.0, or has answered through a member that is"
                : "has not answered: see starling members";
   }
-  if (!part(figures, "partner").is_string()) {
+  if (!part(metrics, "partner").is_string()) {
     return member.is_frozen
                ? "no partner: it is frozen; there, type starling thaw"
                : "no partner: no linked member can take its writes; there, type starling doctor";
   }
-  if (member.site.empty() || is_true(figures, "other_site")) return "";
+  if (member.site.empty() || is_true(metrics, "other_site")) return "";
   return "same site only: let it reach the peer port of a host whose site is not " + member.site;
 }
 
@@ -63,31 +63,31 @@ Outcome<std::vector<PairedMember>> survey_pairs(const Access& access) {
 
 Json pairs_json(const std::vector<PairedMember>& members) {
   auto rows = Json::array();
-  for (const auto& [name, id, figures, problem] : members) {
-    rows.push_back({{"name", name}, {"id", id}, {"pairs", figures}, {"problem", problem}});
+  for (const auto& [name, id, metrics, problem] : members) {
+    rows.push_back({{"name", name}, {"id", id}, {"pairs", metrics}, {"problem", problem}});
   }
   return rows;
 }
 
 std::vector<std::string> pair_row(const PairedMember& member, bool is_plain) {
-  const auto& figures = member.figures;
-  std::vector row{escaped(member.name), escaped(text_field(figures, "partner"))};
+  const auto& metrics = member.metrics;
+  std::vector row{escaped(member.name), escaped(text_field(metrics, "partner"))};
   if (is_plain) {
     for (const auto* const field : {"coherence", "times_alone", "alone_ms", "answered_alone"}) {
-      row.push_back(part(figures, field).is_number() ? part(figures, field).dump() : "");
+      row.push_back(part(metrics, field).is_number() ? part(metrics, field).dump() : "");
     }
     return row;
   }
-  if (figures.is_null()) return {row[0], "?", "?", "?", "?"};
-  const auto& share = part(figures, "coherence");
-  const auto times = number_field(figures, "times_alone");
-  const auto alone_for = age_text(Milliseconds{number_field(figures, "alone_ms")});
+  if (metrics.is_null()) return {row[0], "?", "?", "?", "?"};
+  const auto& share = part(metrics, "coherence");
+  const auto times = number_field(metrics, "times_alone");
+  const auto alone_for = age_text(Milliseconds{number_field(metrics, "alone_ms")});
   // Rounded down: 100 % means that no write was late.
   return {
       row[0], member.has_partner() ? row[1] : "none",
       share.is_number() ? share_text(std::floor(share.get<double>() * 1000) / 1000) : "no writes",
       times == 0 ? "never" : plural(times, "time", "times") + ", " + alone_for,
-      grouped(number_field(figures, "answered_alone"))};
+      grouped(number_field(metrics, "answered_alone"))};
 }
 
 // Members without a partner come first.
@@ -122,7 +122,7 @@ Exit list_pairs(const std::vector<PairedMember>& members, Output& output) {
 std::string busiest_partner(const std::vector<PairedMember>& members) {
   std::map<std::string, std::uint64_t> served;
   for (const auto& member : members) {
-    if (member.has_partner()) ++served[text_field(member.figures, "partner")];
+    if (member.has_partner()) ++served[text_field(member.metrics, "partner")];
   }
   if (served.empty()) return "";
   const auto most =
@@ -136,7 +136,7 @@ Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::siz
   std::size_t remote = 0;
   for (const auto& member : members) {
     if (member.has_partner()) ++paired;
-    if (is_true(member.figures, "other_site")) ++remote;
+    if (is_true(member.metrics, "other_site")) ++remote;
   }
   const auto needed = count ? 2 * *count : members.size();
   const bool is_enough = paired >= needed;
