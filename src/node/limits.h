@@ -188,6 +188,7 @@ inline constexpr auto undo_pause_period = 10s;
 // After each page of an undo. A person can type an interrupted one again within this time.
 inline constexpr auto undo_holds_history_for = 5min;
 
+// ---- second holders ----------------------------------------------------------------------------
 // After this time all neighbours are asked to sync a write, not only the partner.
 inline constexpr auto partner_late_after = 50ms;
 // A member replaces an equally fit partner if its round trip is this much below half of the
@@ -206,6 +207,7 @@ inline constexpr auto coherence_resolution = 2ms;
 // Twice the hours that count, so that a clock that was wrong for a while pushes none of them out.
 inline constexpr std::size_t coherence_hours_max = 50;
 
+// ---- listings of keys in scripts ---------------------------------------------------------------
 // The keys that one script may have listed: some 40,000 short ones, out of a million, in as many
 // listings as each write can be compared with. Other large calls wait meanwhile.
 inline constexpr std::size_t key_listings_bytes_max = 4 * 1024 * 1024;

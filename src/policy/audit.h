@@ -16,7 +16,7 @@ enum class AuditKind : char {
   violation = 'v',
   correction = 'c',
   metrics = 'f',     // The values of an hour.
-  attendance = 'a',  // The members that were not in order.
+  attendance = 'a',  // For how many minutes each member was healthy.
   coherence = 'p',   // The writes that a second host has held in time.
   event = 'e',       // A sentence for the report, as about a decision or an anchor.
 };

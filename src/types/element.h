@@ -73,7 +73,7 @@ struct Row {
 
 // What a row costs a walk beside its value, in bytes.
 inline constexpr std::uint64_t row_weight = 256;
-// A call may walk over so much of dead rows, however few live ones there are.
+// A call may walk over dead rows of this weight, however few live ones there are.
 inline constexpr std::uint64_t dead_weight_free = 256 * row_weight;
 
 // What a SET or DEL has ended.

@@ -23,7 +23,7 @@ enum class ListEnd : std::uint8_t { left, right };
 // decides between two of equal length. None: it would exceed core::limits::short_name_bytes_max.
 std::optional<core::Bytes> position_between(core::BytesView left, core::BytesView right,
                                             const core::Stamp& now, ListEnd preferred);
-// Who has made the position, and when. None: the bytes are no position.
+// The stamp of the write that has made the position. None: the bytes are no position.
 std::optional<core::Stamp> stamp_of_position(core::BytesView position);
 // A push with a later stamp than this one may fail to get beyond the position.
 bool is_ahead_of(core::BytesView position, const core::Stamp& stamp);

@@ -1,5 +1,5 @@
 #pragma once
-// The six commands of the founding document, as ordinary commands. Pure.
+// Expands aliases such as `init_edge_sync` into ordinary commands. Pure.
 
 #include <string>
 #include <string_view>

@@ -36,7 +36,7 @@ class SecondHolders {
   Refused refusal(Ack ack) const {
     return {.why = Refusal::alone, .hindrance = lane_of(ack).hindrance};
   }
-  // So much waits for a second host that further writes of this level must pause.
+  // Backpressure: too many bytes wait for a second host, so writes of this level must pause.
   bool is_congested(Ack ack) const;
   void count_write(Ack ack, std::size_t bytes);
   // A call of this turn waits for AnswersDue.

@@ -1,5 +1,5 @@
 #pragma once
-// Helpers for the commands on hashes, sets and sorted sets: elements in replies, copies of elements
+// Helpers for the commands on keys that have elements: elements in replies, copies of elements
 // within a limit of memory, and stored results.
 
 #include <cstdint>
@@ -94,7 +94,7 @@ void store_result(DataCall& call, core::BytesView key, Type type,
 bool erase_elements(DataCall& call, node::Collection& collection, Type type,
                     std::span<const ElementCopy> elements);
 
-// ---- handlers for all three types; the key is the first argument --------------------------------
+// ---- handlers for several types; the key is the first argument ----------------------------------
 void reply_all(DataCall& call, Type type, Shape shape);
 void reply_size(DataCall& call, Type type);
 // Erases the elements that the further arguments name, and replies how many there were.

@@ -1,4 +1,5 @@
-// CLIENT TRACKING and its kin: see dispatch/tracking.h. The error texts are those of Redis.
+// CLIENT TRACKING and related commands: see dispatch/tracking.h. The error texts are those of
+// Redis.
 
 #include <algorithm>
 #include <expected>
