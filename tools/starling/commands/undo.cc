@@ -200,12 +200,15 @@ class UndoRun {
         won_ms < begun_ms_ || won_ms > totals_.written_until_ms ||
         milliseconds_of_stamp(conflict.lost.hlc).value_or(0) < selection_.until_ms)
       return;
+    const auto number = conflict.space.starts_with("db") ? conflict.space.substr(2) : "0";
+    if (database && number != std::to_string(*database)) return;
     if (key ? conflict.key != *key : !prefixes.empty() && std::ranges::none_of(prefixes, is_prefix))
       return;
     if (lost_writes_++ == 0)
       output_.note(
           "other members wrote these keys during the undo, and have lost. To get such a write "
-          "back: starling conflicts restore KEY");
+          "back: starling conflicts restore KEY" +
+          (number == "0" ? "" : " --db " + shell_word(number)));
     output_.note("lost write: " +
                  conflict.element.behind((conflict.space.empty() ? "" : conflict.space + " ") +
                                          escaped(conflict.key)));
