@@ -146,7 +146,9 @@ node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
     const auto& command = *request.command;
     const bool uses_indexes = command.group == "list" && command.name != "lrem" &&
                               !command.name.substr(1).starts_with("push");
-    const bool is_isolated = command.has(flag_copies) || uses_indexes;
+    // A trim must not remove entries that have arrived since its transaction has read the stream.
+    const bool reads_entries = command.name.starts_with("xr");
+    const bool is_isolated = command.has(flag_copies) || uses_indexes || reads_entries;
     for (auto& key : keys_to_lock(request)) {
       if (is_isolated) plan.isolated.push_back(key);
       plan.keys.push_back(std::move(key));
