@@ -122,7 +122,7 @@ void Auditor::look_ahead(const views::Measurements& measured, core::Now now) {
   const auto minute = now.wall.ms / 60'000;
   const bool is_scored = std::exchange(scored_minute_, minute) == minute;
   const auto forecast = [&](const char* name, policy::Forecast last) {
-    const auto present = hour_.values[name];
+    const auto present = hour_.values.contains(name) ? hour_.values.at(name) : 0;
     if (!is_scored) return policy::forecast(series_[name], present, now.wall);
     last.in_an_hour = std::max<std::int64_t>(last.in_an_hour + present - last.present, 0);
     last.present = present;

@@ -193,15 +193,11 @@ core::Result<void> Node::take(const membership::Address& from, core::NodeId send
   membership::Effects effects;
   auto result = members_.on_part(from, sender, datagram.membership, now, effects);
   perform(std::move(effects));
-  if (!result) {
-    // A refusal is no protocol error: this node may have probed its own address.
-    if (result.error().code == core::Errc::refused) return {};
-    return result;
-  }
-  if (datagram.heartbeat) {
-    exchange_.on_heartbeat(sender, *datagram.heartbeat);
-    release_gate_.on_heartbeat(*datagram.heartbeat);
-  }
+  // A refusal is no protocol error: this node may have probed its own address.
+  if (!result && result.error().code == core::Errc::refused) return {};
+  if (!result || !datagram.heartbeat) return result;
+  exchange_.on_heartbeat(sender, *datagram.heartbeat);
+  release_gate_.on_heartbeat(*datagram.heartbeat);
   return {};
 }
 

@@ -31,10 +31,10 @@ constexpr std::size_t report_rows_max = 2000;
 // The newest entries. The report counts the others.
 void put_rows(Json& report, const char* name, const auto& entries, const auto& row_of) {
   const auto omitted = entries.size() - std::min(entries.size(), report_rows_max);
-  auto rows = Json::array();
+  auto listed = Json::array();
   for (const auto& [key, one] : entries | std::views::drop(omitted))
-    rows.push_back(row_of(std::get<0>(key), one));
-  report[name] = std::move(rows);
+    listed.push_back(row_of(std::get<0>(key), one));
+  report[name] = std::move(listed);
   if (omitted > 0) report["omitted"][name] = omitted;
 }
 
