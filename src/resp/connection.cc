@@ -39,6 +39,16 @@ constexpr std::size_t bytes_copied_per_cost = 2048;
 constexpr std::size_t steps_per_cost = 400;  // Of scripts.
 constexpr std::size_t rows_per_cost = 32;
 
+// The cost of work that nothing counts, such as compiling a script or comparing patterns.
+std::size_t cost_of_time(const Command& command, std::uint64_t microseconds) {
+  constexpr std::uint64_t microseconds_min = 1'000;
+  constexpr std::uint64_t microseconds_per_cost = 3;
+  if (microseconds < microseconds_min) return 0;
+  const bool is_counted =
+      !command.has(flag_script) && std::holds_alternative<DataHandler>(command.handler);
+  return is_counted ? 0 : microseconds / microseconds_per_cost;
+}
+
 std::size_t cost_of_reply(const Command& command, std::size_t bytes) {
   const bool is_copied = std::holds_alternative<DataHandler>(command.handler);
   return bytes / (is_copied ? bytes_copied_per_cost : TurnShares::bytes_composed_per_cost);
@@ -315,6 +325,7 @@ void Connection::execute(Arguments arguments) {
   if (is_queued || has_many_keys) {
     bytes = memory_to_run(*command, bytes, is_sliced ? core::limits::slice_keys : keys);
   }
+  if (is_queued) bytes += declared_keys(request).size() * core::limits::read_key_bytes;
   if (has_many_keys && bytes > limits::client_free_bytes) {
     // Many arguments have arrived in several parts, and count already.
     const auto counted = std::min(std::max(arguments_bytes, std::min(bytes, reservation_.bytes())),
@@ -337,7 +348,10 @@ void Connection::execute(Arguments arguments) {
   if (!session_.transaction) parser_.reuse(std::move(request.arguments));
   auto& statistics = service_.statistics_of(*command);
   ++statistics.calls;
-  statistics.microseconds += microseconds_since(command_began_);
+  const auto microseconds = microseconds_since(command_began_);
+  statistics.microseconds += microseconds;
+  if (const auto cost = cost_of_time(*command, microseconds); cost > 0)
+    service_.turn_shares.charge(used_, cost);
 }
 
 void Connection::note_command() {

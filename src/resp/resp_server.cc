@@ -45,9 +45,10 @@ struct Client {
   std::uint64_t blocked_by = 0;  // Connection::blocked_by() at the last tick.
   core::Instant blocked_at;      // The first tick at which it was so.
   bool is_touched = false;
-  bool is_awaiting = false;   // Listed in `awaiting`.
-  bool is_held_up = false;    // Listed in `held_up`.
-  bool is_publisher = false;  // Listed in `publishers`.
+  bool is_awaiting = false;       // Listed in `awaiting`.
+  bool is_held_up = false;        // Listed in `held_up`.
+  bool is_publisher = false;      // Listed in `publishers`.
+  bool has_lost_message = false;  // It is closed at the end of the turn.
   bool is_paused = false;
   bool is_finishing = false;
   // These show whether the client reads its replies.
@@ -248,6 +249,7 @@ struct RespServer::Inside {
   void settle(Client& client) {
     client.is_touched = false;
     auto& connection = client.connection;
+    if (client.has_lost_message) return close(client, "messages");
     if (connection.is_overflowing()) return close(client, "output");
     if (!client.stream->stream().is_full()) {
       auto output = connection.take_output();
@@ -439,7 +441,9 @@ struct RespServer::Inside {
 
   void push(node::ClientId id, core::BytesView message) {
     auto& client = *find(id.value);
-    client.connection.push(message);
+    // A message is copied for each pattern that it matches, so one turn could fill all memory.
+    client.has_lost_message |= client.connection.holds_up_messages() && !service.has_room();
+    if (!client.has_lost_message) client.connection.push(message);
     if (client.connection.holds_up_messages()) readers.try_emplace(id.value, loop.now().instant);
     touch(client);
   }

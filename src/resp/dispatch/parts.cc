@@ -1,6 +1,7 @@
 #include "resp/dispatch/parts.h"
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <string>
 #include <utility>
@@ -10,7 +11,9 @@
 #include "resp/dispatch/command_table.h"
 #include "resp/dispatch/operations.h"
 #include "resp/dispatch/run.h"
+#include "resp/lua/cpu_time.h"
 #include "resp/lua/script_engine.h"
+#include "resp/protocol/texts.h"
 
 namespace starling::resp {
 namespace {
@@ -21,6 +24,9 @@ using node::encode_meta_list;
 
 // Each failure divides the room by 16. After the last one there is room for one element.
 constexpr std::uint64_t part_failures_max = 3;
+// Each command needs a reply, also after the others have used up the room. Errors fit into this.
+constexpr std::size_t part_reply_bytes_min = 512;
+constexpr std::chrono::milliseconds part_scripts_time_max{50};
 
 struct PartsProgress {
   std::uint64_t command = 0;
@@ -71,13 +77,22 @@ class CommandsInParts {
                   .is_alone = commands_.size() == 1,
                   .is_split = true};
     core::Bytes answer;
+    const auto scripts_time_max = scripts_time_ + part_scripts_time_max;
     while (at.command < commands_.size()) {
       auto& [request, made] = commands_[at.command];
       const auto used = std::min<std::size_t>(at.reply_bytes, settings.reply_bytes_max());
-      Reply reply{request.protocol, settings.reply_bytes_max() - used};
+      const auto reply_bytes_max =
+          std::max(settings.reply_bytes_max() - used, part_reply_bytes_min);
+      Reply reply{request.protocol, reply_bytes_max};
       const bool has_begun = !at.of_handler.empty();
       room.progress = std::move(at.of_handler);
-      if (touches_records(request) && !run(request, records, service_, reply, nullptr, &room)) {
+      if (touches_records(request) && !run_one(request, records, reply, room)) {
+        return std::unexpected(reply.take());
+      }
+      if (reply.size() > reply_bytes_max + part_reply_bytes_min) {  // Numbers are never cut.
+        records.drop();
+        reply.cut_back(0);
+        reply.error(texts::reply_too_large);
         return std::unexpected(reply.take());
       }
       if (room.has_more) {
@@ -88,10 +103,26 @@ class CommandsInParts {
       at.reply_bytes += reply.size() + made.size();
       at.go_to_next();
       const bool is_full = records.is_too_large() || service_.script_steps > script_steps_max ||
+                           scripts_time_ > scripts_time_max ||
                            records.bytes_to_write() > settings.call_bytes_max();
       if (at.failures > 0 || has_begun || is_full) break;
     }
     return result(std::move(answer), at);
+  }
+
+  // Other clients wait for the keys, so the scripts of all parts share one limit.
+  bool run_one(Request& request, node::RecordAccess& records, Reply& reply, PartRoom& room) {
+    if (!request.command->has(flag_script))
+      return run(request, records, service_, reply, nullptr, &room);
+    if (scripts_time_ >
+        limits::split_scripts_time_factor * service_.settings.transaction_time_max()) {
+      reply.error(texts::earlier_scripts_too_long);
+      return true;
+    }
+    const auto before = cpu_time();
+    const bool fits = run(request, records, service_, reply, nullptr, &room);
+    scripts_time_ += cpu_time() - before;
+    return fits;
   }
 
   node::CallPart after_failure(PartsProgress at, core::Bytes error) const {
@@ -107,20 +138,29 @@ class CommandsInParts {
 
   Service& service_;
   std::vector<QueuedCommand> commands_;
+  std::chrono::microseconds scripts_time_{};
 };
 
 // Also those that only the handler finds among the arguments.
 std::vector<core::Bytes> keys_to_lock(const Request& request) {
   std::vector<core::Bytes> keys;
   add_keys(request, keys);
+  const auto* const user = request.user.get();
+  for (const auto& key : declared_keys(request)) {
+    const bool is_allowed =
+        user == nullptr || (user->databases[request.database] &&
+                            (user->readable.matches(key) || user->writable.matches(key)));
+    if (is_allowed && key.size() <= core::limits::key_bytes_max)
+      keys.push_back(core::encode_key(key, request.database));
+  }
+  if (!request.command->has(flag_copies)) return keys;
+  // Of several options DB, the last one counts.
   const auto& words = request.arguments;
-  const auto of_script =
-      request.command->has(flag_script) ? parse_unsigned(words[2]).value_or(0) : 0;
-  for (std::size_t at = 3; at < words.size(); ++at) {
-    if (at - 3 < of_script) keys.push_back(request.key(at));
-    if (!request.command->has(flag_copies)) continue;
-    const auto database = parse_database(words[at]);
-    if (database) keys.push_back(core::encode_key(words[2], *database));
+  for (auto at = words.size(); at-- > 4;) {
+    if (!core::equals_ignoring_case(words[at - 1], "db")) continue;
+    if (const auto database = parse_database(words[at]))
+      keys.push_back(core::encode_key(words[2], *database));
+    break;
   }
   return keys;
 }
@@ -155,6 +195,7 @@ node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
     }
   }
   make_unique(plan.keys);
+  make_unique(plan.isolated);
   plan.description = encode_meta_list(
       {encode_meta_list(described), encode_meta_list(scripts), user ? user->rights() : ""});
   plan.body = CommandsInParts{service, std::move(commands)};
@@ -194,6 +235,13 @@ SharedUser described_user(const std::string& rights) {
 bool touches_records(const Request& request) {
   return request.command != nullptr &&
          std::holds_alternative<DataHandler>(request.command->handler);
+}
+
+std::span<const core::Bytes> declared_keys(const Request& request) {
+  if (!request.command->has(flag_script)) return {};
+  const auto behind = std::span{request.arguments}.subspan(3);
+  const auto count = parse_unsigned(request.arguments[2]).value_or(0);
+  return behind.first(count <= behind.size() ? count : 0);
 }
 
 node::SplitPlan plan_parts(Service& service, Request request) {

@@ -7,6 +7,7 @@
 // exceeds a limit, it is tried again with one command, then with less room. If that fails, too, the
 // command's reply is the error.
 
+#include <span>
 #include <vector>
 
 #include "resp/dispatch/command.h"
@@ -20,6 +21,8 @@ struct QueuedCommand {
   core::Bytes made{};
 };
 bool touches_records(const Request& request);
+// The KEYS of a script; empty for other commands.
+std::span<const core::Bytes> declared_keys(const Request& request);
 
 // Whether the call must run in parts, after a run that had this room. Elements with many shares
 // take more than their room shows.

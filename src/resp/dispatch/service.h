@@ -77,6 +77,10 @@ struct RespSettings {
   std::size_t unsplit_bytes_max() const {
     return std::min(limits::unsplit_bytes_max, memory_bytes / 8);
   }
+  std::chrono::microseconds transaction_time_max() const {
+    const auto steps = std::max(script_steps, limits::script_steps_default);
+    return std::chrono::microseconds{steps / limits::transaction_steps_per_microsecond};
+  }
   std::size_t script_bytes_max() const {
     return std::min(limits::script_memory_bytes_max, memory_bytes / 6);
   }

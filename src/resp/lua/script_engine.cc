@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstdlib>
 #include <cstring>
-#include <ctime>
 #include <functional>
 #include <lua5.1/lua.hpp>
 #include <map>
@@ -15,6 +14,7 @@
 #include "core/assert.h"
 #include "identity/node_key.h"
 #include "resp/limits.h"
+#include "resp/lua/cpu_time.h"
 #include "resp/lua/script_library.h"
 #include "resp/protocol/texts.h"
 
@@ -45,6 +45,7 @@ struct Script {
   int function = LUA_NOREF;
   bool only_reads = false;
   std::uint64_t used = 0;  // When: a running number.
+  std::size_t weight = 0;  // See limits::scripts_bytes_max.
 };
 
 std::string in_lower_case(core::BytesView name) {
@@ -74,12 +75,6 @@ std::expected<bool, std::string> parse_shebang(std::string_view line) {
     }
   }
   return line.contains("no-writes");
-}
-
-std::clock_t cpu_time() {
-  timespec time{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-  return time.tv_sec * CLOCKS_PER_SEC + time.tv_nsec / (1'000'000'000 / CLOCKS_PER_SEC);
 }
 
 // Of the error on top of the stack. Allocates nothing in Lua.
@@ -115,13 +110,14 @@ std::string text_of_error(lua_State* lua, const std::string& name) {
 
 struct ScriptEngine::Inside final : ScriptWork {
   std::map<std::string, Script, std::less<>> scripts;
-  std::size_t texts_bytes = 0;
+  std::size_t weight = 0;
   std::uint64_t uses = 0;
   std::size_t bytes_used = 0;
-  std::size_t bytes_floor = 0;  // When the last garbage was collected.
+  std::size_t bytes_allocated = 0;  // Since begin().
+  std::size_t bytes_floor = 0;      // When the last garbage was collected.
   std::uint64_t allocations = 0;
   std::chrono::steady_clock::time_point began_at;
-  std::clock_t cpu_time_at_start = 0;
+  std::chrono::microseconds cpu_time_at_start{};
   std::chrono::steady_clock::duration in_commands{};
   std::size_t largest_block = 0;  // No text that Lua holds is longer.
   int instructions_counted = 0;
@@ -150,6 +146,7 @@ struct ScriptEngine::Inside final : ScriptWork {
       return nullptr;
     }
     if (after > before && self.is_running) {
+      self.bytes_allocated += after - before;
       // Lua finds equal texts through a hash that anyone can make collide.
       if (++self.allocations % 16 == 0) self.look_at_clock();
       const bool fits = self.bytes_used + after - before <= self.bytes_floor + self.memory_max;
@@ -176,7 +173,7 @@ struct ScriptEngine::Inside final : ScriptWork {
   void look_at_clock() override {
     // This clock is the cheaper one, but it also runs while other processes do.
     if (std::chrono::steady_clock::now() < began_at + time_least + in_commands) return;
-    const auto taken = std::chrono::microseconds{cpu_time() - cpu_time_at_start} - in_commands;
+    const auto taken = cpu_time() - cpu_time_at_start - in_commands;
     const std::chrono::microseconds allowed{steps_max / steps_per_microsecond};
     if (taken > time_least && taken > allowed) stop(texts::script_steps(steps_max));
   }
@@ -190,6 +187,7 @@ struct ScriptEngine::Inside final : ScriptWork {
 
   void begin() {
     steps = 0;
+    bytes_allocated = 0;
     in_commands = {};
     stopped_by.reset();
     if (const auto now = std::chrono::steady_clock::now(); now > began_at + reading_shared_for) {
@@ -231,12 +229,12 @@ struct ScriptEngine::Inside final : ScriptWork {
     return found != scripts.end() ? found : scripts.find(in_lower_case(name));
   }
   void forget(std::map<std::string, Script, std::less<>>::iterator script) {
-    texts_bytes -= script->second.text.size();
+    weight -= script->second.weight;
     luaL_unref(lua, LUA_REGISTRYINDEX, script->second.function);
     scripts.erase(script);
   }
   void make_room() {
-    while (scripts.size() > limits::scripts_max || texts_bytes > limits::scripts_bytes_max) {
+    while (scripts.size() > limits::scripts_max || weight > limits::scripts_bytes_max) {
       forget(
           std::ranges::min_element(scripts, {}, [](const auto& each) { return each.second.used; }));
     }
@@ -285,7 +283,9 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
   self.end();
   if (!complaint.empty()) return std::unexpected(complaint);
   script.used = ++self.uses;
-  self.texts_bytes += text.size();
+  script.weight = std::clamp(self.bytes_allocated / limits::compiled_bytes_per_text_byte,
+                             text.size(), limits::scripts_bytes_max);
+  self.weight += script.weight;
   self.scripts.emplace(name, std::move(script));
   self.make_room();
   return name;

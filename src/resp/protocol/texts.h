@@ -113,6 +113,12 @@ inline std::string exec_reply_too_large(std::size_t bytes_max) {
 inline constexpr std::string_view exec_composes_too_much =
     "EXECABORT Transaction discarded: too many commands like INFO or COMMAND are in it, whose "
     "texts take long; send them without MULTI";
+inline constexpr std::string_view exec_takes_too_long =
+    "EXECABORT Transaction discarded: it would hold up other clients for too long; send several "
+    "transactions, or raise the setting script_steps";
+inline constexpr std::string_view earlier_scripts_too_long =
+    "ERR the script was not run, because earlier ones of its transaction have taken too long; send "
+    "several transactions, or raise the setting script_steps";
 inline std::string exec_writes_too_much(std::size_t bytes_max) {
   return "EXECABORT Transaction discarded: it would write more than " + std::to_string(bytes_max) +
          " bytes, which follows from the setting memory; send several transactions";

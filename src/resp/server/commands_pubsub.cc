@@ -80,11 +80,9 @@ void unsubscribe(Caller caller, const Request& request, Reply& reply) {
   const auto& [kind, subscribed, unsubscribed] = words_of(request);
   auto& subscriptions = caller.service.subscriptions;
   const auto& all = subscriptions.names_of(caller.session.id, kind);
-  std::vector<core::Bytes> names{all.begin(), all.end()};
-  if (request.arguments.size() > 1) {
-    const auto named = names_in(request, 1);
-    names.assign(named.begin(), named.end());
-  }
+  const auto named = names_in(request, 1);
+  const auto names = named.empty() ? std::vector<core::Bytes>(all.begin(), all.end())
+                                   : std::vector<core::Bytes>(named.begin(), named.end());
   for (const auto& name : names) {
     subscriptions.remove(caller.session.id, kind, name);
     reply_with_count(caller, reply, unsubscribed, &name, kind);

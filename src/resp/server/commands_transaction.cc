@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <expected>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 
@@ -12,6 +13,7 @@
 #include "resp/dispatch/parts.h"
 #include "resp/dispatch/run.h"
 #include "resp/limits.h"
+#include "resp/lua/cpu_time.h"
 #include "resp/protocol/texts.h"
 
 namespace starling::resp::commands {
@@ -45,14 +47,20 @@ std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& step
   reply.array(steps.size());
   const auto script_steps_max = service.script_steps + service.settings.script_steps;
   const bool runs_once = records.runs_once();
+  CpuTimer timer;
   for (auto& [request, made] : steps) {
     const auto before = reply.size();
     const bool fits =
         !touches_records(request) || run(request, records, service, reply, nullptr, &room);
     if (room.has_more || records.is_too_large()) break;
+    if (request.command->has(flag_script) &&
+        timer.taken() > service.settings.transaction_time_max()) {
+      return std::unexpected(std::string{texts::exec_takes_too_long});
+    }
     // The other commands go on, so that one run finds most of what they lack.
-    if (records.lacks_records() && service.script_steps > script_steps_max) break;
     if (records.lacks_records()) {
+      if (service.script_steps > script_steps_max || records.bytes_to_write() > call_bytes_max)
+        break;
       reply.cut_back(before);
       continue;
     }
@@ -121,6 +129,12 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
   bool needs_values = false;
   bool has_script = false;
   bool has_other_write = false;
+  CpuTimer timer;
+  const auto discard_for = [&](std::string_view error) {
+    static_cast<Choices&>(session) = before;
+    reply.error(error);
+    return std::nullopt;
+  };
   for (auto& request : transaction.queue) {
     core::Bytes made;
     request.protocol = session.protocol;
@@ -145,13 +159,12 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
       composed += bytes;
       service.turn_shares.charge_for_text(bytes);
       Arguments{}.swap(request.arguments);
-    }
-    const bool is_too_long = composed > composed_bytes_max;
-    if (is_too_long || made_bytes > service.settings.reply_bytes_max()) {
-      static_cast<Choices&>(session) = before;
-      reply.error(is_too_long ? std::string{texts::exec_composes_too_much}
-                              : texts::exec_reply_too_large(service.settings.reply_bytes_max()));
-      return std::nullopt;
+      const auto& settings = service.settings;
+      if (composed > composed_bytes_max) return discard_for(texts::exec_composes_too_much);
+      if (made_bytes > settings.reply_bytes_max())
+        return discard_for(texts::exec_reply_too_large(settings.reply_bytes_max()));
+      if (timer.taken() > settings.transaction_time_max())
+        return discard_for(texts::exec_takes_too_long);
     }
     steps.push_back({std::move(request), std::move(made)});
   }
