@@ -1,6 +1,7 @@
 #include "node/replication/sessions.h"
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 #include <ranges>
 #include <utility>
@@ -17,6 +18,13 @@ namespace starling::node {
 using reconcile::Outcome;
 
 namespace {
+
+constexpr std::uint64_t many_tombstones = 512;
+
+std::uint64_t tombstones_on_full_disk(const replica::Storage& storage) {
+  const std::uint64_t count = storage.records.tombstones();
+  return storage.disk.is_full() && count >= many_tombstones ? std::bit_floor(count) : 0;
+}
 
 constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
 constexpr core::Duration backoff_log_interval = std::chrono::hours{1};
@@ -76,13 +84,17 @@ void Sessions::update_local_state(bool is_ready) {
       .is_current = stability.is_current(),
       .self = options_.id,
       .membership_history = &stability.membership_history(),
-      .is_large = stability.member_count() > limits::small_cluster_members_max};
+      .is_large = stability.member_count() > limits::small_cluster_members_max,
+      .tombstones_on_full_disk = tombstones_on_full_disk(storage_)};
   const auto& before = reconcile_.local_state();
   if (local_state == before) return;
   const bool has_other_terms =
       local_state.is_current != before.is_current || local_state.roster_hash != before.roster_hash;
-  if (before.is_frozen || (local_state.has_room && (!before.has_room || has_other_terms)))
-    backoff_.reset();
+  const bool takes_more = (local_state.has_room && !before.has_room) ||
+                          local_state.tombstones_on_full_disk > before.tombstones_on_full_disk;
+  // The removal of a member may allow the purge for which a full disk waits.
+  const bool may_purge = local_state.has_room || storage_.records.tombstones() >= many_tombstones;
+  if (before.is_frozen || takes_more || (has_other_terms && may_purge)) backoff_.reset();
   proofs_.on_terms_changed();
   reconcile::Effects effects;
   reconcile_.set_local_state(local_state, clock_.instant(), effects);

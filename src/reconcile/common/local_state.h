@@ -22,6 +22,9 @@ struct LocalState {
   // Owned by the roster; outlives this object.
   const stability::MembershipHistory* membership_history = nullptr;
   bool is_large = false;  // The cluster has ten members or more.
+  // Rounded down to a power of two, so that it rarely changes. Zero if they are few, or the disk is
+  // not full.
+  std::uint64_t tombstones_on_full_disk = 0;
 
   // The terms for a repair with that peer.
   stability::RepairTerms terms_with(core::NodeId peer, bool is_peer_current) const;

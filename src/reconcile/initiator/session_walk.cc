@@ -266,10 +266,12 @@ bool Session::may_list() const {
 }
 
 // A full disk has room for a few records. Without them, members that are all full would never be
-// equal again, and nothing that they have deleted could be purged.
+// equal again, and nothing that they have deleted could be purged. A larger backlog is worth its
+// room if that purge frees as many records.
 bool Session::has_room_for_what_waits() const {
-  return context_.local_state.has_room ||
-         stats_.records_received + pulls_.keys_waiting() <= records_without_room_max;
+  const auto& state = context_.local_state;
+  return state.has_room || stats_.records_received + pulls_.keys_waiting() <=
+                               std::max(records_without_room_max, state.tombstones_on_full_disk);
 }
 
 std::size_t Session::credit() const { return options_.shares_link ? 1 : limits::session_credit; }
