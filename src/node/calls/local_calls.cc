@@ -448,6 +448,7 @@ void LocalCalls::answer_write(ReplyTo reply_to, Ack ack, Answer answer,
       base, [this, reply_to = std::move(reply_to), ack, answer = std::move(answer),
              others = std::move(being_cleared)]() mutable {
         answer.written = replica_.writer.last_stamp();  // WAIT covers what the sweep has written.
+        answer.written_after.reset();                   // Other clients may have written meanwhile.
         answer_write(std::move(reply_to), ack, std::move(answer), std::move(others));
       });
 }

@@ -44,6 +44,7 @@ void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::Rec
                            const core::RecordHead& after) {
   const bool had_value = before && !before->tombstone;
   auto how = How::written;
+  last_deleted_.erase(key);
   if (had_value && before->stamp == after.stamp) {
     how = after.expiry_ms == 0 ? How::expiry_removed : How::expiry_set;
   } else if (!had_value || !before->is_live(replica_.written_since_ms())) {
@@ -61,6 +62,9 @@ void KeyChanges::on_base_tombstone(const ports::Change& change) {
   if (is_delete && (had_value || is_ruled(key) || change.may_end_elements)) {
     changed_.changes.push_back({key, has_siblings(key) ? How::written : How::deleted});
     shrunk_.erase(key);
+    if (change.is_ours || !change.may_end_elements || has_siblings(key)) return;
+    last_deleted_.insert(key);
+    replica_.sweeper.when_counted(key, [this, key] { counted_.insert(key); });
   }
 }
 
@@ -122,6 +126,7 @@ void KeyChanges::on_element(const core::ElementKey& key,
 
 void KeyChanges::add_of_element(const core::ElementKey& key, How how) {
   if (how == How::element_removed || how == How::field_expired) shrunk_.emplace(key.base);
+  if (!last_deleted_.empty()) last_deleted_.erase(core::Bytes{key.base});
   const auto type = types::type_of(key.kind);
   auto& changes = changed_.changes;
   const bool is_repeated = !changes.empty() && changes.back().key == key.base &&
@@ -194,9 +199,11 @@ KeysChanged KeyChanges::take() {
     changed_.has_more |= !type;
     if (!type) continue;
     changed_.changes.push_back({base, How::deleted});
-    if (type == types::Type::none) continue;
-    const auto how = type == types::Type::string ? How::incremented : How::element_written;
-    changed_.changes.push_back({std::move(base), how, 0, *type});
+    add_survivor(base, *type);
+  }
+  for (const auto& base : std::exchange(counted_, {})) {
+    if (last_deleted_.erase(base) > 0)
+      add_survivor(base, type_now(base).value_or(types::Type::none));
   }
   while (!shrunk_.empty()) {
     auto base = std::move(shrunk_.extract(shrunk_.begin()).value());
@@ -204,6 +211,13 @@ KeysChanged KeyChanges::take() {
     changed_.changes.push_back({std::move(base), How::deleted});
   }
   return std::exchange(changed_, {});
+}
+
+// The last event of a key that exists must not say that it is gone.
+void KeyChanges::add_survivor(const core::Bytes& base, types::Type type) {
+  if (type == types::Type::none) return;
+  const auto how = type == types::Type::string ? How::incremented : How::element_written;
+  changed_.changes.push_back({base, how, 0, type});
 }
 
 // Returns none if the records in memory do not decide it.

@@ -45,6 +45,7 @@ class KeyChanges {
   void add_of_element(const core::ElementKey& key, How how);
   bool is_ruled(core::BytesView key) const;
   bool has_siblings(core::BytesView key) const;
+  void add_survivor(const core::Bytes& base, types::Type type);
   std::optional<types::Type> type_now(core::BytesView base);
   void note_end_of_one(const core::Bytes& key, const core::Bytes& record,
                        const std::vector<core::Bytes>& writes);
@@ -56,6 +57,9 @@ class KeyChanges {
   KeysChanged changed_;
   std::set<core::Bytes> shrunk_;    // Keys that have lost an element, which may have been the last.
   std::set<core::Bytes> replaced_;  // Keys whose replacement came later than its elements.
+  // Keys whose last event is the delete of a peer, which later elements may have survived.
+  std::set<core::Bytes> last_deleted_;
+  std::set<core::Bytes> counted_;  // Those of them whose elements have been counted since.
   // Keys with a share that a replacement has taken. The replacing record may arrive separately.
   std::map<core::Bytes, types::Type> taken_;
 };
