@@ -7,6 +7,7 @@
 #include "core/limits.h"
 #include "node/limits.h"
 #include "replica/write/rewrite.h"
+#include "types/stream.h"
 
 namespace starling::node {
 namespace {
@@ -194,6 +195,11 @@ RescueOutcome Rescue::judge(const RescueEntry& entry) {
   // A share that has begun anew does not include these increments.
   const bool is_other_share =
       core::is_share(entry.key) && entry.present && entry.present->stamp != rescued.stamp;
+  // Applying an entry of a stream writes a new marker.
+  if (entry.present && !entry.present->tombstone && !rescued.tombstone &&
+      entry.key == types::element_key(core::key_for_users(entry.key),
+                                      types::kind_of(types::Type::stream), types::stream_marker))
+    return RescueOutcome::waits;
   bool is_newer_here = entry.present && *entry.present > rescued && !is_other_share;
   if (core::is_ttl_record(entry.key)) {
     // The members may have removed that TTL, and have purged the removal.
@@ -222,7 +228,11 @@ RescueOutcome Rescue::write(const ports::Kept& listed) {
   if (head.tombstone && head.is_amended() && !has_room)
     return RescueOutcome::waits;  // Elements follow for certain.
   replica::rewrite(collection, listed.key, listed.record, nullptr);
-  if (head.tombstone && has_room && !transaction.lacks_records())
+  // Elements can follow an expired string, too. Such strings leave half of the room to deletes.
+  const bool is_noted = head.tombstone ? has_room
+                                       : head.is_expired(transaction.now_ms()) &&
+                                             applied_deletes_.size() < applied_deletes_max / 2;
+  if (is_noted && !transaction.lacks_records())
     applied_deletes_[collection.entry().floor] = head.stamp;
   return RescueOutcome::written;
 }
