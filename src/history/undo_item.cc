@@ -517,12 +517,19 @@ class ItemPlanner {
   ItemPlan plan_;
 };
 
-// Workers end a job with LREM or LTRIM as well as with a pop. So every tombstone of an item counts.
-bool is_popped(const Item& item) {
+// Workers end a job with LREM or LTRIM as well as with a pop. So every tombstone of an item counts,
+// except those with which a large copy replaces the list.
+bool is_popped(const Item& string, const Item& item) {
   if (item.type() != types::Type::list) return false;
   const auto* const last =
       item.value.last([](const Version& one) { return one.source != Version::Source::floor; });
-  return last != nullptr && last->head.tombstone;
+  if (last == nullptr || !last->head.tombstone) return false;
+  const auto& removed = last->head.stamp;
+  return string.value.last([&](const Version& base) {
+    const auto& head = base.head;
+    return head.tombstone && head.stamp.origin == removed.origin && head.stamp < removed &&
+           removed < head.amended;
+  }) == nullptr;
 }
 
 }
@@ -562,7 +569,8 @@ void Lifetime::replay(std::vector<TtlCommand> commands, const Circumstances& nod
 ItemPlan plan_item(const Item& string, const Item& item, const std::optional<Lifetime>& collection,
                    const UndoTerms& terms) {
   auto exact = ItemPlanner{string, item, collection, terms}.plan();
-  if (!terms.restores_popped && is_popped(item)) return {.stays_popped = exact.wanted.has_value()};
+  if (!terms.restores_popped && is_popped(string, item))
+    return {.stays_popped = exact.wanted.has_value()};
   if (!exact.is_unknown || !terms.is_partial) return exact;
   const auto is_wrong_delete = [&](const Version& one) {
     return one.head.tombstone && terms.selects(one) &&
