@@ -26,7 +26,7 @@ constexpr std::string_view category_names[] = {
 
 // The subcommands of STARLING that change nothing but their connection, and reveal no key.
 constexpr std::string_view starling_for_applications =
-    " starling starling|ack starling|arriving starling|help starling|stream ";
+    " starling starling|ack starling|arriving starling|backlog starling|help starling|stream ";
 constexpr std::string_view starling_for_monitoring =
     " starling|check starling|forecast starling|history starling|members starling|metrics"
     " starling|status starling|survey starling|tuning ";

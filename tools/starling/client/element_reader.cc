@@ -89,6 +89,15 @@ void GroupPlacer::add(const Reply& group, const Reply& pending) {
   groups_.emplace(where, std::string{group_prefix} + value_called(group, "name").text);
 }
 
+void GroupPlacer::add_others(const Reply& backlog) {
+  const auto& names_and_owners = value_called(backlog, "groups").elements;
+  for (std::size_t at = 0; at < names_and_owners.size(); at += 2) {
+    auto name = std::string{group_prefix} + names_and_owners[at].text;
+    if (std::ranges::none_of(groups_, [&](const auto& own) { return own.second == name; }))
+      groups_.emplace(std::pair{Id{}, false}, std::move(name));
+  }
+}
+
 void GroupPlacer::place(KeyPart& page, bool is_last) {
   const auto place_next = [&] {
     page.elements.push_back({groups_.extract(groups_.begin()).mapped(), "$"});
@@ -122,7 +131,8 @@ void ElementReader::Page::take_range(Reply& listed) {
 }
 
 Outcome<void> ElementReader::ask_groups(Page& page) {
-  const auto listed = client_.ask_all({{"XINFO", "GROUPS", page.part.key}});
+  const auto listed =
+      client_.ask_all({{"XINFO", "GROUPS", page.part.key}, {"STARLING", "BACKLOG", page.part.key}});
   if (!listed) return std::unexpected(listed.error());
   const auto& groups = listed->front();
   if (groups.kind == Reply::Kind::error)
@@ -134,6 +144,7 @@ Outcome<void> ElementReader::ask_groups(Page& page) {
   if (!pending) return std::unexpected(pending.error());
   for (std::size_t at = 0; at < commands.size(); ++at)
     page.groups.add(groups.elements[at], (*pending)[at]);
+  page.groups.add_others(listed->back());
   return {};
 }
 

@@ -32,6 +32,9 @@ class GroupPlacer {
  public:
   // `group`: a part of the reply to XINFO GROUPS. `pending`: the reply to XPENDING for it.
   void add(const Reply& group, const Reply& pending);
+  // Then adds the groups of other hosts, which XINFO does not list. They begin at the first entry.
+  // `backlog`: the reply to STARLING BACKLOG, which is an error on Redis.
+  void add_others(const Reply& backlog);
   // Puts the groups between the entries of this page. An empty stream gets its marker.
   void place(KeyPart& page, bool is_last);
 

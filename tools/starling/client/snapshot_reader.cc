@@ -42,6 +42,7 @@ local more = {}
 for at, group in ipairs(kind == 'stream' and redis.call('XINFO', 'GROUPS', key) or {}) do
   more[at] = {group, redis.pcall('XPENDING', key, group[2])}
 end
+if kind == 'stream' then more[#more + 1] = {redis.pcall('STARLING', 'BACKLOG', key)} end
 for first = 1, kind == 'hash' and #all or 0, 2000 do
   local names = {}
   for at = first, math.min(first + 1999, #all), 2 do names[#names + 1] = all[at] end
@@ -188,6 +189,7 @@ Outcome<void> SnapshotReader::take_whole(const std::string& name, std::vector<Re
     GroupPlacer groups;
     for (const auto& one : reply[3].elements) {
       if (one.elements.size() == 2) groups.add(one.elements[0], one.elements[1]);
+      if (one.elements.size() == 1) groups.add_others(one.elements[0]);
     }
     groups.place(whole, true);
   } else {
