@@ -45,6 +45,9 @@ core::Result<void> copy_files(const fs::path& from, const fs::path& to) {
   std::error_code error;
   for (const auto& entry : fs::directory_iterator{from, error}) {
     if (!entry.is_regular_file()) continue;
+    // Root would hand the target of a link to the daemon's user.
+    if (entry.is_symlink())
+      return core::fail(core::Errc::malformed, "the backup has a symbolic link: use a plain copy");
     const auto target = to / entry.path().filename();
     if (!fs::copy_file(entry.path(), target, fs::copy_options::overwrite_existing, error)) {
       return failure(target, error);
@@ -210,6 +213,7 @@ core::Result<Manifest> parse_manifest(const std::string& text) {
   std::map<std::string, std::string> words;
   std::istringstream lines{text};
   for (std::string line; std::getline(lines, line);) {
+    std::ranges::replace_if(line, [](char byte) { return byte < ' ' || byte > '~'; }, '?');
     const auto space = line.find(' ');
     if (space != std::string::npos) words[line.substr(0, space)] = line.substr(space + 1);
   }

@@ -12,6 +12,7 @@
 #include <chrono>
 #include <cstring>
 #include <fstream>
+#include <ranges>
 
 #include "tools/starling/client/daemon.h"
 
@@ -266,7 +267,12 @@ Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words) 
   return client->ask(words);
 }
 
-Trouble trouble_of_error(const std::string& text) {
+Trouble trouble_of_error(const std::string& error) {
+  // The server may be hostile. A node has escaped the names in its texts already.
+  std::string text;
+  for (const auto part : error | std::views::split('\\'))
+    text += escaped(std::string_view{part}) + '\\';
+  if (!text.empty()) text.pop_back();
   const auto starts = [&](std::string_view prefix) { return text.starts_with(prefix); };
   if (starts("NOAUTH")) {
     return {"the node requires a password",

@@ -66,6 +66,6 @@ class Client {
 Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words);
 
 // Translates an error reply into a message for the user.
-Trouble trouble_of_error(const std::string& text);
+Trouble trouble_of_error(const std::string& error);
 
 }

@@ -90,7 +90,7 @@ void GroupPlacer::add(const Reply& group, const Reply& pending) {
 }
 
 void GroupPlacer::add_others(const Reply& backlog) {
-  const auto& names_and_owners = value_called(backlog, "groups").elements;
+  const auto names_and_owners = value_called(backlog, "groups").elements;
   for (std::size_t at = 0; at < names_and_owners.size(); at += 2) {
     auto name = std::string{group_prefix} + names_and_owners[at].text;
     if (std::ranges::none_of(groups_, [&](const auto& own) { return own.second == name; }))

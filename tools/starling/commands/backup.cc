@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 
 #include "tools/starling/client/daemon.h"
@@ -15,6 +16,17 @@ namespace starling::cli {
 namespace {
 
 constexpr Milliseconds backup_timeout{10 * 60 * 1000};
+
+// The daemon names the folder, so root removes it only with the rights of the daemon's user. If
+// that fails, the next backup or start of the node removes it.
+void remove_as(const struct stat& daemon, const std::string& folder) {
+  const auto user = geteuid();
+  const auto group = getegid();
+  std::error_code ignored;
+  if (user != 0 || (setegid(daemon.st_gid) == 0 && seteuid(daemon.st_uid) == 0))
+    std::filesystem::remove_all(folder, ignored);
+  if (seteuid(user) != 0 || setegid(group) != 0) std::abort();
+}
 
 }
 
@@ -35,7 +47,8 @@ Outcome<Exit> run(const Backup& command, Context context) {
                      next);
   }
   struct stat daemon{};
-  if (geteuid() != 0 && stat(socket.c_str(), &daemon) == 0 && daemon.st_uid != geteuid()) {
+  const bool has_socket = lstat(socket.c_str(), &daemon) == 0;
+  if (geteuid() != 0 && has_socket && !S_ISLNK(daemon.st_mode) && daemon.st_uid != geteuid()) {
     return trouble("only root and the user that runs starlingd may read its data",
                    "sudo starling backup " + shell_word(command.folder));
   }
@@ -47,7 +60,7 @@ Outcome<Exit> run(const Backup& command, Context context) {
     return trouble("another backup or a restart of the node has ended this one",
                    "the same command again");
   }
-  fs::remove_all(made->text, error);
+  if (has_socket) remove_as(daemon, made->text);
   if (!copied) return std::unexpected(copied.error());
   return show_done(context, "backed up into " + folder.string(), "backup", folder.string(), next);
 }

@@ -108,8 +108,7 @@ Outcome<Exit> run(const Redis& command, Context context) {
   for (;;) {
     const auto reply = command.has_timeout ? client->receive() : receive_without_timeout(*client);
     if (!reply) return std::unexpected(reply.error());
-    if (reply->kind == Reply::Kind::error)
-      return std::unexpected(trouble_of_error(escaped(reply->text)));
+    if (reply->kind == Reply::Kind::error) return std::unexpected(trouble_of_error(reply->text));
     show_reply(name, *reply, context.output);
     if (!is_subscription(name)) return reply->kind == Reply::Kind::nothing ? Exit::no : Exit::yes;
     context.output.flush();
