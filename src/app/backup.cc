@@ -305,6 +305,10 @@ core::Result<Manifest> restore(const std::string& folder, const std::string& dat
     if (auto renewed = renew_identity(**store); !renewed) {
       return std::unexpected(renewed.error());
     }
+    ports::Batch thaw;
+    thaw.meta.emplace_back(ports::Meta::frozen, core::Bytes(1, '\0'));
+    if (auto written = write_durably(**store, thaw); !written)
+      return std::unexpected(written.error());
     if (auto noted = await_members(**store, data_dir, *manifest); !noted) {
       return std::unexpected(noted.error());
     }

@@ -157,7 +157,8 @@ std::optional<std::string> Votes::refusal_of(const std::string& command, core::N
       followed_->allows(command, self, core::hlc_of(now).ms()))
     return std::nullopt;
   return followed_->title() +
-         " guards this command, and this node has no permit; type on a voter: starling voters "
+         " guards this command, and this node has no permit (if no quorum can give one, see "
+         "\"Guard commands\" in the manual); type on a voter: starling voters "
          "propose --permit '" +
          command + "' --on " + core::to_text(self);
 }

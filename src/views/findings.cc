@@ -493,7 +493,8 @@ HealthFinding identity(const Measurements& from) {
   for (const auto& member : status.members) {
     if (member.state != MemberState::left && ++names[member.name] == 2) {
       return {"identity", Level::warning, "two members are called " + member.name,
-              "give one of them another name in its configuration, and restart it"};
+              "if one has replaced the other: starling forget ID, with the old id from starling "
+              "members; else give one of them another name in its configuration, and restart it"};
     }
   }
   return {"identity", Level::ok, "its id " + core::to_text(status.id) + " is used once"};
@@ -557,12 +558,14 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
                               std::to_string(refusal.specification.version) + " of " + id + " out",
                           "starling health --spec " + id});
   }
-  if (const auto& anchors = from.daemon.anchors; anchors && !anchors->problem.empty())
+  if (const auto& anchors = from.daemon.anchors;
+      anchors && !anchors->problem.empty() && !from.daemon.is_restored)
     findings.push_back({"anchors", Level::warning, anchors->problem, anchors->advice});
   if (!from.daemon.unsupported.empty())
     findings.push_back(unsupported_commands(from.daemon.unsupported));
   add_queue_findings(from, now.instant, findings);
-  if (from.daemon.voters) findings.push_back(voters(*from.daemon.voters, facts));
+  if (from.daemon.voters && !from.daemon.is_restored)
+    findings.push_back(voters(*from.daemon.voters, facts));
   if (auto pairs = pairs_finding(status)) findings.push_back(*std::move(pairs));
   if (const auto lost = lost_points(status.history).size(); lost > 0) {
     findings.push_back({"history", Level::warning,
