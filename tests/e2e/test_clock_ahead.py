@@ -56,7 +56,8 @@ def main():
             b.redis("SET", "configuration", "by the host ahead")
             b.redis("SET", "only here", "by the host ahead")
             for words in (("HSET", "user", "name", "Ada"), ("EXPIRE", "user", 1000), ("ZADD", "board", 1.5, "ada"),
-                          ("INCRBY", "hits", 5), ("SADD", "retyped", "m"), ("RPUSH", "jobs", 1, 2), ("XADD", "log", "*", "n", 1), read_log):
+                          ("INCRBY", "hits", 5), ("SADD", "retyped", "m"), ("RPUSH", "jobs", 1, 2), ("XADD", "log", "*", "n", 1), read_log,
+                          ("XADD", "new log", "*", "n", 1)):
                 b.redis(*words)
         with checks.case("when the clock is set right, it refuses writes and says what can be done"):
             clock.set_ahead(0)
@@ -82,7 +83,7 @@ def main():
         with checks.case("elements on the list are added to their keys, and increments to their counters"):
             contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ", "jobs (item right:")
             b.redis("HSET", "retyped", "f", "v")
-            b.cli("rescue", "apply", "user", "hits", "jobs", "log", "--yes", check=True)
+            b.cli("rescue", "apply", "user", "hits", "jobs", "log", "new log", "--yes", check=True)
             contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "another type")
             contains(b.cli("rescue", "discard", "retyped", "--yes", check=True).stdout, "1 discarded")
             follow({"here": b}, "members.md", "The rescue list", **{"cart:8123": "board --yes"})

@@ -3,12 +3,13 @@ import contextlib
 import json
 import os
 import pathlib
+import string
 import sys
 import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from checks import Checks, equal  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from resp import ReplyError  # noqa: E402
 
 FAILS_AFTER_7_MB = """
@@ -30,6 +31,47 @@ def cost_of_precedent(node, value):
     with contextlib.suppress(ReplyError):
         node.redis("STARLING", "CONFLICTS", "TEST", json.dumps(value), timeout=120)
     return processor_seconds(node) - before
+
+
+def transaction(client, commands):
+    return client.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+
+
+@contextlib.contextmanager
+def within_memory(node, what):
+    node.stop()
+    with checks.case(what), node.start().wait_ready().connect(300) as client:
+        yield client
+        assert node.peak_bytes() < 160 << 20, f"{node.peak_bytes() >> 20} MiB"
+
+
+def unbounded_by_steps(node):
+    with within_memory(node, "a message that matches many patterns closes its subscriber") as client:
+        client.command("PSUBSCRIBE", *(f"[a{number}]" for number in range(300)))
+        node.redis("PUBLISH", "a", "x" * 1_000_000)
+        wait_until(lambda: node.redis("PUBSUB", "NUMPAT") == 0, 60, "the subscriber is closed")
+    with within_memory(node, "the cache of scripts counts their compiled code") as client:
+        names = ",".join(string.ascii_letters)
+        closures = ("function()a=" * 40 + names + " end" * 40 + ",") * 130
+        for number in range(30):
+            client.command("SCRIPT", "LOAD", f"local {names}={number} return {{{closures}}}")
+    with checks.case("a transaction of scripts with few but slow steps is discarded"), node.connect(300) as client:
+        slow = "local a = ('\\0'):rep(1000):rep(30) local b = a .. 'x' for i = 1, 100 do local c = a < b end"
+        contains(str(transaction(client, [("SET", "first", 1), *[("EVAL", slow, 0)] * 1000])), "hold up other clients")
+        equal(client.command("EXISTS", "first"), 0)
+
+
+def in_parts(node):
+    splits = [("DEL", "large"), *[("RPUSH", "large", "x" * 900_000)] * 4]
+    with within_memory(node, "a transaction in parts answers each command, also beyond the limit of its reply") as client:
+        client.command("MSET", "long", "v" * 100_000, "short", "v" * 100)
+        numbers = "local t = {} for i = 1, 1000 do t[i] = i end return t"
+        commands = [*splits, *[("GET", "long")] * 130, *[("GET", "short")] * 1000, ("EVAL", numbers, 0)]
+        replies = transaction(client, commands)
+        equal((len(replies), replies[-2]), (len(commands), b"v" * 100))
+        contains(str(replies[-1]), "exceeds the output limit")
+    with within_memory(node, "the arguments of COPY do not multiply the keys that such a transaction locks") as client:
+        contains(str(transaction(client, [*splits, ("COPY", "short", b"\0" * 4096, *[1] * 20_000)])[-1]), "syntax")
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
@@ -67,4 +109,6 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
         names = [f"{number:05}" for number in range(70_000)]
         of_list, of_object = cost_of_precedent(only, names), cost_of_precedent(only, dict.fromkeys(names, 1))
         assert of_object < 20 * of_list + 0.5, f"{of_object:.2f} s, against {of_list:.2f} s"
+    unbounded_by_steps(only)
+    in_parts(only)
 checks.end()

@@ -8,6 +8,7 @@ import contextlib
 import itertools
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -137,6 +138,28 @@ def play(cluster, disk):
     return len(writers[0].acknowledged) + len(writers[1].acknowledged)
 
 
+def purge_on_full_disk(cluster, disk):
+    """Tombstones wait for a lost member, and the full node has missed writes of another one. The reserve is 16 MiB."""
+    a, b, lost = cluster.nodes
+    lost.kill()
+    with a.connect(60) as client:
+        client.pipeline([command for key in range(3000) for command in (("SET", key, 1), ("DEL", key))])
+    cluster.wait_equal([a.name, b.name])
+    wait_until(lambda: (disk.folder / "ballast").exists(), 10, "the ballast")
+    b.stop()
+    disk.filler.write_bytes(bytes(shutil.disk_usage(disk.folder).free - (13 << 20)))
+    with a.connect(60) as client:
+        client.pipeline([("SET", f"order:{number}", 1) for number in range(900)])
+    a.stop()  # Now only repair can bring them.
+    a.start().wait_ready()
+    b.start()
+    wait_until(lambda: a.cli("forget", lost.name, "--yes").returncode == 0, 120, "the lost member is forgotten", interval=1)
+    wait_until(lambda: a.status()["tombstones"] == 0 and b.status()["tombstones"] == 0, 180, "the purge", interval=0.5)
+    equal((b.redis("DBSIZE"), b.metrics()["starling_disk_full"]), (900, 1))
+    b.stop()
+    equal(b.start(disk_full="1MiB", disk_tight="1MiB").wait_ready().redis("SET", "k", "v"), "OK", "with the reserve that the manual advises")
+
+
 def missing_or_down(node, values):
     try:
         return missing(node, values)
@@ -144,17 +167,22 @@ def missing_or_down(node, values):
         return ["edge-b does not answer"]
 
 
-def main():
+def on_small_disk(story, *arguments):
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
-        cluster = Cluster(pathlib.Path(folder, "cluster"), 2)
+        cluster = Cluster(pathlib.Path(folder, "cluster"), *arguments)
         disk = Disk(cluster["b"].folder / "data")
         if not disk.mount():
             sys.exit("this test needs the right to mount a small disk: run it as root")
         try:
             with cluster:
-                writes = play(cluster, disk)
+                return story(cluster, disk)
         finally:
             disk.unmount()
+
+
+def main():
+    on_small_disk(purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"})
+    writes = on_small_disk(play, 2)
     print(f"{writes} acknowledged writes, none lost; the node reported the full disk, served reads, restarted and recovered")
 
 

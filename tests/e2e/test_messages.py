@@ -225,6 +225,23 @@ def check_new_disk(cluster, folder):
         watch.wait()
 
 
+def check_late_delete(cluster, here, there):
+    """A key that survives the delete of another host must not end with the event "del"."""
+    here.hset("survivor", "old", 1)
+    cluster.wait_equal()
+    cluster["edge-b"].cli("freeze", check=True)
+    there.delete("survivor")
+    deleted = time.time()
+    wait_until(lambda: time.time() > deleted + 0.6, 10, "stamps that are later on both hosts")
+    here.hset("survivor", "new", 1)
+    with here.pubsub() as listener:
+        listener.subscribe("__keyspace@0__:survivor")
+        listener.get_message(timeout=60)
+        cluster["edge-b"].cli("thaw", check=True)
+        events = [next_message(listener, 30)["data"] for _ in range(2)]
+    assert events == [b"del", b"hset"], events
+
+
 def main():
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
@@ -235,6 +252,7 @@ def main():
             check_unheard(cluster["edge-a"])
             check_order(here, there)
             check_events(here, there)
+            check_late_delete(cluster, here, there)
             check_watch(cluster, folder)
             check_interrupted_watch(cluster, folder)
             check_new_disk(cluster, folder)

@@ -57,6 +57,8 @@ def reading(a):
 def differences(cluster, a, b):
     says(b, "check --all --within 60s")
     wait_until(lambda: objects(a, "streams --prefix o")[0]["undelivered"] == 0, 60, "the first entry is confirmed")
+    with checks.case("an export has the groups of other hosts"):
+        contains(says(b, "export - --prefix orders"), "billing")
     says(b, "freeze")
     run(a, "LPUSH jobs first", "LSET jobs 2 loser", f"XADD orders * note {'x' * 3000}", "XADD lost * n 1")
     with checks.case("streams counts what a member lacks"):
@@ -112,6 +114,12 @@ def past(a, folder):
         says(a, undo + " --popped")
         equal(values(a, "p:jobs"), [[b"1", b"2", b"3", b"4"]])
         says(a, f"diff {folder}/past --prefix p:")
+    with checks.case("the items that a large RENAME has replaced do not count as popped"):
+        run(a, "RPUSH old a b", *[("RPUSH", "new", *range(5000))] * 4)
+        before = next_second()
+        run(a, "RENAME new old")
+        says(a, f"undo old --since {before} --until {next_second()} --yes")
+        equal(run(a, "LRANGE old 0 5"), [b"a", b"b"])
 
 
 def evidence(a, folder):

@@ -2,6 +2,7 @@
 import pathlib
 import sys
 import tempfile
+import threading
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
@@ -47,6 +48,26 @@ def changes(cluster):
             equal(b.redis("EXISTS", "brief"), 0)
 
 
+def missed_during_delete(node):
+    written, heard, is_deleted = set(), set(), threading.Event()
+
+    def write():
+        while not is_deleted.wait(0.0003):
+            written.add(key := b"o:%d" % len(written))
+            other.send([("SET", key, 1)])
+
+    with tracking(node, "BCAST", "PREFIX", "o:", "NOLOOP") as client, node.connect(60) as other:
+        other.pipeline([("HINCRBY", "sums", number, 1) for number in range(9000)])
+        (writer := threading.Thread(target=write, daemon=True)).start()
+        client.send([("DEL", "sums")])
+        while (reply := client.receive()) != 1:
+            heard.update(reply[1])
+        is_deleted.set()
+        writer.join()
+        other.send([("SET", "o:last", 1)])
+        return written - heard - invalidated_until(client, b"o:last")
+
+
 def modes(node):
     with checks.case("OPTIN tracks the next command, transaction or script"), tracking(node, "OPTIN") as client:
         yes = ("CLIENT", "CACHING", "YES")
@@ -60,6 +81,9 @@ def modes(node):
         for key in "p:both", "q:other", "p:z":
             node.redis("SET", key, 2)
         equal(invalidated_until(client, b"p:z"), {b"p:both"})
+    with checks.case("NOLOOP reports what others write during a long delete"):
+        for _ in range(3):
+            equal(missed_during_delete(node), set())
     with checks.case("the invalidation of an own write arrives together with its reply"), tracking(node) as client:
         for number in range(200):
             client.command("GET", "own")

@@ -61,6 +61,9 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             contains(says(a, "meet 127.0.0.1:1 --yes", 2), "no permit")
             contains(decide(advice(says(c, "invite", 2)), 0), "+ invite on edge-c")
             says(b, "invite", 2)
+            for line in "voters trust none --force", "invite", f"voters trust {followed(b)}":  # As the manual says if no permit can come.
+                says(b, line)
+            says(b, "invite", 2)
             invitation = c.invitation()
             contains(says(e, f"join {invitation} --voters {'0' * 32}", 2), "has not joined")
             contains(says(e, f"join {invitation} --voters {followed(a)}"), followed(a))
