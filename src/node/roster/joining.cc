@@ -381,6 +381,8 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
     unite(met, std::move(next));
   }
   answer(peer, theirs, met.relation);
+  const bool is_decided = met.relation == Relation::one || met.relation == Relation::separate;
+  if (is_decided && meeting_ && meeting_->request.peer == peer) meet_with(peer);
   return {};
 }
 
@@ -631,7 +633,12 @@ void Joining::on_time() {
     for (const auto peer : links_.up()) introduce_to(peer, true);
   }
   if (meeting_ && now >= meeting_->until) {
-    give_up_meeting("no node answers at " + meeting_->request.address);
+    const auto& request = meeting_->request;
+    give_up_meeting(
+        request.peer
+            ? "the node at " + request.address +
+                  " has not told its members yet: type this again, or see starling doctor there"
+            : "no node answers at " + request.address);
   }
   if (const auto next = discovery_.next_deadline(); next && now >= *next) {
     discovery_.on_time(misses_member(), now);

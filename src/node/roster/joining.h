@@ -209,7 +209,7 @@ class Joining {
     LocalMeet request;
     core::Instant until;
   };
-  std::optional<Meeting> meeting_;  // Waits for a link to its address.
+  std::optional<Meeting> meeting_;  // Waits for a link to its address, then for an introduction.
 };
 
 }

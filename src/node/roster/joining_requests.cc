@@ -328,13 +328,13 @@ void Joining::on_meet(const LocalMeet& request) {
   if (storage_.is_renewing() || meeting_) {
     return reply(request.reply_to, false, "this node is joining already");
   }
-  if (peer == links_.up().end()) {
+  const auto wait = [&] {
     meeting_ = Meeting{request, clock_.instant() + meeting_timeout};
     links_.look_at(request.address);
-    return;
-  }
+  };
+  if (peer == links_.up().end()) return wait();
   const auto whom = core::to_text(*peer) + " at " + request.address;
-  if (rosters_.committed().contains(*peer) && !apart_.contains(*peer) &&
+  if (rosters_.newest().contains(*peer) && !apart_.contains(*peer) &&
       !clock_.are_stamps_far_ahead()) {
     return reply(request.reply_to, true,
                  "this node has a link to " + whom + ", which is a member with it");
@@ -343,6 +343,13 @@ void Joining::on_meet(const LocalMeet& request) {
   if (!has_past() && !clock_.are_stamps_far_ahead() && clock_.lead_ms() == 0) {
     introduce_to(*peer, true);
     return reply(request.reply_to, true, "asked " + whom + " to take this node in");
+  }
+  // The peer may be joining this roster. Only its introduction tells whether this node must give
+  // that up.
+  if (has_past() && !apart_.contains(*peer) && !clock_.are_stamps_far_ahead()) {
+    wait();
+    meeting_->request.peer = *peer;
+    return introduce_to(*peer, true);
   }
   reply(request.reply_to, true, "this node restarts under a new id and joins through " + whom);
   renew("an operator told it to join " + whom, {request.address}, true);
