@@ -16,6 +16,30 @@ constexpr std::size_t applied_deletes_max = 64 * 1024;  // 5 MiB.
 
 core::Range range_of_key(const core::Bytes& key) { return {key, key + '\0'}; }
 
+types::Share share_of_record(const core::ElementKey& key, const core::Record& record) {
+  return *types::Share::decode(types::split_value(key, record.value).payload);
+}
+
+// The increments that the rescued share has replaced, and that the cluster still counts. Often they
+// are all that is left of a delete.
+std::optional<history::Take> unheard_take(replica::Transaction& transaction,
+                                          const ports::Kept& listed) {
+  if (!core::is_share(listed.key)) return std::nullopt;
+  const auto key = core::split_element(listed.key);
+  const auto& stamp = listed.record.head.stamp;
+  const auto* const present = transaction.hold(listed.key, ports::Want::values);
+  if (present == nullptr || present->presence != ports::Presence::found ||
+      present->record.head.stamp != stamp || !types::is_well_formed(key, listed.record))
+    return std::nullopt;
+  const auto rescued = share_of_record(key, listed.record);
+  const auto known = share_of_record(key, present->record);
+  const auto up_to = rescued.taken_at < known.added_at
+                         ? types::Share::Earlier{rescued.taken, rescued.taken_at}
+                         : types::Share::Earlier{known.sum, known.added_at};
+  if (up_to.added_at <= known.taken_at) return std::nullopt;
+  return history::Take{listed.key, stamp, up_to};
+}
+
 }
 
 void Rescue::on_local(LocalRescue call) {
@@ -139,9 +163,17 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
   if (core::is_share(listed.key) && act != LocalRescue::Act::discard)
     entry.share = uncounted_part_of(listed);
   entry.outcome = act == LocalRescue::Act::discard ? RescueOutcome::discarded : judge(entry);
+  const auto take = entry.share ? unheard_take(transaction, listed) : std::nullopt;
+  if (take) entry.outcome = RescueOutcome::waits;  // It leaves later increments alone.
+  const bool is_only_take = take && entry.share->head.expiry_ms == types::Share::taken_expiry_ms;
+  if (is_only_take) {
+    entry.share.reset();
+    entry.rescued = core::RecordHead{.stamp = listed.record.head.made(), .tombstone = true};
+  }
   if (act == LocalRescue::Act::apply && entry.outcome == RescueOutcome::waits) {
     if (corrupt) storage_.note_corrupt(listed.key, *corrupt);
-    entry.outcome = write(listed);
+    if (take) transaction.collection(core::key_for_users(listed.key)).restore_take(*take);
+    entry.outcome = is_only_take ? RescueOutcome::written : write(listed);
   }
   const bool is_complete = transaction.finish();
   if (is_complete && entry.outcome == RescueOutcome::written) {
@@ -166,10 +198,7 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
   const auto key = core::split_element(listed.key);
   auto record = listed.record;
   if (!types::is_well_formed(key, record)) return record;
-  const auto share_in = [&](const core::Record& one) {
-    return *types::Share::decode(types::split_value(key, one.value).payload);
-  };
-  auto share = share_in(record);
+  auto share = share_of_record(key, record);
   if (replica_.writer.former_deliveries().has_witness(
           {share.heard.added_at, record.head.stamp.origin},
           storage_.stability.membership_history())) {
@@ -178,7 +207,7 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
   const auto* const present = replica_.transaction.hold(listed.key, ports::Want::values);
   if (present != nullptr && present->presence == ports::Presence::found &&
       present->record.head.stamp == record.head.stamp) {
-    const auto known = share_in(present->record);
+    const auto known = share_of_record(key, present->record);
     share.take_up_to(known.added_at < share.added_at
                          ? types::Share::Earlier{known.sum, known.added_at}
                          : types::Share::Earlier{share.sum, share.added_at});

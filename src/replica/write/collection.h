@@ -145,6 +145,8 @@ class Collection {
   std::uint64_t field_expiry_of(const core::ElementKey& share);
   // Writes the TTL record at `place`.
   void restore_ttl(core::BytesView place, std::uint64_t end_ms);
+  // Replaces increments, as a delete on another node has done.
+  void restore_take(const history::Take& taken);
   // Whether the TTL record at this place concerns an element or a gain.
   bool has_data_under(core::BytesView ttl_place);
 

@@ -66,6 +66,12 @@ void Collection::take(const history::Take& planned) {
               transaction_.stamp_above(head.made().hlc));
 }
 
+void Collection::restore_take(const history::Take& taken) {
+  const auto key = core::split_element(taken.key);
+  const auto element = key.kind == core::Kind::number ? core::BytesView{taken.key} : key.element;
+  change_element(element, no_generation, [&](const auto&) { take(taken); });
+}
+
 // A tombstone would also end the elements that have yet to be restored, and those of other hosts.
 void Collection::end_string() {
   std::vector<core::Bytes> shares;
@@ -88,8 +94,7 @@ void Collection::end_string() {
 void Collection::restore_string(const history::Restore& restore, std::uint64_t expiry_ms,
                                 const core::Stamp& seen) {
   if (restore.is_only_ttl) return amend(expiry_ms);
-  for (const auto& one : restore.takes)
-    change_element(one.key, no_generation, [&](const auto&) { take(one); });
+  for (const auto& one : restore.takes) restore_take(one);
   for (const auto& place : restore.ttl_records) {
     if (!has_ttl_since(place, seen))
       write_ttl(core::split_element(place).first_generation(), expiry_ms);
