@@ -383,12 +383,20 @@ void Sessions::give_up(reconcile::DropOrRescue leave) {
     bytes += part.back().key.size();
     keys.push_back(part.back().key);
   }
-  storage_.when_readable(std::move(keys), ports::Want::values, bytes,
-                         [this, part = std::move(part), leave = std::move(leave)]() mutable {
-                           for (const auto& [key, head] : part)
-                             replica_.writer.drop_or_rescue(key, head, leave.terms.horizon);
-                           give_up(std::move(leave));
-                         });
+  auto drop = [this, part = std::move(part), leave = std::move(leave)]() mutable {
+    for (const auto& [key, head] : part)
+      replica_.writer.drop_or_rescue(key, head, leave.terms.horizon);
+    give_up(std::move(leave));
+  };
+  auto read_ttls = [this, keys, bytes, drop = std::move(drop)]() mutable {
+    auto all = keys;
+    for (const auto& key : keys) {
+      if (auto place = replica_.writer.ttl_place_of(key)) all.push_back(*std::move(place));
+    }
+    if (all.size() == keys.size()) return drop();
+    storage_.when_readable(std::move(all), ports::Want::values, bytes, std::move(drop));
+  };
+  storage_.when_readable(std::move(keys), ports::Want::values, bytes, std::move(read_ttls));
 }
 
 void Sessions::perform(reconcile::Ended&& ended) { end_repair(ended); }

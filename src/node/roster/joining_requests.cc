@@ -346,7 +346,9 @@ void Joining::on_meet(const LocalMeet& request) {
   }
   // The peer may be joining this roster. Only its introduction tells whether this node must give
   // that up.
-  if (has_past() && !apart_.contains(*peer) && !clock_.are_stamps_far_ahead()) {
+  const bool is_ignored =
+      clock_.are_stamps_far_ahead() || (clock_.lead_ms() > 0 && roster().size() == 1);
+  if (has_past() && !apart_.contains(*peer) && !is_ignored) {
     wait();
     meeting_->request.peer = *peer;
     return introduce_to(*peer, true);

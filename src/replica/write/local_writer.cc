@@ -12,6 +12,7 @@
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "stability/rules.h"
+#include "types/element.h"
 
 namespace starling::replica {
 namespace {
@@ -78,6 +79,29 @@ std::uint64_t LocalWriter::series() {
   return storage_.options.series + (is_confirmed_ ? 0 : clock_.first_reading().value);
 }
 
+std::optional<core::Bytes> LocalWriter::ttl_place_of(const core::Bytes& key) const {
+  if (!core::is_element(key)) return std::nullopt;
+  const auto split = core::split_element(key);
+  const auto& stored = records_.pinned(key);
+  if (split.is_share || split.is_ttl || stored.presence != ports::Presence::found ||
+      stored.record.head.tombstone || stored.bytes_left_out > 0)
+    return std::nullopt;
+  return core::encode_key_ttl(split.base,
+                              types::split_value(split, stored.record.value).generation.id);
+}
+
+// The element may have expired for the members, although this node had extended its TTL in time.
+bool LocalWriter::has_unheard_extension(const core::Bytes& key) const {
+  const auto place = ttl_place_of(key);
+  if (!place) return false;
+  if (rescued_ttls_.contains(merkle::value_hash(*place))) return true;
+  if (!records_.is_pinned(*place)) return false;
+  const auto& ttl = records_.pinned(*place);
+  const auto& head = ttl.record.head;
+  return ttl.presence == ports::Presence::found && !head.is_expired(clock_.expiry_now().ms()) &&
+         !stability_.membership_history().covers(head.stamp.origin, head.stamp.hlc);
+}
+
 void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead& head,
                                  core::Hlc horizon) {
   const bool is_same = horizon == stability_.horizon() && !stability_.is_current();
@@ -104,8 +128,9 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
                                !core::is_ttl_record(key) &&
                                !covers({head.stamp.hlc, head.amended.origin}) &&
                                (!covers(head.amended) || head.amended.hlc > fence);
-  const auto fate =
-      stability::fate_of(fence, head.stamp.hlc, is_covered && !is_unheard && !has_unheard_ttl);
+  const auto fate = stability::fate_of(
+      fence, head.stamp.hlc,
+      is_covered && !is_unheard && !has_unheard_ttl && !has_unheard_extension(key));
   if (fate == stability::Fate::stays) return;
   auto record = stored.record;
   if (!records_.remove(key, head)) return;
@@ -131,6 +156,9 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
                       bytes});
     return;
   }
+  if (core::is_ttl_record(key) && !head.is_expired(clock_.expiry_now().ms()) &&
+      rescued_ttls_.size() < limits::rescued_ttls_max)
+    rescued_ttls_.insert(merkle::value_hash(key));
   ++storage_.counters.rescued;
   records_.rescue(key, std::move(record));
 }

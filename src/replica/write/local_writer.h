@@ -9,6 +9,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -45,8 +46,11 @@ class LocalWriter {
   std::uint64_t series();
   // This node is behind, and no current member holds this record. Removes the record from the
   // store, or moves it to the rescue list. Does nothing if the record has changed or `horizon` is
-  // no longer in force. Requires that the key is pinned.
+  // no longer in force. Requires that the key is pinned, and so is its ttl_place_of().
   void drop_or_rescue(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
+  // The key of the TTL record that would end the element under this pinned key; none for other
+  // records.
+  std::optional<core::Bytes> ttl_place_of(const core::Bytes& key) const;
   FormerCluster& former_cluster() { return former_cluster_; }
 
   // ---- what this node has seen ------------------------------------------------------------------
@@ -93,6 +97,7 @@ class LocalWriter {
   bool has_written(const core::Stamp& stamp) const;
 
  private:
+  bool has_unheard_extension(const core::Bytes& key) const;
   // `beside`: further writes that the record replaces.
   core::Context context_of(const RecordTable::Pin& pin, std::span<const core::Record* const> seen,
                            const core::Context& beside);
@@ -117,6 +122,7 @@ class LocalWriter {
 
   std::vector<const core::Record*> seen_;  // A buffer of store_own(), kept to save allocations.
   FormerCluster former_cluster_;
+  std::set<std::uint64_t> rescued_ttls_;  // Hashes of their keys. Their elements may leave later.
   HeardWrites heard_;
   core::Instant save_heard_at_{};
   std::map<core::Bytes, core::Context> lost_contexts_;  // See keep_context().

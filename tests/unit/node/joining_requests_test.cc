@@ -566,8 +566,14 @@ TEST_CASE("a node with a past that is told to join another node restarts under a
   host.start();
   host.deliver(LocalMeet{host.make_reply_to(77), "host-8:1", {}});
   CHECK(std::ranges::contains(host.dialled, "host-8:1"));
-  SUBCASE("the named node answers") {
-    host.deliver(LinkUp{{8}, "host-8:1", "n8"});
+  SUBCASE("but not if the named node is joining it") {
+    hear(host, introduction(8, {{}, {entry(8)}}, {}));
+    CHECK(std::get<AdminResult>(*host.reply_to(77)).is_done);
+    CHECK(host.starts_anew.empty());
+    CHECK(host.node.status(host.now).roster_members == 3);
+  }
+  SUBCASE("the named node has a separate roster") {
+    hear(host, introduction(8, {{8}, {entry(8), entry(9)}}, moved));
     CHECK(std::get<AdminResult>(*host.reply_to(77)).is_done);
     CHECK(host.starts_anew.size() == 1);
     CHECK(host.store.meta.at(ports::Meta::rejoin_addresses) == "host-8:1\n");

@@ -91,7 +91,8 @@ Outcome<CheckRound> round_from(const Json& status) {
 }
 
 bool seeks_cluster(const Json& status) {
-  return status.contains("restored") || !part(status, "rejoin_addresses").empty();
+  return status.contains("restored") || !part(status, "rejoin_addresses").empty() ||
+         part(status, "refused_peers").dump().contains("this node was forgotten");
 }
 
 // Members are compared one by one. This node may have been equal to one of them, and then have got

@@ -1,0 +1,62 @@
+"""A host works on while it is cut off, is forgotten, and joins again. After `rescue apply` the cluster holds what it held."""
+import pathlib
+import sys
+import tempfile
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from contents import contents  # noqa: E402
+
+# For each key, the commands that all members know, and those of the host that is cut off.
+STORIES = {
+    "counter": ("INCRBY {} 7", "DEL {}"),
+    "reset": ("INCRBY {} 100", "DEL {}; INCR {}"),
+    "cart": ("HINCRBY {} apples 2; HSET {} name Ada", "HDEL {} apples"),
+    "board": ("ZINCRBY {} 5 cheat", "ZREM {} cheat"),
+    "session": ("HSET {} user 1; EXPIRE {} 30", "HSET {} page 2; EXPIRE {} 9000"),
+    "queue": ("RPUSH {} 1; EXPIRE {} 30", "RPUSH {} 2; PERSIST {}"),
+    "retyped": ("SET {} text", "SET {} brief PX 50"),
+    "busy": ("INCRBY {} 7", "DEL {}"),
+}
+checks = Checks()
+
+
+def play(node, part):
+    with node.connect(60) as client:
+        for key, story in STORIES.items():
+            for command in story[part].split(";"):
+                client.command(*command.replace("{}", key).split())
+
+
+with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "cluster"), 3) as cluster:
+    a, b, away = checks.nodes = cluster.nodes
+    play(a, 0)
+    cluster.wait_equal()
+    cluster.partition([away.name], [a.name, b.name])
+    play(away, 1)
+    wait_until(lambda: not away.redis("EXISTS", "retyped"), 10, "the string expires")
+    away.redis("XADD", "retyped", "*", "f", "v")
+    a.redis("INCR", "busy")
+    wanted = contents(away.redis_port) | {b"busy": (b"1", -1)}
+
+    wait_until(lambda: a.cli("forget", away.name, "--yes").returncode == 0, 120, "the host is forgotten", 1)
+    wait_until(lambda: not a.redis("EXISTS", "session", "queue"), 60, "the TTLs end for the members", 0.5)
+    a.redis("SET", "moves the horizon", 1, "PX", 1)
+    expired = a.status()["hlc"]
+    wait_until(lambda: all(node.status()["horizon"] > expired for node in (a, b)), 180, "the purge", 1)
+    cluster.heal()
+    with checks.case("check fails on a host that has heard that it is forgotten"):
+        wait_until(lambda: away.status()["refused_peers"], 120, "a refusal", 0.5)
+        equal(away.cli("check", "--within", "3s").returncode, 1)
+    away.cli("join", "--keep-data", a.invitation(), check=True)
+    cluster.wait_equal()
+    with checks.case("the delete of a counter is listed as a delete"):
+        contains(next(line for line in away.cli("rescue", "list").stdout.splitlines() if line.startswith("counter")), "deleted")
+    with checks.case("the whole list can be applied"):
+        away.cli("rescue", "apply", "--all", "--yes", check=True)
+    cluster.wait_equal()
+    for name, (_, commands) in STORIES.items():
+        with checks.case(commands.replace("{}", name)):
+            equal(contents(a.redis_port).get(name.encode()), wanted.get(name.encode()))
+checks.end()
