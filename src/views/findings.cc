@@ -325,12 +325,13 @@ HealthFinding disk(const Facts& facts) {
   if (judged.result == policy::Result::unknown)
     return {"disk", Level::ok, "the disk is not measured yet"};
   const auto text = std::to_string(judged.value) + " % of the disk is free";
-  const std::string fix = status.tombstones > status.live_records
-                              ? "most records are tombstones: see \"The disk is full\" in the "
-                                "manual, and starling status for what their purge awaits"
-                              : "delete other files on the disk of data_dir, or keys (starling del "
-                                "KEY), but no queue or "
-                                "stream: consume those";
+  const std::string fix =
+      status.tombstones > std::ranges::fold_left(status.live_records, std::uint64_t{0}, std::plus{})
+          ? "most records are tombstones: see \"The disk is full\" in the "
+            "manual, and starling status for what their purge awaits"
+          : "delete other files on the disk of data_dir, or keys (starling del "
+            "KEY), but no queue or "
+            "stream: consume those";
   if (status.is_disk_full) return {"disk", Level::failure, text + ": writes are refused", fix};
   if (status.is_disk_tight)
     return {"disk", Level::warning, text + ": repair brings only deletes", fix};

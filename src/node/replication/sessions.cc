@@ -23,7 +23,11 @@ constexpr std::uint64_t many_tombstones = 512;
 
 std::uint64_t tombstones_on_full_disk(const replica::Storage& storage) {
   const std::uint64_t count = storage.records.tombstones();
-  return storage.disk.is_full() && count >= many_tombstones ? std::bit_floor(count) : 0;
+  // A backlog can stop the writes of a node that is merely tight. That is worth it if its purge
+  // frees most records.
+  const bool is_full =
+      storage.disk.is_full() || (storage.disk.is_tight() && 2 * count > storage.records.size());
+  return is_full && count >= many_tombstones ? std::bit_floor(count) : 0;
 }
 
 constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
