@@ -131,8 +131,13 @@ class KeyPlanner {
     std::ranges::stable_partition(plan_.restores, [](const Restore& one) { return !one.payload; });
 
     const auto string = std::to_underlying(types::Type::string);
-    plan_.ends_string = part_.is_first && survey_.now.newest[string] != core::Stamp{} &&
-                        survey_.wanted.newest[string] == core::Stamp{};
+    const auto& present = survey_.now.newest[string];
+    // A selected increment that was hidden by later elements would decide the type once these are
+    // gone.
+    const bool would_win =
+        terms_.selection.has(present) && present > std::ranges::max(survey_.wanted.newest);
+    plan_.ends_string = part_.is_first && present != core::Stamp{} &&
+                        (survey_.wanted.newest[string] == core::Stamp{} || would_win);
     if (plan_.ends_string) note(Outcome::overwritten);
     if (!lifetime || part_.string.is_damaged) return;
     const auto& now = survey_.now;
