@@ -19,6 +19,7 @@ struct Version : core::Record {
   };
 
   Source source = Source::row;
+  core::Stamp replaced_by{};  // The write that its row names as the successor.
 
   bool has_value() const { return source >= Source::row && !head.tombstone && !is_bare; }
   bool has_lost_value() const { return source >= Source::row && !head.tombstone && is_bare; }

@@ -194,7 +194,8 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
         item.first_selected = change.hlc;
     }
     if (head.stamp.hlc <= core::end_of(last_cut))
-      place.versions.push_back({std::move(record), source});
+      place.versions.push_back(
+          {std::move(record), source, source == From::row ? row.successor.stamp : core::Stamp{}});
   };
   const bool is_present = row.end == core::Hlc{};
   const bool is_whole = !is_present && row.ending < trace && !row.record.is_bare;

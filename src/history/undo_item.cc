@@ -480,9 +480,14 @@ class ItemPlanner {
         return true;
     }
     if (write_ != nullptr) {
-      if (write_->has_value() || write_->head.tombstone)
-        return may_skip_versions(*write_, *next, selection_.since, node_.ledger);
-      return was_thinned(write_->head.made().hlc);
+      if (!write_->has_value() && !write_->head.tombstone)
+        return was_thinned(write_->head.made().hlc);
+      // If both have arrived late, `next` has not replaced the write here, and proves nothing.
+      const auto* const met = item_.value.last([&](const Version& one) {
+        return one.head.stamp > next->head.stamp && one.head.stamp == write_->replaced_by;
+      });
+      return may_skip_versions(*write_, *next, selection_.since, node_.ledger) ||
+             (met != nullptr && may_skip_versions(*write_, *met, selection_.since, node_.ledger));
     }
     // A host has brought this write along when it joined, without the earlier values.
     if (!node_.members.empty() &&
