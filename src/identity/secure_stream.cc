@@ -71,6 +71,7 @@ void SecureStream::resume_reading() {
 void SecureStream::on_received(core::BytesView bytes) {
   traffic_.bytes_in += bytes.size();
   if (!tls_) return handlers_.on_bytes(bytes);
+  if (has_ended_) return;  // TLS would keep these bytes, and never read them.
   if (is_ready_) {
     tls_->receive(bytes);
     return decrypt();

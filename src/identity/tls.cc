@@ -1,5 +1,6 @@
 #include "identity/tls.h"
 
+#include <openssl/buffer.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
@@ -171,6 +172,19 @@ struct TlsSession::Inside {
     SSL_set_app_data(ssl.get(), this);
   }
 
+  // A buffer of OpenSSL never shrinks, so each idle connection would keep the memory of its largest
+  // message.
+  void renew_if_large(BIO*& buffer, void (*install)(SSL*, BIO*)) {
+    constexpr std::size_t kept_bytes_max = 8 * 1024;
+    if (!is_established || BIO_ctrl_pending(buffer) > 0) return;
+    BUF_MEM* memory = nullptr;
+    BIO_get_mem_ptr(buffer, &memory);
+    if (memory->max <= kept_bytes_max) return;
+    buffer = BIO_new(BIO_s_mem());
+    STARLING_ASSERT(buffer != nullptr);
+    install(ssl.get(), buffer);  // Frees the old one.
+  }
+
   std::unique_ptr<SSL, decltype(&SSL_free)> ssl;
   std::string address;  // Of the peer, if this side connected.
   BIO* received = nullptr;
@@ -217,6 +231,7 @@ core::Bytes TlsSession::take_output() {
   if (bytes.empty()) return bytes;
   const auto taken = BIO_read(inside_->sent, bytes.data(), static_cast<int>(bytes.size()));
   STARLING_ASSERT(taken == static_cast<int>(bytes.size()));
+  inside_->renew_if_large(inside_->sent, SSL_set0_wbio);
   return bytes;
 }
 
@@ -251,6 +266,7 @@ core::Result<void> TlsSession::read(const std::function<bool(core::BytesView)>& 
     }
     switch (SSL_get_error(inside_->ssl.get(), done)) {
       case SSL_ERROR_WANT_READ:
+        inside_->renew_if_large(inside_->received, SSL_set0_rbio);
         return {};
       case SSL_ERROR_ZERO_RETURN:
         return core::fail(core::Errc::unavailable, "closed by the peer");

@@ -13,7 +13,7 @@ import redis
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
-from checks import Checks, contains, equal  # noqa: E402
+from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
 HOST, PORT = "10.77.0.1", 7400  # An address that is not loopback, in the network of this test alone.
@@ -100,6 +100,25 @@ def main(folder):
             for one in idle:
                 one.settimeout(20)
                 equal(one.recv(1), b"", "the end of a connection without a password")
+
+        with checks.case("bytes that follow the end of TLS take no memory"), socket.create_connection((HOST, PORT), timeout=10) as plain:
+            node.peak_bytes(reset=True)
+            before, secure = node.resident_bytes(), context.wrap_socket(plain.dup(), server_hostname=HOST)
+            secure.setblocking(False)
+            with contextlib.suppress(ssl.SSLError):
+                secure.unwrap()
+            with contextlib.suppress(OSError):
+                plain.sendall(bytes(100 << 20))
+            secure.close()
+            assert IS_SANITIZED or node.peak_bytes() - before < 30 << 20, node.peak_bytes() - before
+
+        with checks.case("idle connections do not keep the memory of their largest replies"), contextlib.ExitStack() as pool:
+            client.set("large", bytes(1_000_000))
+            before = node.resident_bytes()
+            for _ in range(20):
+                pool.enter_context(client.client()).mget(["large"] * 6)
+            wait_until(lambda: IS_SANITIZED or node.resident_bytes() - before < 60 << 20, 15, "the memory is given back")
+        client.connection_pool.disconnect()
 
         with checks.case("handshakes that are never finished end after 5 s, and hold up nobody"):
             silent = [socket.create_connection((HOST, PORT), timeout=10) for _ in range(20)]
