@@ -67,6 +67,8 @@ inline constexpr std::size_t turn_cost_least = 64;
 // it did little the last time, or has waited for more than `turns_waited_max` turns.
 inline constexpr std::size_t turn_cost_late = 8;
 inline constexpr std::uint64_t turns_waited_max = 10;
+// About a second. Then no client runs any more, so that peers and the watchdog are served.
+inline constexpr std::size_t turn_cost_stalled = 300 * turn_cost_max;
 // Memory that the node needs for each key of a call besides the bytes of the request: a call that
 // reads holds the records, one that writes also the changes of store and tree. Measured.
 inline constexpr std::size_t written_key_bytes = 1'000;

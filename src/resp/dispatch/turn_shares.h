@@ -33,6 +33,7 @@ class TurnShares {
   // used up the turn. After that, a client may run one or two commands only if it did little the
   // last time, or has waited for many turns.
   bool may_run(const Used& used) const {
+    if (cost_ >= limits::turn_cost_stalled) return false;
     const bool has_room = cost_ < limits::turn_cost_max;
     if (used.turn == turn_) return used.cost < used.granted || (has_room && used.cost < share_);
     return has_room || used.cost < limits::turn_cost_least ||
