@@ -71,7 +71,8 @@ void SecureStream::resume_reading() {
 void SecureStream::on_received(core::BytesView bytes) {
   traffic_.bytes_in += bytes.size();
   if (!tls_) return handlers_.on_bytes(bytes);
-  if (has_ended_) return;  // TLS would keep these bytes, and never read them.
+  // After its end TLS would keep these bytes for good. During a step they come only after finish().
+  if (has_ended_ || is_stepping_) return;
   if (is_ready_) {
     tls_->receive(bytes);
     return decrypt();
