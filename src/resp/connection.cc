@@ -346,6 +346,9 @@ void Connection::execute(Arguments arguments) {
   dispatch(request);
   // The memory of a queued command is counted by the sizes of its arguments.
   if (!session_.transaction) parser_.reuse(std::move(request.arguments));
+  // Replies leave, and clients that hold too much are closed, only at the end of the turn.
+  if (service_.buffered_bytes > service_.settings.buffer_bytes_max / 4 * 5)
+    service_.turn_shares.charge(used_, limits::turn_cost_stalled);
   auto& statistics = service_.statistics_of(*command);
   ++statistics.calls;
   const auto microseconds = microseconds_since(command_began_);

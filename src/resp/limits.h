@@ -162,9 +162,9 @@ inline constexpr std::size_t scripts_bytes_max = 4 * 1024 * 1024;
 // A script counts as longer if compiling it takes more memory than this.
 inline constexpr std::size_t compiled_bytes_per_text_byte = 4;
 // The processor time of a transaction follows the setting script_steps: 2.5 s by default. The
-// scripts of a transaction that runs in parts get this many times as much.
+// scripts and reads of a transaction that runs in parts get this many times as much.
 inline constexpr std::uint64_t transaction_steps_per_microsecond = 2;
-inline constexpr int split_scripts_time_factor = 4;
+inline constexpr int split_time_factor = 4;
 
 // Users, and their file. Each key of a command is compared with each pattern of its user.
 inline constexpr std::size_t users_max = 256;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -26,7 +27,7 @@ using node::encode_meta_list;
 constexpr std::uint64_t part_failures_max = 3;
 // Each command needs a reply, also after the others have used up the room. Errors fit into this.
 constexpr std::size_t part_reply_bytes_min = 512;
-constexpr std::chrono::milliseconds part_scripts_time_max{50};
+constexpr std::chrono::milliseconds part_time_max{50};
 
 struct PartsProgress {
   std::uint64_t command = 0;
@@ -50,8 +51,14 @@ struct PartsProgress {
 
 class CommandsInParts {
  public:
-  CommandsInParts(Service& service, std::vector<QueuedCommand> commands)
-      : service_{service}, commands_{std::move(commands)} {}
+  CommandsInParts(Service& service, std::vector<QueuedCommand> commands,
+                  std::vector<core::Bytes> scripts)
+      : service_{service}, commands_{std::move(commands)} {
+    for (auto& text : scripts) {
+      if (auto name = service.scripts().load(text); name && !text.empty())
+        scripts_.emplace(*std::move(name), std::move(text));
+    }
+  }
 
   node::CallPart operator()(node::RecordAccess& records, core::BytesView progress,
                             std::optional<node::Refused> refused) {
@@ -77,7 +84,7 @@ class CommandsInParts {
                   .is_alone = commands_.size() == 1,
                   .is_split = true};
     core::Bytes answer;
-    const auto scripts_time_max = scripts_time_ + part_scripts_time_max;
+    const auto time_max = time_taken_ + part_time_max;
     while (at.command < commands_.size()) {
       auto& [request, made] = commands_[at.command];
       const auto used = std::min<std::size_t>(at.reply_bytes, settings.reply_bytes_max());
@@ -103,26 +110,33 @@ class CommandsInParts {
       at.reply_bytes += reply.size() + made.size();
       at.go_to_next();
       const bool is_full = records.is_too_large() || service_.script_steps > script_steps_max ||
-                           scripts_time_ > scripts_time_max ||
+                           time_taken_ > time_max ||
                            records.bytes_to_write() > settings.call_bytes_max();
       if (at.failures > 0 || has_begun || is_full) break;
     }
     return result(std::move(answer), at);
   }
 
-  // Other clients wait for the keys, so the scripts of all parts share one limit.
+  // Other clients wait for the keys, so the scripts and reads of all parts share one limit.
   bool run_one(Request& request, node::RecordAccess& records, Reply& reply, PartRoom& room) {
-    if (!request.command->has(flag_script))
+    if (!request.command->has(flag_script) && !request.command->has(flag_readonly))
       return run(request, records, service_, reply, nullptr, &room);
-    if (scripts_time_ >
-        limits::split_scripts_time_factor * service_.settings.transaction_time_max()) {
-      reply.error(texts::earlier_scripts_too_long);
+    if (time_taken_ > limits::split_time_factor * service_.settings.transaction_time_max()) {
+      reply.error(texts::earlier_commands_too_long);
       return true;
     }
     const auto before = cpu_time();
+    if (request.command->name.starts_with("evalsha")) load_again(request.arguments[1]);
     const bool fits = run(request, records, service_, reply, nullptr, &room);
-    scripts_time_ += cpu_time() - before;
+    time_taken_ += cpu_time() - before;
     return fits;
+  }
+
+  // Other clients can empty the cache of scripts between two parts.
+  void load_again(core::Bytes name) {
+    if (service_.scripts().has(name)) return;
+    std::ranges::transform(name, name.begin(), core::to_lower);
+    if (scripts_.contains(name)) static_cast<void>(service_.scripts().load(scripts_.at(name)));
   }
 
   node::CallPart after_failure(PartsProgress at, core::Bytes error) const {
@@ -138,7 +152,8 @@ class CommandsInParts {
 
   Service& service_;
   std::vector<QueuedCommand> commands_;
-  std::chrono::microseconds scripts_time_{};
+  std::map<std::string, core::Bytes> scripts_;  // Texts by name.
+  std::chrono::microseconds time_taken_{};
 };
 
 // Also those that only the handler finds among the arguments.
@@ -198,7 +213,7 @@ node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
   make_unique(plan.isolated);
   plan.description = encode_meta_list(
       {encode_meta_list(described), encode_meta_list(scripts), user ? user->rights() : ""});
-  plan.body = CommandsInParts{service, std::move(commands)};
+  plan.body = CommandsInParts{service, std::move(commands), std::move(scripts)};
   return plan;
 }
 
@@ -266,10 +281,7 @@ node::PartBody body_of_parts(Service& service, core::BytesView description) {
     commands.push_back({described_request(one, service.settings.value_bytes_max)});
     commands.back().request.user = user;
   }
-  for (const auto& text : decode_meta_list(items[1])) {
-    static_cast<void>(service.scripts().load(text));
-  }
-  return CommandsInParts{service, std::move(commands)};
+  return CommandsInParts{service, std::move(commands), decode_meta_list(items[1])};
 }
 
 }

@@ -116,8 +116,9 @@ inline constexpr std::string_view exec_composes_too_much =
 inline constexpr std::string_view exec_takes_too_long =
     "EXECABORT Transaction discarded: it would hold up other clients for too long; send several "
     "transactions, or raise the setting script_steps";
-inline constexpr std::string_view earlier_scripts_too_long =
-    "ERR the script was not run, because earlier ones of its transaction have taken too long; send "
+inline constexpr std::string_view earlier_commands_too_long =
+    "ERR the command was not run, because earlier ones of its transaction have taken too long; "
+    "send "
     "several transactions, or raise the setting script_steps";
 inline std::string exec_writes_too_much(std::size_t bytes_max) {
   return "EXECABORT Transaction discarded: it would write more than " + std::to_string(bytes_max) +
