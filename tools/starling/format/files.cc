@@ -38,7 +38,9 @@ std::error_code copy_entries(const fs::path& from, const fs::path& to, const std
   if (!error) fs::permissions(to, fs::perms::owner_all, error);
   const auto copy = [&](const fs::path& entry) {
     const auto target = to / entry.filename();
-    if (fs::is_directory(entry, error)) {
+    if (fs::is_symlink(entry, error)) {  // Its owner may have no right to its target.
+      error = std::make_error_code(std::errc::too_many_symbolic_link_levels);
+    } else if (fs::is_directory(entry, error)) {
       error = copy_entries(entry, target, "");
     } else if (!error && fs::copy_file(entry, target, error)) {
       error = sync(target);
