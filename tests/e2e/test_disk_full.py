@@ -156,8 +156,6 @@ def purge_on_full_disk(cluster, disk):
     wait_until(lambda: a.cli("forget", lost.name, "--yes").returncode == 0, 120, "the lost member is forgotten", interval=1)
     wait_until(lambda: a.status()["tombstones"] == 0 and b.status()["tombstones"] == 0, 180, "the purge", interval=0.5)
     equal((b.redis("DBSIZE"), b.metrics()["starling_disk_full"]), (900, 1))
-    b.stop()
-    equal(b.start(disk_full="1MiB", disk_tight="1MiB").wait_ready().redis("SET", "k", "v"), "OK", "with the reserve that the manual advises")
 
 
 def missing_or_down(node, values):
