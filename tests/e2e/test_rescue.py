@@ -18,6 +18,9 @@ STORIES = {
     "queue": ("RPUSH {} 1; EXPIRE {} 30", "RPUSH {} 2; PERSIST {}"),
     "retyped": ("SET {} text", "SET {} brief PX 50"),
     "busy": ("INCRBY {} 7", "DEL {}"),
+    "level": ("INCRBY {} 7", "SET {} 10"),
+    "stock": ("HINCRBY {} apples 7", "HSET {} apples 10"),
+    "basket": ("HSET {} name Ada; HINCRBY {} pears 7", "DEL {}"),
 }
 checks = Checks()
 
@@ -34,11 +37,15 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     play(a, 0)
     cluster.wait_equal()
     cluster.partition([away.name], [a.name, b.name])
+    a.redis("HINCRBY", "basket", "apples", 1)
     play(away, 1)
     wait_until(lambda: not away.redis("EXISTS", "retyped"), 10, "the string expires")
     away.redis("XADD", "retyped", "*", "f", "v")
-    a.redis("INCR", "busy")
-    wanted = contents(away.redis_port) | {b"busy": (b"1", -1)}
+    for words in ("INCR", "busy"), ("INCR", "level"), ("HINCRBY", "stock", "apples", 1):
+        a.redis(*words)
+    # The increments that the host has not seen still count.
+    wanted = contents(away.redis_port) | {b"busy": (b"1", -1), b"level": (b"11", -1), b"stock": ({b"apples": (b"11", -1)}, -1),
+                                          b"basket": ({b"apples": (b"1", -1)}, -1)}
 
     wait_until(lambda: a.cli("forget", away.name, "--yes").returncode == 0, 120, "the host is forgotten", 1)
     wait_until(lambda: not a.redis("EXISTS", "session", "queue"), 60, "the TTLs end for the members", 0.5)

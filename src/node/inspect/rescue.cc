@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include "core/limits.h"
@@ -172,7 +173,10 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
   }
   if (act == LocalRescue::Act::apply && entry.outcome == RescueOutcome::waits) {
     if (corrupt) storage_.note_corrupt(listed.key, *corrupt);
-    if (take) transaction.collection(core::key_for_users(listed.key)).restore_take(*take);
+    auto& collection = transaction.collection(core::key_for_users(listed.key));
+    // The shares that this write had replaced have reached the members, or are on the list, too.
+    collection.keep_increments();
+    if (take) collection.restore_take(*take);
     entry.outcome = is_only_take ? RescueOutcome::written : write(listed);
   }
   const bool is_complete = transaction.finish();
@@ -240,7 +244,8 @@ RescueOutcome Rescue::judge(const RescueEntry& entry) {
     is_newer_here |=
         !follows_delete && collection.is_covered(core::split_element(entry.key), rescued);
   } else {
-    for (const auto& [count, newest] : collection.entry().types) {
+    // The increments of a counter stay beside the rescued value.
+    for (const auto& [count, newest] : collection.entry().types | std::views::drop(1)) {
       is_newer_here |= count > 0 && newest > rescued.stamp;
     }
   }

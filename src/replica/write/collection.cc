@@ -472,7 +472,8 @@ core::Hlc Collection::stamps_above() const {
 bool Collection::write_element(core::BytesView element, core::Record record, core::Hlc generation) {
   if (entry_.is_removing) journal_if_dead(element);
   return change_element(element, no_generation, [&](const Reading&) {
-    if (entry_.has_shares && entry_.has_element_shares) take_shares_of(element);
+    if (entry_.has_shares && entry_.has_element_shares && !keeps_increments_)
+      take_shares_of(element);
     entry_.has_elements |= !record.head.tombstone;
     transaction_.write(element, std::move(record), std::max(stamps_above(), generation));
   });
@@ -661,6 +662,7 @@ double Collection::add_to_score(core::BytesView name, double amount) {
 }
 
 void Collection::replace(core::Record base) {
+  if (keeps_increments_ && entry_.has_shares) return write_beside_increments(base);
   const bool needs_sweep = entry_.is_clearing() || has_many_shares();
   needs_sweep ? transaction_.answer_after_sweep(key_) : take_shares(range_of_shares());
   // A write of which this node may lack earlier ones does not count as seen.

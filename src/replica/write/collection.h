@@ -145,6 +145,8 @@ class Collection {
   std::uint64_t field_expiry_of(const core::ElementKey& share);
   // Writes the TTL record at `place`.
   void restore_ttl(core::BytesView place, std::uint64_t end_ms);
+  // Further writes and deletes of this transaction replace no increments.
+  void keep_increments() { keeps_increments_ = true; }
   // Replaces increments, as a delete on another node has done.
   void restore_take(const history::Take& taken);
   // Whether the TTL record at this place concerns an element or a gain.
@@ -296,6 +298,7 @@ class Collection {
   bool has_other_type_since(const history::KeyPlan& plan, const history::Selection& selection);
   bool has_ttl_since(core::BytesView place, const core::Stamp& seen);
   void take(const history::Take& planned);
+  void write_beside_increments(const core::Record& base);
   void end_string();
   void restore_string(const history::Restore& restore, std::uint64_t expiry_ms,
                       const core::Stamp& seen);
@@ -334,6 +337,7 @@ class Collection {
   std::uint64_t entries_dropped_ = 0;          // See Counters::stream_entries_dropped.
   std::optional<types::StreamId> id_to_give_;  // While Stream::add() runs.
   std::optional<core::Generation> resumed_;
+  bool keeps_increments_ = false;
   core::Bytes text_;  // The value that find() has computed.
 };
 

@@ -101,7 +101,10 @@ void Collection::restore_string(const history::Restore& restore, std::uint64_t e
   }
   auto base = restore.payload ? core::Record{{.expiry_ms = expiry_ms}, *restore.payload}
                               : core::Record{{.tombstone = true}};
-  if (!gain()) return replace(std::move(base));
+  gain() ? write_beside_increments(base) : replace(std::move(base));
+}
+
+void Collection::write_beside_increments(const core::Record& base) {
   is_changed_ = true;
   change_base(base, [&] { transaction_.write(key_, core::Record{base}, stamps_above()); });
 }
