@@ -19,6 +19,9 @@ using reconcile::Outcome;
 
 namespace {
 
+// Nodes that join together mostly become current within this time.
+constexpr std::chrono::seconds both_behind_timeout{60};
+constexpr std::chrono::seconds ask_if_current_interval{5};
 constexpr std::uint64_t many_tombstones = 512;
 
 std::uint64_t tombstones_on_full_disk(const replica::Storage& storage) {
@@ -38,7 +41,7 @@ constexpr core::Duration backoff_logged_from = std::chrono::seconds{10};
 
 Sessions::Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
                    const RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
-                   core::Prng prng)
+                   HorizonTracker& tracker, core::Prng prng)
     : shared_{shared},
       replica_{shared.replica},
       storage_{shared.replica.storage},
@@ -50,6 +53,7 @@ Sessions::Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbe
       rumours_{rumours},
       forwarding_{forwarding},
       proofs_{proofs},
+      tracker_{tracker},
       reconcile_{
           {options_.id, options_.repair_bytes_per_second,
            std::bind_front(&Neighbours::is_remote_spoke, &neighbours),
@@ -92,6 +96,10 @@ void Sessions::update_local_state(bool is_ready) {
       .tombstones_on_full_disk = tombstones_on_full_disk(storage_)};
   const auto& before = reconcile_.local_state();
   if (local_state == before) return;
+  if (local_state.is_current) {
+    ask_if_current_at_.reset();
+    asked_if_current_ = {};
+  }
   const bool has_other_terms =
       local_state.is_current != before.is_current || local_state.roster_hash != before.roster_hash;
   const bool takes_more = (local_state.has_room && !before.has_room) ||
@@ -172,6 +180,39 @@ void Sessions::note_obstacle(core::NodeId peer, Obstacle obstacle) {
                        clock_.instant());
 }
 
+// The peer may reach no other member. Then each of the two waits for the other one for good. Only a
+// repair tells whether a peer with an equal root is current.
+void Sessions::on_both_behind() {
+  const auto now = clock_.instant();
+  if (!ask_if_current_at_) ask_if_current_at_ = now + both_behind_timeout;
+  if (now < *ask_if_current_at_) return;
+  ask_if_current_at_ = now + ask_if_current_interval;
+  std::vector<core::NodeId> equal;
+  for (const auto peer : shared_.links.up()) {
+    const auto* const known = heartbeats_.peer(peer);
+    if (known != nullptr && known->equal_at) equal.push_back(peer);
+  }
+  if (equal.empty()) return;
+  const auto next = std::ranges::upper_bound(equal, asked_if_current_);
+  asked_if_current_ = next == equal.end() ? equal.front() : *next;
+  out_.after_written([this, peer = asked_if_current_] { repair_now(peer); });
+}
+
+// The repair has found this node equal to a current member, under the present roster and horizon.
+void Sessions::inherit_currency(const reconcile::Ended& ended) {
+  const auto& stability = storage_.stability;
+  if (!asked_if_current_ || storage_.is_renewing() || stability.is_current()) return;
+  const auto& terms = reconcile_.local_state();
+  const auto needed = stability.must_be_complete_to();
+  if (terms.roster_hash != stability.roster_hash() || terms.horizon != stability.horizon() ||
+      core::end_of(ended.stats.cut) < needed)
+    return;
+  tracker_.declare_complete(needed);
+  out_.notice(core::Severity::info, "session",
+              "this node equals the current member " + core::to_text(ended.peer) +
+                  ", and now gives all its records to peers that are behind");
+}
+
 // The session has ended while these records were on the link. Its terms no longer hold, so they
 // count as rumours, which may come at any time. A replacement needs the rest of its session.
 void Sessions::merge_late(reconcile::Message& message) {
@@ -212,6 +253,7 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
     refuse(from, *probe, may_meet(from) ? reconcile::Verdict::busy : reconcile::Verdict::foreign);
     return {};
   }
+  if (probe != nullptr && !probe->is_current && !storage_.stability.is_current()) on_both_behind();
   if (!reconcile_.has_session(from, session_of(message)) && may_meet(from)) {
     if (probe != nullptr && probe->is_current && obstacle_of(from) == Obstacle::both_behind)
       backoff_.reset(from);
@@ -415,7 +457,11 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
   const bool is_done = proofs_.on_ended(ended) || is_equal;
   if (is_equal) backoff_.reset(ended.peer);
-  if (ended.lacks_current_member) note_obstacle(ended.peer, Obstacle::both_behind);
+  if (is_equal && ended.is_peer_current) inherit_currency(ended);
+  if (ended.lacks_current_member) {
+    note_obstacle(ended.peer, Obstacle::both_behind);
+    on_both_behind();
+  }
   if (!is_done && ended.outcome == Outcome::incomplete &&
       obstacle_of(ended.peer) != Obstacle::refused &&
       obstacle_of(ended.peer) != Obstacle::refused_there) {

@@ -11,6 +11,7 @@
 #include "gossip/heartbeats.h"
 #include "node/api/event.h"
 #include "node/context/shared.h"
+#include "node/horizon/horizon_tracker.h"
 #include "node/limits.h"
 #include "node/replication/coverage_proofs.h"
 #include "node/replication/forwarding.h"
@@ -25,7 +26,7 @@ class Sessions {
  public:
   Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
            const RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
-           core::Prng prng);
+           HorizonTracker& tracker, core::Prng prng);
 
   // Ends all open repairs if the roster, the horizon or the state of this node has changed.
   // `is_ready`: its roots may be compared.
@@ -86,6 +87,8 @@ class Sessions {
   std::uint64_t changes() const { return storage_.records.tombstones() + shared_.rumours.end(); }
   void charge(core::NodeId peer, const reconcile::Message& message);
   void note_obstacle(core::NodeId peer, Obstacle obstacle);
+  void on_both_behind();
+  void inherit_currency(const reconcile::Ended& ended);
   void merge_late(reconcile::Message& message);
   void refuse(core::NodeId peer, const reconcile::Probe& probe, reconcile::Verdict verdict);
   template <typename... Result>
@@ -117,6 +120,9 @@ class Sessions {
   const RumourTraffic& rumours_;
   Forwarding& forwarding_;
   CoverageProofs& proofs_;
+  HorizonTracker& tracker_;
+  std::optional<core::Instant> ask_if_current_at_;
+  core::NodeId asked_if_current_;  // The last peer, so that all are asked in turn.
   reconcile::Reconcile reconcile_;
   reconcile::Proxies proxies_;
   RepairBackoff backoff_;

@@ -127,6 +127,7 @@ struct Ended {
   // (stability/coverage.h). The node may have refused some of it.
   bool has_moved_all = false;
   bool lacks_current_member = false;  // Records may not move, because both sides are behind.
+  bool is_peer_current = false;       // By its last answer.
 };
 
 }

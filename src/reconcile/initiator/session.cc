@@ -145,6 +145,7 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
   switch (reply.verdict) {
     case Verdict::equal: {
       on_answer(now);
+      terms_.is_peer_current = reply.is_current;
       const auto outcome = was_equal() ? Outcome::equal : Outcome::repaired;
       end(outcome, {}, SendAbort::no, now, effects);
       return {};
@@ -359,8 +360,8 @@ void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, co
                           .session = options_.id,
                           .has_moved_all = is_complete(outcome),
                           .lacks_current_member = kept_back_ > 0 && method_ != Method::none &&
-                                                  !terms_.are_we_current &&
-                                                  !terms_.is_peer_current});
+                                                  !terms_.are_we_current && !terms_.is_peer_current,
+                          .is_peer_current = terms_.is_peer_current});
 }
 
 // Cells prove nothing: they miss some differences, and a search may miss a key.
