@@ -584,6 +584,13 @@ void Cluster::apply(Action action) {
         on_heartbeat(hosts_[b], *heartbeat);
       }
       break;
+    case Kind::inherit:
+      for (std::uint8_t one = 0; one < hosts_.size(); ++one) {
+        for (std::uint8_t other = 0; other < hosts_.size(); ++other) {
+          if (!must_wait({Kind::repair, one, other})) inherit_currency(hosts_[one], hosts_[other]);
+        }
+      }
+      break;
     case Kind::meet:
       meet(hosts_[a], hosts_[b]);
       break;

@@ -153,13 +153,14 @@ struct Action {
     find_copy,  // Another member notices that host a and a copy of it run.
     let_in,     // Host a, which is alone, lets host b in, which starts now and may not reach it.
     split,      // The hosts of the mask a lose all others. In the end they join host 0.
+    inherit,    // Each host that is behind, and equals a current member, becomes current.
   };
   Kind kind;
   std::uint8_t a = 0;
   std::uint8_t b = 0;
 };
 
-inline constexpr std::size_t action_kinds = 38;
+inline constexpr std::size_t action_kinds = 39;
 
 struct Copy {  // A backup.
   bool exists = false;
@@ -260,6 +261,7 @@ class Cluster {
   void purge(Host& host);
   void move_horizon(Host& host);
   std::optional<Message> heartbeat_of(const Host& host, bool is_full) const;
+  void inherit_currency(Host& host, const Host& member);
   void on_heartbeat(Host& host, const Message& heartbeat);
   Message standing_of(const Host& host) const;
   void on_standing(Host& host, const Message& theirs);

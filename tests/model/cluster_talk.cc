@@ -104,6 +104,20 @@ bool Cluster::may_meet_in_session(const Host& a, const Host& b) const {
          (are_members || !holds(Guard::session_members));
 }
 
+void Cluster::inherit_currency(Host& host, const Host& member) {
+  if (host.stability.is_current() || !member.stability.is_current() ||
+      !may_meet_in_session(host, member))
+    return;
+  const int cut = std::min(applied_cut(host), applied_cut(member));
+  const auto needed = host.stability.must_be_complete_to();
+  if (cut < std::max(host.first_cut, member.first_cut) || core::end_of(cut_of(cut)) < needed)
+    return;
+  // A node stores its completeness after its records.
+  if (host.held != host.durable || root(host, host.held, cut) != root(member, member.held, cut))
+    return;
+  host.stability.declare_complete(needed);
+}
+
 core::Hlc Cluster::fence_of(const Host& host, core::Hlc since, int version) const {
   const auto [hlc, origin] = head_of(version).stamp;
   const bool is_covered = host.membership_history().covers(origin, hlc);

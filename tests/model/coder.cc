@@ -232,7 +232,7 @@ constexpr const char* names[] = {"write",     "erase",         "expire",        
                                  "restore",   "wipe",          "tick_all",        "talk",
                                  "repair",    "write_ahead",   "set_right",       "ahead_together",
                                  "listen",    "clone",         "come_back",       "find_copy",
-                                 "let_in",    "split"};
+                                 "let_in",    "split",         "inherit"};
 
 }
 

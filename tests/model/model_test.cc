@@ -82,6 +82,7 @@ TEST_CASE("no long history breaks a promise") {
   for (auto play : plays) {
     play.bounds.is_coarse = true;
     for (const auto seed : seeds_of_walks(walks_default)) {
+      play.bounds.inherits = seed % 3 == 0;
       const auto outcome = walk(play.bounds, seed, steps);
       if (outcome.broken.empty()) continue;
       INFO(play.name, ", seed ", seed);

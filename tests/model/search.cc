@@ -218,7 +218,7 @@ Outcome walk(const Bounds& bounds, std::uint64_t seed, int steps) {
   auto cluster = begin(bounds);
   // Each walk prefers other actions; otherwise all walks would be alike.
   std::array<std::uint64_t, action_kinds> weights{};
-  // A play can only begin with `let_in` and `split`, the last kinds (Bounds::before).
+  // A play can only begin with `let_in` and `split` (Bounds::before).
   for (auto& weight : std::span{weights}.first(static_cast<std::size_t>(Action::Kind::let_in))) {
     weight = random.chance(1, 4) ? 0 : 1 + random.below(8);
   }
@@ -238,6 +238,8 @@ Outcome walk(const Bounds& bounds, std::uint64_t seed, int steps) {
       outcome.way.push_back(action);
       break;
     }
+    if (bounds.inherits && random.chance(1, 2))
+      step(cluster, outcome.way.emplace_back(Action::Kind::inherit), bounds.is_durable);
     ++outcome.steps;
     outcome.broken = look(cluster, i + 1 == steps);
     if (!outcome.broken.empty()) return outcome;

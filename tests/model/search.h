@@ -34,6 +34,7 @@ struct Bounds {
   bool is_coarse = false;        // Hosts may talk and repair in one step.
   bool is_durable = false;       // Everything is synced at once.
   std::vector<Action> before{};  // Actions at the beginning of each history.
+  bool inherits = false;         // A walk tries Action::Kind::inherit after every other step.
 };
 
 std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds);
