@@ -29,6 +29,15 @@ bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
   return !disk.is_tight() || waiting * bytes <= disk.free_bytes() / share;
 }
 
+// A full disk takes deletes, because they make room. Those of keys that it lacks only use up the
+// room that their purge needs.
+bool is_burden(const Storage& storage, core::BytesView key, const ports::ReadResult& stored) {
+  constexpr std::uint64_t tombstones_min = 512;
+  return !storage.disk.has_room_for_peers() && stored.presence == ports::Presence::absent &&
+         storage.records.tombstones() >= tombstones_min &&
+         !storage.records.metadata_filter().may_have(key);
+}
+
 // The record amends the very version that is stored here.
 bool amends(const core::RecordHead& head, const ports::ReadResult& stored) {
   const auto& held = stored.record.head;
@@ -397,7 +406,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
   const auto copies_of_loser = std::size_t{journals_loser} + std::size_t{keeps_loser};
   const auto bytes =
       (wins ? bytes_to_store(record, stored) : 0) + copies_of_loser * loser.value.size();
-  if (!storage_.has_room_for(record.head, bytes)) {
+  if (!storage_.has_room_for(record.head, bytes) || is_burden(storage_, key, stored)) {
     ++work.merged.refused;  // Repair brings it when there is space again.
     return false;
   }
