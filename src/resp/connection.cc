@@ -84,6 +84,23 @@ std::size_t memory_to_run(const Command& command, std::size_t arguments, std::si
              (command.has(flag_write) ? limits::written_key_bytes : core::limits::read_key_bytes);
 }
 
+// What a queued command needs beyond that if its transaction runs in parts, which copies its keys.
+std::size_t memory_to_lock(const Request& request) {
+  constexpr std::size_t short_key_bytes = 256;
+  constexpr std::size_t copies = 10;
+  auto bytes = declared_keys(request).size() * core::limits::read_key_bytes;
+  const auto add = [&](core::BytesView key) {
+    if (key.size() <= short_key_bytes) return;
+    const auto zeros =
+        static_cast<std::size_t>(std::ranges::count(key, '\0'));  // They are escaped.
+    bytes += copies * (key.size() + zeros - short_key_bytes);
+  };
+  std::ranges::for_each(declared_keys(request), add);
+  for_each_key(*request.command, request.arguments,
+               [&](std::size_t index) { add(request.arguments[index]); });
+  return bytes;
+}
+
 core::Bytes encoded_error(core::BytesView text) {
   Reply reply{Protocol::resp2};
   reply.error(text);
@@ -325,7 +342,7 @@ void Connection::execute(Arguments arguments) {
   if (is_queued || has_many_keys) {
     bytes = memory_to_run(*command, bytes, is_sliced ? core::limits::slice_keys : keys);
   }
-  if (is_queued) bytes += declared_keys(request).size() * core::limits::read_key_bytes;
+  if (is_queued) bytes += memory_to_lock(request);
   if (has_many_keys && bytes > limits::client_free_bytes) {
     // Many arguments have arrived in several parts, and count already.
     const auto counted = std::min(std::max(arguments_bytes, std::min(bytes, reservation_.bytes())),

@@ -466,9 +466,12 @@ void LocalCalls::on_time() {
   if (const auto due = split_call_.next_deadline(); due && *due <= clock_.instant()) {
     admit(split_call_.take_part());
   }
-  while (split_call_.is_idle() && !locked_out_.empty()) {
+  // Any of these may be a slow transaction of scripts.
+  constexpr int released_per_turn = 4;
+  for (int left = released_per_turn; left > 0 && split_call_.is_idle() && !locked_out_.empty();) {
     auto call = std::move(locked_out_.front());
     locked_out_.pop_front();
+    if (call.may_run_again) --left;
     admit(std::move(call));
   }
   prepare_more();

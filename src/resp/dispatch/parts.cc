@@ -117,18 +117,20 @@ class CommandsInParts {
     return result(std::move(answer), at);
   }
 
-  // Other clients wait for the keys, so the scripts and reads of all parts share one limit.
+  // Other clients wait for the keys, so scripts and commands that write nothing share one limit. A
+  // command that has begun runs to its end.
   bool run_one(Request& request, node::RecordAccess& records, Reply& reply, PartRoom& room) {
-    if (!request.command->has(flag_script) && !request.command->has(flag_readonly))
-      return run(request, records, service_, reply, nullptr, &room);
+    if (!room.progress.empty()) return run(request, records, service_, reply, nullptr, &room);
     if (time_taken_ > limits::split_time_factor * service_.settings.transaction_time_max()) {
       reply.error(texts::earlier_commands_too_long);
       return true;
     }
     const auto before = cpu_time();
+    const auto written = records.bytes_to_write();
     if (request.command->name.starts_with("evalsha")) load_again(request.arguments[1]);
     const bool fits = run(request, records, service_, reply, nullptr, &room);
-    time_taken_ += cpu_time() - before;
+    if (request.command->has(flag_script) || records.bytes_to_write() == written)
+      time_taken_ += cpu_time() - before;
     return fits;
   }
 

@@ -168,6 +168,9 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
     }
     steps.push_back({std::move(request), std::move(made)});
   }
+  // These replies stay in memory while the call waits.
+  if (composed > limits::client_free_bytes && !service.reserve_answer(session.id, composed))
+    return discard_for(texts::out_of_memory);
   if (watched) {
     for (const auto& [key, stamp] : watched->stamps) call.keys.push_back(key);
   }
