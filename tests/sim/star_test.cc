@@ -78,6 +78,31 @@ TEST_CASE_FIXTURE(Star, "hosts find their roles, and keep them over a restart") 
   }
 }
 
+TEST_CASE("a new shop gets the old keys from a new office, although another shop is off") {
+  Fleet fleet{{.hosts = 4, .offices = 2}};
+  fleet.found(3);
+  fleet.run_for(10s);
+  for (const std::size_t key : {0U, 1U}) fleet.write(1, key);
+  fleet.run_for(1s);
+  fleet.erase(1, 1);
+  fleet.run_for(3min);
+  REQUIRE(fleet.host(1).status()->horizon > core::Hlc{});
+  for (const std::size_t host : {0U, 1U, 2U}) fleet.kill(host);
+  fleet.start(1);
+  fleet.run_for(5s);
+  fleet.host(0).put_image(nullptr);
+  fleet.host(0).join(fleet.host(1));
+  fleet.start(0);
+  fleet.run_for(1min);
+  REQUIRE_FALSE(fleet.host(0).status()->is_current);
+  fleet.network().block(3, 1);
+  fleet.network().block(1, 3);
+  fleet.invite(3);
+  fleet.run_for(30s);
+  CHECK(fleet.host(3).status()->live_records[0] == 0);
+  CHECK(fleet.run_until([&] { return fleet.host(3).status()->live_records[0] == 1; }, 3min));
+}
+
 TEST_CASE_FIXTURE(Star, "a shop that dies while its office is away is found dead") {
   fleet.lose_power(0);
   fleet.lose_power(5);
