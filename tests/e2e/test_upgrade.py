@@ -34,6 +34,10 @@ TYPED_CONTENTS = {
     b"set": ({b"%d" % number for number in range(1, 300)}, -1), b"zset": ([(b"n", 2), (b"m", 6)], -1),
     b"counter": (b"12", END * 1000), b"float": (b"1.5", -1), b"replaced": ({b"new"}, -1),
     b"fields": ({b"f": (b"1", END * 1000), b"g": (b"2", END * 1000)}, -1)}
+# In database 2, from 0.3.0 on.
+QUEUES = [("RPUSH", "list", "b", "gone", "d"), ("LPUSH", "list", "a"), ("LINSERT", "list", "BEFORE", "d", "c"), ("LREM", "list", 1, "gone"),
+          *[("XADD", "stream", f"{number}-1", "n", number) for number in (1, 2, 3)], ("XDEL", "stream", "1-1"),
+          ("XGROUP", "CREATE", "stream", "g", 0), ("XREADGROUP", "GROUP", "g", "w", "COUNT", 1, "STREAMS", "stream", ">")]
 checks = Checks()
 
 
@@ -55,7 +59,7 @@ def keep_store(folder, version):
         node.stop()
         with node.start().wait_ready().connect() as client:
             client.pipeline([("EXPIREAT", "ending", END), ("DEL", "deleted"), ("SELECT", 5), ("SET", "small", "of 5")])
-            client.pipeline([("SELECT", 1), *TYPED_LATER])
+            client.pipeline([("SELECT", 1), *TYPED_LATER, ("SELECT", 2), *QUEUES])
         node.kill()
         with tarfile.open(STORES / f"{version}.tar.xz", "w:xz") as archive:
             archive.add(node.folder / "data", "data", filter=lambda entry: None if entry.name.endswith("ballast") or "LOG" in entry.name else entry)
@@ -73,6 +77,10 @@ def read_store(folder, store):
         contains(node.cli("precedents", "list").stdout, "cart:")
         if not store.name.startswith("0.1."):  # test_conversion.py has the types of 0.1.
             equal(contents(node.redis_port, 1), TYPED_CONTENTS)
+        if not store.name.startswith(("0.1.", "0.2.")):
+            with node.connect() as client:
+                equal(client.pipeline([("SELECT", 2), ("LRANGE", "list", 0, -1), ("XACK", "stream", "g", "2-1"), QUEUES[-1]]),
+                      ["OK", [b"a", b"b", b"c", b"d"], 1, [[b"stream", [[b"3-1", [b"n", b"3"]]]]]])
         check_tree(node)
 
 
