@@ -96,12 +96,6 @@ class CommandsInParts {
       if (touches_records(request) && !run_one(request, records, reply, room)) {
         return std::unexpected(reply.take());
       }
-      if (reply.size() > reply_bytes_max + part_reply_bytes_min) {  // Numbers are never cut.
-        records.drop();
-        reply.cut_back(0);
-        reply.error(texts::reply_too_large);
-        return std::unexpected(reply.take());
-      }
       if (room.has_more) {
         at.of_handler = std::move(room.progress);
         break;

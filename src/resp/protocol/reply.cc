@@ -74,8 +74,13 @@ void Reply::bulk(core::BytesView bytes) {
   out_.resize_and_overwrite(before + line_bytes_max + bytes.size() + 2, write);
 }
 
-void Reply::null() { out_ += protocol_ == Protocol::resp3 ? "_\r\n" : "$-1\r\n"; }
-void Reply::null_array() { out_ += protocol_ == Protocol::resp3 ? "_\r\n" : "*-1\r\n"; }
+void Reply::null() {
+  if (takes(0)) out_ += protocol_ == Protocol::resp3 ? "_\r\n" : "$-1\r\n";
+}
+
+void Reply::null_array() {
+  if (takes(0)) out_ += protocol_ == Protocol::resp3 ? "_\r\n" : "*-1\r\n";
+}
 
 void Reply::array(std::size_t count) { head('*', count); }
 
@@ -88,6 +93,7 @@ void Reply::set(std::size_t count) { head(protocol_ == Protocol::resp3 ? '~' : '
 
 void Reply::verbatim(core::BytesView text) {
   if (protocol_ == Protocol::resp2) return bulk(text);
+  if (!takes(text.size())) return;
   head('=', text.size() + 4);
   out_ += "txt:";
   out_ += text;
@@ -97,6 +103,7 @@ void Reply::verbatim(core::BytesView text) {
 void Reply::head(char type, std::size_t count) { line(type, static_cast<std::int64_t>(count)); }
 
 void Reply::line(char type, std::int64_t number) {
+  if (!takes(0)) return;
   std::array<char, line_bytes_max> text;
   out_.append(text.data(), put_line(text.data(), type, number));
 }

@@ -15,7 +15,7 @@ enum class Protocol : std::uint8_t { resp2 = 2, resp3 = 3 };
 
 class Reply {
  public:
-  // Values beyond `bytes_max` are dropped, and is_cut() turns true.
+  // Values and headers beyond `bytes_max` are dropped, and is_cut() turns true.
   // `before`: earlier replies, to which this one is appended. They return with take().
   explicit Reply(Protocol protocol, std::size_t bytes_max = SIZE_MAX, core::Bytes before = {})
       : protocol_{protocol},
