@@ -139,8 +139,8 @@ constexpr std::array table{
               return put_free_space(value, to.disk_full_bytes);
             }},
     Setting{"", "disk_tight", Shape::text, "auto", "auto, or a size from 1MiB, such as \"128MiB\"",
-            "Accept only deletes from repair when free disk space is below this size; auto: twice "
-            "disk_full",
+            "Accept only deletes and small backlogs from repair when free disk space is below this "
+            "size; auto: twice disk_full",
             [](const Written& value, Settings& to) {
               return put_free_space(value, to.disk_tight_bytes);
             }},

@@ -132,6 +132,8 @@ inline constexpr std::uint64_t disk_full_bytes_max = std::uint64_t{512} * 1024 *
 // When the free space is below both twice the reserve and this percentage, repair leaves it to
 // applications.
 inline constexpr std::uint64_t disk_tight_percent = 15;
+// A full disk with this many tombstones waits for their purge, rather than for more deletes.
+inline constexpr std::uint64_t many_tombstones = 512;
 
 // ---- clients ----------------------------------------------------------------------------------
 // A call is large if its elements take more memory than this. The caches then shrink to make room.

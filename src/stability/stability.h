@@ -92,6 +92,8 @@ class Stability {
   // The largest acknowledgement that this store has ever given to another member, under any id.
   // Other members hold everything that it had written up to there.
   core::Hlc acknowledged() const { return acknowledged_; }
+  // After damage or `adopt`, a node is declared complete although it may lack writes.
+  core::Hlc proven_completeness() const { return std::min(completeness_, acknowledged_); }
   core::Hlc horizon() const { return horizon_; }
   bool is_waiting_for_others() const { return is_waiting_for_others_; }
   // A node with this completeness is current.

@@ -549,7 +549,8 @@ constexpr Metric rows[] = {
     gauge("disk_full", Unit::flag, "1 while writes are refused because the disk is nearly full.",
           status<&Status::is_disk_full>),
     gauge("disk_tight", Unit::flag,
-          "1 while the node accepts only deletes from repair, because the disk is nearly full.",
+          "1 while the node accepts only deletes and small backlogs from repair, because the disk "
+          "is nearly full.",
           status<&Status::is_disk_tight>),
     gauge("store_files_in_quarantine", Unit::count,
           "Damaged files of the store that were set aside.", daemon<&Daemon::files_in_quarantine>),

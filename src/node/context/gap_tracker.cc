@@ -35,9 +35,8 @@ GapTracker::GapTracker(replica::Storage& storage, const replica::Clock& clock, c
 
 GapTracker::Writer& GapTracker::writer_of(core::NodeId id) {
   auto& writer = writers_.try_emplace(id, Writer{heard_of_others_}).first->second;
-  // After damage or `adopt`, a node is declared complete although it may lack writes.
   const auto held = std::max(core::end_of(stability_.frontier_of(id).value_or(core::Cut{})),
-                             std::min(stability_.completeness(), stability_.acknowledged()));
+                             stability_.proven_completeness());
   writer.heard = std::max(writer.heard, held);
   if (writer.hole.up_to <= held) writer.hole = {};
   writer.doubt.after = std::max(writer.doubt.after, held);

@@ -11,6 +11,7 @@
 #include "core/key.h"
 #include "node/limits.h"
 #include "reconcile/common/size.h"
+#include "replica/limits.h"
 #include "stability/replacement.h"
 
 namespace starling::node {
@@ -22,7 +23,6 @@ namespace {
 // Nodes that join together mostly become current within this time.
 constexpr std::chrono::seconds both_behind_timeout{60};
 constexpr std::chrono::seconds ask_if_current_interval{5};
-constexpr std::uint64_t many_tombstones = 512;
 
 std::uint64_t tombstones_on_full_disk(const replica::Storage& storage) {
   const std::uint64_t count = storage.records.tombstones();
@@ -30,7 +30,7 @@ std::uint64_t tombstones_on_full_disk(const replica::Storage& storage) {
   // frees most records.
   const bool is_full =
       storage.disk.is_full() || (storage.disk.is_tight() && 2 * count > storage.records.size());
-  return is_full && count >= many_tombstones ? std::bit_floor(count) : 0;
+  return is_full && count >= replica::limits::many_tombstones ? std::bit_floor(count) : 0;
 }
 
 constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
@@ -105,7 +105,8 @@ void Sessions::update_local_state(bool is_ready) {
   const bool takes_more = (local_state.has_room && !before.has_room) ||
                           local_state.tombstones_on_full_disk > before.tombstones_on_full_disk;
   // The removal of a member may allow the purge for which a full disk waits.
-  const bool may_purge = local_state.has_room || storage_.records.tombstones() >= many_tombstones;
+  const bool may_purge =
+      local_state.has_room || storage_.records.tombstones() >= replica::limits::many_tombstones;
   if (before.is_frozen || takes_more || (has_other_terms && may_purge)) backoff_.reset();
   proofs_.on_terms_changed();
   reconcile::Effects effects;
@@ -236,14 +237,15 @@ bool Sessions::may_meet(core::NodeId peer) const {
 void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe,
                       reconcile::Verdict verdict) {
   const auto& stability = storage_.stability;
-  perform(
-      reconcile::Send{peer, reconcile::ProbeReply{.session = probe.session,
-                                                  .verdict = verdict,
-                                                  .newest_cut = storage_.index.newest_cut(),
-                                                  .horizon = stability.horizon(),
-                                                  .roster_hash = stability.roster_hash(),
-                                                  .is_current = stability.is_current(),
-                                                  .takes_deletes_only = storage_.disk.is_tight()}});
+  perform(reconcile::Send{
+      peer,
+      reconcile::ProbeReply{.session = probe.session,
+                            .verdict = verdict,
+                            .newest_cut = storage_.index.newest_cut(),
+                            .horizon = stability.horizon(),
+                            .roster_hash = stability.roster_hash(),
+                            .is_current = stability.is_current(),
+                            .takes_deletes_only = reconcile_.local_state().takes_deletes_only()}});
 }
 
 core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {

@@ -637,7 +637,7 @@ void Joining::on_time() {
     give_up_meeting(
         request.peer
             ? "the node at " + request.address +
-                  " has not told its members yet: type this again, or see starling doctor there"
+                  " has not sent its roster yet: type this again, or see starling doctor there"
             : "no node answers at " + request.address);
   }
   if (const auto next = discovery_.next_deadline(); next && now >= *next) {

@@ -26,6 +26,7 @@ struct LocalState {
   // not full.
   std::uint64_t tombstones_on_full_disk = 0;
 
+  bool takes_deletes_only() const { return !has_room && tombstones_on_full_disk == 0; }
   // The terms for a repair with that peer.
   stability::RepairTerms terms_with(core::NodeId peer, bool is_peer_current) const;
   friend bool operator==(const LocalState&, const LocalState&) = default;

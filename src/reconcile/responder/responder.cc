@@ -72,14 +72,13 @@ stability::RepairTerms Responder::terms_of(core::NodeId from, const Probe& probe
 
 Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection objection,
                             core::Instant now, Effects& effects) {
-  ProbeReply reply{
-      .session = probe.session,
-      .verdict = judge(probe),
-      .newest_cut = index_.newest_cut(),
-      .horizon = local_state_.horizon,
-      .roster_hash = local_state_.roster_hash,
-      .is_current = local_state_.is_current,
-      .takes_deletes_only = !local_state_.has_room && local_state_.tombstones_on_full_disk == 0};
+  ProbeReply reply{.session = probe.session,
+                   .verdict = judge(probe),
+                   .newest_cut = index_.newest_cut(),
+                   .horizon = local_state_.horizon,
+                   .roster_hash = local_state_.roster_hash,
+                   .is_current = local_state_.is_current,
+                   .takes_deletes_only = local_state_.takes_deletes_only()};
   auto* known = find_asker(from, probe.session);
   if (known != nullptr) {
     // This node removes aged records, and has roots again in a moment.

@@ -32,9 +32,8 @@ bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
 // A full disk takes deletes, because they make room. Those of keys that it lacks only use up the
 // room that their purge needs.
 bool is_burden(const Storage& storage, core::BytesView key, const ports::ReadResult& stored) {
-  constexpr std::uint64_t tombstones_min = 512;
   return !storage.disk.has_room_for_peers() && stored.presence == ports::Presence::absent &&
-         storage.records.tombstones() >= tombstones_min &&
+         storage.records.tombstones() >= limits::many_tombstones &&
          !storage.records.metadata_filter().may_have(key);
 }
 

@@ -44,9 +44,7 @@ void HeardWrites::on_element(std::uint64_t key_hash, const core::Stamp& stamp) {
 core::Hlc HeardWrites::up_to(core::NodeId origin) const {
   const auto frontier = stability_.frontier_of(origin);
   if (!frontier || origin == self_) return {~std::uint64_t{0}};
-  // After damage or `adopt`, a node is declared complete although it may lack writes.
-  auto held = std::max(core::end_of(*frontier),
-                       std::min(stability_.completeness(), stability_.acknowledged()));
+  auto held = std::max(core::end_of(*frontier), stability_.proven_completeness());
   if (const auto writer = writers_.find(origin); writer != writers_.end()) {
     held = std::max(held, writer->second.saved);
   }
