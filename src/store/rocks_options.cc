@@ -235,7 +235,6 @@ rocksdb::ColumnFamilyOptions family_options(Family family, const Memory& memory,
     options.blob_compression_type = rocksdb::kLZ4Compression;
     options.blob_file_size = blob_file_bytes(file_bytes);
     options.blob_cache = memory.cache;  // Without it the loop would miss every blob.
-    options.prepopulate_blob_cache = rocksdb::PrepopulateBlobCache::kFlushOnly;
     options.enable_blob_garbage_collection = true;
     options.blob_garbage_collection_force_threshold = 0.5;
   }

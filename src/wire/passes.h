@@ -48,14 +48,14 @@ constexpr auto number_of(Enum enumerator) {
 
 // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): the argument outlives the result.
 inline const core::Bytes& bytes_of(const core::Bytes& bytes) { return bytes; }
-inline core::Bytes bytes_of(const core::Record& record) { return core::encode_record(record); }
 inline core::Bytes bytes_of(const core::RecordHead& head) {
   return core::encode_record({.head = head, .value = {}, .is_bare = !head.tombstone});
 }
 inline std::string_view bytes_of(node::LinkRefusal refusal) { return node::word_of(refusal); }
 
 template <typename T>
-concept SentAsBytes = requires(const T& value) { bytes_of(value); };
+concept SentAsBytes =
+    std::same_as<T, core::Record> || requires(const T& value) { bytes_of(value); };
 template <typename T>
 concept SentAsNumber = !SentAsBytes<T> && requires(const T& value) { number_of(value); };
 
@@ -135,7 +135,10 @@ class Write : public Sending {
 
   template <typename T>
   void operator()(auto field, const T& value, const auto&... rules) {
-    if constexpr (SentAsBytes<T>) {
+    if constexpr (std::same_as<T, core::Record>) {  // In place: its value can have megabytes.
+      auto there = field(To<Access::init>{}, to_, static_cast<unsigned>(core::encoded_size(value)));
+      core::encode_record(value, there.asChars().begin());
+    } else if constexpr (SentAsBytes<T>) {
       const auto& bytes = bytes_of(value);
       auto there = field(To<Access::init>{}, to_, static_cast<unsigned>(bytes.size()));
       std::memcpy(there.begin(), bytes.data(), bytes.size());
