@@ -254,7 +254,11 @@ class ItemPlanner {
     if (!types::is_over(owner.end_of(generation, last), now_.wall_ms)) return false;
     if (!is_replayed || types::is_over(owner.end_of(generation, then), then.wall_ms)) return true;
     // The replay decides on the generation of a value, whose TTL a later value may have taken over.
-    return !generation.origin && !selection_.has(owner.ttl_of(generation, last)->head.stamp);
+    // It cannot if that value has expired and left no row.
+    const auto is_its_value = [&](const Version& one) { return one.head.stamp == generation; };
+    const auto& ttl = owner.ttl_of(generation, last)->head.stamp;
+    const bool is_forgotten = ttl.hlc <= start_ && !owner.value.last(is_its_value);
+    return (!generation.origin || is_forgotten) && !selection_.has(ttl);
   }
 
   // A selected change has ended the share while its TTL was running. Later renewals have then gone

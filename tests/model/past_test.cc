@@ -486,6 +486,28 @@ TEST_CASE("past: a second undo knows a take that has arrived joined with an incr
   CHECK(contents_of(hosts.all[0]).values[""].text == "101");
 }
 
+TEST_CASE("past: undo restores no increments of a field that has expired without a row") {
+  Hosts hosts{1};
+  const auto end_ms = hosts.hlc().ms() + 3000;
+  hosts.call(0, [&](Collection& key) {
+    key.put(Type::hash, {.name = "x", .value = "1", .expiry_ms = end_ms});
+  });
+  const auto since = hosts.next_cut();
+  hosts.pass(2);
+  hosts.run(0, {Act::add, Type::hash, "x", {"10"}});
+  hosts.pass(5000);
+  hosts.settle();
+  const auto mistake = hosts.written.size();
+  hosts.pass(2);
+  hosts.run(1, {Act::put, Type::hash, "y", {"2"}});
+  hosts.settle();
+  const auto by = hosts.written.at(mistake).record.head.stamp.origin;
+  const history::Selection selection{since, hosts.next_cut(), {by}};
+  hosts.pass(2000);
+  CHECK(undo(hosts, 0, selection));
+  CHECK(contents_of(hosts.all[0]).values.empty());
+}
+
 TEST_CASE("past: each rule is needed") {
   for (auto number = std::to_underlying(Guard::row_of_delete);
        Guard{number} <= Guard::undo_ttl_of_shares; ++number) {

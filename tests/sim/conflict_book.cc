@@ -103,7 +103,9 @@ void ConflictBook::note_elements_seen(std::size_t host, const Write& write) {
   const auto begin = core::begin_of_elements(write.first);
   for (auto at = held_.lower_bound({begin, 0});
        at != held_.end() && at->first.first.starts_with(begin); ++at) {
-    if (at->first.second == host) elements_seen_[write].insert(at->second);
+    if (at->first.second != host) continue;
+    elements_seen_[write].insert(at->second);
+    ended_.insert({at->first.first, at->second});
   }
 }
 
