@@ -87,7 +87,10 @@ core::Bytes encode(const auto& message, Head head, const auto&... rules) {
     Write write{to};
     fields(write, message, rules...);
   };
-  return words <= packed_max ? encode_packed(words, fill) : encode_message(words, fill);
+  if (words <= packed_max) {
+    if (auto packed = encode_packed(words, packed_max, fill)) return *std::move(packed);
+  }
+  return encode_message(words, fill);
 }
 
 // A message begins with the number of its segments, less one, and the words of the first one.
@@ -122,6 +125,7 @@ core::Result<core::Bytes> within_limit(core::Bytes datagram) {
 }
 
 constexpr std::size_t datagram_words_max = limits::datagram_bytes_max / word_bytes + 1;
+constexpr std::size_t sealed_words_max = 2 * datagram_words_max;
 constexpr std::size_t short_frame_words = core::limits::link_urgent_bytes_max / word_bytes;
 
 }
@@ -138,20 +142,22 @@ core::Result<node::Datagram> decode_datagram(core::BytesView bytes, core::Cluste
 core::Result<core::Bytes> encode_sealed_datagram(node::Datagram datagram, core::NodeId receiver) {
   auto* const ping = std::get_if<membership::Ping>(&datagram.membership.question);
   if (ping != nullptr && ping->target == receiver) ping->target = {};
-  return within_limit(encode_packed(datagram_words_max, [&](capnp::MessageBuilder& message) {
+  const auto fill = [&](capnp::MessageBuilder& message) {
     Write write{message.initRoot<schema::Datagram>()};
     fields(write, std::as_const(datagram));
-  }));
+  };
+  auto packed = encode_packed(datagram_words_max, sealed_words_max, fill);
+  return packed ? within_limit(*std::move(packed)) : packed;
 }
 
 core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core::NodeId sender,
                                                     core::NodeId receiver) {
   node::Datagram datagram;
-  const auto outcome = decode_packed(bytes, 2 * datagram_words_max,
-                                     [&](capnp::MessageReader& message, Intake& intake) {
-                                       Read read{message.getRoot<schema::Datagram>(), intake};
-                                       fields(read, datagram);
-                                     });
+  const auto outcome =
+      decode_packed(bytes, sealed_words_max, [&](capnp::MessageReader& message, Intake& intake) {
+        Read read{message.getRoot<schema::Datagram>(), intake};
+        fields(read, datagram);
+      });
   if (!outcome) return std::unexpected(outcome.error());
   datagram.sender = sender;
   auto* const ping = std::get_if<membership::Ping>(&datagram.membership.question);

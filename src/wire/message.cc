@@ -146,14 +146,15 @@ core::Result<void> decode_message(core::BytesView bytes,
   return read_words({aligned.begin(), size}, read);
 }
 
-core::Bytes encode_packed(std::size_t words_max,
-                          const std::function<void(capnp::MessageBuilder&)>& fill) {
-  capnp::MallocMessageBuilder message{static_cast<unsigned>(words_max)};
+core::Result<core::Bytes> encode_packed(std::size_t words_expected, std::size_t words_max,
+                                        const std::function<void(capnp::MessageBuilder&)>& fill) {
+  capnp::MallocMessageBuilder message{static_cast<unsigned>(words_expected)};
   fill(message);
-  kj::VectorOutputStream stream{words_max * word_bytes};
+  if (message.sizeInWords() > words_max) return fail(Errc::over_limit, "too long to be packed");
+  kj::VectorOutputStream stream{words_expected * word_bytes};
   capnp::writePackedMessage(stream, message);
   const auto bytes = stream.getArray().asChars();
-  return {bytes.begin(), bytes.size()};
+  return core::Bytes{bytes.begin(), bytes.size()};
 }
 
 core::Result<void> decode_packed(core::BytesView bytes, std::size_t words_max,

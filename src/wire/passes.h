@@ -88,7 +88,7 @@ class Sending {
 
 class Measure : public Sending {
  public:
-  // An upper bound on the words that Write uses, without the root's pointer and padding.
+  // An estimate of the words that Write uses. It leaves out the pointers of omitted fields.
   std::size_t words() const { return words_; }
 
   template <typename T>

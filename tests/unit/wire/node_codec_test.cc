@@ -1,6 +1,7 @@
 #include <doctest/doctest.h>
 #include <rapidcheck.h>
 
+#include <cstdint>
 #include <string>
 
 #include "core/limits.h"
@@ -58,6 +59,17 @@ TEST_CASE("frames of links decode to the original, and short ones are a third sh
     const auto bytes = encode_frame(frame, cluster).size();
     const bool is_short = bytes <= core::limits::link_urgent_bytes_max / 2;
     CHECK(encode_link_frame(frame, cluster).size() <= (is_short ? bytes * 2 / 3 : bytes));
+  }
+}
+
+TEST_CASE("frames around the limit of packing decode, also if they omit many fields") {
+  membership::Introduction ours{.self = golden::update()};
+  for (std::uint64_t id = 1; id <= 20; ++id) {
+    CAPTURE(id);
+    ours.roster.entries.push_back({{{id}}, "edge", "10.0.0.1:7381"});
+    auto frame = golden::frames().front().message;
+    frame.body = ours;
+    CHECK(decode_link_frame(encode_link_frame(frame, cluster), cluster));
   }
 }
 
