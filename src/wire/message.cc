@@ -150,7 +150,8 @@ core::Result<core::Bytes> encode_packed(std::size_t words_expected, std::size_t 
                                         const std::function<void(capnp::MessageBuilder&)>& fill) {
   capnp::MallocMessageBuilder message{static_cast<unsigned>(words_expected)};
   fill(message);
-  if (message.sizeInWords() > words_max) return fail(Errc::over_limit, "too long to be packed");
+  // The reader counts the root's pointer twice.
+  if (message.sizeInWords() >= words_max) return fail(Errc::over_limit, "too long to be packed");
   kj::VectorOutputStream stream{words_expected * word_bytes};
   capnp::writePackedMessage(stream, message);
   const auto bytes = stream.getArray().asChars();

@@ -27,8 +27,8 @@ core::Bytes encode_message(std::size_t words_expected,
 core::Result<void> decode_message(core::BytesView bytes,
                                   const std::function<void(capnp::MessageReader&, Intake&)>& read);
 
-// The same in packed form, in which runs of zeros take no space. Both refuse a message that has
-// more than `words_max` words before it is packed.
+// The same in packed form, in which runs of zeros take no space. Both refuse a message unless it
+// has fewer than `words_max` words before it is packed.
 core::Result<core::Bytes> encode_packed(std::size_t words_expected, std::size_t words_max,
                                         const std::function<void(capnp::MessageBuilder&)>& fill);
 core::Result<void> decode_packed(core::BytesView bytes, std::size_t words_max,

@@ -1,6 +1,7 @@
 #include <doctest/doctest.h>
 #include <rapidcheck.h>
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -67,9 +68,10 @@ TEST_CASE("frames around the limit of packing decode, also if they omit many fie
   for (std::uint64_t id = 1; id <= 20; ++id) {
     CAPTURE(id);
     ours.roster.entries.push_back({{{id}}, "edge", "10.0.0.1:7381"});
-    auto frame = golden::frames().front().message;
-    frame.body = ours;
-    CHECK(decode_link_frame(encode_link_frame(frame, cluster), cluster));
+    for (std::size_t bytes = 1; bytes < 160; bytes += 8) {
+      ours.self.address.assign(bytes, 'a');
+      CHECK(decode_link_frame(encode_link_frame({{1}, ours}, cluster), cluster));
+    }
   }
 }
 
