@@ -19,6 +19,7 @@ MEANING = {
     "interleaved": "two scripts ran on the same state", "sanitizer": "a sanitizer has reported an error",
     "set aside": "a node has put writes on its rescue list without a reason", "ceiling": "an exemption covers more than it may",
     "slower": "calls cost more in the end than at first", "garbage": "records pile up, or outlive their keys",
+    "order": "items of a list or entries of a stream are in a wrong order",
 }
 COLUMNS = ("keys", "acknowledged", "definite", "reads", "violations")
 EXIT_CODES = {"passed": 0, "violated": 1, "unknown": 2}

@@ -192,7 +192,7 @@ class Attack {
   }
 
   bool is_accepted(core::BytesView pass) const {
-    return identity::Passes{own_, {}}.use(pass, stranger_.hash(), {1000}).has_value();
+    return identity::Passes{passes_}.use(pass, stranger_.hash(), {1000}).has_value();
   }
 
   node::PeerTrust trust_of(core::NodeId id, core::BytesView key) const {
@@ -217,7 +217,8 @@ class Attack {
   const core::Bytes stolen_voucher_ = make_voucher(member_, member_.id(), own_.hash()).value();
   const core::Bytes homemade_voucher_ =
       make_voucher(stranger_, member_.id(), stranger_.hash()).value();
-  const core::Bytes pass_ = identity::Passes{own_, {}}.make(1, {2000});
+  identity::Passes passes_{own_, {}};
+  const core::Bytes pass_ = passes_.make(1, {2000});
   const core::Bytes client_hello_ = make_client_hello();
   net::EventLoop loop_;
   net::WorkerPool workers_{loop_, {.threads = 1, .jobs_max = 100}};
