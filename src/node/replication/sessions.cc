@@ -436,15 +436,19 @@ void Sessions::give_up(reconcile::DropOrRescue leave) {
       replica_.writer.drop_or_rescue(key, head, leave.terms.horizon);
     give_up(std::move(leave));
   };
-  auto read_ttls = [this, keys, bytes, drop = std::move(drop)]() mutable {
+  auto read_others = [this, keys, bytes, drop = std::move(drop)]() mutable {
     auto all = keys;
     for (const auto& key : keys) {
       if (auto place = replica_.writer.ttl_place_of(key)) all.push_back(*std::move(place));
+      // It must be invalidated in the same batch, or a crash would leave a wrong count.
+      const auto base = core::key_for_users(key);
+      if (storage_.records.metadata_filter().may_have(base))
+        all.push_back(core::metadata_key(base));
     }
     if (all.size() == keys.size()) return drop();
     storage_.when_readable(std::move(all), ports::Want::values, bytes, std::move(drop));
   };
-  storage_.when_readable(std::move(keys), ports::Want::values, bytes, std::move(read_ttls));
+  storage_.when_readable(std::move(keys), ports::Want::values, bytes, std::move(read_others));
 }
 
 void Sessions::perform(reconcile::Ended&& ended) { end_repair(ended); }

@@ -166,7 +166,11 @@ void MaxTtlJob::on_walked(const ports::Listing& listing) {
     bytes += key.size() + value_bytes;
   }
   if (rest.is_empty()) to_walk_.pop_back();
-  storage_.when_readable(keys, ports::Want::values, bytes, [this, keys] {
+  auto all = keys;  // Key metadata must be invalidated in the batch that removes an element.
+  for (const auto& key : keys) {
+    if (core::is_element(key)) all.push_back(core::metadata_key(core::key_for_users(key)));
+  }
+  storage_.when_readable(std::move(all), ports::Want::values, bytes, [this, keys] {
     for (const auto& key : keys) bring_within_limit(key);
     storage_.outbox.after_written([this] {
       is_busy_ = false;
