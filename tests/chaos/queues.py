@@ -1,7 +1,9 @@
 """The rules for lists and streams. Each element is a register (registers.py), and the order has rules of its own."""
 import itertools
 
+import exemptions
 import registers
+from history import workload_of
 
 
 class Entry(registers.Register):
@@ -31,9 +33,14 @@ def check_writers(report, order, writes, reads):
     adds = [write for write in writes if not write.is_delete]
     wrong = {(first.element, then.element) if then.element.startswith("L") else (then.element, first.element)
              for first, then in itertools.combinations(adds, 2) if order.is_same_writer(first, then)}
+    # If a delete goes on the rescue list, its node gets the entry again, with a new id.
+    returned = {(write.node, write.element) for write in writes if write.is_delete and order.is_listed(write)}
     for read in reads:
         for left, right in wrong.intersection(pairs_of(read)):
-            report.add_read("order", read, f"{left} stands before {right}, against the order of their writer")
+            if workload_of(read.key) == "stream" and returned & {(read.node, right), (read.node, "")}:
+                report.excuse(exemptions.RESCUED, read)
+            else:
+                report.add_read("order", read, f"{left} stands before {right}, against the order of their writer")
 
 
 def check_one_order(report, reads):

@@ -15,14 +15,17 @@ def check(report, order):
     for op in report.history.operations:
         if op.kind == "get" and op.outcome == "ok" and op.batch is not None and workload_of(op.key) == "script":
             calls[op.batch].append(op)
-    replaced = set()
+    replaced = {}  # value -> the last read of a script that has replaced it
     for reads in calls.values():
         first, place = reads[0], order.place(reads[0])
         numbers = [read.found for read in reads]
         if len(set(numbers)) == 1:
-            if (place, first.key, first.found) in replaced:
+            earlier = replaced.get((place, first.key, first.found))
+            if earlier and order.is_listed(earlier):
+                report.excuse(exemptions.RESCUED, first)
+            elif earlier:
                 report.add_read("interleaved", first, f"two scripts have replaced the value {first.found}")
-            replaced.add((place, first.key, first.found))
+            replaced[place, first.key, first.found] = first
         elif order.settled(first) < place[1]:  # The node gets the writes of its former disk from peers.
             report.excuse(exemptions.IN_PARTS, first)
         else:

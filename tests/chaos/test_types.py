@@ -417,6 +417,11 @@ class Scripts(Case):
         self.run_script(2, (None, None))
         self.finds("interleaved")
 
+    def test_rescue_list_covers_only_its_script(self):
+        self.h.event("begin", fault="forget", nodes=["a"])
+        self.h.event("rescued", nodes=["a"], records=[["script:string:b", ""]])
+        self.test_interleaved()
+
     def test_stopped_script_has_written(self):
         self.run_script(2, (1, 1), "stopped")
         self.run_script(3, (2, 2))
