@@ -19,7 +19,10 @@ void HeldReplacements::hold_back(Records& records, Side from, core::Cut present)
     const bool has_room =
         ours_.records.size() + theirs_.records.size() < limits::held_replacements_max &&
         bytes_ < limits::held_replacement_bytes_max;
-    if (state_ == State::collecting && has_room && !held.is_given_up) {
+    // If this node's clock is behind, the second walk would not see the elements.
+    const bool is_ahead =
+        from == Side::theirs && core::cut_of(one.record.head.made().hlc) > present;
+    if (state_ == State::collecting && has_room && !held.is_given_up && !is_ahead) {
       held.records.push_back(one);
       bytes_ += size_of(one);
       fetched_at_ = present;
