@@ -78,7 +78,14 @@ class KeyPlanner {
       note(Outcome::changed_since);  // Others have given the key another type.
     } else {
       if (part_.is_first && plan_.type <= types::Type::string) add(string, std::nullopt);
-      if (plan_.type != types::Type::string || !has_string_to_write()) add_elements();
+      if (plan_.type != types::Type::string || !has_string_to_write()) {
+        add_elements();
+      } else if (!string.shares.empty()) {
+        // A string that is written beside its increments ends none, nor those of elements.
+        for (const auto& item : part_.elements) {
+          if (!item.shares.empty()) add(item, lifetime_of_elements(part_, terms_, survey_));
+        }
+      }
     }
 
     plan_.outcome = static_cast<Outcome>(

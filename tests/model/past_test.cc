@@ -508,6 +508,25 @@ TEST_CASE("past: undo restores no increments of a field that has expired without
   CHECK(contents_of(hosts.all[0]).values.empty());
 }
 
+TEST_CASE("past: a counter that comes back is not hidden by the selected increments of a score") {
+  Hosts hosts{1};
+  hosts.run(0, {Act::add, Type::string, "", {"1"}});
+  hosts.settle();
+  const auto since = hosts.next_cut();
+  hosts.pass(2);
+  hosts.run(1, {Act::remove_key, Type::string, "", {}});
+  hosts.pass(2);
+  hosts.run(2, {Act::add, Type::string, "", {"10"}});
+  hosts.pass(2);
+  hosts.run(1, {Act::add, Type::zset, "x", {.score = 5}});
+  const auto by = hosts.written.back().record.head.stamp.origin;
+  hosts.settle();
+  const history::Selection selection{since, hosts.next_cut(), {by}};
+  hosts.pass(2000);
+  CHECK(undo(hosts, 0, selection));
+  CHECK(contents_of(hosts.all[0]).values[""].text == "11");
+}
+
 TEST_CASE("past: each rule is needed") {
   for (auto number = std::to_underlying(Guard::row_of_delete);
        Guard{number} <= Guard::undo_ttl_of_shares; ++number) {
