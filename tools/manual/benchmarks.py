@@ -17,7 +17,7 @@ from matplotlib import pyplot, ticker
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 FOLDER = TOP / "deploy/manual/reference"
-SOURCES = "CMakeLists.txt src schema tools/starling tools/bench tools/cmake deploy/toolchain tests/sim"
+SOURCES = "CMakeLists.txt src schema tools/starling tools/bench tools/cmake deploy/toolchain tests/sim ':!*.md'"
 
 KEYS = 100_000
 RECONCILE = f"starling_bench_reconcile {KEYS}"
