@@ -44,8 +44,9 @@ if(CMAKE_BUILD_TYPE STREQUAL Debug)  # These are small, and unit tests spend muc
   set_property(TARGET starling_core starling_merkle starling_types starling_membership starling_membership_test
     APPEND PROPERTY COMPILE_OPTIONS -O1)
 endif()
-if(STARLING_FOR_RELEASE)  # No read or write of a record passes through these.
-  optimise_less(starling_admin starling_views starling_identity starling_membership starling_observe starling_policy)
+if(STARLING_FOR_RELEASE)  # No read or write of an application passes through these.
+  optimise_less(starling_admin starling_anchors starling_diff starling_views starling_identity starling_membership
+    starling_observe starling_policy)
 endif()
 
 # The page that the admin port shows in a browser.
