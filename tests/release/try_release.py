@@ -94,8 +94,9 @@ def network():
 
 
 def install():
-    with checks.case("the checksums are right; a package has at most 8 MB"):
+    with checks.case("the checksums are right"):
         run("sha256sum", "-c", "SHA256SUMS", cwd=DIST)
+    with checks.case("a package has at most 8 MB"):
         equal([(one.name, one.stat().st_size) for one in DIST.glob("*.deb") if one.stat().st_size > 8_000_000], [])
     for suite in ("bookworm", "trixie"):
         image = image_with(suite, SYSTEMD)

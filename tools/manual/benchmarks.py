@@ -174,7 +174,7 @@ Against `redis-server` that syncs its log each second, with 50 clients and 16 co
 
 {shown(MEMORY)}
 
-Bytes that reach the disk for each small write. In brackets: without the journal of the file system.
+Bytes that reach the disk for each small write. In brackets: `write_bytes` of the process. That counts the dirtied page cache, which can be more than is written.
 
 {shown("tools/bench/disk_writes.py")}
 """
