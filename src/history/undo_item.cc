@@ -187,6 +187,9 @@ class ItemPlanner {
     if (hidden != nullptr && hidden->head.stamp.hlc == start_ &&
         hidden->head.is_live(node_.wall_ms(start_)))
       lifetime_ = {hidden->head.expiry_ms};
+    // A concurrent write with the same clock reading is read at the start, too.
+    if (write_ != nullptr && stamp_of(item_.value.at(Moment::at(start_, node_))) > reset_)
+      lifetime_ = {write_->has_value() ? write_->head.expiry_ms : 0};
     std::vector<TtlCommand> commands;
     const Version* before = nullptr;
     for (const auto& one : item_.value.versions) {

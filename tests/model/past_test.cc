@@ -527,6 +527,30 @@ TEST_CASE("past: a counter that comes back is not hidden by the selected increme
   CHECK(contents_of(hosts.all[0]).values[""].text == "11");
 }
 
+TEST_CASE("past: a value comes back with its own TTL if the mistake has the same clock reading") {
+  for (const auto act : {Act::put, Act::remove_key}) {
+    for (const bool has_ttl : {false, true}) {
+      Hosts hosts{1};
+      hosts.run(0, {Act::put, Type::string, "", {"1"}});
+      hosts.settle();
+      const auto since = hosts.next_cut();
+      hosts.pass(2);
+      const auto end_ms = has_ttl ? hosts.hlc().ms() + 900'000 : 0;
+      hosts.run(0, {Act::put, Type::string, "", {"2", 0, end_ms}});
+      const auto staying = hosts.written.back().record.head.stamp;
+      hosts.run(1, {act, Type::string, "", {"3", 0, hosts.hlc().ms() + 600'000}});
+      const auto mistake = hosts.written.back().record.head.stamp;
+      CHECK((mistake.hlc == staying.hlc && mistake > staying));
+      hosts.settle();
+      const history::Selection selection{since, hosts.next_cut(), {mistake.origin}};
+      hosts.pass(2000);
+      CHECK(undo(hosts, 0, selection));
+      CHECK(contents_of(hosts.all[0]).values[""].text == "2");
+      CHECK(contents_of(hosts.all[0]).expiry_ms == end_ms);
+    }
+  }
+}
+
 TEST_CASE("past: each rule is needed") {
   for (auto number = std::to_underlying(Guard::row_of_delete);
        Guard{number} <= Guard::undo_ttl_of_shares; ++number) {
