@@ -75,8 +75,9 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             a.start().wait_ready()
             cluster.wait_linked([a.name, b.name])  # Without a link, its last seconds count as a gap.
             equal(points(a)["release"]["here"], "exact")
-            b.cli("undo", "k", "--since", "release", "--yes", check=True)
-            equal(b.redis("GET", "k"), b"second")
+            # If b wrote too, c would have a gap of each, and could name either.
+            a.cli("undo", "k", "--since", "release", "--yes", check=True)
+            equal(a.redis("GET", "k"), b"second")
             cluster.heal()
             cluster.wait_equal()
             late = wait_until(lambda: points(c).get("release"), 30, "c has heard of the point")
