@@ -28,9 +28,11 @@ Trees::Verdict Trees::on_message(const Arrival& arrival) {
   auto& newest = tree.marks[static_cast<int>(series)];
   const bool is_new = mark > newest;
   newest = std::max(newest, mark);
-  const bool is_detour = route == Route::detour || std::ranges::binary_search(declined, origin);
+  const bool is_closing = link->second.is_closing;
+  const bool is_detour =
+      route == Route::detour || is_closing || std::ranges::binary_search(declined, origin);
   // An origin sends its own messages to all its neighbours, even to those that pruned it.
-  if (from == origin || (is_new && !is_detour)) tree.parent = from;
+  if ((from == origin && !is_closing) || (is_new && !is_detour)) tree.parent = from;
   if (!is_new) {
     const bool is_needless = tree.parent && tree.parent != from;
     if (is_needless && insert_origin(declined, origin)) updates_[from][origin] = false;
@@ -65,7 +67,7 @@ void Trees::on_link_up(core::NodeId peer) {
 }
 
 void Trees::on_direct(core::NodeId origin) {
-  if (!links_.contains(origin)) return;
+  if (!links_.contains(origin) || links_.at(origin).is_closing) return;
   trees_[origin].parent = origin;
   for (auto& [peer, link] : links_) {
     if (peer != origin && insert_origin(link.declined, origin)) updates_[peer][origin] = false;
@@ -77,6 +79,12 @@ void Trees::on_peer_silent(core::NodeId peer) {
   for (auto& [origin, tree] : trees_) {
     if (tree.parent == peer) lose_parent(origin, tree);
   }
+}
+
+void Trees::set_closing(core::NodeId peer, bool is_closing) {
+  const auto link = links_.find(peer);
+  if (link == links_.end()) return;
+  if (!std::exchange(link->second.is_closing, is_closing) && is_closing) on_peer_silent(peer);
 }
 
 void Trees::on_link_ended(core::NodeId peer) {

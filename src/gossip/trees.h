@@ -49,6 +49,9 @@ class Trees {
   void on_direct(core::NodeId origin);
   // The peer does not answer now. Its link may resume, and then its grafts and prunes still apply.
   void on_peer_silent(core::NodeId peer);
+  // A link that is about to be closed still carries messages, but makes no parent. So the trees
+  // move off it in time, and lose no message with it.
+  void set_closing(core::NodeId peer, bool is_closing);
   void on_link_ended(core::NodeId peer);
   // Tree updates for this peer may have been lost.
   void on_frames_dropped(core::NodeId peer);
@@ -74,6 +77,7 @@ class Trees {
   struct Link {
     Origins declined;  // This node has asked the peer not to forward these origins.
     Origins pruned;    // The peer has asked this node not to forward these origins.
+    bool is_closing = false;
   };
 
   void lose_parent(core::NodeId origin, Tree& tree);

@@ -82,6 +82,13 @@ TEST_CASE("plans with joins, copies and backups that once lost data keep all pro
   }
 }
 
+TEST_CASE("a large cluster closes its unused links without a repair") {
+  const auto plan = make_plan({.seed = 60040027, .hosts = 10, .has_history = true});
+  const auto outcome = World{plan, false}.run();
+  INFO(outcome.text());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("a hash does not count a field that the horizon ends after the clock was set back") {
   const auto outcome = World{make_plan({.seed = 56400074, .has_history = true}), false}.run();
   INFO(outcome.text());

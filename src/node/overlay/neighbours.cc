@@ -19,6 +19,7 @@ using Fit = membership::Rings::Fit;
 // A neighbour whose link is lost is probed this long, and by then suspected if it does not answer.
 constexpr core::Duration watched_without_link = 15s;
 constexpr core::Duration between_tries_of_dead = 5s;  // At least.
+constexpr core::Duration trees_move_within = 4s;
 constexpr auto unwanted_link = "neither side has a use for the link";
 
 }
@@ -354,6 +355,12 @@ bool Neighbours::may_forward_to(core::NodeId id) const {
   if (!is_large_) return links_.is_up(id);
   const auto peer = peers_.find(id);
   return links_.is_up(id) && peer != peers_.end() && peer->second.was_wanted;
+}
+
+bool Neighbours::is_closing(core::NodeId id) const {
+  const auto peer = peers_.find(id);
+  return is_large_ && peer != peers_.end() &&
+         instant() + trees_move_within >= peer->second.wanted_at + limits::link_unwanted_for;
 }
 
 core::Instant Neighbours::linked_since(core::NodeId id) const {

@@ -65,6 +65,8 @@ class Neighbours {
   // False if neither side has ever wanted this link. Many such links appear when addresses change,
   // and the first message of each origin would travel over all of them.
   bool may_forward_to(core::NodeId peer) const;
+  // Neither side wants this link, and it will be closed within a few seconds.
+  bool is_closing(core::NodeId peer) const;
   // False if this node is a spoke between two hubs, and the second one has another path.
   bool may_pass(core::NodeId from, core::NodeId to) const;
   membership::Role role_of(core::NodeId id) const;

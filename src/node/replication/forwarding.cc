@@ -112,6 +112,7 @@ void Forwarding::on_cut(core::Cut newest) {
   for (const auto& [peer, waiting] : std::exchange(unacknowledged_, {})) {
     acknowledge(peer, waiting.through);
   }
+  for (const auto peer : shared_.links.up()) trees_.set_closing(peer, neighbours_.is_closing(peer));
   log_.give_up_silent(instant() - limits::rumour_answer_timeout);
 }
 

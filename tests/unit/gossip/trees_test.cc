@@ -69,6 +69,21 @@ TEST_CASE_FIXTURE(Fixture, "a detour makes no parent, so that parents form no cy
   CHECK(trees.take_updates().empty());
 }
 
+TEST_CASE_FIXTURE(Fixture, "a link that is about to be closed makes no parent") {
+  const auto hear_twice = [&](std::uint64_t mark) {
+    CHECK(hear(origin, mark, Route::own).is_new);
+    hear(b, mark);
+    return trees.take_updates()[b];
+  };
+  trees.on_link_up(origin);
+  CHECK(hear_twice(1) == TreeUpdate{.prune = {origin}});
+  trees.set_closing(origin, true);
+  trees.on_direct(origin);
+  CHECK(hear_twice(2) == TreeUpdate{.graft = {origin}});
+  trees.set_closing(origin, false);
+  CHECK(hear_twice(3) == TreeUpdate{.prune = {origin}});
+}
+
 TEST_CASE_FIXTURE(Fixture, "a node without a parent asks all neighbours, its children included") {
   grow();
   SUBCASE("the parent is silent") { trees.on_peer_silent(a); }
