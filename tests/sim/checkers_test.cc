@@ -393,6 +393,18 @@ TEST_CASE("a host that all members have shut out reads nothing that is written l
   leaks.on_let_in(2);
   leaks.on_batch(2, write(at(2), false), noon + 5s);
   CHECK(broken(leaks.violations()) == Names{"strangers read nothing", "unheard_expulsion"});
+
+  // Only a new id that the thief got before all knew the new key excuses a read.
+  const auto excuse_of_read = [&] {
+    leaks.on_batch(2, write(at(2), false), noon + 6s);
+    return leaks.violations().back().excuse;
+  };
+  leaks.set_admitted(2, true);
+  leaks.on_shut_out(2, noon + 1s);
+  CHECK(excuse_of_read() == Excuse{Exemption::admitted_by_stolen_key});
+  leaks.set_admitted(2, false);
+  leaks.set_admitted(2, true);
+  CHECK_FALSE(excuse_of_read().has_value());
 }
 
 TEST_CASE("only a forgotten member can have ended a value that stays") {

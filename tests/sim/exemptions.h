@@ -44,6 +44,7 @@ enum class Exemption {
   early_heartbeat,
   forgotten_inviter,
   unheard_expulsion,
+  admitted_by_stolen_key,
   repair_after_new_key,
   repair_after_delete,
   correction_while_joining,

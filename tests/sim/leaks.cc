@@ -19,9 +19,10 @@ void Leaks::on_batch(std::size_t host, const ports::Batch& changes, core::Instan
     if (barred == shut_out_.end() || written == written_.end()) continue;
     const auto& [writer, at, is_by_forgotten] = written->second;
     if (writer == host || at <= barred->second) continue;
-    violations_.push_back({"strangers read nothing",
-                           std::format("host {} has read {}", host, stamp_text(made)),
-                           excuse_if(is_by_forgotten, Exemption::unheard_expulsion)});
+    violations_.push_back(
+        {"strangers read nothing", std::format("host {} has read {}", host, stamp_text(made)),
+         is_by_forgotten ? Exemption::unheard_expulsion
+                         : excuse_if(admitted_.contains(host), Exemption::admitted_by_stolen_key)});
   }
 }
 

@@ -15,6 +15,11 @@ class Leaks {
   // All members know that this host is none.
   void on_shut_out(std::size_t host, core::Instant now) { shut_out_.try_emplace(host, now); }
   void on_let_in(std::size_t host) { shut_out_.erase(host); }
+  // Whether a member lists this thief under a new id, which it got before all knew the new key.
+  void set_admitted(std::size_t thief, bool is_listed) {
+    if (!is_listed) admitted_.erase(thief);
+    if (is_listed && !shut_out_.contains(thief)) admitted_.insert(thief);
+  }
   // The host stores a batch. What a forgotten host writes is no secret of the members: it may not
   // know yet that it was forgotten, nor who else was.
   void on_batch(std::size_t host, const ports::Batch& changes, core::Instant now,
@@ -24,6 +29,7 @@ class Leaks {
 
  private:
   std::map<std::size_t, core::Instant> shut_out_;
+  std::set<std::size_t> admitted_;
   struct Written {
     std::size_t host;
     core::Instant at;

@@ -127,7 +127,8 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
   }
 }
 
-void SiblingBook::on_disk_lost(std::size_t host) {
+void SiblingBook::on_disk_lost(std::size_t host, std::set<Write> set_aside) {
+  lost_.merge(set_aside);
   for (const auto& [place, stamp] : std::exchange(held_[host], {})) {
     const auto holds = [&](const auto& other) {
       return std::ranges::contains(other.second | std::views::values, stamp);

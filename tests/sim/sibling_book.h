@@ -39,8 +39,8 @@ class SiblingBook {
   // The stored value has become unreadable. Whether the host's next write has seen it depends on
   // whether a copy was in memory, so this write may stay or go.
   void on_rot(std::size_t host, const core::Bytes& key);
-  // Writes that no other host holds may be lost.
-  void on_disk_lost(std::size_t host);
+  // Writes that no other host holds may be lost, and so may those on its rescue list.
+  void on_disk_lost(std::size_t host, std::set<Write> set_aside);
   // The disk of the host may have lost its last batches, or is another one.
   void on_start(std::size_t host, const Contents& contents);
 

@@ -145,6 +145,12 @@ void World::note_who_knows() {
       const auto* contact = roster.find(id);
       return !key.empty() && contact != nullptr && is_former_key_of(*contact, key);
     };
+    const auto lists_it = [&](const auto& host) {
+      return host->has_lived() && host->roster().contains(at(outsider).id());
+    };
+    if (is_thief(outsider))
+      leaks_.set_admitted(outsider,
+                          at(outsider).id() != id && std::ranges::any_of(hosts_, lists_it));
     if (std::ranges::all_of(hosts_, knows)) {
       leaks_.on_shut_out(outsider, timeline_.time());
     } else {

@@ -13,7 +13,7 @@ void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next
   const auto book = book_of(host);
   holdings_.on_destroyed(book);
   typed_.book().on_disk_lost(host);
-  siblings_.on_disk_lost(host);
+  siblings_.on_disk_lost(host, at(host).set_aside());
   clients_.history().lose(Exemption::lost_disk, [&](const Write& write) {
     const auto& key = write.intent.key;
     const bool stays = on_next_disk.contains(key) && on_next_disk.at(key).rank >= *write.at_least;

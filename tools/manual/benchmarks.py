@@ -162,7 +162,7 @@ Bytes a second of simulated nodes, with the headers of IP. [Large clusters](../o
 
 ## Speed
 
-Against `redis-server` that syncs its log each second, with 50 clients and 16 commands in a pipeline. The script releases a lock.
+Against `redis-server` that syncs its log each second, with 50 clients and 16 commands in a pipeline. `SET`, `GET` and `INCR` choose among 100,000 keys. The script releases a lock.
 
 {shown(THROUGHPUT)}
 
