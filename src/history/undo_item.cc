@@ -29,6 +29,17 @@ bool may_skip_versions(const Version& earlier, const Version& next, core::Cut cu
          ledger.step_at(core::cut_of(next.head.made().hlc)) > 1;
 }
 
+// The step may grow among these cuts, so a multiple of the first step need not be kept.
+bool has_kept_cut(const Cuts& cuts, const Ledger& ledger) {
+  if (ledger.family_of(cuts) != ports::Family::seconds) return true;
+  for (auto cut = cuts.first; cut < cuts.end;) {
+    const auto step = ledger.step_at(cut);
+    if (cut.second % step == 0) return true;
+    cut.second += step - cut.second % step;
+  }
+  return false;
+}
+
 // A sum of increments, both as a decimal and as a score. The type of the item decides which is
 // meant.
 struct Amount {
@@ -502,10 +513,8 @@ class ItemPlanner {
       return true;
     // An earlier value has a row only if a kept cut lies before its successor.
     const Cuts between{selection_.since, core::cut_of(next->head.stamp.hlc)};
-    return start_ == terms_.since() &&
-           !between.has_multiple_of(node_.ledger.step_at(selection_.since)) &&
-           was_thinned(next->head.stamp.hlc) &&
-           node_.ledger.family_of(between) == ports::Family::seconds;
+    return start_ == terms_.since() && was_thinned(next->head.stamp.hlc) &&
+           !has_kept_cut(between, node_.ledger);
   }
 
   const Item& string_;

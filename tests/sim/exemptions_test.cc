@@ -89,6 +89,13 @@ TEST_CASE("a large cluster closes its unused links without a repair") {
   CHECK(outcome.violations.empty());
 }
 
+TEST_CASE("an undo takes no key for new because the step of the history has grown") {
+  const auto plan = make_plan({.seed = 60081639, .hosts = 9, .has_history = true});
+  const auto outcome = World{plan, false}.run();
+  INFO(outcome.text());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("a hash does not count a field that the horizon ends after the clock was set back") {
   const auto outcome = World{make_plan({.seed = 56400074, .has_history = true}), false}.run();
   INFO(outcome.text());
