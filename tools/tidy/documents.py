@@ -11,7 +11,8 @@ def prose(path):
 
 
 def anchors(path):
-    """Yields the anchor of each heading, as GitHub makes it."""
+    """Yields the anchor of each heading, as GitHub makes it, and each explicit one: a table row has no heading."""
+    yield from re.findall(r'<a id="([^"]+)">', prose(path))
     seen = collections.Counter()
     for heading in re.findall(r"^#+ +(.*\S)", prose(path), re.M):
         anchor = re.sub(r"\]\(.*?\)|[^\w -]", "", heading.lower()).replace(" ", "-")

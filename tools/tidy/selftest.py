@@ -89,10 +89,12 @@ PLANTS = [
     ("planted.md", "[name]: missing.md", "missing.md does not exist"),
     ("deploy/planted.md", "[text](../src/README.md#missing)", "names no heading"),
     ("deploy/planted.md", "```sh\n# Comment\n```\n[text](#comment)", "names no heading"),
+    ("deploy/planted.md", '<a id="ki-10"></a>[text](#ki-1)', "names no heading"),
 ]
 
 # Files that look like violations but are allowed.
 INNOCENT = [
+    ("deploy/planted.md", '<a id="ki-1"></a>[text](#ki-1)'),
     ("src/node/roster/planted.cc", '#include "node/limits.h"\n#include "node/overlay/router.h"'),
     ("src/resp/planted.cc", '#include "node/api/event.h"'),
     ("deploy/planted.md", "Opening a store sets `life_time_only`."),
