@@ -196,7 +196,7 @@ def four_nodes(cluster):
         a.stop()
         a.start(history="256MiB").wait_ready()
     with checks.case("a witness with a new key signs again after anchors start"):
-        cluster.wait_linked()  # guarantees.md: a handshake during the change can cost the node its id.
+        cluster.wait_linked()
         b.cli("rotate-key", check=True)
         wait_until(lambda: "has another key now" in b.cli("doctor").stdout, 30, "doctor notices")
         b.cli("anchors", "start", "--yes", check=True)

@@ -67,7 +67,7 @@ def reading(a):
 def differences(cluster, a, b):
     run(a, "HSET d:hash same 1 other 1", "SADD d:set m", "INCR d:count", "SADD d:brief m", "HSET c:gone old 1")
     # Node b itself must have compared the roots. Otherwise its DEL cannot tell that it has seen the field "old", and
-    # journals it: see "The later write wins" in the manual's guarantees.
+    # journals it: see "False conflicts" in the manual's guarantees.
     says(b, "check", "--all", "--within", "60s")
     says(b, "freeze")
     run(a, "HSET d:hash other 2", "SREM d:set m", "INCR d:count", "ZADD d:board 1 m", "EXPIRE d:brief 1000", "SADD outside m",
