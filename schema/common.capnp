@@ -10,12 +10,12 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema");
 
-const protocolVersion :UInt16 = 13;
-const oldestProtocolVersion :UInt16 = 12;
-# A node speaks these two versions and all between. The oldest is that of the previous release, so
-# that hosts can be upgraded one at a time. Two nodes use the newest version that both speak (see
-# Hello), and every frame begins with it. The number changes when an older node would misread a
-# message. Fields that an older node may ignore are added without changing it.
+const protocolVersion :UInt16 = 14;
+const oldestProtocolVersion :UInt16 = 14;
+# A node speaks these two versions and all between. After release 0.4, the oldest is that of the
+# previous release, so that hosts can be upgraded one at a time. Two nodes use the newest version
+# that both speak (see Hello), and every frame begins with it. The number changes when a node of a
+# published release would misread a message. Fields that it may ignore are added without a change.
 
 # Numbers that mean the same everywhere:
 #   node id        the first 8 bytes of the hash of the node's first key; 0 means no node

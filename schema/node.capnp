@@ -210,7 +210,6 @@ struct MemberMetrics {
   # How long 99 % of the writes of others took to arrive; 0: none has arrived lately.
   uptimeSeconds @6 :UInt32;
   pairing @7 :Pairing;
-  # Release 0.2 neither sends nor passes on this field and the following ones.
   partnerPlace @8 :UInt32;
   hasWrites @9 :Bool;
   # This field and the following ones cover 24 hours.
@@ -220,10 +219,9 @@ struct MemberMetrics {
   answeredAlone @13 :UInt32;
 
   enum Pairing {
-    unknown @0;
-    none @1;
-    sameSite @2;
-    otherSite @3;
+    none @0;
+    sameSite @1;
+    otherSite @2;
   }
 }
 
@@ -333,7 +331,7 @@ struct Hello {
   newerVersions @14 :UInt16;
   # How many versions after protocolVersion the sender speaks, too.
   release @15 :Text;
-  # The version of the sender's program, such as "0.1.0". For display, like `name`.
+  # The version of the sender's program, such as "0.4.0". For display, like `name`.
 }
 
 struct Welcome {
@@ -347,5 +345,5 @@ struct Welcome {
   voucher @3 :Data;
   # The sender's signature under the receiver's key.
   decision @4 :Data;
-  # The decision of the voters that the sender follows, if any (src/policy/decision.h). Since 0.3.0.
+  # The decision of the voters that the sender follows, if any (src/policy/decision.h).
 }

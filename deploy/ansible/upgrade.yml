@@ -1,13 +1,3 @@
-- name: Look for the releases of all hosts
-  hosts: starling
-  become: true
-  gather_facts: false
-  any_errors_fatal: true
-  tasks:
-    - ansible.builtin.import_role:
-        name: starling
-        tasks_from: facts
-
 - name: Upgrade one host after another, and stop at the first one that is not well
   hosts: starling
   become: true

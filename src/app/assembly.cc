@@ -40,7 +40,6 @@
 #include "node/node.h"
 #include "observe/metrics_page.h"
 #include "resp/resp_server.h"
-#include "store/conversion.h"
 #include "store/salvage.h"
 #include "store/takeover.h"
 #include "transport/admission.h"
@@ -141,7 +140,6 @@ struct Assembly::Inside {
                        core::Severity severity = core::Severity::alarm);
   void give_up(const core::Error& error);
   void keep_to_memory();
-  void refuse_older_releases();
   void back_up(const node::OnReply& answer, const std::string& folder);
   void answer_from_worker(const node::OnReply& answer,
                           std::move_only_function<node::AdminResult()> job);
@@ -303,11 +301,6 @@ core::Result<void> Assembly::Inside::open_and_recall() {
       });
   if (!opened) return std::unexpected(opened.error());
   store = std::move(opened->store);
-  const auto converted = store::convert_store(*store, [this](std::uint64_t records) {
-    supervisor.still_starting("converting the store: " + std::to_string(records) + " records");
-    notice({core::Severity::info, "store", "converting the store of release 0.1"});
-  });
-  if (!converted) return converted;
   if (opened->salvage) {
     if (is_backup_reader) return core::fail(core::Errc::io, "the backup is damaged");
     if (auto noted = note_salvage(*opened->salvage); !noted) return noted;
@@ -434,12 +427,6 @@ void Assembly::Inside::look_at_addresses() {
   if (client_tls) look_at_certificate();
   links->move(told.text);
   driver->deliver(node::AddressChanged{told.text});
-}
-
-void Assembly::Inside::refuse_older_releases() {
-  if (spoken.oldest >= wire::version_of_lists) return;
-  spoken = spoken.from(wire::version_of_lists);
-  if (links) links->speak(spoken);
 }
 
 wire::Hello Assembly::Inside::hello() const {
@@ -615,7 +602,6 @@ void Assembly::Inside::make_node() {
   if (is_backup_reader || restored_from) options.first_start_timeout = {};
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, *store,
                                       prng.fork("node"));
-  if (node->release_gate().is_open()) refuse_older_releases();
   identity.persisted = {};  // The node has copied it; free the memory.
   secure_peers->follow(*node, [this](const core::Notice& what) { notice(what); });
   driver = std::make_unique<Driver>(loop, *workers, *store, *node, outlets());
@@ -788,7 +774,6 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this](const node::OnReply& answer, policy::VoteOrder order) {
             rules->vote(std::move(order), answer);
           },
-          [this] { return node->release_gate().try_open(); },
           [this] { return node->has_caught_up() && !secure_peers->credentials().restored_from; },
           [this] { return reload_users(); }});
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
@@ -853,7 +838,6 @@ Outlets Assembly::Inside::outlets() {
   outlets.turn_ended = [this] {
     store->allow_cached_reads(limits::cached_reads_per_turn);
     keep_to_memory();
-    if (node->release_gate().is_open()) refuse_older_releases();
   };
   outlets.give_up = [this](const core::Error& error) { give_up(error); };
   outlets.may_answer_early = [this] { return !clients || !clients->has_caching_clients(); };
@@ -926,8 +910,8 @@ void Assembly::Inside::introduce() {
             loop.now().wall);
   if (store::is_rocksdb_debug_build()) {
     log.write(core::Severity::warning,
-              "RocksDB is a debug build, so writes are slower; deploy/toolchain/rocksdb makes a "
-              "release build",
+              "RocksDB is a debug build, so writes are slower; use a release of Starling in "
+              "production",
               {}, loop.now().wall);
   }
   if (descriptors.clients_served() < settings.resp.clients_max) {

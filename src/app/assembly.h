@@ -20,9 +20,11 @@ class Assembly {
   // Opens the store and all listening sockets. An error is one line for stderr that says what
   // failed, where, and what to do. `log` must outlive the assembly. On SIGHUP the configuration is
   // loaded again from `surroundings`.
-  static core::Result<std::unique_ptr<Assembly>> build(
-      config::Surroundings surroundings, config::StartOptions start_options, observe::Log& log,
-      wire::Versions spoken = wire::versions_of_schema, Role role = Role::member);
+  static core::Result<std::unique_ptr<Assembly>> build(config::Surroundings surroundings,
+                                                       config::StartOptions start_options,
+                                                       observe::Log& log,
+                                                       wire::Versions spoken = {},
+                                                       Role role = Role::member);
   ~Assembly();
 
   enum class End {

@@ -26,7 +26,7 @@ namespace fs = std::filesystem;
 using store::make_durable;
 using store::write_file;
 
-constexpr auto format = "1";
+constexpr auto format = "2";  // Raise it with store::format_version: see parse_manifest.
 constexpr auto manifest_name = "manifest";
 constexpr auto store_name = "store";
 constexpr auto mark_name = "RESTORING";
@@ -217,11 +217,15 @@ core::Result<Manifest> parse_manifest(const std::string& text) {
     const auto space = line.find(' ');
     if (space != std::string::npos) words[line.substr(0, space)] = line.substr(space + 1);
   }
+  if (words["format"].empty())
+    return core::fail(core::Errc::format_unknown, "it has no manifest, so it is no backup");
+  // The store checks its own format, too, but only after restore() has copied it.
   if (words["format"] != format) {
     return core::fail(core::Errc::format_unknown,
-                      words["format"].empty()
-                          ? "it has no manifest, so it is no backup"
-                          : "its format is " + words["format"] + ", this program knows " + format);
+                      "its format is " + words["format"] + ", this program knows " + format +
+                          ". Restore it with starlingd " + words["version"] +
+                          ", which wrote it, and run `starling export FILE` there; then run "
+                          "`starling import FILE` here");
   }
   const auto cluster = core::from_hex(words["cluster"]);
   const auto node = core::from_hex(words["node"]);

@@ -2,7 +2,7 @@
 // Backup and restore. A backup is a directory with a checkpoint of the store and a manifest that
 // says which node it comes from.
 //
-//   DIR/manifest      lines "word value": format 1, checksum, cluster, node, name, cut, time,
+//   DIR/manifest      lines "word value": format 2, checksum, cluster, node, name, cut, time,
 //                     version
 //   DIR/store/        a checkpoint of RocksDB; immutable files may be hard links
 //

@@ -216,7 +216,7 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
   if (*key && (*key)->hash() != *hash) key->reset();  // It belongs to another store.
   const bool has_key = key->has_value();
   if (!has_key || *origin == 0) {
-    // A store that was copied without its key, or comes from a release without keys.
+    // A store that was copied without its key.
     if (*origin != 0) {
       if (auto renewed = renew_identity(store); !renewed) {
         return std::unexpected(renewed.error());

@@ -179,20 +179,6 @@ bool is_still_linking(const node::Status& status) {
   return status.uptime < policy::cycle && std::cmp_less(linked, status.roster_members);
 }
 
-// Names a member whose release knows no votes; empty: none is known.
-std::string too_old_for_votes(const node::Status& status, const policy::Documents& documents) {
-  for (const auto& member : status.members) {
-    if (member.is_self || !member.is_in_roster) continue;
-    auto release = member.version.release;
-    if (release.empty() && documents.members.contains(member.id))
-      release = documents.members.at(member.id).program;
-    if (release.starts_with("0.1.") || release.starts_with("0.2."))
-      return member.name + " is too old: it runs " + release +
-             ", and votes need 0.3.0; upgrade it first";
-  }
-  return "";
-}
-
 }
 
 FleetPolicy::FleetPolicy(net::WorkerPool& workers, ports::Store& store, AuditLog& audit,
@@ -212,9 +198,6 @@ core::Result<void> FleetPolicy::begin(core::Now now, core::NodeId self, core::By
                               static_cast<std::uint64_t>(now.wall.ms));
   followed_ = policy::decode_member_report(stored->value_or("")).value_or(policy::MemberReport{});
   dropped_for_ = noted_drop_ = noted_drop_in(stored->value_or(""));
-  // Release 0.2 has noted the followed versions only in its record.
-  if (!*stored && !documents_.is_governed && documents_.members.contains(self))
-    followed_ = documents_.members.at(self);
   corrector_.set_documents(documents_, followed_);
   follow_max_ttls();
   follow_history_rules();
@@ -430,12 +413,6 @@ void FleetPolicy::follow_max_ttls() {
 
 void FleetPolicy::vote(policy::VoteOrder order, Answered answered) {
   using Act = policy::VoteOrder::Act;
-  // A permit must stay possible: it may be the one to forget that member.
-  if (order.act == Act::propose && order.documents.empty() &&
-      (order.permit.empty() || !votes_.followed())) {
-    auto why = too_old_for_votes(callbacks_.measure().node, documents_);
-    if (!why.empty()) return answered({false, std::move(why)});
-  }
   if (order.act == Act::trust) answered = after_reading(std::move(answered));
   if (order.act != Act::trust || !order.hash.empty())
     return votes_.carry_out(std::move(order), std::move(answered));

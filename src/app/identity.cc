@@ -133,7 +133,6 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.introducers = facts.bytes(ports::Meta::introducers);
   persisted.places_met = facts.bytes(ports::Meta::places_met);
   persisted.split_call = facts.bytes(ports::Meta::split_call);
-  persisted.has_lists = facts.number(ports::Meta::lists) != 0;
   persisted.role = facts.number(ports::Meta::role);
   persisted.dialled = facts.bytes(ports::Meta::dialled);
   persisted.split_progress = facts.bytes(ports::Meta::split_progress);

@@ -74,7 +74,6 @@ core::Result<void> SecurePeers::begin_new_cluster() {
 
 void SecurePeers::follow(const node::Node& node, Invitations::OnNotice on_notice) {
   node_ = &node;
-  security_.can_have_lists = [&node] { return node.release_gate().obstacle().empty(); };
   invitations_ = std::make_unique<Invitations>(loop_, workers_, data_dir_, credentials_,
                                                node.roster(), std::move(on_notice));
 }

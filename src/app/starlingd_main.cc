@@ -2,7 +2,7 @@
 //   0   stopped by a signal
 //   1   could not start, or the disk failed
 //   78  a restart would not help: the configuration is invalid, the data directory does not fit it,
-//       or its store is damaged beyond repair
+//       or its store has another format or is damaged beyond repair
 
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -36,12 +36,10 @@ const char* malloc_conf = "narenas:2,dirty_decay_ms:1000,muzzy_decay_ms:0";
 namespace {
 
 #ifdef STARLING_IS_NEXT  // For tests of upgrades.
-constexpr starling::wire::Versions spoken{.oldest = starling::wire::versions_of_schema.newest(),
+constexpr starling::wire::Versions spoken{.oldest = starling::wire::Versions{}.newest(),
                                           .newer = 1};
-#elifdef STARLING_IS_FORMER
-constexpr starling::wire::Versions spoken;
 #else
-constexpr auto spoken = starling::wire::versions_of_schema;
+constexpr starling::wire::Versions spoken;
 #endif
 
 constexpr int exit_failed = 1;
@@ -60,7 +58,8 @@ starling::core::WallTime wall() {
 int exit_code_of(const starling::core::Error& error) {
   using starling::core::Errc;
   // The store has been repaired before this error, if that was possible.
-  const bool needs_operator = error.code == Errc::bad_setting || error.code == Errc::corrupt;
+  const bool needs_operator = error.code == Errc::bad_setting || error.code == Errc::corrupt ||
+                              error.code == Errc::format_unknown;
   return needs_operator ? exit_bad_configuration : exit_failed;
 }
 

@@ -1,27 +1,11 @@
 #include "config/nearest.h"
 
 #include <algorithm>
-#include <array>
 #include <numeric>
 #include <utility>
 #include <vector>
 
 namespace starling::config {
-namespace {
-
-// With these, peers trusted each other without keys. `name` is that of the file, the environment or
-// the command line: [peers] secret_file, STARLING_PEERS_SECRET_FILE, --peers-secret-file.
-bool is_of_insecure_peers(std::string_view name) {
-  constexpr std::array keys{"peersinsecurepeers", "peerscluster", "peerssecretfile", "peersseeds"};
-  std::string letters;
-  for (const char letter : name) {
-    if (letter >= 'A' && letter <= 'Z') letters += static_cast<char>(letter - 'A' + 'a');
-    if (letter >= 'a' && letter <= 'z') letters += letter;
-  }
-  return std::ranges::any_of(keys, [&](const auto* key) { return letters.ends_with(key); });
-}
-
-}
 
 // Optimal string alignment, computed row by row; `older` is the row before `row`.
 std::size_t edit_distance(std::string_view a, std::string_view b) {
@@ -46,10 +30,6 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 std::string suggestion(std::string_view mistyped, std::span<const std::string> names) {
   constexpr std::size_t typed_max = 64;  // Longer than any name.
   if (names.empty() || mistyped.size() > typed_max) return {};
-  if (is_of_insecure_peers(mistyped)) {
-    return "; peers are always authenticated and encrypted: remove it; to join a cluster, type "
-           "starling invite on a member, and starling join on this host";
-  }
   const auto nearest = std::ranges::min(
       names, {}, [&](std::string_view name) { return edit_distance(mistyped, name); });
   const auto near_enough = std::max<std::size_t>(2, mistyped.size() / 3);

@@ -189,9 +189,6 @@ class Reader {
   }
 
   static core::Result<void> take_rule(const Assignment& at, const CheckKind& kind, Rule& rule) {
-    // Release 0.2 had this bound, but never made the check. Its documents get the default.
-    if (kind.check == policy::Check::pairs && at.key == "max" && at.value.shape == Shape::number)
-      return {};
     const std::string bound = kind.has_least ? "min" : "max";
     if (at.key == bound) {
       const auto value = parse_bound(at.value, kind.unit);

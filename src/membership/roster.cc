@@ -18,8 +18,6 @@ namespace starling::membership {
 namespace {
 
 constexpr char format = 7;
-constexpr char format_without_invitations = 6;
-constexpr char format_without_expulsions = 5;
 constexpr std::size_t number_bytes = 8;
 static_assert(core::limits::node_name_bytes_max <= 0xFF);
 static_assert(core::limits::address_bytes_max <= 0xFFFF);
@@ -77,13 +75,13 @@ RosterEntry read_entry(Reader& reader) {
   return entry;
 }
 
-stability::MembershipInterval read_forgotten(Reader& reader, char its_format) {
+stability::MembershipInterval read_forgotten(Reader& reader) {
   stability::MembershipInterval interval;
   interval.id = {reader.number(number_bytes)};
   for (auto* time : {&interval.since, &interval.until, &interval.lost}) {
     *time = {reader.number(number_bytes)};
   }
-  interval.is_expelled = its_format != format_without_expulsions && reader.number(1) != 0;
+  interval.is_expelled = reader.number(1) != 0;
   return interval;
 }
 
@@ -374,23 +372,19 @@ core::Bytes Roster::encode() const {
 
 core::Result<Roster> Roster::decode(core::BytesView bytes) {
   if (bytes.empty()) return core::fail(core::Errc::malformed, "it is empty");
-  if (bytes[0] > format || bytes[0] < format_without_expulsions) {
-    return core::fail(core::Errc::format_unknown, "unknown roster format");
-  }
+  if (bytes[0] != format) return core::fail(core::Errc::format_unknown, "unknown roster format");
   Reader reader{bytes.substr(1)};
   RosterContents contents{.history_id = {reader.number(number_bytes)}};
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     contents.entries.push_back(read_entry(reader));
   }
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
-    contents.forgotten.push_back(read_forgotten(reader, bytes[0]));
+    contents.forgotten.push_back(read_forgotten(reader));
   }
-  if (bytes[0] > format_without_invitations) {
-    for (auto& entry : contents.entries) entry.invitation = reader.number(number_bytes);
-    for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
-      const core::NodeId id{reader.number(number_bytes)};
-      contents.removals.push_back({id, {reader.number(number_bytes)}});
-    }
+  for (auto& entry : contents.entries) entry.invitation = reader.number(number_bytes);
+  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
+    const core::NodeId id{reader.number(number_bytes)};
+    contents.removals.push_back({id, {reader.number(number_bytes)}});
   }
   if (!reader.is_at_end() || reader.is_short()) {
     return core::fail(core::Errc::malformed, "cut short, or followed by extra bytes");

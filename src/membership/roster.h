@@ -95,9 +95,8 @@ class Roster {
   // members (2). Each member, in order of ids: id, since, lost (8 each), then the lengths (1, 2, 1)
   // and bytes of name, address and key, the id of its inviter (8), the number of changes of its key
   // (1), and for each one its key and when it was seen (8 each). Then the number of forgotten ids
-  // (2), and for each one id, since, until, lost (8 each), and whether it was expelled (1;
-  // not in format 5). From format 7 on: the invitation of each member (8), the number of
-  // removals (2), and the two ids of each.
+  // (2), and for each one id, since, until, lost (8 each), and whether it was expelled (1). Then
+  // the invitation of each member (8), the number of removals (2), and the two ids of each.
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 

@@ -50,7 +50,6 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       rumours_{shared_, neighbours_, forwarding_, heartbeats_, second_holders_},
       proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
       joining_{shared_, tracker_, members_, neighbours_, persisted, prng.fork("joining")},
-      release_gate_{shared_, members_, joining_, persisted},
       sessions_{shared_,     neighbours_, heartbeats_, rumours_,
                 forwarding_, proofs_,     tracker_,    prng.fork("sessions")},
       exchange_{shared_,
@@ -197,7 +196,6 @@ core::Result<void> Node::take(const membership::Address& from, core::NodeId send
   if (!result && result.error().code == core::Errc::refused) return {};
   if (!result || !datagram.heartbeat) return result;
   exchange_.on_heartbeat(sender, *datagram.heartbeat);
-  release_gate_.on_heartbeat(*datagram.heartbeat);
   return {};
 }
 
@@ -233,7 +231,6 @@ void Node::on(LinkUp&& event) {
   shared_.links.on_up(event);
   paths_.on_link_up(event.peer);
   joining_.on_link_up(event);
-  release_gate_.on_link_up(event);
 }
 
 void Node::on(PeerRefused&& event) {
@@ -333,7 +330,6 @@ core::Result<void> Node::on_body(core::NodeId peer, membership::Claims&& claims)
 
 core::Result<void> Node::on_body(core::NodeId peer, gossip::FullHeartbeat&& full) {
   exchange_.on_full_heartbeat(peer, full);
-  release_gate_.on_heartbeat(full.heartbeat);
   return {};
 }
 

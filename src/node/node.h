@@ -44,7 +44,6 @@
 #include "node/replication/rumour_traffic.h"
 #include "node/replication/sessions.h"
 #include "node/roster/joining.h"
-#include "node/roster/release_gate.h"
 
 namespace starling::node {
 
@@ -85,8 +84,6 @@ class Node {
   bool is_linked_to(core::BytesView key) const { return joining_.is_linked_to(key); }
   core::Result<void> may_rotate_key() const { return joining_.may_rotate_key(); }
   const membership::Roster& roster() const { return joining_.roster(); }
-  ReleaseGate& release_gate() { return release_gate_; }
-  const ReleaseGate& release_gate() const { return release_gate_; }
   // The roster in its stored form, for a new member.
   core::Bytes encoded_roster() const { return joining_.roster().encode(); }
   // Where `key` lies in the order of this node's records, from 0 to below `parts`.
@@ -269,7 +266,6 @@ class Node {
   FrontierGossip frontier_gossip_;
   CoverageProofs proofs_;
   Joining joining_;
-  ReleaseGate release_gate_;
   Sessions sessions_;
   HeartbeatExchange exchange_;
   Compares compares_;

@@ -97,14 +97,12 @@ enum class Meta : std::uint8_t {
   role,              // 8 bytes: the membership::Role that tests have found.
   dialled,           // The members that this node has dialled with success, one id per line.
   max_ttl,           // core/by_space.h: the limits, in seconds, that all stored records obey.
-  conversion,        // How far the records of a former format are converted: store/conversion.h.
   delivered,         // Own writes that all members had got: replica/state/deliveries.h.
   split_call,        // The call that runs in parts; empty: none. See node/calls/split_call.h.
   split_progress,    // How far that call has come.
   host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
   decision,          // The decision of the voters that this node follows, with its documents.
   ballot,            // What this node has signed as a voter.
-  lists,             // 8 bytes, 1: lists and streams are allowed: node/roster/release_gate.h.
   followed,  // The versions of specifications that this node follows: policy/member_report.h.
   history,   // What the local history lacks: history/ledger.h.
 };

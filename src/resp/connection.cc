@@ -330,10 +330,6 @@ void Connection::execute(Arguments arguments) {
     const auto too_large = size_complaint(request);
     if (!too_large.empty()) return reject(command, too_large);
   }
-  if (command->has(flag_elements)) {
-    const auto too_new = release_complaint(*command, service_);
-    if (!too_new.empty()) return reject(command, too_new);
-  }
   auto bytes = arguments_bytes;
   const bool is_queued = session_.transaction && !command->has(flag_at_once);
   const bool has_many_keys = keys > core::limits::few_keys;

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "core/little_endian.h"
-#include "store/conversion.h"
 
 namespace starling::store {
 namespace {
@@ -11,8 +10,6 @@ namespace {
 constexpr std::size_t number_bytes = 8;
 constexpr std::size_t stamp_bytes = 2 * number_bytes;
 constexpr std::size_t row_length_bytes = 4;
-// Set in the length. Rows of release 0.1 lack it, and are converted when they are read.
-constexpr std::uint64_t has_generations = 1U << 31;
 
 void put_big_endian(core::Bytes& out, std::uint64_t number) {
   for (int shift = 56; shift >= 0; shift -= 8) {
@@ -35,26 +32,22 @@ core::Bytes conflict_value(const ports::Kept& conflict) {
   const auto winner = core::encode_record(conflict.winner);
   core::Bytes out;
   core::append_little_endian(out, conflict.found.value, number_bytes);
-  core::append_little_endian(out, winner.size() | has_generations, row_length_bytes);
+  core::append_little_endian(out, winner.size(), row_length_bytes);
   return out += winner + core::encode_record(conflict.record);
 }
 
 std::optional<ports::Kept> decode_conflict(core::BytesView key, core::BytesView value) {
   constexpr auto fixed_bytes = number_bytes + row_length_bytes;
   if (key.size() < stamp_bytes || value.size() <= fixed_bytes) return std::nullopt;
-  const auto length = core::from_little_endian(value.substr(number_bytes, row_length_bytes));
-  const auto winner_bytes = length & ~has_generations;
+  const auto winner_bytes = core::from_little_endian(value.substr(number_bytes, row_length_bytes));
   const auto found = core::from_little_endian(value.substr(0, number_bytes));
   value.remove_prefix(fixed_bytes);
   if (value.size() < winner_bytes) return std::nullopt;
   auto winner = core::decode_record(value.substr(0, winner_bytes));
   auto loser = core::decode_record(value.substr(winner_bytes));
   if (!winner || !loser) return std::nullopt;
-  core::Bytes place{key.substr(stamp_bytes)};
-  if ((length & has_generations) == 0 && is_former_element(place))
-    convert_kept_record(place, *loser);
   const auto bytes = loser->value.size();
-  return ports::Kept{.key = std::move(place),
+  return ports::Kept{.key = core::Bytes{key.substr(stamp_bytes)},
                      .record = *std::move(loser),
                      .winner = *std::move(winner),
                      .found = {found},

@@ -116,9 +116,7 @@ core::BytesView name_of(ports::Meta meta) {
     case ports::Meta::places_met:
       return "places_met";
     case ports::Meta::max_ttl:
-      return "life_max";
-    case ports::Meta::conversion:
-      return "conversion";
+      return "max_ttl";
     case ports::Meta::delivered:
       return "delivered";
     case ports::Meta::split_call:
@@ -137,8 +135,6 @@ core::BytesView name_of(ports::Meta meta) {
       return "followed";
     case ports::Meta::ballot:
       return "ballot";
-    case ports::Meta::lists:
-      return "lists";
     case ports::Meta::history:
       return "history";
   }

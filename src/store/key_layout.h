@@ -30,7 +30,7 @@ core::Bytes end_of_purge_keys();
 
 // The key of a large value in its own column family: the length of the record's key (2 bytes,
 // big-endian), that key, and the stamp. So an amendment keeps the value, and no write overwrites
-// another one. Formats before 8 had the key alone, which is larger than all of these.
+// another one.
 core::Bytes value_key(core::BytesView key, const core::Stamp& stamp);
 // The common prefix of all value keys of this record key.
 core::Bytes begin_of_values(core::BytesView key);

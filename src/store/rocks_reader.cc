@@ -83,9 +83,8 @@ core::Result<ports::ReadResult> RocksReader::look_apart(core::BytesView key,
                                                         const StoredRecord& stored,
                                                         const rocksdb::ReadOptions& options) const {
   rocksdb::PinnableSlice value;
-  auto status =
+  const auto status =
       db_.Get(options, families_[values], value_key(key, stored.header.head.stamp), &value);
-  if (status.IsNotFound()) status = db_.Get(options, families_[values], slice(key), &value);
   if (status.IsNotFound())
     return ports::ReadResult{ports::Presence::corrupt, stored.without_value()};
   if (!status.ok()) return without_bytes(status, stored.without_value());

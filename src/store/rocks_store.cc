@@ -26,7 +26,7 @@
 #include "core/key.h"
 #include "store/cached_reads.h"
 #include "store/conflict_row.h"
-#include "store/conversion.h"
+#include "store/format.h"
 #include "store/history_row.h"
 #include "store/key_layout.h"
 #include "store/limits.h"
@@ -43,11 +43,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr std::string_view format_key = "format";
-constexpr std::string_view format_version = "10";
-// Of release 0.2. It lacks only the families of the history and the local tables, which opening
-// creates.
-constexpr std::string_view format_without_history = "9";
 constexpr auto room_interval = 200ms;  // Between two checks for free space.
 constexpr std::uint64_t room_to_resume = 1024 * 1024;
 // Unless it is urgent, free_space() rewrites the records when at least one of this many is stale.
@@ -112,9 +107,8 @@ struct RocksStore::Inside {
   // What was deleted or replaced since free_space() last gave it back.
   std::atomic<std::uint64_t> stale_values = 0;  // Those that lie apart.
   std::atomic<std::uint64_t> stale_records = 0;
-  bool is_short = false;                  // RocksDB does not compact by itself: see mind_room.
-  bool has_values_without_stamp = false;  // Of a former format, when the store was opened.
-  std::uint64_t file_bytes = 0;           // See file_bytes_on().
+  bool is_short = false;         // RocksDB does not compact by itself: see mind_room.
+  std::uint64_t file_bytes = 0;  // See file_bytes_on().
   const core::Duration resume_timeout;
   const std::uint64_t history_bytes;
   const std::uint64_t free_bytes_min;
@@ -184,30 +178,6 @@ core::Result<void> check_never_written(const Inside& inside) {
           " holds a RocksDB database that Starling did not create; choose an empty directory");
 }
 
-core::Result<void> check_version(const Inside& inside, const std::string& found) {
-  if (found == format_version || found == format_without_history || is_former_format(found))
-    return {};
-  const bool is_number = found.size() <= 9 && std::ranges::all_of(found, [](char digit) {
-                           return '0' <= digit && digit <= '9';
-                         });
-  return core::fail(
-      core::Errc::format_unknown,
-      "the store at " + inside.path + " has format " +
-          (is_number ? found : std::string{"(unreadable)"}) +
-          "; this version of starlingd knows format " + std::string{format_version} +
-          ". To keep its data, start the version that wrote it and run `starling export FILE`; "
-          "then start this version with an empty directory and run `starling import FILE`. Without "
-          "the file, other nodes of this version will fill the directory");
-}
-
-// Also true if the family cannot be read.
-bool has_keys_from(const Inside& inside, Family family, core::BytesView begin) {
-  const std::unique_ptr<rocksdb::Iterator> cursor{
-      inside.db->NewIterator({}, inside.families[family])};
-  cursor->Seek(slice(begin));
-  return cursor->Valid() || !cursor->status().ok();
-}
-
 // Opens read-only, because opening for writing replays the WAL into new files.
 core::Result<void> check_format(const RocksOptions& options) {
   Inside inside{options};
@@ -230,7 +200,7 @@ core::Result<void> check_format(const RocksOptions& options) {
   status = db->Get({}, inside.families.back(), slice(format_key), &found);
   if (status.IsNotFound()) return check_never_written(inside);
   if (!status.ok()) return failure(status, path);
-  return check_version(inside, found);
+  return check_format_version(path, found);
 }
 
 // Holds the store's lock meanwhile, so that no other process writes.
@@ -423,7 +393,6 @@ void Inside::compose_value(rocksdb::WriteBatch& out, const ports::Change& change
   if (change.is_before_unreadable) {
     const auto all = core::range_beginning(begin_of_values(key));
     out.DeleteRange(families[values], all.begin, all.end);
-    if (has_values_without_stamp) out.Delete(families[values], slice(key));
     ++stale_values;
   } else if (may_leave_a_value) {
     retire_value(out, key, before->stamp);
@@ -447,10 +416,7 @@ void Inside::compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batc
     out.Delete(families[records], slice(key));
     // A tombstone has no value: the write that made it has deleted it.
     if (before.tombstone) continue;
-    if (may_be_stored(value_key(key, before.stamp)) ||
-        (has_values_without_stamp && may_be_stored(key))) {
-      retire_value(out, key, before.stamp);
-    }
+    if (may_be_stored(value_key(key, before.stamp))) retire_value(out, key, before.stamp);
   }
 }
 
@@ -470,7 +436,6 @@ void Inside::retire_value(rocksdb::WriteBatch& out, core::BytesView key, const c
 
 void Inside::delete_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp) {
   out.Delete(families[values], value_key(key, stamp));
-  if (has_values_without_stamp) out.Delete(families[values], slice(key));
   ++stale_values;
 }
 
@@ -840,19 +805,12 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   }
   if (!status.ok()) return failure(status, options.path);
   inside->db.reset(db);
-  inside->has_values_without_stamp = has_keys_from(*inside, values, core::keys_begin);
   std::string found;
   status = db->Get({}, inside->families[meta], slice(format_key), &found);
-  if (status.IsNotFound() || (status.ok() && found != format_version)) {
+  if (status.IsNotFound()) {
     rocksdb::WriteOptions durably;
     durably.sync = true;
-    rocksdb::WriteBatch batch;
-    batch.Put(inside->families[meta], slice(format_key), slice(format_version));
-    if (is_former_format(found)) {
-      batch.Put(inside->families[meta], slice(name_of(ports::Meta::conversion)),
-                slice(conversion_from_start));
-    }
-    status = db->Write(durably, &batch);
+    status = db->Put(durably, inside->families[meta], slice(format_key), slice(format_version));
   }
   if (!status.ok()) return failure(status, options.path);
   if (auto opened = inside->open_history(); !opened) return std::unexpected(opened.error());

@@ -17,8 +17,8 @@
 
 #include "core/key.h"
 #include "store/conflict_row.h"
-#include "store/conversion.h"
 #include "store/durable_files.h"
+#include "store/format.h"
 #include "store/key_layout.h"
 #include "store/log_files.h"
 #include "store/rocks_options.h"
@@ -160,6 +160,22 @@ core::Result<void> merge(const std::vector<std::unique_ptr<Run>>& runs, const Vi
 
 // ---- the damaged store -------------------------------------------------------------------------
 
+// Reads the format version without changing any file. None if the damage prevents that.
+std::optional<std::string> peek_format(const rocksdb::Options& options, const std::string& path) {
+  const std::vector<rocksdb::ColumnFamilyDescriptor> families{{family_names[unused], options},
+                                                              {family_names[meta], options}};
+  std::vector<rocksdb::ColumnFamilyHandle*> handles;
+  rocksdb::DB* opened = nullptr;
+  if (!rocksdb::DB::OpenForReadOnly(options, path, families, &handles, &opened).ok())
+    return std::nullopt;
+  const std::unique_ptr<rocksdb::DB> db{opened};
+  std::string found;
+  const auto status = db->Get({}, handles.back(), slice(format_key), &found);
+  for (auto* handle : handles) db->DestroyColumnFamilyHandle(handle);
+  if (!status.ok()) return std::nullopt;
+  return found;
+}
+
 // The damaged store, opened without checks. Opening writes its log into table files; nothing is
 // compacted.
 class DamagedStore {
@@ -183,6 +199,10 @@ class DamagedStore {
         std::ranges::contains(names, "records") && std::ranges::contains(names, "meta");
     const auto no_families = rocksdb::Status::Corruption("its manifest names no data of Starling");
     if (!is_ours) return failure(options.path, no_families);
+    if (const auto found = peek_format(chosen, options.path)) {
+      if (auto known = check_format_version(options.path, *found); !known)
+        return std::unexpected(known.error());
+    }
     std::vector<rocksdb::ColumnFamilyDescriptor> families;
     for (const auto& name : names) families.emplace_back(name, chosen);
     rocksdb::DB* db = nullptr;
@@ -220,13 +240,12 @@ class DamagedStore {
     core::Bytes value;
     for (auto* handle : handles_) {
       if (handle->GetName() != "values") continue;
-      for (const auto& place : {value_key(key, stamp), core::Bytes{key}}) {
-        if (db_->Get({}, handle, place, &value).ok()) return value;
-      }
+      if (db_->Get({}, handle, value_key(key, stamp), &value).ok()) return value;
     }
     return std::nullopt;
   }
 
+  const std::string& path() const { return path_; }
   std::vector<std::string> damaged() const { return {damaged_.begin(), damaged_.end()}; }
 
  private:
@@ -275,12 +294,11 @@ class Copy {
   }
 
   core::Result<void> add_fact(core::BytesView name, core::BytesView value) {
+    // The damage may have hidden the format from peek_format().
+    if (name == format_key) return check_format_version(from_.path(), value);
     // Lost records would make past cuts wrong, so the fresh store gets no history.
     const auto fact = meta_named(name);
     if (fact && fact != ports::Meta::history) batch_.meta.emplace_back(*fact, value);
-    if (name == "format" && is_former_format(value)) {
-      batch_.meta.emplace_back(ports::Meta::conversion, conversion_from_start);
-    }
     return {};
   }
 

@@ -253,10 +253,6 @@ struct LinkPool::Inside final : LinkOwner {
                            is_copied ? link.keys() : std::vector<core::Bytes>{}});
   }
 
-  static bool needs_lists(const PeerLink& link) {
-    return link.peer().versions.oldest >= wire::version_of_lists;
-  }
-
   void on_pass(PeerLink& link) override {
     const bool is_question = link.peer().pass == identity::membership_question;
     const auto answer = [this, is_question, number = link.number()](const wire::Welcome& welcome) {
@@ -269,12 +265,6 @@ struct LinkPool::Inside final : LinkOwner {
       if (auto* const entry = dialled_by(**found); entry && is_admitted) entry->dialler->on_good();
       (*found)->answer(welcome);
     };
-    // The pass is not checked yet, so the text names no member.
-    if (!is_question && needs_lists(link) && !terms.security.can_have_lists()) {
-      return answer(
-          {.refusal = "this host may hold lists or streams, which need release 0.3 on all members: "
-                      "finish the upgrade there, or join with an empty data directory"});
-    }
     terms.security.welcome(link.peer().pass, link.tls().peer_key(), answer);
   }
 
@@ -373,7 +363,7 @@ struct LinkPool::Inside final : LinkOwner {
                       link.inviter(),
                       met_at(link),
                       continues,
-                      {link.peer().release, link.version(), needs_lists(link)}});
+                      {link.peer().release, link.version()}});
   }
 
   // That a peer behind a proxy on this host comes from loopback says nothing about where it is.
@@ -728,19 +718,6 @@ void LinkPool::on_datagram(core::NodeId peer) {
     if (in.is_greeting(entry) && entry.link->is_stuck_on_sign()) in.bury(in.take(*entry.link));
     if (entry.link == nullptr) entry.dialler->try_soon();
   }
-}
-
-void LinkPool::speak(wire::Versions versions) {
-  auto& in = *inside_;
-  in.terms.self.versions = versions;
-  std::vector<core::NodeId> too_old;
-  for (const auto& [peer, link] : in.up) {
-    if (link->version() == 0) too_old.push_back(peer);
-  }
-  for (const auto& [peer, old] : in.asleep) {
-    if (old.link->version() == 0) too_old.push_back(peer);
-  }
-  for (const auto peer : too_old) drop(peer, "its release is too old");
 }
 
 void LinkPool::move(const membership::Address& address) {

@@ -82,8 +82,6 @@ class LinkPool {
   void drop(core::NodeId peer, const std::string& reason);
   // Closes all links and dials again: the peers must see a new key.
   void renew(const std::string& reason);
-  // From now on this node speaks only these versions. Drops the links that use an older one.
-  void speak(wire::Versions versions);
   // A datagram from the peer has arrived, so the network works: retries at once where this node or
   // its TCP stack is waiting for a backoff to end.
   void on_datagram(core::NodeId peer);

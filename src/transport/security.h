@@ -33,8 +33,6 @@ struct Security {
   // Takes an incoming connection away if this node waits for that inviter: see Enrolment::take.
   std::function<bool(std::unique_ptr<net::ByteStream>& stream, core::BytesView first)>
       take_inviter{};
-  // False while some member may have a release without lists and streams.
-  std::function<bool()> can_have_lists = [] { return true; };
 };
 
 }

@@ -291,7 +291,6 @@ std::string survey_json(const node::MetricsReport& report, const MemberNames& na
          {"disk_used_percent", one.disk_used_percent},
          {"record_lag_p99_ms", one.lag_p99_ms == 0 ? Json() : Json(one.lag_p99_ms)},
          {"uptime_ms", std::uint64_t{one.uptime_seconds} * 1000}});
-    if (one.pairing == node::Pairing::unknown) continue;
     const bool has_partner =
         one.pairing != node::Pairing::none && one.partner_place < members.size();
     members[one.place]["pairs"] = {

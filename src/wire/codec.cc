@@ -40,7 +40,7 @@ static_assert(are_equal(schema::Holding::BUSY, node::Holding::busy));
 static_assert(are_equal(schema::Topic::METRICS, node::Survey::Topic::metrics));
 
 static_assert(Versions{}.oldest == schema::OLDEST_PROTOCOL_VERSION);
-static_assert(versions_of_schema.newest() == schema::PROTOCOL_VERSION);
+static_assert(Versions{}.newest() == schema::PROTOCOL_VERSION);
 
 // What stands at the head of a message.
 struct Head {

@@ -12,17 +12,12 @@
 
 namespace starling::wire {
 
-// The versions of the protocol that a node speaks. By default only the oldest of the schema.
+// The versions of the protocol that a node speaks. The default is those of the schema.
 struct Versions {
-  std::uint16_t oldest = 12;
+  std::uint16_t oldest = 14;
   std::uint16_t newer = 0;  // The number of versions after `oldest`.
 
   constexpr std::uint16_t newest() const { return static_cast<std::uint16_t>(oldest + newer); }
-  // Without those before `first`. The newest one always stays.
-  constexpr Versions from(std::uint16_t first) const {
-    first = std::clamp(first, oldest, newest());
-    return {first, static_cast<std::uint16_t>(newest() - first)};
-  }
   // The newest that both speak; 0: none.
   constexpr std::uint16_t common_with(const Versions& other) const {
     const auto common = std::min(newest(), other.newest());
@@ -30,10 +25,6 @@ struct Versions {
   }
   friend bool operator==(const Versions&, const Versions&) = default;
 };
-
-inline constexpr Versions versions_of_schema{.newer = 1};
-// The first version in which records of lists and streams may be sent.
-inline constexpr std::uint16_t version_of_lists = 13;
 
 struct Hello {
   core::NodeId node;

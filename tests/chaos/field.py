@@ -60,11 +60,11 @@ class Field(abc.ABC):
 
     # ---- life ---------------------------------------------------------------------------------
     @abc.abstractmethod
-    def start(self, count, settings=None, *, clocks=False, disk_mib=None, build=None):
+    def start(self, count, settings=None, *, clocks=False, disk_mib=None):
         """Starts `count` nodes (1 to NODES_MAX) that know of each other, waits until all are ready.
         `settings`: {node or "*": {"section.key": value}}, as in the configuration file. `clocks`: clock()
         will be used, which must be known at the start. `disk_mib`: data lies on a disk of that size (an int
-        for all nodes, or {node: MiB}), which fill_disk() needs. `build`: as for upgrade(); None: that of the field."""
+        for all nodes, or {node: MiB}), which fill_disk() needs."""
 
     @abc.abstractmethod
     def stop(self):

@@ -117,7 +117,7 @@ class HostsField(Field):
         """Removes everything, including self.folder, at once and without errors."""
 
     # ---- life ---------------------------------------------------------------------------------
-    def start(self, count, settings=None, *, clocks=False, disk_mib=None, build=None):
+    def start(self, count, settings=None, *, clocks=False, disk_mib=None):
         if self.hosts or not 1 <= count <= NODES_MAX:
             raise FieldError(f"a field starts once, with 1 to {NODES_MAX} nodes")
         self._demand("clock", clocks)
@@ -131,7 +131,6 @@ class HostsField(Field):
         for name in names:
             of_all, of_one = ((settings or {}).get(key, {}) for key in ("*", name))
             self._add_host(name, {**of_all, **of_one}, disk_mib.get(name) if isinstance(disk_mib, dict) else disk_mib)
-            self.hosts[name].bin_folder = build or self.bin_folder
         first, *others = self.hosts.values()
         self._launch(first)
         self.wait_ready(first.name)

@@ -51,7 +51,7 @@ class Nemesis:
         for need in NEEDS[kind]:
             if self.field.how(need) is None:
                 return f"{need}: {self.field.why_not(need)}"
-        if kind == "upgrade" and not self.second_build:
+        if kind in ("upgrade", "roll_out") and not self.second_build:
             return "no second build: tools/dev build starlingd_next"
         return None
 
@@ -221,11 +221,12 @@ class Nemesis:
     def _upgrade(self, victims):
         """Changes one node after the other to the second build, and at the end back to the first."""
         yield from self._install(victims, self.second_build)
-        yield from self._roll_out(victims)
+        yield from self._install(victims, self.first_build)
+        yield from until_over()
 
     def _roll_out(self, victims):
-        """Changes one node after the other to the first build, for good."""
-        yield from self._install(victims, self.first_build)
+        """Changes one node after the other to the second build, permanently."""
+        yield from self._install(victims, self.second_build)
         yield from until_over()
 
     def _install(self, victims, build):

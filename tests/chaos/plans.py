@@ -54,7 +54,6 @@ class Plan:
     large: float = 0.02  # Share of values of 4 KiB or more.
     settings: tuple = ()
     application_minutes: float | None = None
-    from_release: bool = False  # The nodes begin with the programs of the last release, which are not optimised.
 
     @property
     def kinds(self):
@@ -101,9 +100,9 @@ PLANS = (
     Plan("storm", "all nodes are killed and start together, three times", tuple(step(fault("storm", 1.0), seconds=8) for _ in range(3)), (55,)),
     Plan("upgrade", "one node after the other changes to another build, and back",
          (step(fault("upgrade", 1.0), seconds=2),), (59,)),
-    Plan("release", "nine nodes go from the last release to this build; halfway, a partition and kills",
+    Plan("release", "nine nodes go from this build to the next release; halfway, a partition and kills",
          (step(fault("roll_out", 4), seconds=5), step(HALVES, seconds=12), step(fault("kill", 0.4), seconds=3),
-          step(fault("roll_out", 1.0), seconds=5)), (59,), nodes=9, warm=40, is_timed=False, from_release=True),
+          step(fault("roll_out", 1.0), seconds=5)), (59,), nodes=9, warm=40, is_timed=False),
     # ---- time
     Plan("clock", "clocks 200 ms off, then 10 s ahead, then 10 s behind",
          (step(fault("clock", 0.4, ms=200), seconds=10), step(fault("clock", ms=10_000), seconds=15),

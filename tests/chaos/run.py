@@ -6,7 +6,6 @@ import pathlib
 import random
 import re
 import signal
-import subprocess
 import sys
 import time
 
@@ -35,12 +34,6 @@ class NotAvailable(Exception):
     """A fault of the plan is not available here; the text says why."""
 
 
-def last_release():
-    """The folder of its programs. The first call builds them."""
-    script = pathlib.Path(__file__).resolve().parents[2] / "tools/release/build-former"
-    return pathlib.Path(subprocess.check_output([script, "last"], text=True).strip())
-
-
 class Run:
     def __init__(self, plan, options):
         """`options`: seed, nodes, rate, minutes or None, field, bin_folder, second_build, folder, sanitized, quiet."""
@@ -59,7 +52,7 @@ class Run:
         with open_field(self.options.field, self.folder / "field", self.options.bin_folder) as self.field:
             try:
                 self.field.start(self.options.nodes, {"*": dict(self.plan.settings)}, clocks=clocks,
-                                 disk_mib=self.plan.disk_mib, build=last_release() if self.plan.from_release else None)
+                                 disk_mib=self.plan.disk_mib)
                 try:
                     self._play()
                 except FieldError as error:
@@ -124,8 +117,6 @@ class Run:
 
     def _play_workloads(self):
         mix = workloads.mix(self.recorder.history, self.plan.large)
-        if self.plan.from_release:
-            mix = {workload: weight for workload, weight in mix.items() if not isinstance(workload, workloads.Queues)}  # 0.2 has none.
         self.clients = Clients(self.recorder, self.field, mix, self.options.rate)
         self._for(self.plan.warm)
         for step in self._steps(60 * (self.options.minutes or 0)):

@@ -1,8 +1,7 @@
-"""Upgrades a cluster of a former release host by host, while clients write on all hosts. Halfway, one host goes back.
+"""Upgrades a cluster to `starlingd_next` host by host, while clients write on all hosts. Halfway, one host goes back.
 
 No write may be lost or refused.
 """
-import pathlib
 import threading
 
 from checks import check_tree, contains, equal
@@ -51,12 +50,12 @@ def expected_of(writers):
             b"counter": (b"%d" % rounds, END * 1000), b"sums": ({b"f": (b"%d" % (2 * rounds), -1)}, -1)}
 
 
-def go_back(writer, member, former_programs):
+def go_back(writer, member, old_programs):
     """Follows the manual. Returns the new id."""
     node = writer.node
     with writer.lock:
         node.cli("check", "--all", "--within", "90s", check=True)
-        node.cluster.bin_folder = pathlib.Path(former_programs)
+        node.cluster.bin_folder = old_programs
         follow({"edge-a": member, "edge-b": node}, "backup.md", "Restore a host", monday=node.name)
         node.cli("rescue", "discard", "--all", "--yes")
     return node.status()["id"]
@@ -70,12 +69,11 @@ def upgrade(writer, programs):
         node.start().wait_ready(120)
 
 
-def roll(checks, folder, former_programs):
-    present_programs = Cluster(folder).bin_folder
-    with Cluster(folder, HOSTS, bin_folder=former_programs) as cluster:
+def roll(checks, folder):
+    with Cluster(folder, HOSTS) as cluster:
+        old_programs, new_programs = cluster.bin_folder, cluster.bin_folder / "next"
         first, second, *_, last = checks.nodes = cluster.nodes
         ids = [node.status()["id"] for node in cluster.nodes]
-        is_split = first.status()["version"].startswith("0.1.")
         first.redis("SET", "counter", 0, "EXAT", END)
         for key in ("deleted by the new", "deleted by the old"):
             first.redis("HSET", key, "f", "v")
@@ -84,21 +82,18 @@ def roll(checks, folder, former_programs):
         let_write(writers)
         second.cli("backup", folder / f"starling-{second.name}", check=True)
         for node, writer in zip(cluster.nodes, writers):
-            if node.index == HOSTS // 2 and not is_split:
+            if node.index == HOSTS // 2:
                 with checks.case(f"{second.name} goes back, takes writes, and is upgraded again"):
-                    ids[1] = go_back(writers[1], first, former_programs)
+                    ids[1] = go_back(writers[1], first, old_programs)
                     equal(second.status()["version"], last.status()["version"])
                     let_write(writers)
-                    upgrade(writers[1], present_programs)
+                    upgrade(writers[1], new_programs)
             with checks.case(f"{node.name} is upgraded, and all hosts take writes"):
-                upgrade(writer, present_programs)
+                upgrade(writer, new_programs)
                 if node is first:
                     equal((first.redis("DEL", "deleted by the new"), last.redis("DEL", "deleted by the old")), (1, 1))
                 let_write(writers)
-                if is_split and node is not last:
-                    contains(node.cli("upgrade", "--check", "--to", "0.2.0", "--within", "1s").stdout, "nodes of 0.1 get no link")
-                else:
-                    node.cli("check", "--all", "--within", "90s", check=True)
+                node.cli("check", "--all", "--within", "90s", check=True)
         with checks.case("every host has its id, and every write and delete"):
             for writer in writers:
                 assert writer.is_alive(), f"a write on {writer.node.name} has failed"

@@ -53,14 +53,6 @@ def program_itself(node):
                         ["why"], ["rescue"], ["rescue", "apply"], ["rescue", "forget"], ["export"], ["import"],
                         ["import", "/nowhere"]):
             equal(cli(node, *mistake, code=TROUBLE), b"")
-    with checks.case("the former names of STARLING commands work, but HELP lists only the new ones"):
-        listed = cli(node, "redis", "STARLING", "HELP").decode()
-        for old, new, words, answer in (("lifemax", "maxttl", ["0"], "between 1 second"), ("figures", "metrics", [], "uptime_ms"),
-                                        ("reunite", "meet", ["nowhere"], "invalid address")):
-            assert f"\n{new}: " in listed and old not in listed, listed
-            for name in (old, new):
-                done = node.cli("redis", "STARLING", name, *words)
-                contains(done.stdout + done.stderr, answer)
     with checks.case("version"):
         contains(cli(node, "version").decode(), "starling 0.")
         equal(lines(cli(node, "version", "--json"))[0]["type"], "version")

@@ -102,7 +102,7 @@ def transfer(old, new, folder):
         equal(new.redis("GET", "empty"), b"newer")
         contains(cli(new.socket_path, "import", file, "--overwrite")[0].decode(), "7 keys written durably")
         equal(contents(new.redis_port), contents(old.redis_port))
-        past = commands((b"SET", b"empty", b"past", b"PXAT", b"1700000000000"), (b"ECHO", b"end of export: 1 keys"))
+        past = sealed(commands((b"SET", b"empty", b"past", b"PXAT", b"1700000000000")), 1)
         said = summary(cli(new.socket_path, "import", "-", "--overwrite", "--json", stdin=past)[0])
         equal((said["written"], said["expired"], new.redis("GET", "empty")), (0, 1, b""))
     with checks.case("standard output and input, and only the keys with a prefix"):
@@ -253,8 +253,7 @@ def replaced(writer, peer):
 def bounded_memory(new):
     with checks.case("import of 200 MB needs less than 64 MiB"):
         clear(new)
-        data = commands((b"SELECT", b"0"), *((b"SET", b"same", bytes(MIB)) for _ in range(200)),
-                        (b"ECHO", b"end of export: 200 keys"))
+        data = sealed(commands((b"SELECT", b"0"), *((b"SET", b"same", bytes(MIB)) for _ in range(200))), 200)
         said = summary(cli(new.socket_path, "import", "-", "--json", stdin=data, memory=64 * MIB)[0])
         equal((said["written"], said["kept"]), (1, 199))
 
@@ -276,7 +275,7 @@ def interrupted(new):
     with checks.case("the node is killed during an import: what was counted is there, and a repetition adds the rest"):
         clear(new)
         keys = [b"k%06d" % i for i in range(100_000)]
-        data = commands(*((b"SET", key, b"v") for key in keys), (b"ECHO", b"end of export: 100000 keys"))
+        data = sealed(commands(*((b"SET", key, b"v") for key in keys)), 100000)
 
         def kill():
             wait_until(lambda: new.redis("DBSIZE") > 5000, 30, "keys")

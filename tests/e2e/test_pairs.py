@@ -90,10 +90,6 @@ def first_steps(cluster):
         equal(a.cli("pairs", "--count", 2).returncode, 2)
         sample = TOP / "deploy/specs/pairs.toml"
         wait_until(lambda: a.cli("spec", "apply", sample).returncode == 0, 30, "the sample", interval=1)
-    with checks.case("a specification of release 0.2 is read"):
-        old = cluster.folder / "old.toml"
-        old.write_text('id = "OLD"\n[check.pairs]\nmax = 0\n[check.staleness]\n')
-        contains(a.cli("spec", "test", old).stdout, "would follow it")
 
 
 def kinds_of_writes(cluster):

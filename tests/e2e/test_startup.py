@@ -67,9 +67,6 @@ def bad_configuration(node):
         password.write_text("open sesame")
         password.chmod(0o644)
         refuses(node, head + f'[resp]\npassword_file = "{password}"\n', "password_file", str(password))
-    with checks.case("a configuration from the time when peers needed no keys is refused, with the commands to type instead"):
-        refuses(node, head + '[peers]\nseeds = ["127.0.0.102:7381"]\n', "bad.toml:4", "[peers] seeds", "starling invite",
-                "starling join")
     with checks.case("environment variables and flags follow the same rules, and are named in the errors"):
         node.write_config()
         done = daemon(node, "--config", node.config_path, environment={"STARLING_RESP_ACK": "soon"})

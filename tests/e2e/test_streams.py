@@ -138,7 +138,6 @@ def two_hosts(cluster):
 def tight_disk(cluster):
     office, shop = checks.nodes = cluster.nodes
     with checks.case("entries behind a gap do not fill a tight disk, and all come when it has room"):
-        wait_until(lambda: "ERR" not in refusal(shop, "XADD", "first", "*", "f", "v"), 60, "the release of the office")
         office.stop()
         Writer(shop).add(2_000)
         restart(shop)
@@ -184,8 +183,6 @@ parser.add_argument("--entries", type=int, default=6_000)
 options = parser.parse_args()
 with tempfile.TemporaryDirectory(prefix="starling-") as scratch, Cluster(pathlib.Path(scratch, "c"), 4) as four:
     checks.nodes = four.nodes
-    for member in four.nodes:
-        wait_until(lambda: "ERR" not in refusal(member, "XADD", "first", "*", "f", "v"), 60, "the releases of all members")
     outages(four, options.entries)
     two_hosts(four)
     for member in four.nodes[1:]:

@@ -118,7 +118,7 @@ inline wire::Hello hello() {
           .link = 10,
           .continues = 11,
           .received = 12,
-          .versions = {.oldest = 11, .newer = 1},
+          .versions = {.oldest = 14, .newer = 1},
           .release = "0.1.0"};
 }
 

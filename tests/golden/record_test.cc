@@ -69,7 +69,7 @@ TEST_CASE("an amended value, and a bare one, version 2") {
              "\x36\x35\x34\x33\x32\x31\x00\x00"sv);
 }
 
-TEST_CASE("a row of the history, store format 10") {
+TEST_CASE("a row of the history") {
   const Stamp next{{0x4142434445464748}, {0x5152535455565758}};
   const ports::Row row{encode_element(encode_key("k"), Kind::field, "f"),
                        {{stamp}, "value"},

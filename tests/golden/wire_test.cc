@@ -16,7 +16,7 @@ namespace starling::golden::wire_test {
 namespace {
 
 std::filesystem::path path_of(const std::string& file) {
-  return std::filesystem::path{STARLING_TESTS_DIR} / "golden" / (file + ".v11.hex");
+  return std::filesystem::path{STARLING_TESTS_DIR} / "golden" / (file + ".hex");
 }
 
 // One word per line, so that a diff shows which field moved.
@@ -90,15 +90,6 @@ TEST_CASE("frames encode to their frozen bytes, and the frozen bytes decode") {
   }
 }
 
-TEST_CASE("the metrics of release 0.2 say nothing of a partner") {
-  std::ifstream in{path_of("node/survey_reply_of_0_2")};
-  const auto frame =
-      wire::decode_frame(from_lines({std::istreambuf_iterator<char>{in}, {}}), cluster);
-  REQUIRE(frame);
-  CHECK(std::get<node::SurveyReply>(frame->body).metrics.at(0) ==
-        node::MemberMetrics{106, 107, 108, 109, 110, 111, 112});
-}
-
 TEST_CASE("a hello encodes to its frozen bytes, and the frozen bytes decode") {
   const auto encoded = wire::encode_hello(hello(), cluster);
   const auto bytes = frozen("node/hello", encoded);
@@ -112,18 +103,11 @@ TEST_CASE("a welcome encodes to its frozen bytes, and the frozen bytes decode") 
   auto message = welcome();
   message.decision = "decision";
   const auto encoded = wire::encode_welcome(message);
-  const auto bytes = frozen("node/welcome_with_decision", encoded);
+  const auto bytes = frozen("node/welcome", encoded);
   CHECK(to_lines(encoded) == bytes);
   const auto decoded = wire::decode_welcome(from_lines(bytes));
   REQUIRE(decoded);
   CHECK(*decoded == message);
-}
-
-TEST_CASE("the welcome of release 0.2 decodes, without a decision") {
-  std::ifstream in{path_of("node/welcome")};
-  const auto decoded = wire::decode_welcome(from_lines({std::istreambuf_iterator<char>{in}, {}}));
-  REQUIRE(decoded);
-  CHECK(*decoded == welcome());
 }
 
 TEST_CASE("a datagram with a heartbeat takes 168 bytes") {

@@ -1,7 +1,7 @@
 """Tries the files of a release as their users do, in containers without a compiler: tools/dev test release [PART...]
 
-install: the package on Debian 12 and 13 with systemd, the first day; the archive.   image: the README's first minute.
-arm64: package and archive under qemu-user.   fleet: nine hosts with Ansible, an upgrade from the last release under load; cloud-init.
+install: the package on Debian 12 and 13 with systemd, the first day; the archive.   image: the two nodes of start.md.
+arm64: package and archive under qemu-user.   fleet: nine hosts with Ansible, an upgrade to starlingd_next under load; cloud-init.
 """
 import contextlib
 import json
@@ -19,7 +19,8 @@ from procedures import code_of  # noqa: E402
 
 DIST = TOP / "build/dist"
 VERSION = next(DIST.glob("*_amd64.deb")).name.split("_")[1]
-FORMER = next(TOP.glob("build/package-former/*.deb")).name.split("_")[1]
+NEXT = f"{VERSION}-next"
+EXAMPLE_VERSIONS = {"0.4.0": VERSION, "0.5.0": NEXT}  # As upgrade.md writes them.
 NAME = f"starling-release-{os.getpid()}"
 SYSTEMD = "systemd systemd-sysv dbus"
 # systemd needs control groups that it can write to: those below the container's own.
@@ -140,9 +141,8 @@ def first_day(suite, a, b):
 
 
 def image():
-    with checks.case("the first minute of the README, word for word; the image has at most 40 MB"):
+    with checks.case("the two nodes of start.md, word for word; the image has at most 40 MB"):
         script = code_of("start.md", "Two nodes from a release")
-        contains(code_of("README.md", "Try it in a minute"), script)
         contains(run("sh", "-ec", script, cwd=DIST), "edge-b is a member", "hello\n")
         size = int(run("docker", "image", "inspect", "--format", "{{.Size}}", f"starling:{VERSION}-amd64"))
         print(f"      {size / 1e6:.1f} MB")
@@ -167,13 +167,13 @@ def arm64():
 
 def go_back(host, member):
     host("systemctl kill --signal STOP writer")
-    host.type_in("cd ../package-former\n" + code_of("upgrade.md", "Go back"))
-    steps = code_of("backup.md", "Restore a host", placeholders={"monday": f"before-{VERSION}", "edge-b": host.name})
+    host.type_in(code_of("upgrade.md", "Go back", placeholders=EXAMPLE_VERSIONS))
+    steps = code_of("backup.md", "Restore a host", placeholders={"monday": f"before-{NEXT}", "edge-b": host.name})
     restoring, inviting, joining = steps.split("\n\n")
     host.type_in(restoring)
     host.type_in(joining.replace("INVITATION", re.search(r"^s1\S+", member.type_in(inviting), re.M)[0]))
     host("systemctl kill --signal CONT writer")
-    equal(host.status()["version"], FORMER)
+    equal(host.status()["version"], VERSION)
 
 
 def fleet():
@@ -184,33 +184,33 @@ def fleet():
     operator("cat > /root/hosts", stdin="[starling]\nedge-[1:9]\n[starling:vars]\nansible_user=root\nansible_python_interpreter=/usr/bin/python3\n")
     for host in hosts:
         host("mkdir -p /root/.ssh; cat > /root/.ssh/authorized_keys", stdin=key)
-    former = f"starling_version={FORMER} starling_release_folder=/project/build/package-former"
+    released = f"starling_version={VERSION}"
 
     def play(book, variables, **options):
         return operator("ANSIBLE_HOST_KEY_CHECKING=0 ANSIBLE_PIPELINING=1 ansible-playbook -i /root/hosts "
                         f"/project/deploy/ansible/{book}.yml -e '{variables}'", **options)
 
     def upgrade(**options):
-        play("upgrade", f"starling_version={VERSION} starling_equal_within=40s", **options)
+        play("upgrade", f"starling_version={NEXT} starling_release_folder=/project/build/package-next starling_equal_within=40s", **options)
         return [host.status()["version"] for host in hosts]
 
     with checks.case("the role makes one cluster of nine hosts, and a second run changes nothing"):
-        play("install", former)
+        play("install", released)
         contains(hosts[8]("starling check --all --within 60s"), "9 of 9")
-        equal(re.findall(r"changed=(\d+)", play("install", former)), ["0"] * 9)
+        equal(re.findall(r"changed=(\d+)", play("install", released)), ["0"] * 9)
     for host in hosts:
         host("cat > /root/writer.py; systemd-run -u writer -p StandardOutput=file:/root/written python3 /root/writer.py", stdin=WRITER)
     with checks.case("one host is upgraded as the manual says"):
-        hosts[1].type_in(code_of("upgrade.md", "Upgrade"))
+        hosts[1].type_in("cd ../package-next\n" + code_of("upgrade.md", "Upgrade", placeholders=EXAMPLE_VERSIONS))
     with checks.case("an upgrade under load stops at the fourth host, which replicates no more after its restart"):
         hosts[3]("mkdir /run/systemd/system/starlingd.service.d; cat > /run/systemd/system/starlingd.service.d/fault.conf",
                  stdin="[Service]\nExecStartPost=starling freeze\n")
-        equal(upgrade(code=2), [VERSION] * 4 + [FORMER] * 5)
+        equal(upgrade(code=2), [NEXT] * 4 + [VERSION] * 5)
         hosts[3]("starling thaw")
     with checks.case("one host goes back as the manual says"):
         go_back(hosts[1], hosts[0])
     with checks.case("then the upgrade goes on, skips no host, and every host has every acknowledged write"):
-        equal(upgrade(), [VERSION] * 9)
+        equal(upgrade(), [NEXT] * 9)
         written = {key for host in hosts for key in host("systemctl stop writer; cat /root/written").split()}
         hosts[0]("starling check --all --within 60s")
         print(f"      {len(written):,} writes")

@@ -92,7 +92,6 @@ def churn(cluster, items):
 
 def absent(cluster, items):
     node, other = cluster.nodes
-    node.redis("RPUSH", "first", JOB)  # Lists are allowed only when the release of each member is known.
     other.stop()
     report_growth(node, items, "a capped list while a member is off", ("LPUSH", "a", JOB), ("LTRIM", "a", 0, 99))
     report_growth(node, items, "a queue while a member is off", ("LPUSH", "b", JOB), ("RPOP", "b"))

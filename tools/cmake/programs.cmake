@@ -156,25 +156,23 @@ function(real_processes folder)
   endforeach()
 endfunction()
 
-# other_release(DAEMON MAIN NAME VERSION): adds the same daemon with other numbers of release and protocol, in the folder NAME.
-function(other_release daemon main name version)
-  set(folder ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/${name})
-  string(TOUPPER STARLING_IS_${name} mark)
-  add_executable(${daemon}_${name} ${main})
-  target_link_libraries(${daemon}_${name} PRIVATE ${LOWER_LAYERS})
-  target_compile_definitions(${daemon}_${name} PRIVATE STARLING_VERSION="${version}" ${mark})
-  use_jemalloc(${daemon}_${name})
-  set_target_properties(${daemon}_${name} PROPERTIES
+# next_release(DAEMON MAIN): adds the same daemon with the next release and protocol numbers, in bin/next.
+function(next_release daemon main)
+  set(folder ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/next)
+  add_executable(${daemon}_next ${main})
+  target_link_libraries(${daemon}_next PRIVATE ${LOWER_LAYERS})
+  target_compile_definitions(${daemon}_next PRIVATE STARLING_VERSION="${PROJECT_VERSION}-next" STARLING_IS_NEXT)
+  use_jemalloc(${daemon}_next)
+  set_target_properties(${daemon}_next PROPERTIES
     OUTPUT_NAME ${daemon} RUNTIME_OUTPUT_DIRECTORY ${folder})
-  add_custom_command(TARGET ${daemon}_${name} POST_BUILD
+  add_custom_command(TARGET ${daemon}_next POST_BUILD
     COMMAND ${CMAKE_COMMAND} -E create_symlink ../starling ${folder}/starling)
 endfunction()
 
 # chaos(FOLDER DAEMON MAIN): adds tests that inject planned faults into real processes, and tests of their checker. Also
-# adds the daemons between which tests upgrade.
+# adds the daemon to which tests upgrade.
 function(chaos folder daemon main)
-  other_release(${daemon} ${main} next ${PROJECT_VERSION}-next)
-  other_release(${daemon} ${main} former 0.2.0-former)
+  next_release(${daemon} ${main})
   set(environment "STARLING_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};PYTHONDONTWRITEBYTECODE=1")
   foreach(test checker health types)
     add_test(NAME chaos.${test} COMMAND python3 ${CMAKE_SOURCE_DIR}/${folder}/test_${test}.py)

@@ -67,17 +67,16 @@ test_release() {
     docker image inspect "starling/base:$suite" > /dev/null 2>&1 || import_tree "$suite" > /dev/null
   done
   choose_way
-  enter "$top/tools/dev" step former_package
+  enter "$top/tools/dev" step next_package
   python3 -B "$top/tests/release/try_release.py" "$@"
 }
 
-# Packs the programs of the last release, with the present scripts of the package.
-step_former_package() {
-  configure release
-  slowly "building the last release" "$top/build/log/former.log" "$top/tools/release/build-former" last
-  former=$("$top/tools/release/build-former" last)
+# Packs starlingd_next, to which the test upgrades the release.
+step_next_package() {
+  build_stage "building the next release" release starling starlingd_next
+  next=$top/build/release/bin/next
   need_packages patchelf
-  rm -rf "$top/build/package-former"
-  python3 "$top/tools/release/pack.py" "$top/build/release" "$top/build/package-former" --programs "$former" \
-    --version "$("$former/starlingd" --version | cut -d ' ' -f 2)" > /dev/null
+  rm -rf "$top/build/package-next"
+  python3 "$top/tools/release/pack.py" "$top/build/release" "$top/build/package-next" --programs "$next" \
+    --version "$("$next/starlingd" --version | cut -d ' ' -f 2)" > /dev/null
 }

@@ -29,7 +29,7 @@ valkey     daemons     5  the test suite of Valkey
 crash      daemons    10  200 kills under load
 streams    daemons     3  100,000 entries through a partition, kills and a replaced disk
 diff       daemons     3  starling diff against what clients read, after 100,000 random commands
-upgrade    daemons    12  builds 0.1.0 and the last release, and upgrades a cluster of each under load
+upgrade    daemons     4  upgrades nine hosts to the next protocol version under load
 memory     daemons    40  the peak of memory for every command, from 1 and from 100 clients
 e2e-asan   daemons    50  the end-to-end tests under ASan and UBSan
 timed      alone      30  the end-to-end tests one at a time, with their bars in wall time
@@ -75,7 +75,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
     streams) echo "tools/dev test e2e streams --entries 100000" ;;
     diff) echo "tools/dev test e2e diff --commands 100000 --seed $seed" ;;
-    upgrade) for from in last 0.1.0; do echo "tools/dev test e2e upgrade --from $from"; done ;;
+    upgrade) echo "tools/dev test e2e upgrade --under-load" ;;
     memory)
       for clients in 1 100; do
         seq 20 | sed "s|.*|tools/dev test e2e memory_by_command --all --clients $clients --shard & 20|"

@@ -85,7 +85,7 @@ verb_gate() {
 gate_tests() { inside step gate; }
 gate_chaos() { slowly "a short chaos plan" "$top/build/log/test-chaos.log" "$top/tools/dev" chaos short; }
 
-e2e_programs="starlingd starling starlingd_next starlingd_former rot_value forge_documents"
+e2e_programs="starlingd starling starlingd_next rot_value forge_documents"
 # shellcheck disable=SC2086  # A list of words.
 build_for_e2e() { build_stage "building daemon and client" "$chosen" $e2e_programs; }
 

@@ -34,7 +34,7 @@ const CommandGroup command_groups[] = {
     {"Resolve conflicts and recover", {"conflicts", "precedents", "rescue", "adopt"}},
     {"Rules and reports", {"spec", "voters", "approve", "report"}}};
 
-// Lists the commands by group, without their aliases. Commands that are in no group come last.
+// Lists the commands by group. Commands that are in no group come last.
 std::string command_list(const CLI::App& app) {
   constexpr std::size_t name_columns = 12;
   auto rest = app.get_subcommands({});
@@ -118,10 +118,6 @@ class CommandLine {
     add_points();
     add_pairs();
     add_recovery();
-    // Former names, which scripts still use.
-    app_.get_subcommand("max-ttl")->alias("life-max");
-    app_.get_subcommand("metrics")->alias("figures");
-    app_.get_subcommand("meet")->alias("reunite");
   }
 
   Outcome<Parsed> parse(int argc, const char* const* argv) {
@@ -576,7 +572,7 @@ class CommandLine {
     auto* const upgrade = command(
         "upgrade", upgrade_, "Check whether a host may be upgraded now; exit 1 if not",
         "  starling upgrade --check                   before the first host\n"
-        "  starling upgrade --check --to 0.3.0        before each further one\n"
+        "  starling upgrade --check --to 0.5.0        before each further one\n"
         "All members must be alive and equal, and the previous upgrade must be complete. A "
         "release\n"
         "works with the one before it, so upgrade one host after another, and skip no release.\n");

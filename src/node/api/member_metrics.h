@@ -18,7 +18,7 @@ struct MemberMetrics {
   std::uint32_t disk_used_percent = 0;
   std::uint32_t lag_p99_ms = 0;  // As Status::record_lag_p99; 0: no write has arrived lately.
   std::uint32_t uptime_seconds = 0;
-  Pairing pairing = Pairing::unknown;  // If it is unknown, so is all that follows.
+  Pairing pairing = Pairing::none;
   std::uint32_t partner_place = 0;
   bool has_writes = false;  // The rest is from PairStatus::day.
   std::uint32_t coherence_per_million = 0;

@@ -61,7 +61,6 @@ struct Persisted : replica::Persisted {
   core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
   CoherenceHours coherence{};  // From the audit log.
-  bool has_lists = false;      // See Meta::lists.
 };
 
 // Numbers are stored as 8 little-endian bytes. Any other length reads as zero.

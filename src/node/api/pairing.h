@@ -30,7 +30,6 @@ struct PairOptions {
 
 // The schema has the same numbers.
 enum class Pairing : std::uint8_t {
-  unknown,  // In a survey: the member, or one that has passed its answer on, is too old.
   none,
   same_site,  // Or one of the two hosts has no site.
   other_site,

@@ -82,9 +82,8 @@ struct LinkProtection {
 };
 
 struct PeerVersion {
-  std::string release;         // The version of the peer's program, such as "0.1.0".
+  std::string release;         // The version of the peer's program, such as "0.4.0".
   std::uint16_t protocol = 0;  // The protocol version of the link.
-  bool needs_lists = false;    // The peer links only to releases that know lists and streams.
 };
 
 // Why this node and a member do not become equal, or cannot be compared.

@@ -58,10 +58,6 @@ const Directory& directory() {
   static const auto made = [] {
     Directory rows;
     for (const auto& row : command_table()) rows.emplace(row.name, &row);
-    // Former names. They have no rows, so COMMAND and HELP do not list them.
-    rows.emplace("starling|lifemax", rows.at("starling|maxttl"));
-    rows.emplace("starling|figures", rows.at("starling|metrics"));
-    rows.emplace("starling|reunite", rows.at("starling|meet"));
     return rows;
   }();
   return made;

@@ -123,13 +123,6 @@ std::string size_complaint(const Request& request) {
   return is_too_large ? std::string{texts::key_too_large} : "";
 }
 
-std::string release_complaint(const Command& command, Service& service) {
-  if (!command.has(flag_denyoom) || (command.group != "list" && command.group != "stream"))
-    return {};
-  const auto obstacle = service.world.allow_lists();
-  return obstacle.empty() ? obstacle : "ERR " + obstacle;
-}
-
 std::size_t count_keys(const Request& request) {
   std::size_t count = 0;
   for_each_key(*request.command, request.arguments, [&](std::size_t) { ++count; });

@@ -13,9 +13,6 @@ namespace starling::resp {
 // The error text when an argument of the request is too large; else empty.
 std::string size_complaint(const Request& request);
 
-// The error text if the command adds to a list or stream, and a member is too old for that.
-std::string release_complaint(const Command& command, Service& service);
-
 std::size_t count_keys(const Request& request);
 // The encoded key of a command that names exactly one, else null. It lies in `memory`.
 const core::Bytes* only_key(const Request& request, core::Bytes& memory);

@@ -146,8 +146,6 @@ struct World {
   std::function<std::optional<node::Ran>(node::LocalCall&)> run;
   // Answered later, by node::AdminResult.
   std::function<void(node::OnReply, policy::VoteOrder)> vote{};
-  // node::ReleaseGate::try_open.
-  std::function<std::string()> allow_lists = [] { return std::string{}; };
   // False: the node is behind or has to join again, so it may hold items that were popped long ago.
   std::function<bool()> has_caught_up = [] { return true; };
   // Reads the file of users again, and gives them to RespServer::reload.

@@ -163,8 +163,6 @@ class CommandsOfScript final : public ScriptCommands {
   std::string limit_reached_by(const Request& request) const {
     if (auto too_large = size_complaint(request); !too_large.empty()) return too_large;
     if (!request.command->has(flag_write)) return {};
-    if (auto too_new = release_complaint(*request.command, call_.service); !too_new.empty())
-      return too_new;
     const auto refused = call_.records.refusal(request.command->needs_room());
     return refused ? text_of(*refused) : std::string{};
   }

@@ -143,14 +143,6 @@ TEST_CASE("a mistyped command, action or option is answered with the nearest one
   CHECK(mistake({"--adr", "h:1", "status"}).what.ends_with("did you mean --addr?"));
 }
 
-TEST_CASE("former names of commands work, but help does not show them") {
-  CHECK(parsed_as<MaxTtl>({"life-max", "1s", "--db", "1"}).ttl == Milliseconds{1'000});
-  CHECK(parsed_as<Metrics>({"figures", "keys"}).word == "keys");
-  CHECK(parsed_as<Meet>({"reunite", "h:1"}).address == "h:1");
-  const auto text = std::get<HelpText>(*parse({"--help"})).text;
-  for (const auto* name : {"life-max", "figures", "reunite"}) CHECK_FALSE(text.contains(name));
-}
-
 TEST_CASE("redis takes options before its command, and leaves all later words unchanged") {
   using Words = std::vector<std::string>;
   CHECK(parsed_as<Redis>({"--addr=h:1", "-q", "redis", "--db", "1", "-x", "set", "-inf", "--",

@@ -17,15 +17,9 @@ SignedReport report() {
                          {"from_ms", noon_ms - 60'000},
                          {"until_ms", Json()},
                          {"evidence", "400 ms <b>to</b> edge-d"}}};
-  Json resident = Json::array();
-  Json scores = Json::array();
-  for (int minute = 0; minute < 60; ++minute) {
-    const bool is_gap = minute >= 20 && minute < 25;
-    resident.push_back(is_gap ? Json() : Json(5'000'000));
-    scores.push_back(is_gap ? Json() : Json(minute == 10 ? 0.75 : 1.0));
-  }
-  json["history"] = {{"end_s", noon_ms / 1000},
-                     {"series", {{"resident_bytes", resident}, {"score", scores}}}};
+  json["hours"] = {
+      {{"from_ms", noon_ms - 3'600'000}, {"until_ms", noon_ms - 2'340'000}, {"rules_score", 750}},
+      {{"from_ms", noon_ms - 2'040'000}, {"until_ms", noon_ms}, {"rules_score", 1000}}};
   return {json.dump(), ""};
 }
 
@@ -42,7 +36,7 @@ TEST_CASE("a report names violations, the worst of each hour, and its gaps") {
   CHECK(has(text, "Report of edge-a, 2027-01-15 07:00:00 to 2027-01-15 08:00:00 UTC"));
   CHECK(has(text, "still"));
   CHECK(has(text, "75.0 %"));
-  CHECK(has(text, "2027-01-15 07:21:00  2027-01-15 07:26:00  figures: none were taken"));
+  CHECK(has(text, "2027-01-15 07:21:00  2027-01-15 07:26:00  figures: the daemon did not run"));
   const auto page = report_file(report(), ReportFormat::html);
   CHECK(has(page, "&lt;b>to&lt;/b>"));
   CHECK(page.starts_with("<!doctype html>"));
@@ -78,8 +72,8 @@ TEST_CASE("an object with more names than any report has is refused, but a long 
 TEST_CASE("what nobody has signed is refused, and no data can break the formatting") {
   CHECK(verify_report(report_file(report(), ReportFormat::json)).error().what.contains("missing"));
   for (const auto* const rest :
-       {"", "}", R"("history":[]})", R"("history":{"series":{"resident_bytes":7}}})",
-        R"("history":{"end_s":-1,"series":{"resident_bytes":[1,null],"score":{}}}})",
+       {"", "}", R"("hours":7})", R"("hours":[null,{"from_ms":-1,"rules_score":{}}]})",
+        R"("hours":[{"record_lag_p99":18446744073709551615}]})",
         R"("specifications":[1,{"versions":[{}]}],"members":[null]})"}) {
     const auto data = std::string{R"({"type":"report",)"} + rest;
     CHECK(report_file({data, ""}, ReportFormat::text).contains("Report of"));

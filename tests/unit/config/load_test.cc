@@ -185,21 +185,6 @@ TEST_CASE("serving the admin pages beyond loopback causes a warning") {
   CHECK(warns_of(load_with(named + "[admin]\nlisten = \"0.0.0.0:7380\"\n"), "[admin] listen"));
 }
 
-TEST_CASE("a setting with which peers trusted each other without keys is refused, with a remedy") {
-  const auto is_explained = [](const std::string& error, const std::string& place) {
-    return error.starts_with(place + ": ") && error.contains("no such setting; peers are always") &&
-           error.contains("starling invite") && error.contains("starling join");
-  };
-  for (const std::string setting :
-       {"insecure_peers = false", "cluster = \"a\"", "secret_file = \"s\"", "seeds = [\"b:1\"]"}) {
-    CAPTURE(setting);
-    CHECK(is_explained(error_of(named + "[peers]\n" + setting + "\n"), "starling.toml:3"));
-  }
-  CHECK(is_explained(error_of(named, {}, {{"STARLING_PEERS_SECRET_FILE", "s"}}),
-                     "STARLING_PEERS_SECRET_FILE"));
-  CHECK(error_of(named, {"--peers-seeds", "b:1"}).contains("starling invite"));
-}
-
 TEST_CASE("an invitation is checked") {
   const auto line = identity::to_line({.cluster = {7},
                                        .key = std::string(32, 'k'),

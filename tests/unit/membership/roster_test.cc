@@ -32,17 +32,6 @@ TEST_CASE("a roster keeps contacts of members, and only the ids of forgotten one
   CHECK(Roster::from(contents).value() == roster);
 }
 
-TEST_CASE("a roster that was stored before invitations or expulsions were noted is read") {
-  const auto roster = Roster::from({{1}, {{{.id = {1}}}}, {{.id = {2}, .until = {50}}}}).value();
-  auto stored = roster.encode();
-  stored.front() = 6;
-  stored.resize(stored.size() - 8 - 2);
-  CHECK(Roster::decode(stored).value() == roster);
-  stored.front() = 5;
-  stored.pop_back();
-  CHECK(Roster::decode(stored).value() == roster);
-}
-
 TEST_CASE("a change of a roster leaves its copies as they were") {
   const auto first = make_roster({{{1}, "a", ""}, {{2}, "b", "host:2"}});
   const auto stored = first.encode();

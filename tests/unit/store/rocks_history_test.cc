@@ -326,19 +326,6 @@ TEST_CASE("a trim with nothing to do writes nothing") {
   disk.orders().set({});
 }
 
-TEST_CASE("a store of release 0.2 gets the families, and is not converted") {
-  RocksHome home;
-  home.close();
-  {
-    RawStore raw{home.path()};
-    REQUIRE(raw.db().Put({}, raw.family("meta"), "format", "9").ok());
-    for (const auto* name : {"history_seconds", "history_hours", "history_days"})
-      REQUIRE(raw.db().DropColumnFamily(raw.family(name)).ok());
-  }
-  home.open();
-  CHECK_FALSE(home.store().read_meta(ports::Meta::conversion)->has_value());
-}
-
 TEST_CASE("a row that is cut short is listed as damaged") {
   const auto row = make_row(encode_key("k"), make_tombstone(1), 2);
   for (auto value = row_value(row); !value.empty();) {

@@ -208,59 +208,18 @@ TEST_CASE("a new store has all column families and its format") {
   for (const auto* name : {"records", "values", "meta", "leaves", "rescue"}) raw.family(name);
   std::string format;
   REQUIRE(raw.db().Get({}, raw.family("meta"), "format", &format).ok());
-  CHECK(format == "10");
-}
-
-TEST_CASE("a store of the former format is opened, and has the new one from then on") {
-  RocksHome home;
-  write(home.store(), make_change("k", make_value(1, "v")));
-  home.close();
-  const auto format_of = [&](const char* new_one) {
-    RawStore raw{home.path()};
-    std::string format;
-    REQUIRE(raw.db().Get({}, raw.family("meta"), "format", &format).ok());
-    if (new_one != nullptr) {
-      REQUIRE(raw.db().Put({}, raw.family("meta"), "format", new_one).ok());
-    }
-    return format;
-  };
-  format_of("6");
-  home.restart();
-  home.close();
-  CHECK(format_of(nullptr) == "10");
-}
-
-TEST_CASE(
-    "a large value of a former format is read, survives an amendment, and goes when replaced") {
-  RocksHome home;
-  const auto key = encode_key("large");
-  const auto large = make_value(1, make_noise(5000, 1));
-  write(home.store(), make_change("large", large));
-  home.close();
-  {
-    RawStore raw{home.path()};
-    REQUIRE(raw.db().Delete({}, raw.family("values"), raw.values_of(key).at(0)).ok());
-    REQUIRE(raw.db().Put({}, raw.family("values"), key, large.value).ok());
-  }
-  home.open();
-  auto amended = large;
-  amended.head.amended = {core::Hlc::from_ms(2000), large.head.stamp.origin};
-  write(home.store(), testing::Write{key, large.head, amended, large.value.size()});
-  CHECK(home.store().fetch(key, ports::Want::values)->record == amended);
-
-  const auto next = make_value(3, make_noise(6000, 2));
-  write(home.store(), testing::Write{key, amended.head, next, large.value.size()});
-  CHECK(home.store().fetch(key, ports::Want::values)->record == next);
-  home.close();
-  CHECK(RawStore{home.path()}.keys("values") == std::vector{value_key(key, next.head.stamp)});
+  CHECK(format == "11");
 }
 
 TEST_CASE("a store of an unknown format is refused with its number and left unchanged") {
   RocksHome home;
   write(home.store(), make_change("k", make_value(1, "v")));
   home.close();
-  for (const auto& [format, said] : std::map<std::string, std::string>{
-           {"1", "has format 1"}, {"", "has format ;"}, {"\x01\xFF", "has format (unreadable)"}}) {
+  for (const auto& [format, said] :
+       std::map<std::string, std::string>{{"10", "has format 10"},
+                                          {"12", "has format 12"},
+                                          {"", "has format ;"},
+                                          {"\x01\xFF", "has format (unreadable)"}}) {
     {
       RawStore raw{home.path()};
       REQUIRE(raw.db().Put({}, raw.family("meta"), "format", format).ok());
@@ -269,7 +228,7 @@ TEST_CASE("a store of an unknown format is refused with its number and left unch
     const auto error = error_of_opening(home.path());
     CHECK(error.code == Errc::format_unknown);
     CHECK(error.detail.contains(said));
-    CHECK(error.detail.contains("knows format 10"));
+    CHECK(error.detail.contains("knows format 11"));
     CHECK(error.detail.contains(home.path()));
     CHECK(files_of(home.path()) == before);
   }

@@ -119,6 +119,15 @@ TEST_CASE("messages of another protocol version are refused as such, whatever el
   CHECK(decode_frame(bytes, cluster).error().code == Errc::format_unknown);
 }
 
+TEST_CASE("the hello of release 0.3 is refused, and the error names both protocol versions") {
+  auto hello = golden::hello();
+  hello.versions = {.oldest = 12, .newer = 1};
+  const auto decoded = decode_hello(encode_hello(hello, cluster), cluster);
+  REQUIRE_FALSE(decoded.has_value());
+  CHECK(decoded.error().code == Errc::format_unknown);
+  CHECK(decoded.error().detail.contains("protocol version 13, this node speaks 14"));
+}
+
 TEST_CASE("a node speaks with the release before and after its own, and with no other") {
   const auto heard_by = [](Versions ours, Versions theirs) {
     auto hello = golden::hello();

@@ -111,23 +111,6 @@ Exit list_anchors(const Anchors& command, const Asked& asked, Output& output) {
 
 // ---- start --------------------------------------------------------------------------------------
 
-// An older release ignores a document with [anchors], and would go on under the version before.
-Outcome<void> check_releases_for_anchors(const Roster& roster, Output& output) {
-  std::size_t unknown = 0;
-  for (const auto& member : roster.members) {
-    if (member.is_self || !member.is_in_roster) continue;
-    unknown += member.release.empty();
-    if (member.is_before_0_3())
-      return trouble(escaped(member.name) + " is too old for anchors: it runs " +
-                         escaped(member.release) + ", and needs 0.3.0",
-                     "starling upgrade --check");
-  }
-  if (unknown > 0)
-    output.note("the release of " + plural(unknown, "member", "members") +
-                " is unknown here; anchors need 0.3.0");
-  return {};
-}
-
 // The present witnesses stay. Free places go to members that are in order, at different sites.
 std::vector<const Member*> choose_witnesses(const Roster& roster, const Json& present) {
   std::vector<const Member*> chosen;
@@ -253,8 +236,6 @@ Outcome<AnchorTerms> terms_for(const Anchors& command, Asked& asked, Output& out
     return trouble("--prefix: a specification can only hold UTF-8", "a shorter prefix");
   const auto roster = ask_roster(asked.client);
   if (!roster) return std::unexpected(roster.error());
-  if (const auto fine = check_releases_for_anchors(*roster, output); !fine)
-    return std::unexpected(fine.error());
   const auto witnesses = witnesses_for(command, *roster, asked, output);
   if (!witnesses) return std::unexpected(witnesses.error());
   AnchorTerms terms{Json::array({""}), *witnesses, "witnesses"};
@@ -328,8 +309,6 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
 
 Outcome<Exit> run(const Anchors& command, Context context) {
   auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
-  if (!asked && asked.error().what.contains("unknown subcommand"))
-    return trouble("this node is too old for anchors: it needs 0.3.0", "starling upgrade --check");
   if (!asked) return std::unexpected(asked.error());
   return command.starts ? start_anchors(command, *asked, context)
                         : list_anchors(command, *asked, context.output);

@@ -26,14 +26,7 @@ struct PairedMember {
 // Empty: the member has the best kind of partner that it can have.
 std::string pairing_problem(const Json& answer, const Member& member) {
   const auto& metrics = part(answer, "pairs");
-  if (metrics.is_null()) {
-    if (member.is_before_0_3()) {
-      return "is too old: it runs " + member.release + ", and needs 0.3.0";
-    }
-    return is_true(answer, "answered")
-               ? "not known: it is older than 0.3.0, or has answered through a member that is"
-               : "has not answered: see starling members";
-  }
+  if (metrics.is_null()) return "has not answered: see starling members";
   if (!part(metrics, "partner").is_string()) {
     return member.is_frozen
                ? "no partner: it is frozen; there, type starling thaw"

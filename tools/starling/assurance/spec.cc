@@ -260,15 +260,9 @@ void show_ahead(const Json& ahead, Output& output) {
   }
 }
 
-// A daemon of release 0.2 gives no result, and leaves unknown checks out of its score.
 Exit exit_for_standing(const Json& standing) {
-  const auto& score = part(standing, "score");
-  if (!score.is_number() || text_field(standing, "result") == "unknown") return Exit::trouble;
-  if (score < part(standing, "threshold")) return Exit::no;
-  const auto is_unknown = [](const Json& check) {
-    return text_field(check, "result") == "unknown";
-  };
-  return std::ranges::any_of(part(standing, "checks"), is_unknown) ? Exit::trouble : Exit::yes;
+  const auto result = text_field(standing, "result");
+  return result == "pass" ? Exit::yes : result == "fail" ? Exit::no : Exit::trouble;
 }
 
 void show_kept_out(const Json& specification, Output& output) {

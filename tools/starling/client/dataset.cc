@@ -233,9 +233,8 @@ class FileDataset final : public Dataset {
         if (selected->number >= node_databases && !filter.database)
           return unknown_database(selected->number);
         database = static_cast<unsigned>(std::min<std::uint64_t>(selected->number, node_databases));
-      } else if (const auto* const end = std::get_if<ExportEnd>(&*item)) {
-        if (end->has_checksum) return {};
-        return std::vector<std::string>{no_checksum_note};
+      } else if (std::holds_alternative<ExportEnd>(*item)) {
+        return {};
       }
     }
     return std::unexpected(copy_.status().error());

@@ -85,9 +85,6 @@ Outcome<Past> Past::open(const Access& access, Output& output) {
 // Every page has the time and the reach, so this asks for the cheapest.
 Outcome<void> Past::read_clock() {
   const auto reply = client_.ask({"STARLING", "PAST", "0", "SINCE", "0", "UNTIL", "0", "KEY", ""});
-  if (!reply && reply.error().what.contains("unknown subcommand"))
-    return trouble("this node keeps no history: its release is older than 0.3",
-                   "the same command on a member with a newer release");
   if (!reply) return std::unexpected(reply.error());
   const auto page = parse_json(reply->elements.empty() ? "" : reply->elements.back().text);
   if (text_field(part(page, "obstacle"), "kind") == "history_off") {

@@ -38,8 +38,6 @@ struct Member {
   bool is_distant = false;              // Not a neighbour in a large cluster; needs no link.
   std::vector<std::string> problems{};  // Reported by the member itself.
 
-  // False if its release is unknown.
-  bool is_before_0_3() const { return release.starts_with("0.1.") || release.starts_with("0.2."); }
   bool is_called(std::string_view text) const {
     return text == name || text == id || text == address;
   }

@@ -166,17 +166,6 @@ bool skips_a_release(const std::string& from, const std::string& to) {
          newer != std::pair{older.first + 1, 0U};
 }
 
-// Whether the upgrade may be the one from 0.1, whose nodes get no link to newer ones. A node of 0.2
-// cannot learn the release of such a member.
-bool may_split_cluster(const Upgrade& command, const Checked& checked) {
-  if (checked.release.starts_with("0.1.")) return !command.to.starts_with("0.1.");
-  return command.to.starts_with("0.2.") && releases_of(checked).contains("");
-}
-
-constexpr auto split_warning =
-    "nodes of 0.1 get no link to nodes of 0.2: both serve their clients, and exchange their writes "
-    "when all hosts are upgraded. So check only before the first host and after the last one";
-
 // A release speaks with the one before it. So a cluster must never have three.
 std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& checked) {
   auto obstacles = checked.verdict.doubts;
@@ -219,7 +208,7 @@ Outcome<Exit> run(const Check& command, Context context) {
 Outcome<Exit> run(const Upgrade& command, Context context) {
   if (unsigned last = 0;
       !command.to.empty() && std::sscanf(command.to.c_str(), "%*u.%*u.%u", &last) != 1) {
-    return trouble(escaped(command.to) + " is no release", "starling upgrade --check --to 0.3.0");
+    return trouble(escaped(command.to) + " is no release", "starling upgrade --check --to 0.5.0");
   }
   const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
   if (!checked) return std::unexpected(checked.error());
@@ -231,7 +220,6 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
                 {"allowed", obstacles.empty()},
                 {"releases", releases_of(*checked)},
                 {"obstacles", doubts_of(obstacles)}};
-    if (may_split_cluster(command, *checked)) object["warning"] = split_warning;
     output.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
     return exit;
   }
@@ -245,10 +233,6 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
                                 : output.painted(Paint::bad, "do not upgrade now"));
   for (const auto& obstacle : obstacles)
     output.line(" !  " + escaped(obstacle.name) + "   " + obstacle.why);
-  if (may_split_cluster(command, *checked)) {
-    output.line(split_warning);
-    if (obstacles.empty()) return exit;
-  }
   output.next(obstacles.empty() ? "apt install ./starling_*.deb on one host, then this check again"
                                 : obstacles.front().next);
   return exit;

@@ -153,9 +153,8 @@ class Importer {
   Outcome<void> write(ExportedDatabase database) { return select(database); }
   // A pipe may pause here, and the rest of a key must not wait in a buffer meanwhile.
   Outcome<void> write(ExportCheck) { return receive_until(0); }
-  Outcome<void> write(ExportEnd end) {
+  Outcome<void> write(ExportEnd) {
     output_.end_progress();
-    if (!end.has_checksum) output_.note(no_checksum_note);
     return {};
   }
 

@@ -60,8 +60,7 @@ Outcome<bool> set_limit(const MaxTtl& command, Context context) {
   if (!meant || !*meant) return meant;
   auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
-  // Older daemons know MAXTTL only by this alias.
-  std::vector<std::string> words{"STARLING", "LIFEMAX",
+  std::vector<std::string> words{"STARLING", "MAXTTL",
                                  lifts ? "NONE" : std::to_string(command.ttl.count() / 1000)};
   if (command.allows_database_0) words.emplace_back("ALLOWDB0");
   auto done = asked->client.ask(words);

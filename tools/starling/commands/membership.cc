@@ -70,9 +70,7 @@ Outcome<Exit> run(const Meet& command, Context context) {
       !sure) {
     return std::unexpected(sure.error());
   }
-  // Older daemons know MEET only by this alias.
-  return carry_out(context, {"STARLING", "REUNITE", command.address}, "reunite",
-                   "starling members");
+  return carry_out(context, {"STARLING", "MEET", command.address}, "meet", "starling members");
 }
 
 }

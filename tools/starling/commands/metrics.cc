@@ -7,8 +7,7 @@
 namespace starling::cli {
 
 Outcome<Exit> run(const Metrics& command, Context context) {
-  // Older daemons know METRICS only by this alias.
-  const auto asked = ask_for_object(context.access, {"STARLING", "FIGURES"});
+  const auto asked = ask_for_object(context.access, {"STARLING", "METRICS"});
   if (!asked) return std::unexpected(asked.error());
   std::vector<std::vector<std::string>> rows;
   Json chosen = Json::array();

@@ -33,12 +33,7 @@ struct Followers {
 
 // Empty: the member follows the document.
 std::string why_unreached(const Member& member, bool holds) {
-  if (member.is_self) return "";
-  if (member.is_before_0_3()) {
-    return "is too old: it runs " + escaped(member.release) + ", and needs 0.3.0";
-  }
-  if (holds)
-    return member.release.empty() ? "has received it, but its release is unknown here" : "";
+  if (member.is_self || holds) return "";
   if (member.state != "alive") return "is away";
   return member.is_frozen ? "is frozen" : "has not confirmed it in time";
 }

@@ -197,16 +197,15 @@ std::unexpected<Trouble> ExportReader::refused(std::span<const std::string> word
 }
 
 Outcome<ExportedItem> ExportReader::item_of_mark(std::string_view mark) {
-  const bool has_checksum = mark.contains(checksum_word) || checked_ > 0;
   const auto expected = checksum_word + checksum_.text();
-  if (has_checksum && !mark.ends_with(expected)) {
+  if (!mark.ends_with(expected)) {
     return trouble("the file is damaged: the bytes " + std::to_string(checked_) + " to " +
                        std::to_string(position()) + " do not match their checksum",
                    "export or copy it again");
   }
   checked_ = position();
   if (mark == expected) return ExportCheck{};
-  if (mark != text_of_end(keys_) + (has_checksum ? ", " + expected : "")) {
+  if (mark != text_of_end(keys_) + ", " + expected) {
     return damaged("the end mark is \"" + shortened(mark, key_columns_max) + "\", but " +
                    plural(keys_, "key precedes", "keys precede") + " it");
   }
@@ -214,7 +213,7 @@ Outcome<ExportedItem> ExportReader::item_of_mark(std::string_view mark) {
   const auto has_more = fill();
   if (!has_more) return std::unexpected(has_more.error());
   if (*has_more) return damaged("the file goes on after its end mark");
-  return ExportEnd{has_checksum};
+  return ExportEnd{};
 }
 
 Outcome<bool> ExportReader::fill() {

@@ -39,11 +39,7 @@ struct ExportedKey {
 };
 // All bytes up to here match their checksum, and no key is incomplete.
 struct ExportCheck {};
-struct ExportEnd {
-  bool has_checksum = true;  // Files of release 0.1 have none.
-};
-inline constexpr const char* no_checksum_note =
-    "this file of release 0.1 has no checksum, so damaged values are not noticed";
+struct ExportEnd {};
 using ExportedItem = std::variant<ExportedDatabase, ExportedKey, KeyPart, ExportCheck, ExportEnd>;
 
 std::string command_of(const ExportedDatabase& database);

@@ -1,8 +1,6 @@
 #include "tools/starling/format/report_file.h"
 
 #include <algorithm>
-#include <cmath>
-#include <functional>
 #include <optional>
 #include <vector>
 
@@ -16,7 +14,6 @@ namespace {
 constexpr std::string_view data_begin = R"({"type":"report",)";
 constexpr std::string_view signature_begin = R"({"type":"signature",)";
 constexpr std::string_view signed_for = "starling/report/v1";
-constexpr std::uint64_t minute_ms = 60'000;
 
 using Row = std::vector<std::string>;
 
@@ -31,7 +28,6 @@ struct Sheet {
   std::string title;
   std::vector<std::string> facts;
   std::vector<Table> tables;
-  std::string style{};  // Added to that of the page.
 };
 
 std::string words(const Json& object, const char* name) {
@@ -42,111 +38,6 @@ std::string when(std::uint64_t ms) {
   return ms == 0 ? "–" : date_text(ms) + " " + clock_text(ms, false);
 }
 std::string when(const Json& object, const char* name) { return when(number_field(object, name)); }
-
-// ---- metrics of each minute ---------------------------------------------------------------------
-
-class Minutes {
- public:
-  explicit Minutes(const Json& history)
-      : series_{part(history, "series")},
-        count_{list("resident_bytes").size()},
-        last_{number_field(history, "end_s") / 60} {}
-
-  std::size_t count() const { return count_; }
-  std::uint64_t ms_of(std::size_t at) const {
-    const auto before = count_ - 1 - at;
-    return last_ < before ? 0 : (last_ - before) * minute_ms;
-  }
-  bool is_known(std::size_t at) const { return list("resident_bytes")[at].is_number(); }
-  std::size_t end_of_hour(std::size_t at) const {
-    const auto passed = ms_of(at) / minute_ms % 60;
-    return std::min(count_, at + 60 - static_cast<std::size_t>(passed));
-  }
-
-  using Fold = std::function<double(double, double)>;
-  using TextOf = std::function<std::string(double)>;
-  // "?" if nothing is known.
-  std::string over(const char* name, std::size_t begin, std::size_t end, const Fold& fold,
-                   const TextOf& text_of) const {
-    const auto& values = list(name);
-    std::optional<double> result;
-    for (auto at = begin; at < std::min(end, values.size()); ++at) {
-      if (!values[at].is_number()) continue;
-      const auto value = values[at].get<double>();
-      result = result ? fold(*result, value) : value;
-    }
-    return result ? text_of(*result) : "?";
-  }
-
- private:
-  const Json& list(const char* name) const {
-    static const Json nothing = Json::array();
-    const auto& values = part(series_, name);
-    return values.is_array() ? values : nothing;
-  }
-
-  const Json& series_;
-  std::size_t count_;
-  std::uint64_t last_;  // In minutes since 1970.
-};
-
-std::uint64_t whole(double value) {
-  constexpr double most = 1e15;
-  return static_cast<std::uint64_t>(std::llround(std::clamp(value, 0.0, most)));
-}
-
-Table hours(const Minutes& minutes) {
-  const auto least = [](double a, double b) { return std::min(a, b); };
-  const auto most = [](double a, double b) { return std::max(a, b); };
-  const auto sum = [](double a, double b) { return a + b; };
-  const auto number = [](double value) { return grouped(whole(value)); };
-  const auto time = [](double ms) {
-    return took_text(Milliseconds{static_cast<std::int64_t>(whole(ms))});
-  };
-  const auto per_minute = [](double per_second) { return grouped(whole(per_second * 60)); };
-  const auto size_per_minute = [](double per_second) { return size_text(whole(per_second * 60)); };
-  Table table{"Hour by hour (UTC): the worst minute; lost writes and traffic in total",
-              {"FROM", "SCORE", "ALIVE", "EQUAL", "LAG P99", "CLOCK OFF", "LOST WRITES", "SENT"},
-              {},
-              "no figures"};
-  for (std::size_t at = 0; at < minutes.count();) {
-    const auto end = minutes.end_of_hour(at);
-    const auto ms = minutes.ms_of(at);
-    table.rows.push_back(
-        {date_text(ms) + " " + clock_text(ms, false).substr(0, 5),
-         minutes.over("score", at, end, least, [](double score) { return share_text(score); }),
-         minutes.over("members_alive", at, end, least, number),
-         minutes.over("members_equal", at, end, least, number),
-         minutes.over("record_lag_p99_ms", at, end, most, time),
-         minutes.over("clock_offset_max_ms", at, end, most, time),
-         minutes.over("conflicts", at, end, sum, per_minute),
-         minutes.over("peer_bytes_out", at, end, sum, size_per_minute)});
-    at = end;
-  }
-  return table;
-}
-
-// What this report cannot say.
-Table gaps(const Json& report, const Minutes& minutes) {
-  Table table{"Gaps", {"FROM", "UNTIL", "NOT KNOWN"}, {}, "none"};
-  const auto begin = number_field(report, "begin_ms");
-  const auto started = number_field(part(report, "node"), "started_ms");
-  const auto add = [&](std::uint64_t from, std::uint64_t until, const char* what) {
-    table.rows.push_back({date_text(from) + " " + clock_text(from, false),
-                          date_text(until) + " " + clock_text(until, false), what});
-  };
-  if (started > begin) add(begin, started, "violations and corrections before the daemon started");
-  const auto first = minutes.count() == 0 ? number_field(report, "end_ms") : minutes.ms_of(0);
-  if (first > begin + minute_ms) add(begin, first, "figures before the daemon started");
-  for (std::size_t at = 0; at < minutes.count();) {
-    auto end = at;
-    while (end < minutes.count() && !minutes.is_known(end)) ++end;
-    if (end > at)
-      add(minutes.ms_of(at), minutes.ms_of(end - 1) + minute_ms, "figures: none were taken");
-    at = end + 1;
-  }
-  return table;
-}
 
 // ---- rules and members --------------------------------------------------------------------------
 
@@ -189,16 +80,11 @@ Table violations(const Json& report) {
 Table corrections(const Json& report) {
   Table table{
       "Corrections", {"AT", "SPECIFICATION", "CHECK", "ACTION", "BEFORE", "AFTER"}, {}, "none"};
-  const auto add = [&](const std::string& id, const Json& act) {
-    if (number_field(act, "at_ms") < number_field(report, "begin_ms")) return;
-    table.rows.push_back({when(act, "at_ms"), id, words(act, "check"),
+  for (const auto& act : part(report, "corrections")) {
+    if (number_field(act, "at_ms") < number_field(report, "begin_ms")) continue;
+    table.rows.push_back({when(act, "at_ms"), words(act, "specification"), words(act, "check"),
                           words(act, "action") + (is_true(act, "dry_run") ? " (dry run)" : ""),
                           words(act, "before"), words(act, "after")});
-  };
-  for (const auto& act : part(report, "corrections")) add(words(act, "specification"), act);
-  if (report.contains("corrections")) return table;
-  for (const auto& one : part(report, "specifications")) {
-    for (const auto& act : part(part(one, "here"), "corrections")) add(words(one, "id"), act);
   }
   return table;
 }
@@ -234,7 +120,8 @@ Table logged_hours(const Json& report) {
     return share_text(static_cast<double>(value) / 1000);
   };
   const auto took = [](std::uint64_t ms) {
-    return took_text(Milliseconds{whole(static_cast<double>(ms))});
+    constexpr std::uint64_t ms_max = 1'000'000'000'000'000;  // The file may be forged.
+    return took_text(Milliseconds{std::min(ms, ms_max)});
   };
   for (const auto& one : part(report, "hours")) {
     const auto cell = [&](const char* name, const auto& text_of) {
@@ -284,18 +171,10 @@ Sheet sheet_of(const Json& report) {
                   when(report, "end_ms") + " UTC",
               {"Node " + words(node, "id") + " runs starling " + words(node, "version") +
                " since " + when(node, "started_ms") + "."},
-              {specifications(report), violations(report), corrections(report), members(report)}};
-  auto& tables = sheet.tables;
-  // Release 0.2 had no audit log. Its reports must keep their text, or `verify` would refuse them.
-  if (!report.contains("hours")) {
-    const Minutes minutes{part(report, "history")};
-    tables.insert(tables.end(), {hours(minutes), gaps(report, minutes)});
-    return sheet;
-  }
-  sheet.style = "td:not(:last-child) { white-space: nowrap; }\n";
+              {specifications(report), violations(report), corrections(report), members(report),
+               logged_events(report), logged_hours(report), logged_gaps(report)}};
   for (const auto& line : part(report, "assurance"))
     sheet.facts.push_back(words(line, "label") + ": " + words(line, "text") + ".");
-  tables.insert(tables.end(), {logged_events(report), logged_hours(report), logged_gaps(report)});
   return sheet;
 }
 
@@ -350,6 +229,7 @@ constexpr auto page_style = R"(
   div { overflow-x: auto; }
   table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
   th, td { text-align: left; padding: .25rem 1rem .25rem 0; border-bottom: 1px solid #8884; vertical-align: top; }
+  td:not(:last-child) { white-space: nowrap; }
   td:last-child { overflow-wrap: anywhere; }
   @page { size: A4 landscape; margin: 12mm; }
   @media print {
@@ -363,7 +243,7 @@ std::string as_html(const Sheet& sheet) {
   auto html =
       "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
       "<meta name=\"viewport\" content=\"width=device-width\">\n<title>" +
-      title + "</title>\n<style>" + page_style + sheet.style + "</style>\n<h1>" + title + "</h1>\n";
+      title + "</title>\n<style>" + page_style + "</style>\n<h1>" + title + "</h1>\n";
   for (const auto& fact : sheet.facts) html += "<p>" + html_of(fact) + "</p>\n";
   for (const auto& [heading, header, rows, instead] : sheet.tables) {
     html += "<h2>" + html_of(heading) + "</h2>\n";

@@ -1,0 +1,31 @@
+#pragma once
+// The version of the store's layout. A store with any other version is refused, never converted.
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+#include "core/result.h"
+
+namespace starling::store {
+
+// The key in the column family `meta` that holds the version.
+inline constexpr std::string_view format_key = "format";
+inline constexpr std::string_view format_version = "11";
+
+// Fails with `format_unknown` unless `found`, the version of the store at `path`, is
+// `format_version`. The error names both versions and tells the operator how to move the data.
+inline core::Result<void> check_format_version(const std::string& path, std::string_view found) {
+  if (found == format_version) return {};
+  const auto is_digit = [](char byte) { return '0' <= byte && byte <= '9'; };
+  const bool is_number = found.size() <= 9 && std::ranges::all_of(found, is_digit);
+  return core::fail(
+      core::Errc::format_unknown,
+      "the store at " + path + " has format " + std::string{is_number ? found : "(unreadable)"} +
+          "; this version of starlingd knows format " + std::string{format_version} +
+          ". To keep its data, start the version that wrote it and run `starling export FILE`; "
+          "then start this version with an empty directory and run `starling import FILE`. See "
+          "operations/upgrade.md in the manual");
+}
+
+}
