@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
 
@@ -193,6 +194,36 @@ Type KeyMetadata::type_at(std::uint64_t now_ms) const {
   return newest_type(expiring < of(Type::hash).count || now_ms < last_expiry_ms);
 }
 
+void KeyMetadata::check_invariants() const {
+  STARLING_ASSERT(has_string || !has_live_string);
+  STARLING_ASSERT(is_counting || counted_to.empty());
+  STARLING_ASSERT(is_removing || (!restarts_removal && !removes_passed));
+  STARLING_ASSERT(counted_epoch <= epoch);
+  STARLING_ASSERT(writers.size() <= core::limits::context_entries_max);
+  if (needs_recount) return;  // The counts will be discarded.
+
+  const auto shares = of(Type::string).count;
+  STARLING_ASSERT(expiring <= of(Type::hash).count);
+  STARLING_ASSERT(expiring == 0 || first_expiry_ms != 0);
+  STARLING_ASSERT(stream.shown <= of(Type::stream).count);
+  STARLING_ASSERT(stream.waiting <= of(Type::stream).count - stream.shown);
+
+  // Reads and sweeps do not look for records whose flag is unset.
+  STARLING_ASSERT(has_shares || shares == 0);
+  STARLING_ASSERT(has_elements || has_element_shares || elements() == 0);
+  STARLING_ASSERT(has_index || expiring + of(Type::zset).count + of(Type::list).count == 0);
+
+  // Whatever is counted and has no TTL of its own belongs to a listed generation. Otherwise the key
+  // would have a size, but reads would skip its elements.
+  std::uint64_t lasting = 0;
+  for (const auto& one : generations) {
+    STARLING_ASSERT(std::ranges::count(generations, one.generation, &LiveGeneration::generation) ==
+                    1);
+    lasting += one.lasting;
+  }
+  STARLING_ASSERT(lasting >= shares + elements() - expiring);
+}
+
 // ---- changes ------------------------------------------------------------------------------------
 
 void KeyMetadata::follow(const std::optional<core::RecordHead>& base, std::uint64_t now_ms,
@@ -229,12 +260,10 @@ void KeyMetadata::follow_floor(const core::Stamp& stamp) {
 }
 
 void KeyMetadata::end_generations(std::uint64_t now_ms, core::Hlc horizon) {
-  std::uint64_t parts = 0;
   std::uint64_t last_ms = 0;
   std::erase_if(generations, [&](const LiveGeneration& one) {
     if (!one.has_ended(now_ms, horizon)) return false;
     note_hidden(one.end_ms(), now_ms);
-    parts += one.lasting;
     if (one.end_ms() >= last_ms && one.is_read(one.end_ms())) {
       last_ms = one.end_ms();
       last_ended = one.generation.id;
@@ -250,9 +279,23 @@ void KeyMetadata::end_generations(std::uint64_t now_ms, core::Hlc horizon) {
   ++changes;
   // An element may have parts in several generations. A share of a counter stands alone.
   needs_recount |= elements() > 0;
-  auto& shares = of(Type::string).count;
-  dead_weight += std::min(shares, parts) * row_weight;
-  shares -= std::min(shares, parts);
+  // A call that has set a TTL in the past reads on before that recount. It has ended every
+  // generation but those of strings that have not arrived (awaits_value), which have only shares.
+  const auto may_have_elements = [&](const LiveGeneration& one) {
+    return one.is_read(now_ms) && !one.generation.id.origin;
+  };
+  if (elements() == 0 || std::ranges::none_of(generations, may_have_elements)) count_only_shares();
+}
+
+// Requires that the listed generations have no live elements.
+void KeyMetadata::count_only_shares() {
+  const auto before = of(Type::string).count;
+  std::uint64_t shares = 0;
+  for (const auto& one : generations) shares += one.lasting;
+  dead_weight += (before - std::min(before, shares)) * row_weight;
+  for (auto& type : types) type.count = 0;
+  of(Type::string).count = shares;
+  expiring = stream.shown = stream.waiting = 0;
 }
 
 // An upper bound would decide the type or the TTL of the key, and other nodes may have another one.

@@ -146,9 +146,14 @@ struct KeyMetadata {
   // is_key() of an encoded entry.
   static bool is_key(core::BytesView bytes) { return !bytes.empty() && (bytes[0] & 1) != 0; }
 
+  // For tests: aborts if the counts and flags contradict each other. Call it on entries that a node
+  // writes. decode() does not guarantee these invariants for arbitrary bytes.
+  void check_invariants() const;
+
  private:
   void follow_floor(const core::Stamp& stamp);
   void end_generations(std::uint64_t now_ms, core::Hlc horizon);
+  void count_only_shares();
   bool is_in_doubt(std::uint64_t now_ms) const;
 };
 

@@ -167,13 +167,17 @@ void Storage::note_corrupt(const core::Bytes& key, const core::RecordHead& head)
 void Storage::request_recount(core::BytesView base, bool may_lack_entry) {
   if (!may_lack_entry && !records.metadata_filter().may_have(base)) return;
   const auto key = core::metadata_key(base);
-  when_readable({key}, ports::Want::values, key.size(), [this, key, may_lack_entry] {
+  auto invalidate = [this, key, may_lack_entry] {
     const auto pin = records.pin_of(key);
     if (!may_lack_entry && pin.stored().presence == ports::Presence::absent) return;
     const auto entry = types::KeyMetadata::in_doubt(pin.stored().record.value);
     records.write_derived(pin, {ports::Presence::found, {{}, entry.encode()}});
     on_recount_needed_(core::base_of_derived(key));
-  });
+  };
+  // when_readable() would queue behind the operations that already wait for this entry. They would
+  // combine the old counts with the changed records, and so would a restart in between.
+  if (records.is_at_hand(key, ports::Want::values)) return invalidate();
+  when_readable({key}, ports::Want::values, key.size(), std::move(invalidate));
 }
 
 bool Storage::on_disk_measured(const DiskMeasured& measured) {

@@ -348,22 +348,31 @@ bool Collection::has_place(core::BytesView place) {
   return stored != nullptr && stored->presence != ports::Presence::absent;
 }
 
+// Counts are exact, so an underflow proves that the key metadata is wrong. That cannot be an
+// assertion, because the metadata comes from the disk. The key is counted again, and the commit
+// logs an alarm.
+void Collection::lower_count(std::uint64_t& counted, std::uint64_t by) {
+  if (counted < by && !entry_.needs_recount) is_miscounted_ = entry_.needs_recount = true;
+  counted -= std::min(counted, by);
+}
+
 void Collection::uncount(const core::ElementKey& key, const Reading& reading) {
-  const auto lower = [](std::uint64_t& number, std::uint64_t by) {
-    number -= std::min(number, by);
+  // Weights are estimates, so they may be too low.
+  const auto lower = [](std::uint64_t& weight, std::uint64_t by) {
+    weight -= std::min(weight, by);
   };
   lower(entry_.dead_weight, reading.dead_weight);
   if (!reading.is_counted) return;
   if (const auto place = place_in_index(key, reading)) {
     if (key.kind == Kind::field) {
       if (!has_place(*place)) return lower(entry_.dead_weight, reading.weight);
-      --entry_.expiring;
+      lower_count(entry_.expiring, 1);
       has_lost_last_expiry_ |= reading.expiry_ms == entry_.last_expiry_ms;
     }
     transaction_.set_derived(*place, std::nullopt, Transaction::Known::present);
   }
   if (key.kind != Kind::number) lower(entry_.weight, reading.weight);
-  lower(entry_.of(types::type_of(key.kind)).count, 1);
+  lower_count(entry_.of(types::type_of(key.kind)).count, 1);
 }
 
 void Collection::count(const core::ElementKey& key, const Reading& reading) {

@@ -239,6 +239,7 @@ class Collection {
   std::optional<core::Bytes> place_in_index(const core::ElementKey& key,
                                             const types::Reading& reading) const;
   bool has_place(core::BytesView place);
+  void lower_count(std::uint64_t& counted, std::uint64_t by);
   void uncount(const core::ElementKey& key, const types::Reading& reading);
   void count(const core::ElementKey& key, const types::Reading& reading);
   bool add_part(const types::Part& part);
@@ -329,6 +330,7 @@ class Collection {
   bool was_key_ = false;
   bool is_changed_ = false;
   bool is_dropped_ = false;
+  bool is_miscounted_ = false;  // See lower_count().
   bool has_lost_last_expiry_ = false;
   // These two are of the stored entry, because a sweep does not see the changes of this run.
   bool lacks_name_index_ = false;

@@ -257,10 +257,9 @@ bool Collection::reap(std::uint64_t up_to_ms) {
     if (!read(field).is_live) set_name_entry(core::split_element(field), false);
   }
   const std::uint64_t reaped = remove_index_entries(expired);
-  entry_.expiring -= std::min(entry_.expiring, reaped);
+  lower_count(entry_.expiring, reaped);
   entry_.weight -= std::min(entry_.weight, reaped * field_weight_);
-  auto& fields = entry_.of(types::Type::hash).count;
-  fields -= std::min(fields, reaped);
+  lower_count(entry_.of(types::Type::hash).count, reaped);
   entry_.tidy();
   return reaped > 0;
 }

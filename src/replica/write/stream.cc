@@ -287,7 +287,7 @@ void Stream::add_waiting(core::BytesView name, core::Bytes wait) {
 void Stream::remove_waiting(core::BytesView name) {
   transaction_.set_derived(place(StreamIndex::waiting, name), std::nullopt,
                            Transaction::Known::present);
-  state_.waiting -= std::min<std::uint64_t>(state_.waiting, 1);
+  collection_.lower_count(state_.waiting, 1);
 }
 
 void Stream::on_changed(const core::ElementKey& key, bool was_live, const types::Reading& after) {
@@ -308,7 +308,7 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const types:
     transaction_.set_derived(place(StreamIndex::ids, name), std::nullopt);
     transaction_.set_derived(place(StreamIndex::names, *id), std::nullopt,
                              Transaction::Known::present);
-    --state_.shown;
+    collection_.lower_count(state_.shown, 1);
     state_.max_deleted_id = std::max(state_.max_deleted_id, StreamId::decode(*id));
     return;
   }

@@ -47,6 +47,13 @@ std::uint64_t work_to_find(core::BytesView key) {
   return limits::work_of_lookup + key.size() / limits::bytes_per_work;
 }
 
+[[gnu::cold]] void log_miscount(Storage& storage, core::BytesView base) {
+  storage.notice(core::Severity::alarm, "miscount",
+                 "the stored element count of key " + core::decode_key(base).value_or("") +
+                     " was too low, so the key is counted again; to check the other keys, run: "
+                     "starling verify");
+}
+
 core::Hlc made_of(const ports::ReadResult& stored) {
   return stored.presence == Presence::found ? stored.record.head.made().hlc : core::Hlc{};
 }
@@ -631,6 +638,7 @@ core::Hlc Transaction::apply() {
   }
   for (const auto& [base, collection] : collections_) {
     storage_.counters.stream_entries_dropped += collection->entries_dropped_;
+    if (collection->is_miscounted_) log_miscount(storage_, base);
     // Without metadata, the purge of the base record would leave no trace.
     if (collection->is_dropped_ && collection->base_)
       records_.recorder().keep_trace(base, *collection->base_);

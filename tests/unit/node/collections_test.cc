@@ -577,6 +577,21 @@ TEST_CASE("a metadata entry that is unreadable is made anew") {
   CHECK(read(host).starts_with("set 300 0= 1= 10="));
 }
 
+TEST_CASE("a stored count that is too low raises an alarm, and the key is counted again") {
+  FakeHost host{1};
+  host.start();
+  hset(host, "f", "1");
+  hset(host, "g", "1");
+  auto& stored = host.store.records.at(core::metadata_key(k)).value;
+  auto metadata = types::KeyMetadata::decode(stored);
+  metadata.of(Type::hash).count = 0;
+  stored = metadata.encode();
+
+  hset(host, "f", "2");
+  CHECK(host.has_noticed("element count of key k was too low"));
+  CHECK(read(host) == "hash 2 f=2 g=1");
+}
+
 TEST_CASE("an increment does not replace a corrupt share of which a peer has a good copy") {
   Hosts hosts;
   std::function<void(std::int64_t)> add = [&](auto amount) { incr(hosts.a, amount); };

@@ -56,6 +56,15 @@ struct Bare {
     turn();
     return won;
   }
+  // Stores an element or share that node 2 has written.
+  core::RecordHead merge_element(const core::Bytes& key, const core::Bytes& value,
+                                 core::Hlc stamped, const stability::RepairTerms& terms) {
+    const core::RecordHead head{.stamp = {stamped, {2}}, .value_hash = merkle::value_hash(value)};
+    replica.merger.merge({{key, core::Record{head, value}}}, terms, [](Merger::Merged) {});
+    turn();
+    REQUIRE(store.records.contains(key));
+    return head;
+  }
   Merger::Merged merge_rumour(core::Record record) {
     Merger::Merged merged{.taken = 99, .refused = 99};
     replica.merger.merge_rumours({{the_key, std::move(record)}},
@@ -348,6 +357,58 @@ TEST_CASE(
     behind.drop_or_rescue({2}, {999});
     CHECK(behind.store.records.size() == 1);
   }
+}
+
+TEST_CASE("a call that expires a hash does not count its fields beside a counter that survives") {
+  Bare current{horizon};
+  const auto terms = session_terms(horizon, true, true);
+  current.merge_element(types::element_key(the_key, core::Kind::field, "f"),
+                        types::element_value({.id = {{1001}, {}}}, "f", "v"), {1002}, terms);
+  // An increment of a string that has not arrived. This node must not change its TTL.
+  const core::Generation of_string{.id = {{1003}, {2}}};
+  const auto five = types::Decimal::from_integer(5);
+  current.merge_element(
+      core::encode_share(types::element_key(the_key, core::Kind::number, {}), of_string, {2}, 0),
+      types::share_value({}, {.sum = five, .added_at = {1004}}), {1004}, terms);
+  current.replica.on_time();  // A key with two types is counted again.
+  current.turn();
+
+  auto& transaction = current.replica.transaction;
+  transaction.begin(Transaction::Role::admitted);
+  auto& collection = transaction.collection(the_key);
+  collection.amend(transaction.now_ms());
+  CHECK(collection.state().type == types::Type::string);
+  CHECK(collection.state().size == 0);
+  CHECK((collection.gain() == five));
+  CHECK(!transaction.lacks_records());
+  transaction.drop();
+}
+
+TEST_CASE("a dropped element invalidates its key metadata before any waiting operation runs") {
+  Bare behind{{0}};
+  auto& storage = behind.replica.storage;
+  storage.index.finish_loading();
+  const auto field = types::element_key(the_key, core::Kind::field, "f");
+  const auto value = types::element_value({.id = {{800}, {}}}, "f", "v");
+  const auto head = behind.merge_element(field, value, {900}, session_terms(horizon, true, false));
+
+  // The repair that drops the field waits for the disk, and a read queues behind it.
+  const auto metadata = core::metadata_key(the_key);
+  storage.records.forget(metadata);
+  behind.store.evicted.insert(metadata);
+  storage.when_readable({field, metadata}, ports::Want::values, 1,
+                        [&] { behind.replica.writer.drop_or_rescue(field, head, horizon); });
+  std::optional<std::uint64_t> size;
+  storage.when_readable({metadata}, ports::Want::values, 1, [&] {
+    auto& transaction = behind.replica.transaction;
+    transaction.begin(Transaction::Role::admitted);
+    size = transaction.collection(the_key).state().size;
+    transaction.drop();
+  });
+  REQUIRE(!size);
+  behind.turn();
+  CHECK(!behind.store.records.contains(field));
+  CHECK(size.value() == 0);
 }
 
 TEST_CASE("observers learn once that a record was dropped") {
