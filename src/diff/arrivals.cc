@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/context.h"
 
 namespace starling::diff {
@@ -71,6 +72,7 @@ std::optional<core::Instant> Arrivals::next_deadline() const {
 }
 
 void Arrivals::look() {
+  STARLING_ASSERT(!on_a_ && !on_b_);  // They would be taken for answers to the new question.
   Look question;
   auto& keys = question.keys;
   std::optional<std::size_t> last_base;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/limits.h"
 
 namespace starling::diff {
@@ -145,6 +146,8 @@ bool Comparison::seek_own(Lane& lane) {
 }
 
 void Comparison::end_key() {
+  STARLING_ASSERT(judge_.has_value());
+  STARLING_ASSERT(unread_.is_empty());
   auto entry = judge_->finish(conversation_.host.conflict_rules());
   judge_.reset();
   if (!entry) return;

@@ -4,6 +4,7 @@
 #include <ranges>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/limits.h"
 
 namespace starling::diff {
@@ -30,6 +31,12 @@ bool DeltaStream::advance() {
   if (!deltas_.empty() || pieces_.empty()) return true;
   if (!std::exchange(is_waiting_, true) && !divide()) read();
   return false;
+}
+
+void DeltaStream::pop() {
+  STARLING_ASSERT(!deltas_.empty());
+  STARLING_ASSERT(!arrivals_);  // It points into `deltas_`.
+  deltas_.pop_front();
 }
 
 // ---- the tree -----------------------------------------------------------------------------------
@@ -92,6 +99,7 @@ bool DeltaStream::on_divided(const Divided& divided) {
 // ---- the records --------------------------------------------------------------------------------
 
 void DeltaStream::read() {
+  STARLING_ASSERT(!pieces_.empty());
   ranges_.clear();
   std::size_t bytes = 0;
   for (const auto& piece : std::views::take(pieces_, limits::chunk_ranges_max)) {
@@ -167,6 +175,8 @@ bool DeltaStream::fits(const Matched& matched) const {
 }
 
 void DeltaStream::pair_up(Matched matched) {
+  STARLING_ASSERT(is_waiting_);
+  STARLING_ASSERT(deltas_.empty());
   const auto& digest_key = conversation_.host.index().digest_key();
   auto theirs = matched.records.begin();
   const auto end = matched.records.end();

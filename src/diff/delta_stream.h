@@ -27,7 +27,8 @@ class DeltaStream {
   bool advance();
   // Null: the stream has ended.
   const Delta* front() const { return deltas_.empty() ? nullptr : &deltas_.front(); }
-  void pop() { deltas_.pop_front(); }
+  // Requires that advance() has returned true, and that front() is not null.
+  void pop();
   std::optional<core::Instant> next_deadline() const {
     return arrivals_ ? arrivals_->next_deadline() : std::nullopt;
   }

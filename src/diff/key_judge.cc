@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/siblings.h"
 #include "diff/excerpts.h"
 #include "diff/limits.h"
@@ -63,6 +64,8 @@ const Excerpt* KeyJudge::lift(std::size_t side, const Excerpt* element, Excerpt&
 }
 
 void KeyJudge::add(const Excerpt* a, const Excerpt* b) {
+  STARLING_ASSERT(a != nullptr || b != nullptr);
+  STARLING_ASSERT(a == nullptr || b == nullptr || a->key == b->key);
   const auto& place = (a != nullptr ? a : b)->key;
   std::array<Excerpt, 2> lifted;
   if (core::is_element(place)) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "core/assert.h"
 #include "core/limits.h"
 #include "gossip/limits.h"
 #include "gossip/rumours.h"
@@ -55,6 +56,7 @@ void ForwardLog::release(std::uint64_t number, core::NodeId peer) {
   if (link.queue.empty()) link.thinned_from.clear();
   link.run.left.erase({waiting.origin, number});
   std::erase(waiting.receivers, peer);
+  STARLING_ASSERT(bytes_ >= waiting.bytes + bytes_per_receiver);
   bytes_ -= bytes_per_receiver;
   if (!waiting.receivers.empty()) return;
   bytes_ -= waiting.bytes;
@@ -114,6 +116,7 @@ std::optional<Rumours> ForwardLog::take(core::NodeId peer, core::Instant now,
 }
 
 void ForwardLog::begin_run(core::NodeId peer, Link& link, core::Hlc end) {
+  STARLING_ASSERT(link.run.left.empty());
   // Messages that the last run has left to a later cut need no second look before that cut.
   auto number = link.run.end == end ? link.queue.upper_bound(link.run.seen) : link.queue.begin();
   auto& run = link.run = {.end = end, .first = numbers_, .seen = numbers_, .oldest = end};
@@ -146,6 +149,7 @@ void ForwardLog::begin_run(core::NodeId peer, Link& link, core::Hlc end) {
 
 std::optional<Rumours> ForwardLog::pack(core::NodeId peer, Link& link, core::Instant now) {
   const auto& left = link.run.left;
+  STARLING_ASSERT(!left.empty() || !link.queue.empty());
   std::vector numbers{left.empty() ? *link.queue.begin() : left.begin()->second};
   const auto& first = waiting_.at(numbers.front());
   RumourPacker packer{left.empty() ? core::Hlc{} : link.run.end};

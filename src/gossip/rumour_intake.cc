@@ -1,5 +1,6 @@
 #include "gossip/rumour_intake.h"
 
+#include "core/assert.h"
 #include "gossip/limits.h"
 
 namespace starling::gossip {
@@ -41,7 +42,9 @@ void RumourIntake::on_kept(const Receipt& receipt, std::uint64_t refused) {
   const auto found = links_.find(receipt.peer);
   if (found == links_.end() || found->second.number != receipt.link) return;
   auto& link = found->second;
+  STARLING_ASSERT(receipt.number - link.first_waiting < link.waiting.size());
   auto& kept = link.waiting[receipt.number - link.first_waiting];
+  STARLING_ASSERT(!kept.is_kept);
   kept.is_kept = true;
   kept.refused += refused;
   while (!link.waiting.empty() && link.waiting.front().is_kept) {

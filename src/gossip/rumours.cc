@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/limits.h"
 #include "gossip/limits.h"
@@ -188,6 +189,8 @@ void RumourLog::append(ports::KeyedRecord record) {
 void RumourLog::drop_front() {
   const auto gone = std::move(chunks_.front());
   chunks_.pop_front();
+  STARLING_ASSERT(bytes_ >= gone.bytes);
+  STARLING_ASSERT(records_ >= gone.records->size());
   bytes_ -= gone.bytes;
   records_ -= gone.records->size();
   gone_ = gone.newest;
@@ -291,6 +294,7 @@ void RumourLog::note_sent(Peer& peer, Rumours& message, core::Hlc oldest, std::u
                           core::Instant now) {
   const auto count = message.records->size();
   const auto newest = newest_of(message);
+  STARLING_ASSERT(peer.next + count <= end);
   const auto skipped = end - peer.next - count;
   if (peer.thinned_until <= message.follows) peer.thinned_from = oldest;
   if (message.thinned) peer.thinned_until = std::max(peer.thinned_until, message.thinned->until);
@@ -326,6 +330,7 @@ core::Result<void> RumourLog::on_ack(core::NodeId id, const RumourAck& ack) {
   while (!peer.on_its_way.empty() && peer.on_its_way.front().end <= ack.through + 1) {
     const auto& answered = peer.on_its_way.front();
     records += answered.records;
+    STARLING_ASSERT(peer.bytes_on_its_way >= answered.bytes);
     peer.bytes_on_its_way -= answered.bytes;
     peer.answered = answered.end;
     if (answered.has_all_successors) peer.newest_answered = answered.newest;
@@ -449,6 +454,53 @@ std::optional<core::NodeId> RumourLog::silent_since(core::Instant bound) const {
     if (std::max(peer.on_its_way.front().sent_at, peer.moved_at) < bound) return id;
   }
   return std::nullopt;
+}
+
+// ---- invariants ---------------------------------------------------------------------------------
+
+void RumourLog::check_invariants() const {
+  STARLING_ASSERT(!is_too_large());
+  check_chunks();
+  for (const auto& [id, peer] : peers_) check_peer(peer);
+}
+
+void RumourLog::check_chunks() const {
+  // The log has thousands of chunks while a peer is down, and the older ones rarely change.
+  constexpr std::size_t checked_max = 8;
+  const Chunk* later = nullptr;
+  std::size_t bytes = 0;
+  std::size_t records = 0;
+  for (const auto& chunk : chunks_ | std::views::reverse | std::views::take(checked_max)) {
+    STARLING_ASSERT(chunk.follows < chunk.oldest);
+    STARLING_ASSERT(chunk.oldest <= chunk.newest);
+    STARLING_ASSERT(chunk.end() == (later == nullptr ? end_ : later->first));
+    if (later != nullptr) {
+      STARLING_ASSERT(chunk.is_closed);
+      STARLING_ASSERT(chunk.newest == later->follows);
+    }
+    bytes += chunk.bytes;
+    records += chunk.records->size();
+    later = &chunk;
+  }
+  if (chunks_.size() > checked_max) return;
+  STARLING_ASSERT(bytes == bytes_);
+  STARLING_ASSERT(records == records_);
+}
+
+void RumourLog::check_peer(const Peer& peer) const {
+  STARLING_ASSERT(begin() <= peer.next && peer.next <= end_);
+  STARLING_ASSERT(peer.told <= end_);
+  // WAIT relies on `held`, which must not pass a record that was dropped or refused.
+  STARLING_ASSERT(peer.gap_end == core::Hlc{} || peer.held < peer.gap_end);
+  auto sequence = peer.answered;
+  std::size_t bytes = 0;
+  for (const auto& message : peer.on_its_way) {
+    STARLING_ASSERT(sequence < message.end && message.end <= peer.told);
+    sequence = message.end;
+    bytes += message.bytes;
+  }
+  STARLING_ASSERT(sequence <= peer.next);
+  STARLING_ASSERT(bytes == peer.bytes_on_its_way);
 }
 
 }

@@ -127,6 +127,10 @@ class RumourLog {
   std::uint64_t end() const { return end_; }
   const RumourCounts& counts() const { return counts_; }
 
+  // For tests: aborts if sequences, stamps or sizes are inconsistent, or if a peer counts as
+  // holding a write that it has missed. Of a long log it checks only the newest messages.
+  void check_invariants() const;
+
  private:
   // Consecutive records that one message carries. Records are added until it is closed.
   struct Chunk : LoggedRumours {
@@ -184,6 +188,8 @@ class RumourLog {
   void trim();
   static void rewind(Peer& peer, std::uint64_t begin, core::Hlc gone);
   static void note_gap(Peer& peer, core::Hlc begin, core::Hlc end);
+  void check_chunks() const;
+  void check_peer(const Peer& peer) const;
 
   std::deque<Chunk> chunks_;
   std::uint64_t end_ = 1;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "core/assert.h"
 #include "core/limits.h"
 
 namespace starling::gossip {
@@ -83,6 +84,7 @@ void SendWindow::on_answer(const RumourEcho& echo, core::Instant now) {
   window_ =
       std::clamp<std::uint64_t>(took > allowed_delay() ? carried : std::max(carried, window_),
                                 limits::send_window_least, 2 * core::limits::rumour_window_bytes);
+  STARLING_ASSERT(arrived_ <= asked->number && asked->number <= sent_);
   arrived_ = asked->number;
   asked_.erase(asked_.begin(), asked + 1);
 }

@@ -6,6 +6,7 @@
 #include <ranges>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/key.h"
 #include "core/limits.h"
@@ -119,6 +120,7 @@ core::Hlc SuccessorSearch::successor_of_element(const ports::KeyedRecord& elemen
 // ---- freeing memory -----------------------------------------------------------------------------
 
 void LoggedRumours::remove_overwritten(std::span<const core::Hlc> run_ends) {
+  STARLING_ASSERT(successors.empty() || successors.size() == records->size());
   const auto is_needed = [&](std::size_t place) {
     const auto end = std::ranges::lower_bound(run_ends, made_at(&(*records)[place].record));
     return successors[place] == core::Hlc{} || (end != run_ends.end() && *end < successors[place]);
@@ -140,6 +142,7 @@ void LoggedRumours::remove_overwritten(std::span<const core::Hlc> run_ends) {
 }
 
 void LoggedRumours::absorb(const LoggedRumours& earlier) {
+  STARLING_ASSERT(earlier.records->empty());
   follows = earlier.follows;
   oldest = earlier.oldest;
   thinned_until = std::max(thinned_until, earlier.thinned_until);
@@ -148,6 +151,7 @@ void LoggedRumours::absorb(const LoggedRumours& earlier) {
 // ---- messages -----------------------------------------------------------------------------------
 
 bool RumourPacker::add(const LoggedRumours& next) {
+  STARLING_ASSERT(next.successors.empty() || next.successors.size() == next.records->size());
   if (first_ != nullptr && (next.follows != thinned_.newest || next.oldest > run_end_))
     return false;
   const auto before = kept_.size();
@@ -174,6 +178,7 @@ bool RumourPacker::add(const LoggedRumours& next) {
 }
 
 Rumours RumourPacker::message() const {
+  STARLING_ASSERT(first_ != nullptr);
   Rumours message{.records = first_->records, .follows = first_->follows};
   if (!is_first_alone_ || thinned_.until != core::Hlc{}) message.thinned = thinned_;
   if (is_first_alone_) return message;

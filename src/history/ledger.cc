@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/little_endian.h"
 #include "history/limits.h"
 
@@ -20,6 +21,7 @@ bool touch(const Cuts& a, const Cuts& b) { return a.first <= b.end && b.first <=
 }
 
 bool Ledger::add(const Period& period) {
+  STARLING_ASSERT(period.step_seconds > 1);
   if (!periods.empty() && periods.back().step_seconds == period.step_seconds &&
       touch(periods.back().cuts, period.cuts)) {
     return widen(periods.back().cuts, period.cuts);

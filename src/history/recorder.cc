@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "types/generations.h"
 #include "types/share.h"
@@ -211,6 +212,7 @@ void Recorder::keep_until_now(const Leaving& leaving, Ending ending) {
 
 void Recorder::keep(const Leaving& leaving, Ending ending, core::RecordHead successor,
                     core::Hlc from, core::Hlc end) {
+  STARLING_ASSERT(has_history(leaving.key));  // A row would keep a value beyond its max_ttl.
   if (!has_room_) {
     is_changed_ |= std::exchange(ledger_.begun, Ledger::never) != Ledger::never;
     return;
@@ -230,6 +232,8 @@ void Recorder::keep(const Leaving& leaving, Ending ending, core::RecordHead succ
 }
 
 void Recorder::end_batch(ports::Batch& batch) {
+  STARLING_ASSERT(batch.rows.empty());
+  STARLING_ASSERT(batch.values_kept.empty());
   for (const auto& row : rows_)
     batch.bytes += row.key.size() + row.record.value.size() + 2 * core::record_header_bytes_max;
   batch.rows = std::exchange(rows_, {});

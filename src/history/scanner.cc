@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "core/assert.h"
 #include "history/limits.h"
 
 namespace starling::history {
@@ -90,6 +91,7 @@ Scanner::Entry* Scanner::peek() {
       list_records(static_cast<Source>(first - streams_.begin()), shortest->covered_end);
     }
   }
+  STARLING_ASSERT(first_->next < first_->entries.size());
   return &first_->entries[first_->next];
 }
 
@@ -108,6 +110,7 @@ void Scanner::list_rows(Stream& stream) {
 
 void Scanner::list_records(Source source, const core::Bytes& end) {
   auto& stream = streams_[std::to_underlying(source)];
+  STARLING_ASSERT(stream.entries.empty());
   core::Range range{std::exchange(stream.covered_end, end), end};
   if (source == Source::elements) range = core::elements_of(range);
   if (source == Source::siblings) range = {sibling_bound(range.begin), sibling_bound(range.end)};
@@ -130,8 +133,10 @@ void Scanner::list_records(Source source, const core::Bytes& end) {
 }
 
 void Scanner::read_into(KeyPart& part) {
+  const auto* const first = peek();
+  STARLING_ASSERT(first != nullptr);
   const auto& base_key = part.string.value.key;
-  const core::Bytes element{element_of(peek()->row.key)};
+  const core::Bytes element{element_of(first->row.key)};
   auto& item = element.empty() ? part.string : part.elements.emplace_back(Place{element});
   std::size_t weight = 0;
   while (position().starts_with(base_key) && element_of(peek()->row.key) == element) {

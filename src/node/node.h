@@ -100,6 +100,10 @@ class Node {
   // See LocalCalls::last_turn.
   std::uint64_t last_turn() const { return local_calls_.last_turn(); }
 
+  // Aborts if the state of a part is inconsistent, which is always a bug. Changes nothing. Test
+  // drivers call it between turns. The daemon does not: it visits every member and waiting call.
+  void check_invariants() const;
+
  private:
   void on(TimePassed&& event);
   void on(DatagramReceived&& event);

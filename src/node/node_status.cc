@@ -358,4 +358,12 @@ PairHindrance Node::hindrance_of(const membership::Member& member) const {
   return is_ahead ? PairHindrance::clock : PairHindrance::none;
 }
 
+void Node::check_invariants() const {
+  storage_.stability.check_invariants();
+  shared_.rumours.check_invariants();
+  joining_.check_invariants();
+  sessions_.check_invariants();
+  local_calls_.check_invariants();
+}
+
 }

@@ -316,4 +316,8 @@ void Reconcile::reap(core::Instant now) {
   });
 }
 
+void Reconcile::check_invariants() const {
+  for (const auto& [id, session] : sessions_) session->check_invariants();
+}
+
 }

@@ -100,6 +100,9 @@ class Reconcile {
     return sessions_.contains(session) || responder_.has_session(peer, session);
   }
 
+  // For tests: checks the sessions that this node has opened. See Session::check_invariants.
+  void check_invariants() const;
+
  private:
   bool has_repair_with(core::NodeId peer) const;
   std::size_t repairs_out() const;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "core/assert.h"
 #include "core/guards.h"
 
 namespace starling::stability {
@@ -35,6 +36,8 @@ MergedHistory as_kin(const Position& ours, const Position& theirs) {
 // Neither side has purged anything that the other could hold. If one of them had moved a horizon
 // alone, that horizon is taken back.
 MergedHistory as_first_members(const Position& ours, const Position& theirs) {
+  STARLING_ASSERT(!ours.membership_history.has_past());
+  STARLING_ASSERT(!theirs.membership_history.has_past());
   MergedHistory met{Relation::one, ours.membership_history, {}};
   met.membership_history.add(theirs.membership_history.intervals());
   met.membership_history.set_history_id({});
@@ -44,6 +47,7 @@ MergedHistory as_first_members(const Position& ours, const Position& theirs) {
 // The host's membership history stays in force. The joiner adds members that the host does not
 // know, and tells which members were forgotten or have lost data.
 MergedHistory as_joiner_of(const Position& host, const Position& joiner) {
+  STARLING_ASSERT(host.membership_history.has_past());
   MergedHistory met{Relation::one, host.membership_history, host.horizon};
   const auto theirs = joiner.membership_history.intervals();
   std::vector<MembershipInterval> intervals{theirs.begin(), theirs.end()};

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/id_map.h"
 #include "core/prng.h"
@@ -79,6 +80,7 @@ void MembershipHistory::add(std::span<const MembershipInterval> intervals) {
   intervals_.reserve(known.size() + intervals.size());
   sum_ = 0;
   const auto take = [&](const MembershipInterval& interval) {
+    STARLING_ASSERT(intervals_.empty() || intervals_.back().id < interval.id);
     intervals_.push_back(interval);
     sum_ += hash_of(interval);
   };

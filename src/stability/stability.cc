@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/id_map.h"
 
@@ -124,15 +125,13 @@ void Stability::on_acknowledgements(std::span<const core::Cut> cuts) {
 void Stability::raise_frontier(Member& member, core::Cut cut, core::Cut rests_on) {
   if (member.id == self_ || cut <= member.frontier) return;
   raises_.push_back({member.id, member.frontier, rests_on});
-  if (std::exchange(member.frontier, cut) == least_frontier_.cut) --least_frontier_.members;
+  least_frontier_.remove(std::exchange(member.frontier, cut));
   highest_frontier_ = std::max(highest_frontier_, cut);
 }
 
 void Stability::raise_acknowledged(Member& member, core::Cut cut) {
   if (member.id == self_ || cut <= member.acknowledged) return;
-  if (std::exchange(member.acknowledged, cut) == least_acknowledged_.cut) {
-    --least_acknowledged_.members;
-  }
+  least_acknowledged_.remove(std::exchange(member.acknowledged, cut));
 }
 
 void Stability::set_horizon(core::Hlc horizon) { horizon_ = std::max(horizon_, horizon); }
@@ -158,6 +157,13 @@ void Stability::wait_for_others(bool is_waiting_for_others) {
 void Stability::Least::add(core::Cut one) {
   if (one < cut) *this = {one, 0};
   if (one == cut) ++members;
+}
+
+void Stability::Least::remove(core::Cut former) {
+  STARLING_ASSERT(former >= cut);
+  if (former != cut) return;
+  STARLING_ASSERT(members > 0);
+  --members;
 }
 
 void Stability::find_least() {
@@ -198,6 +204,7 @@ core::Hlc Stability::known_to_all() const {
 core::Hlc Stability::reach(core::Hlc told) const { return std::max(must_be_complete_to(), told); }
 
 core::Hlc Stability::step_below(core::Hlc reading) const {
+  STARLING_ASSERT(step_seconds_ > 0);
   return core::end_of({reading.ms() / 1000 / step_seconds() * step_seconds()});
 }
 
@@ -237,6 +244,37 @@ std::vector<core::Cut> Stability::acknowledgements(core::Cut at_most) const {
     cuts.push_back(is_us ? std::min(acknowledgement(), at_most) : member.acknowledged);
   }
   return cuts;
+}
+
+void Stability::check_invariants() const {
+  STARLING_ASSERT(roster_hash_ == membership_history_.hash());
+  auto next = members_.begin();
+  for (const auto& interval : membership_history_.intervals()) {
+    STARLING_ASSERT(interval.since <= latest_since_);
+    STARLING_ASSERT(interval.id != self_ || interval == own_interval_);
+    if (!interval.is_member()) continue;
+    STARLING_ASSERT(next != members_.end() && next->id == interval.id);
+    ++next;
+  }
+  STARLING_ASSERT(next == members_.end());
+
+  Least frontiers;
+  Least acknowledged_cuts;
+  for (const auto& member : members_) {
+    // A higher acknowledgement would let the horizon pass records that this node does not hold.
+    STARLING_ASSERT(acknowledgement_ <= member.frontier);
+    if (member.id == self_) {
+      STARLING_ASSERT(member.frontier == own_cut_);
+      continue;
+    }
+    STARLING_ASSERT(member.frontier <= highest_frontier_);
+    frontiers.add(member.frontier);
+    acknowledged_cuts.add(member.acknowledged);
+  }
+  STARLING_ASSERT(frontiers == least_frontier_);
+  STARLING_ASSERT(acknowledged_cuts == least_acknowledged_);
+  STARLING_ASSERT(!is_waiting_for_others_ || acknowledgement_ == core::Cut{});
+  STARLING_ASSERT(members_.size() < 2 || core::end_of(acknowledgement_) <= acknowledged_);
 }
 
 }

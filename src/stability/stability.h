@@ -150,6 +150,10 @@ class Stability {
     return std::min(held_with(one), held_with(other));
   }
 
+  // For tests: aborts if the members, the cached minima or the acknowledgement do not follow from
+  // the membership history and the frontiers. Visits every member.
+  void check_invariants() const;
+
  private:
   // The minimum of the frontiers, or of the acknowledgements, of all other members. It is computed
   // again only when the last member has risen above it.
@@ -158,6 +162,9 @@ class Stability {
     std::size_t members = 0;  // The number of members at this cut.
 
     void add(core::Cut one);
+    // A member has risen above `former`.
+    void remove(core::Cut former);
+    friend bool operator==(const Least&, const Least&) = default;
   };
   struct Member {
     core::NodeId id;

@@ -102,6 +102,7 @@ void Cluster::start(Host& host) {
   const auto identity = app::recall_identity(host.store);
   if (!identity || process_of(identity->id) != nullptr) return;
   host.process = std::make_unique<Process>(host.store, *identity, now_, settings_);
+  host.process->checks_key_metadata = !host.has_forged_entry;
   settle();
   link_all();
   settle();

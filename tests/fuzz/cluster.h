@@ -21,6 +21,8 @@ struct Host {
   store::MemoryStore store{disk};
   std::unique_ptr<Process> process;  // Null: stopped.
   bool is_partitioned = false;
+  // An entry was changed in a way that no checksum shows, so its key metadata may be inconsistent.
+  bool has_forged_entry = false;
 };
 
 class Cluster {

@@ -8,6 +8,7 @@
 #include "fuzz/input.h"
 #include "resp/dispatch/parts.h"
 #include "store/fetch_many.h"
+#include "support/invariants.h"
 
 namespace starling::fuzz {
 namespace {
@@ -100,6 +101,7 @@ void Process::disconnect(std::size_t client) {
 template <typename Effect>
 void Process::perform(Effect& effect) {
   if constexpr (std::is_same_v<Effect, node::WriteBatch>) {
+    if (checks_key_metadata) testing::check_key_metadata(effect.changes);
     store_.write_patiently(effect.changes).value();
     from_store_.emplace_back(node::Written{effect.batch});
   } else if constexpr (std::is_same_v<Effect, node::SyncStore>) {
@@ -142,6 +144,7 @@ bool Process::run_turn() {
   const bool has_served = serve_clients();
   auto effects = node_.end_turn(now_);
   for (auto& effect : effects) std::visit([this](auto& one) { perform(one); }, effect);
+  node_.check_invariants();
   return takes_answer || has_served || !effects.empty();
 }
 

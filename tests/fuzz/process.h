@@ -41,6 +41,7 @@ class Process {
   const core::NodeId id;
   bool is_disk_stalled = false;  // The answers of the store wait.
   bool wants_restart = false;
+  bool checks_key_metadata = true;
   std::vector<node::SendFrame> frames;
   std::vector<node::SendDatagram> datagrams;
   std::vector<node::DropLink> dropped_links;

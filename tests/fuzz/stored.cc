@@ -116,6 +116,7 @@ void damage_entry(Host& host, const Line& line, ports::Batch& batch) {
 void damage_store(Host& host, const Line& line) {
   ports::Batch batch;
   if (line[0] == "!entry") {
+    host.has_forged_entry = true;
     damage_entry(host, line, batch);
   } else if (line[0] == "!leaf") {
     const auto leaves = host.store.read_leaves().value();

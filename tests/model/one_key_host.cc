@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "merkle/hash.h"
+#include "support/invariants.h"
 #include "support/rosters.h"
 #include "support/writes.h"
 
@@ -105,6 +106,7 @@ void Host::settle(std::size_t turns) {
 
 void Host::perform(replica::Request& request) {
   if (auto* write = std::get_if<replica::WriteBatch>(&request)) {
+    testing::check_key_metadata(write->changes);
     store.write(write->changes);
     for (const auto& change : testing::writes_of(write->changes)) {
       if (change.is_ours) written_.push_back({change.key, change.after});

@@ -15,6 +15,7 @@
 #include "core/key.h"
 #include "identity/invitation.h"
 #include "store/fetch_many.h"
+#include "support/invariants.h"
 #include "wire/codec.h"
 
 namespace starling::sim {
@@ -140,6 +141,12 @@ void Host::put_image(const Image* image) {
   store::MemoryStore store{disk_};
   const auto origin = store.read_meta(ports::Meta::origin).value();
   id_ = origin ? core::NodeId{node::decode_meta_number(*origin)} : keys_.first_id();
+}
+
+void Host::decommission() {
+  STARLING_ASSERT(!is_up());
+  disk_.become(store::Disk{core::Prng{0}});
+  lives_ = 0;
 }
 
 void Host::renew() {
@@ -339,7 +346,18 @@ void Host::take_turn() {
       std::visit([this](auto&& one) { this->perform(std::move(one)); }, std::move(effect));
     }
   }
+  check_invariants();
   arm_timer();
+}
+
+// A check visits every member. From 16 members on, turns are skipped to keep the cost per turn
+// flat.
+void Host::check_invariants() {
+  constexpr std::size_t members_per_turn = 8;
+  if (--process_->turns_until_check > 0) return;
+  const auto& node = process_->node;
+  node.check_invariants();
+  process_->turns_until_check = std::max<std::size_t>(1, node.roster().size() / members_per_turn);
 }
 
 // As a connection does it: the answer of a call that has run waits here.
@@ -404,6 +422,7 @@ std::optional<node::Status> Host::status(node::Node::Members members) {
 // ---- performing ---------------------------------------------------------------------------------
 
 void Host::perform(node::WriteBatch&& effect) {
+  testing::check_key_metadata(effect.changes);
   around_.on_batch(options_.index, effect.changes);
   if (has_room_for(effect.changes) &&
       process_->store.write(effect.changes).value() == ports::WriteOutcome::written) {

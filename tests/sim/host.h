@@ -73,6 +73,9 @@ class Host {
   // ---- life -------------------------------------------------------------------------------------
   void start();
   bool has_lived() const { return lives_ > 0; }
+  // Erases the disk of a stopped host, which then counts as an unused spare. It must not start
+  // again.
+  void decommission();
   bool is_up() const { return process_ != nullptr; }
   // Ends the process; the disk keeps everything written.
   void kill();
@@ -198,6 +201,7 @@ class Host {
     // Answers of calls that have run now, by what they wait for.
     std::map<node::Ack, std::deque<std::pair<std::uint64_t, node::Reply>>> answers;
     bool has_turn_arranged = false;
+    std::size_t turns_until_check = 1;
     std::uint64_t timer = 0;                // Number of the newest timer; older timers are ignored.
     std::optional<core::Instant> timer_at;  // Until it has expired.
     core::Instant asleep_until;
@@ -207,6 +211,7 @@ class Host {
   void close_channel(core::NodeId peer);
   void arrange_turn();
   void take_turn();
+  void check_invariants();
   // As resp/connection does. False: the call must wait.
   void run(node::LocalCall& call);
   void ask_for_second_host(node::LocalCall& call);

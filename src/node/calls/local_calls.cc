@@ -5,6 +5,7 @@
 #include <ranges>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/key.h"
 #include "core/limits.h"
 #include "node/limits.h"
@@ -591,6 +592,43 @@ std::optional<Refusal> LocalCalls::refusal_now(const LocalCall& call) {
   // A body that asks first may only read.
   if (why || !needs_second_host(call.ack) || call.asks_first) return why;
   return second_holders_.turns_away(call) ? std::optional{Refusal::alone} : std::nullopt;
+}
+
+void LocalCalls::check_invariants() const {
+  STARLING_ASSERT(values_used_ <= value_bytes_);
+  STARLING_ASSERT(scans_running_ + scans_paused_.size() <= scans_);
+  STARLING_ASSERT(scans_paused_.empty() || scans_running_ >= core::limits::scans_at_once_max);
+  STARLING_ASSERT(keys_prepared_ == 0 ||
+                  (!preparing_.empty() && keys_prepared_ < preparing_.front().keys.size()));
+
+  std::size_t parts = 0;
+  const auto check_waiting = [&parts](const LocalCall& call) {
+    STARLING_ASSERT(!call.before_waiting);  // It would still refer to the memory of its caller.
+    if (call.is_part) ++parts;
+  };
+  // A call that waits for other calls would deadlock if it kept them from running.
+  const auto check_blocked = [&](const LocalCall& call) {
+    check_waiting(call);
+    STARLING_ASSERT(!call.held);
+    STARLING_ASSERT(!is_released(call));
+  };
+  for (const auto& [number, call] : suspended_) check_waiting(call);
+  for (const auto& call : preparing_) check_waiting(call);
+  for (const auto& call : paused_) {
+    check_waiting(call);
+    STARLING_ASSERT(call.is_write);
+  }
+  for (const auto& [call, bytes] : for_values_) check_blocked(call);
+  for (const auto& call : throttled_) {
+    check_blocked(call);
+    STARLING_ASSERT(call.is_write && needs_second_host(call.ack));
+  }
+  for (const auto& call : locked_out_) {
+    check_blocked(call);
+    STARLING_ASSERT(!call.is_part);
+  }
+  // If a part were lost, the keys of its call would stay locked.
+  STARLING_ASSERT(parts == (split_call_.is_running() ? 1U : 0U));
 }
 
 }

@@ -51,6 +51,10 @@ class LocalCalls {
   // Number of the turn that ended last, as in Ran::turn.
   std::uint64_t last_turn() const { return turn_ - 1; }
 
+  // For tests: aborts if a call waits in the wrong queue, holds memory that it should have
+  // released, or is missing from a count.
+  void check_invariants() const;
+
  private:
   // A scan, and what it has found beside the strings of its range.
   struct Scan {

@@ -33,6 +33,8 @@ class SplitCall {
   SplitCall(replica::Storage& storage, const replica::Clock& clock, const Persisted& persisted);
 
   bool is_idle() const { return !plan_; }
+  // A call from take_part() has not ended yet.
+  bool is_running() const { return plan_ && plan_->body && !due_at_; }
   bool locks(core::BytesView key) const { return plan_ && locked_.contains(key); }
   // Requires is_idle().
   void begin(const LocalCall& call, SplitPlan plan);

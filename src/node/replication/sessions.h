@@ -65,6 +65,9 @@ class Sessions {
     return backoff_.is_quiet(peer, changes(), clock_.instant());
   }
 
+  // See Node::check_invariants.
+  void check_invariants() const { reconcile_.check_invariants(); }
+
  private:
   // The keys of which this node has refused an element in one session.
   struct Incomplete {

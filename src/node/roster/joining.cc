@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/little_endian.h"
 #include "membership/key_line.h"
@@ -658,6 +659,17 @@ std::optional<core::Instant> Joining::next_deadline() const {
   if (!storage_.is_renewing()) core::take_earlier(next, rosters_.commit_due_at());
   if (storage_.has_lost()) core::take_earlier(next, std::optional{next_loss_at_});
   return next;
+}
+
+void Joining::check_invariants() const {
+  rosters_.check_invariants();
+  STARLING_ASSERT(!start_alone_at_ || !replica_.has_begun());
+  STARLING_ASSERT(answers_waiting_.empty() || rosters_.commit_due_at().has_value());
+  // A stale entry would keep is_growing() true, and stop all purging in the cluster.
+  for (const auto peer : unanswered_) {
+    STARLING_ASSERT(links_.is_up(peer));
+    STARLING_ASSERT(!rosters_.committed().contains(peer));
+  }
 }
 
 }

@@ -103,6 +103,9 @@ class Joining {
     return rosters_.committed().contains(former_origin_) ? former_origin_ : core::NodeId{};
   }
 
+  // For tests: checks the roster, and aborts if this node waits for something that cannot happen.
+  void check_invariants() const;
+
  private:
   using Addresses = Rejoin::Addresses;
 

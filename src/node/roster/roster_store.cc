@@ -1,5 +1,6 @@
 #include "node/roster/roster_store.h"
 
+#include "core/assert.h"
 #include "node/limits.h"
 #include "stability/history_merge.h"
 
@@ -103,6 +104,24 @@ void RosterStore::drop_old_keys() {
   // Without a link, datagrams may still come from a copy.
   for (const auto& [id, former] : committed_.contacts()) {
     if (shared_.links.keys_of(id).empty()) drop_if_old(id, former.key);
+  }
+}
+
+void RosterStore::check_invariants() const {
+  STARLING_ASSERT(committed_.contains(options_.id));
+  STARLING_ASSERT(newest_.contains(options_.id));
+  if (shared_.replica.has_begun()) {
+    STARLING_ASSERT(storage_.stability.roster_hash() == committed_.hash());
+    STARLING_ASSERT(newest_.hash() == persisted_.hash() || is_commit_deferred_ ||
+                    storage_.is_renewing());
+  }
+  if (newest_.hash() == committed_.hash()) return;
+  // No id leaves the history, and a forgotten one never becomes a member again.
+  for (const auto& before : committed_.membership_history().intervals()) {
+    const auto* const after = newest_.membership_history().find(before.id);
+    STARLING_ASSERT(after != nullptr);
+    STARLING_ASSERT(after->until <= before.until);
+    STARLING_ASSERT(after->lost >= before.lost);
   }
 }
 

@@ -58,6 +58,10 @@ class RosterStore {
   // Drops the links of peers that use another key than the newest roster has for them.
   void drop_old_keys();
 
+  // For tests: aborts if the three versions contradict each other, or if a change of the members
+  // was neither committed nor deferred. Visits every member.
+  void check_invariants() const;
+
  private:
   void set_committed(membership::Roster roster);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/limits.h"
 #include "reconcile/common/planner.h"
@@ -369,6 +370,32 @@ bool Session::is_complete(Outcome outcome) const {
   if (outcome == Outcome::equal || outcome == Outcome::repaired) return true;
   return outcome == Outcome::incomplete && has_walked_all_ && !is_withheld_ &&
          !replacements_.has_left_any();
+}
+
+void Session::check_invariants() const {
+  STARLING_ASSERT(state_ != State::finished);
+  const bool is_probing = state_ == State::probing || state_ == State::verifying;
+  const bool awaits_cells = decoding_ && decoding_->state() == Decoding::State::waiting;
+  const auto seeks = key_lookup_ ? key_lookup_->in_flight() : 0;
+  // The timeout for a silent peer depends on this count.
+  STARLING_ASSERT(awaited_ == std::size_t{is_probing} + std::size_t{awaits_cells} + seeks +
+                                  descent_.in_flight() + pulls_.in_flight() + pushing_.size() +
+                                  offers_.in_flight());
+
+  STARLING_ASSERT(descent_.in_flight() <= credit());
+  STARLING_ASSERT(pulls_.in_flight() <= credit());
+  STARLING_ASSERT(seeks <= credit());
+  STARLING_ASSERT(fetching_ + pushing_.size() <= credit());
+  STARLING_ASSERT(offers_.in_flight() + leaving_ <= limits::session_credit);
+
+  STARLING_ASSERT(!decoding_ || method_ == Method::sketch);
+  STARLING_ASSERT(state_ != State::walking || method_ != Method::none);
+  // The answer to the last probe may count as proof that the peer is covered.
+  if (state_ == State::verifying) {
+    STARLING_ASSERT(has_all_moved());
+    STARLING_ASSERT(want_last_.empty());
+    STARLING_ASSERT(replacements_.is_empty());
+  }
 }
 
 }

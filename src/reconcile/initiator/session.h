@@ -102,6 +102,10 @@ class Session {
   // Records remain that cannot move now: neither side is current, or one cannot take them.
   bool is_for_others() const { return kept_back_ > 0; }
 
+  // For tests: aborts if the open questions do not fit the state or exceed the credit. Requires
+  // that the session has not finished.
+  void check_invariants() const;
+
  private:
   enum class SendAbort { yes, no };
   // How the differences are found. None: the next answer "differ" decides.

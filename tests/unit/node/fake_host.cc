@@ -5,6 +5,8 @@
 #include <utility>
 #include <variant>
 
+#include "support/invariants.h"
+
 namespace starling::node::testing {
 namespace {
 
@@ -51,7 +53,7 @@ void FakeHost::pass(core::Duration duration) {
 void FakeHost::settle() {
   for (;;) {
     auto effects = node.end_turn(now);
-    if (effects.empty()) return;
+    if (effects.empty()) return node.check_invariants();
     for (auto& effect : effects) std::visit([this](auto& one) { perform(one); }, effect);
   }
 }
@@ -130,6 +132,7 @@ void FakeHost::list_rescued_now(ListKept& effect) {
 }
 
 void FakeHost::write_now(const WriteBatch& batch) {
+  starling::testing::check_key_metadata(batch.changes);
   store.write(batch.changes);
   node.handle(Written{batch.batch}, now);
 }

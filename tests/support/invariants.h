@@ -1,0 +1,20 @@
+#pragma once
+// The counterpart of Node::check_invariants for state that a node keeps only in its store.
+
+#include "core/key.h"
+#include "ports/store.h"
+#include "types/key_metadata.h"
+
+namespace starling::testing {
+
+// Aborts if the batch writes key metadata that is inconsistent.
+inline void check_key_metadata(const ports::Batch& batch) {
+  for (const auto& change : batch.records.all()) {
+    if (change.kind == ports::Change::Kind::derived_write &&
+        change.key.starts_with(core::metadata_prefix)) {
+      types::KeyMetadata::decode(change.value).check_invariants();
+    }
+  }
+}
+
+}
