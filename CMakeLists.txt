@@ -39,14 +39,13 @@ owns(config toml11::toml11 CLI11::CLI11)
 owns(observe PkgConfig::prometheus PkgConfig::spdlog)
 owns(app PkgConfig::systemd)
 
-optimise_less(starling_config)  # It reads options and files, once.
-if(CMAKE_BUILD_TYPE STREQUAL Debug)  # These are small, and unit tests spend much of their time in them.
-  set_property(TARGET starling_core starling_merkle starling_types starling_membership starling_membership_test
-    APPEND PROPERTY COMPILE_OPTIONS -O1)
+# No read or write of an application passes through these.
+optimise_less(starling_config)
+if(NOT STARLING_SANITIZE)
+  optimise_less(starling_admin starling_anchors starling_observe starling_views)
 endif()
-if(STARLING_FOR_RELEASE)  # No read or write of an application passes through these.
-  optimise_less(starling_admin starling_anchors starling_diff starling_views starling_identity starling_membership
-    starling_observe starling_policy)
+if(STARLING_FOR_RELEASE)  # Other builds optimise these fully, for the simulator.
+  optimise_less(starling_diff starling_identity starling_membership starling_policy)
 endif()
 
 # The page that the admin port shows in a browser.
@@ -73,5 +72,11 @@ benchmarks(tools/bench)
 commands_for_editors(starlingd)
 if(STARLING_SANITIZE MATCHES address)
   include(tools/cmake/fuzz.cmake)
+endif()
+if(STARLING_SANITIZE AND CMAKE_BUILD_TYPE STREQUAL Debug)
+  # These are small, and unit tests spend much of their time in them.
+  set(optimised starling_core starling_merkle starling_types starling_membership starling_membership_test)
+  set_property(TARGET ${optimised} APPEND PROPERTY COMPILE_OPTIONS -O1)
+  precompile_standard_headers(EXCEPT ${optimised})
 endif()
 include(tools/cmake/install.cmake)

@@ -12,12 +12,11 @@ import tempfile
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
-from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
+from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from resp import ReplyError  # noqa: E402
 
 BAD_CONFIGURATION, FAILED = 78, 1
-RELEASE_ROCKSDB = pathlib.Path("/opt/rocksdb/librocksdb.a")
 SYNC_POINT = b"DBImpl::WriteImpl:BeforeLeaderEnters"  # One of the names that only a debug build of RocksDB contains.
 checks = Checks()
 
@@ -111,12 +110,12 @@ def taken_places(cluster):
 
 
 def release_library(node):
-    with checks.case("RocksDB is the release build, which has no test hooks; without one the log says so"):
+    with checks.case("RocksDB is the one that the build chose, and the log warns of a debug build"):
         maps = pathlib.Path(f"/proc/{node.pid()}/maps").read_text()
         files = {line.split()[-1] for line in maps.splitlines() if " /" in line and " r-xp " in line}
         hooked = [file for file in files if SYNC_POINT in pathlib.Path(file).read_bytes()]
-        if RELEASE_ROCKSDB.exists() and not IS_SANITIZED:
-            equal(hooked, [], f"{RELEASE_ROCKSDB} is there, but is not what runs")
+        options = (node.cluster.bin_folder.parent / "CMakeCache.txt").read_text().splitlines()
+        equal(bool(hooked), "STARLING_ROCKSDB:FILEPATH=" in options, f"test hooks in {hooked}")
         equal("RocksDB is a debug build" in node.log(), bool(hooked), f"test hooks in {hooked}")
 
 

@@ -34,6 +34,9 @@ def node_of(build, index, wrapper=()):
         cluster = Cluster(pathlib.Path(folder, "node"), bin_folder=build, wrapper=wrapper)
         cluster.nodes = [Node(cluster, index)]  # Its ports follow from the index.
         with cluster:
+            if "RocksDB is a debug build" in cluster.nodes[0].log():
+                sys.exit(f"cannot compare: the daemon in {build} uses Debian's debug build of RocksDB.\n"
+                         "A commit before 0.4 needs the archive of build/rocksdb at /opt/rocksdb/librocksdb.a.")
             yield cluster.nodes[0]
 
 

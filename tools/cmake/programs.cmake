@@ -84,11 +84,9 @@ function(simulator name folder)
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
   list(FILTER sources EXCLUDE REGEX "_(test|main)\\.cc$")
   add_library(starling_world STATIC ${sources})
-  # These change most often when a seed is examined.
-  set_source_files_properties(${folder}/exemptions.cc ${folder}/world_excuses.cc ${folder}/past_laws.cc ${folder}/world_past.cc
-    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   target_link_libraries(starling_world PUBLIC starling_testing ${LOWER_LAYERS})
   add_executable(${name} ${folder}/sim_main.cc)
+  optimise_less(${name})
   target_link_libraries(${name} PRIVATE starling_world)
   use_jemalloc(${name})
   # Failing tests print a command line that replays them. This checks that such a command works.
@@ -105,7 +103,6 @@ function(suite name)
   target_compile_definitions(starling_${name}_test PRIVATE
     STARLING_TESTS_DIR="${CMAKE_SOURCE_DIR}/tests")
   optimise_less(starling_${name}_test)
-  set_target_properties(starling_${name}_test PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
   use_jemalloc(starling_${name}_test)
   add_custom_target(${name}_tests DEPENDS starling_${name}_test)
   foreach(test IN LISTS tests)

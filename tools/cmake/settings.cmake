@@ -13,14 +13,15 @@ option(STARLING_JEMALLOC "Link the daemon with jemalloc; off for sanitizers" ON)
 option(STARLING_FUZZ "Count edges for libFuzzer, and lines for llvm-cov" OFF)
 option(STARLING_FOR_RELEASE "Link libraries of which little is used into the programs (tools/release)" OFF)
 set(STARLING_SANITIZE "" CACHE STRING "Sanitizers of clang, comma separated")
+set(STARLING_ROCKSDB "" CACHE FILEPATH "An archive made by deploy/toolchain/rocksdb; empty: Debian's debug build")
 
 find_program(CCACHE ccache)
 if(CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
 endif()
 
-# Several sources of a folder are compiled as one (a unity build, see CMakePresets.json), because compiling a single
-# source spends most of the time on headers that its neighbours include, too. Therefore each file-local name must be
+# All sources of a folder are compiled as one (a unity build, see CMakePresets.json), because a single source spends
+# most of its time on headers and templates that its neighbours use, too. Therefore each file-local name must be
 # unique in its folder, and each test file has its own namespace. -Wsubobject-linkage is off because it mistakes a
 # source that is included in this way for a header.
 #
@@ -91,15 +92,11 @@ foreach(pair lua:c++ lua_bitop:bitop lua_cjson:cjson lua_cmsgpack:cmsgpack lua_s
   endif()
 endforeach()
 target_link_libraries(PkgConfig::lua INTERFACE ${CMAKE_DL_LIBS} m)
-# Debian's RocksDB is a debug build. Its assertions help the builds with ASan; what users run has the release
-# build that deploy/toolchain/rocksdb made. Both have the same version, and so the same headers.
-set(release_rocksdb /opt/rocksdb/librocksdb.a)
-if(STARLING_SANITIZE STREQUAL thread)  # TSan must see the atomics of RocksDB. tools/dev makes this archive.
-  set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "${CMAKE_BINARY_DIR}/librocksdb.a;lz4")
-elseif(EXISTS ${release_rocksdb} AND NOT STARLING_SANITIZE)
-  set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "${release_rocksdb};$<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-l:liblz4.a,lz4>")
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${release_rocksdb})  # It may go away.
-  if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)  # See src/store/log_files.cc.
+# Debian's RocksDB is a debug build: it needs no compiling, and its assertions help tests. Releases and benchmarks link
+# their own, and so does TSan, which must see RocksDB's atomics. All have the same version, and so the same headers.
+if(STARLING_ROCKSDB)
+  set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "${STARLING_ROCKSDB};$<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-l:liblz4.a,lz4>")
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64 AND NOT STARLING_SANITIZE)  # See src/store/log_files.cc.
     set(crc _ZN7rocksdb6crc32c6ExtendEjPKcm)  # rocksdb::crc32c::Extend
     target_compile_definitions(PkgConfig::rocksdb INTERFACE STARLING_ROCKSDB_CRC="${crc}")
     target_link_options(PkgConfig::rocksdb INTERFACE LINKER:--wrap=${crc},--undefined=__wrap_${crc})
@@ -107,7 +104,6 @@ elseif(EXISTS ${release_rocksdb} AND NOT STARLING_SANITIZE)
 else()
   target_compile_definitions(PkgConfig::rocksdb INTERFACE STARLING_ROCKSDB_IS_DEBUG_BUILD)
 endif()
-find_library(RAPIDCHECK rapidcheck REQUIRED)
 
 # The library that every test program uses: the main function of the test framework, the include path of tests/, and
 # the store of the simulator, for programs that link store/. Each source is an object of its own, so that the others
@@ -117,7 +113,7 @@ add_library(starling_testing STATIC tests/unit/main.cc tests/support/guards.cc t
 target_include_directories(starling_testing PUBLIC src tests)
 target_compile_definitions(starling_testing PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 set_target_properties(starling_testing PROPERTIES UNITY_BUILD OFF)
-target_link_libraries(starling_testing INTERFACE ${RAPIDCHECK} Threads::Threads)
+target_link_libraries(starling_testing INTERFACE rapidcheck Threads::Threads)
 
 # Compiles the schema of the protocol. Warnings are off for the generated code.
 file(GLOB schemas CONFIGURE_DEPENDS schema/*.capnp)

@@ -44,14 +44,16 @@ make_tree() {
     rm -rf "$1"/var/cache/apt/archives/*.deb "$1"/var/lib/apt/lists/* "$1"/usr/share/doc/*
 }
 
+has_image() { docker image inspect "$1" > /dev/null 2>&1; }
+
 # Prints the name of the image to build on.
 base_image() {
   image=${BASE:-debian:trixie-slim}
   for name in "$image" starling/base:trixie; do
-    docker image inspect "$name" > /dev/null 2>&1 && { echo "$name"; return; }
+    has_image "$name" && { echo "$name"; return; }
   done
   if slowly "pulling $image" "$top/build/log/pull.log" sh -c 'timeout 120 docker pull -q "$1" || echo no' pull "$image" &&
-    docker image inspect "$image" > /dev/null 2>&1; then
+    has_image "$image"; then
     docker tag "$image" starling/pulled # tools/dev clean --all removes it again.
     echo "$image"
     return

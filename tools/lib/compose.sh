@@ -46,36 +46,40 @@ why_no_compose() {
   fi
 }
 
-# Builds the image starling:dev from the present sources.
-need_runtime_image() {
+need_local_engine() {
   engine_answers || give_up "no container engine answers; start one, so that \"docker version\" works"
   engine_socket > /dev/null || give_up "the container engine runs on another host; a local one is needed"
+}
+
+# Builds the image starling:dev from the present sources.
+need_runtime_image() {
+  need_local_engine
   enter "$top/tools/dev" step prepare_image
   make_image
 }
 
 verb_image() {
+  need_local_engine
+  inside step release_rocksdb
   need_runtime_image
   say "starling:dev is $(docker image inspect --format '{{.Id}}, {{.Size}}' starling:dev | awk '{
     printf "%s, %.0f MB", substr($1, 8, 12), $2 / 1000000 }')"
 }
 
-# Makes the runtime image from the programs in build/release.
+# Makes the runtime image from what step_prepare_image has collected.
 make_image() {
-  ensure_image
   base=$(base_image) || return 1
   slowly "making the runtime image on $base" "$top/build/log/runtime-image.log" \
-    docker build -t starling:dev -f "$top/deploy/compose/Dockerfile" \
-    --build-arg TOOLCHAIN="$image" --build-arg BASE="$base" \
+    docker build -t starling:dev --build-arg BASE="$base" \
     --build-arg MIRROR="${MIRROR:-$(debian_mirror)}" --build-arg APT_OPTIONS="$(apt_options)" \
-    --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" "$top" || return
-  # Remove unnamed images of earlier builds. The newest image with programs serves as a build cache and stays.
-  for litter in $(unnamed programs | tail -n +2) $(unnamed runtime); do
+    --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" "$top/build/image" || return
+  for litter in $(unnamed_images); do
     docker image rm "$litter" > /dev/null 2>&1 || true # A container may still use it.
   done
 }
 
-unnamed() { docker image ls -q --filter dangling=true --filter "label=starling.image=$1"; }
+# Prints the runtime images of earlier builds.
+unnamed_images() { docker image ls -q --filter dangling=true --filter label=starling.image; }
 
 # Starts the five containers. If that fails, the reason is in build/log/compose.log.
 start_composed() {

@@ -64,7 +64,7 @@ test_release() {
   [ -e "$top/build/dist/SHA256SUMS" ] || give_up "there is no release in build/dist; type: tools/dev release"
   need_debootstrap && [ "$(id -u)" = 0 ] || give_up "this test makes Debian roots: run it as root, with debootstrap installed"
   for suite in bookworm trixie; do
-    docker image inspect "starling/base:$suite" > /dev/null 2>&1 || import_tree "$suite" > /dev/null
+    has_image "starling/base:$suite" || import_tree "$suite" > /dev/null
   done
   choose_way
   enter "$top/tools/dev" step next_package

@@ -46,6 +46,7 @@ not_sanitized='costly_inputs memory memory_by_command small_memory
 # soak_steps PART MINUTES: prints its steps. Lists are shuffled, so that short runs take different ones.
 soak_steps() {
   each() { awk "BEGIN { printf \"%.2f\", $1 / $2 }"; }
+  in_each_profile() { for faults in ordinary accident overlapping; do echo "$1 --faults $faults --minutes $(each "$2" 3)"; done; }
   case $1 in
     model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*,in a chain*'|" |
       sed '1a tools/dev test suite model --test-suite=long' ;;
@@ -58,14 +59,14 @@ soak_steps() {
 tools/dev test suite property -sf='*/power_test.cc'|"
       ;;
     scenes) echo "tools/dev test suite sim --test-suite=long" ;;
-    large) echo "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10 --minutes $2" ;;
-    sim-asan) echo "tools/dev --preset asan sim --streams --seed ${seed}20000 --minutes $2" ;;
-    sim) echo "tools/dev sim --streams --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
-    pairs) echo "tools/dev sim --pairs --seed ${seed}60000 --nodes 2-8 --minutes $2" ;;
+    large) in_each_profile "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10" "$2" ;;
+    sim-asan) in_each_profile "tools/dev --preset asan sim --streams --seed ${seed}20000" "$2" ;;
+    sim) in_each_profile "tools/dev sim --streams --seed ${seed}30000 --nodes 2-8" "$2" ;;
+    pairs) in_each_profile "tools/dev sim --pairs --seed ${seed}60000 --nodes 2-8" "$2" ;;
     votes) echo "tools/dev sim --votes --seed ${seed}70000 --runs 2000" ;;
     queues) for part in 0 1 2 3 4; do echo "tools/dev sim --queues --seed ${seed}8${part}000 --runs 200"; done ;;
-    steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
-    stars) echo "tools/dev sim --star --seed ${seed}50000 --nodes 12-60 --minutes $2" ;;
+    steady) in_each_profile "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8" "$2" ;;
+    stars) in_each_profile "tools/dev sim --star --seed ${seed}50000 --nodes 12-60" "$2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
     chaos) tools/dev chaos --list | awk '$1 != "walk" && $1 != "apps" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
     tsan) for plan in kill short; do echo "tools/dev --preset tsan chaos $plan --seed $seed --minutes $(each "$2" 2)"; done ;;
@@ -135,6 +136,8 @@ parts_of() { # parts_of LANE_PATTERN: name and minutes of its wanted parts.
 
 # Each step builds what it needs. This does it before the time counts. A whole soak also shows that the benchmarks compile.
 build_for_soak() {
+  # Unlike the gate, the soak runs real stores on the RocksDB that is released.
+  [ -z "$(parts_of 'chaos|daemons|alone'; parts_of computing | grep '^power ')" ] || inside step release_rocksdb
   parts_of . | while read -r part _; do
     case $part in
       model) echo release starling_model_test ;;

@@ -175,7 +175,7 @@ verb_clean() {
   esac
   verb_down
   [ "${1:-}" = --all ] || {
-    for folder in release debug asan tsan dist-work log; do rm -rf "${top:?}/build/$folder"; done
+    for folder in release debug asan tsan image dist-work log; do rm -rf "${top:?}/build/$folder"; done
     say "build products are removed; the toolchain and caches stay (--all removes them as well)"
     return
   }
@@ -189,12 +189,12 @@ verb_clean() {
 
 remove_images() {
   # The base comes last: the others were built on it.
-  for id in $(unnamed programs; unnamed runtime; for name in starling starling/toolchain starling/builder starling/host starling/base; do
+  for id in $(unnamed_images; for name in starling starling/toolchain starling/builder starling/host starling/base; do
     docker image ls -q "$name"
   done); do
     docker image rm -f "$id" > /dev/null 2>&1 || true # One image may have several names.
   done
   # The mark of a base image that was pulled here, and was not there before.
-  ! docker image inspect starling/pulled > /dev/null 2>&1 ||
+  ! has_image starling/pulled ||
     docker image rm starling/pulled "${BASE:-debian:trixie-slim}" > /dev/null 2>&1 || true
 }

@@ -13,7 +13,7 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   release [--packages LIST] make all files of a release, for amd64 and arm64, in build/dist; with the list
                             build-packages.txt of an earlier one: the same bytes again
   test quick                between two edits: tidy, the unit tests of the changed folders, 20 simulations
-  test                      the gate, all that must pass before a merge: about 35 minutes on two cores after "up"
+  test                      the gate, all that must pass before a merge: about 18 minutes on two cores after "up"
   soak [PART...]            all that is long, with fresh seeds; ends with one table
                             (--minutes N, --seed N, --list)
   test unit [FOLDER...]     run the unit tests of all or some folders of src/, with sanitizers
@@ -28,7 +28,8 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   shell [-- COMMAND...]     build, then run a shell or a command with starlingd and starling on PATH
   run -- COMMAND...         run a command in the same way, without building first
   sim --seed N [--runs N]   replay one simulation, or N with consecutive seeds, reporting only failures
-                            (--nodes N, --seconds S, --verbose)
+                            (--faults ordinary|accident|overlapping, --star, --steady, --pairs,
+                            --nodes N, --seconds S, --verbose)
   sim --scene NAME --nodes N
                             simulate a large cluster, and measure it; "sim --help" lists the scenes
   chaos [PLAN]              inject planned faults into a cluster, then check what its clients saw
@@ -65,18 +66,30 @@ locked() {
 }
 
 configure() { # configure PRESET
-  [ "$1" != tsan ] || need_rocksdb_with_tsan || return
-  [ -f "$top/build/$1/build.ninja" ] ||
+  [ "$1" != tsan ] ||
+    need_rocksdb "with TSan" "$top/build/tsan/librocksdb.a" "-O1 -g1 -fsanitize=thread" CC=clang CXX=clang++ || return
+  # Ninja notices all other changes by itself.
+  cmp -s "$top/CMakePresets.json" "$top/build/$1/presets.json" ||
     (cd "$top" && slowly "configuring $1" "$top/build/log/configure-$1.log" \
-      locked "$1" cmake --preset "$1")
+      locked "$1" cmake --preset "$1" && cp CMakePresets.json "build/$1/presets.json")
 }
 
-need_rocksdb_with_tsan() {
-  [ ! -e "$top/build/tsan/librocksdb.a" ] || return 0
+# need_rocksdb WHAT ARCHIVE FLAGS [NAME=VALUE...]: compiles RocksDB in this environment, unless ARCHIVE exists.
+need_rocksdb() {
+  what=$1 archive=$2 flags=$3
+  shift 3
+  [ ! -e "$archive" ] || return 0
   need_packages liblz4-dev # This also gets the package lists, from which the script learns where sources are.
-  slowly "compiling RocksDB with TSan" "$top/build/log/rocksdb-tsan.log" locked tsan \
-    env CC=clang CXX=clang++ APT_OPTIONS="${STARLING_APT_OPTIONS:-}" \
-    sh "$toolchain/rocksdb" "$top/build/tsan/librocksdb.a" "-O1 -g1 -fsanitize=thread"
+  slowly "compiling RocksDB $what" "$top/build/log/rocksdb.log" locked rocksdb \
+    env APT_OPTIONS="${STARLING_APT_OPTIONS:-}" "$@" sh "$toolchain/rocksdb" "$archive" "$flags"
+}
+
+# Switches build/release from Debian's RocksDB to the release build, until the next "clean".
+step_release_rocksdb() {
+  rocksdb=$top/build/rocksdb/$(dpkg-query -W librocksdb-dev | cat - "$toolchain/rocksdb" | sha256sum | cut -c 1-12).a
+  need_rocksdb "(once, about 3 minutes on two cores)" "$rocksdb" -O2 || return
+  (cd "$top" && slowly "configuring release" "$top/build/log/configure-release.log" \
+    locked release cmake --preset release -DSTARLING_ROCKSDB="$rocksdb")
 }
 
 verb_build() {
@@ -95,6 +108,7 @@ build_stage() {
 }
 
 verb_package() {
+  step_release_rocksdb
   build_stage "building daemon and client" release starlingd starling
   need_packages patchelf
   python3 "$top/tools/release/pack.py" "$top/build/release" "$top/build/package"
@@ -143,11 +157,18 @@ fetch() { # Downloads the files of the demonstration now, because it later runs 
 }
 
 step_prepare_up() {
-  build_stage "building daemon and client" release starlingd starling
+  step_prepare_image
+  if grep -qx 'STARLING_ROCKSDB:FILEPATH=' "$top/build/release/CMakeCache.txt"; then
+    say "this build saves minutes by using Debian's RocksDB, with which a write takes about a third more CPU time;"
+    say "tools/dev bench, image, package and release compile the faster one"
+  fi
   fetch
 }
 
-step_prepare_image() { build_stage "building daemon and client" release starlingd starling; }
+step_prepare_image() {
+  build_stage "building daemon and client" release starlingd starling
+  sh "$top/deploy/compose/collect" "$top" "$top/build/image"
+}
 
 step_show_up() {
   cd "$top" || exit
@@ -212,8 +233,12 @@ bench_against() {
   shift
   other=$top/build/against/$commit
   [ -d "$other" ] || git worktree add --force --detach "$other" "$commit" > /dev/null || exit
+  step_release_rocksdb
   verb_build starlingd
-  (cd "$other" && cmake --preset release > /dev/null && cmake --build --preset release --target starlingd) || exit
+  # Commits before 0.4 ignore STARLING_ROCKSDB, and look here.
+  [ "$STARLING_INSIDE" = native ] || install -D -p "$rocksdb" /opt/rocksdb/librocksdb.a
+  (cd "$other" && cmake --preset release --no-warn-unused-cli -DSTARLING_ROCKSDB="$rocksdb" > /dev/null &&
+    cmake --build --preset release --target starlingd) || exit
   need_packages valgrind
   isolated python3 tools/bench/against.py "$other/build/release/bin" "$@"
 }
@@ -224,6 +249,7 @@ verb_bench() {
     bench_against "$@"
     return
   fi
+  step_release_rocksdb
   if [ $# = 0 ]; then
     build_stage "building" release starlingd starling starling_sim starling_bench_reconcile
     need_packages_of "$top/tools/manual/benchmarks.py"

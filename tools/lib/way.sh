@@ -6,7 +6,11 @@
 
 toolchain=$top/deploy/toolchain
 toolchain_hash() { cat "$toolchain"/* | sha256sum | cut -c 1-12; }
-packages() { sed 's/#.*//' "$toolchain/packages"; }
+
+# How much of the toolchain this verb needs: "build", or "test", which includes it. See the Dockerfile there.
+toolset="test"
+package_lists() { if [ "$toolset" = build ]; then echo packages; else echo packages test-packages; fi; }
+packages() { for list in $(package_lists); do sed 's/#.*//' "$toolchain/$list"; done; }
 
 is_native() {
   [ "$(. /etc/os-release 2> /dev/null && echo "${VERSION_CODENAME:-}")" = trixie ] || return 1
@@ -58,39 +62,37 @@ one_at_a_time() { # The caller's file descriptor 9 holds the lock until it exits
   ! command -v flock > /dev/null 2>&1 || { exec 9> "$top/build/run/$1.lock" && flock 9; }
 }
 
-tell_notes() { # tell_notes LOG: what the installation did without.
-  sed -n 's/^note: //p' "$1" | while read -r note; do say "$note"; done
-}
-
 ensure_image() {
   image=starling/toolchain:$(toolchain_hash)
-  ! docker image inspect "$image" > /dev/null 2>&1 || return 0
+  [ "$toolset" = test ] || has_image "$image" || image=$image-build
+  ! has_image "$image" || return 0
   one_at_a_time image
-  if ! docker image inspect "$image" > /dev/null 2>&1; then
+  if ! has_image "$image"; then
     base=$(base_image) || exit $?
-    slowly "making the toolchain image on $base (about 5 minutes on two cores)" "$top/build/log/image.log" \
-      docker build -t "$image" --build-arg BASE="$base" \
+    slowly "installing the $toolset tools on $base" "$top/build/log/image.log" \
+      docker build -t "$image" --target "$toolset" --build-arg BASE="$base" \
       --build-arg MIRROR="${MIRROR:-$(debian_mirror)}" --build-arg APT_OPTIONS="$(apt_options)" \
       --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" "$toolchain" || exit 2
-    tell_notes "$top/build/log/image.log"
   fi
   exec 9>&-
 }
 
 ensure_root() {
   root=$top/build/root
-  [ "$(cat "$root/.toolchain" 2> /dev/null)" != "$(toolchain_hash)" ] || return 0
+  installed=$root/toolchain/$(toolchain_hash) # With the name of a toolset appended, marks it as installed.
+  [ ! -e "$installed-$toolset" ] || return 0
   one_at_a_time root
-  if [ "$(cat "$root/.toolchain" 2> /dev/null)" != "$(toolchain_hash)" ]; then
+  if [ ! -e "$installed-build" ]; then
     rm -rf --one-file-system "$root"
     make_tree "$root" || exit 2
-    rm -rf "$root/toolchain"
     cp -r "$toolchain" "$root/toolchain"
-    slowly "installing the toolchain into build/root (about 5 minutes on two cores)" "$top/build/log/root.log" \
+  fi
+  if [ ! -e "$installed-$toolset" ]; then
+    # shellcheck disable=SC2046  # A list of words.
+    slowly "installing the $toolset tools into build/root" "$top/build/log/root.log" \
       run_in_root "MIRROR=${MIRROR:-$(debian_mirror)}" "APT_OPTIONS=$(apt_options)" \
-      http_proxy="${http_proxy:-$(apt_proxy)}" sh /toolchain/install || exit 2
-    tell_notes "$top/build/log/root.log"
-    toolchain_hash > "$root/.toolchain"
+      http_proxy="${http_proxy:-$(apt_proxy)}" sh /toolchain/install $(package_lists) || exit 2
+    touch "$installed-build" "$installed-$toolset"
   fi
   exec 9>&-
 }
@@ -130,7 +132,8 @@ enter_by() {
   done
   case $PWD/ in "$top"/*) here=$PWD ;; *) here=$top ;; esac
   set -- env STARLING_INSIDE="$way" STARLING_OWNER="$(id -u):$(id -g)" STARLING_FOLDER="$here" \
-    STARLING_TOP="$top" LANG=C.UTF-8 CCACHE_DIR="$top/build/ccache" CCACHE_SLOPPINESS=pch_defines,time_macros \
+    STARLING_TOP="$top" LANG=C.UTF-8 \
+    CCACHE_DIR="$top/build/ccache" CCACHE_DEPEND=1 CCACHE_SLOPPINESS=pch_defines,time_macros \
     GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0="$top" "$@"
   "$runner" "$@"
 }

@@ -10,6 +10,6 @@ COPY install packages pinned /release/
 RUN sh /release/install
 ENV LANG=C.UTF-8 CMAKE_TOOLCHAIN_FILE=/release/toolchain.cmake SOURCE_DATE_EPOCH=0
 COPY rocksdb /release/
-RUN sh /release/rocksdb && test -e /opt/rocksdb/librocksdb.a
+RUN sh /release/rocksdb /opt/rocksdb/librocksdb.a
 COPY libraries /release/
 RUN sh /release/libraries
