@@ -211,6 +211,7 @@ def few_descriptors(cluster):
     with checks.case("128 descriptors and 200 idle clients: the node serves and writes, and the log names the limit"):
         cluster.wrapper[:] = ["prlimit", "--nofile=128:128"]
         start(node).wait_ready()
+        wait_until(lambda: "LimitNOFILE" in node.log(), 10, "the warning")  # The log is written asynchronously.
         contains(node.log(), "this process may open few files", "LimitNOFILE")
         client = node.connect()
         idle = [socket.create_connection(("127.0.0.1", node.redis_port)) for _ in range(200)]
