@@ -1,7 +1,6 @@
-"""Everything that the checkers excuse. Each exemption quotes deploy/manual/guarantees.md, and has a ceiling.
+"""Everything that the checkers excuse. Each exemption has a ceiling, and cites a limit or a known issue of the manual.
 
-A limit follows from the design. A defect is a violation that the manual admits. When a defect is mended and its sentence
-leaves the manual, test_checker.py fails until the exemption is removed too.
+When a bug is fixed and its row leaves known-issues.md, test_checker.py fails until the exemption is removed too.
 """
 import dataclasses
 import math
@@ -12,31 +11,25 @@ class Exemption:
     name: str
     share: float  # The ceiling, as a share of all `unit` of the run.
     unit: str  # writes, reads, operations or heals
-    sentence: str
-    is_defect: bool = False
+    cites: str  # The name of a limit in guarantees.md, or a number in known-issues.md, such as "KI-7".
     grows_with_load: bool = False  # A busy machine causes it, so only timed runs apply the ceiling.
+
+    @property
+    def is_bug(self):
+        return self.cites.startswith("KI-")
 
     def ceiling(self, totals):
         return math.ceil(self.share * totals[self.unit])
 
 
-NO_REPLY = Exemption(
-    "no reply", 0.1, "writes", "If the connection ends before the reply, the write may or may not have taken effect.")
-EMPTY_DELETE = Exemption(
-    "empty delete", 0.2, "writes", "`DEL`, `HDEL`, `SREM` and `ZREM` write nothing for what their host lacks.")
-LOST_DISK = Exemption(
-    "lost disk", 0.1, "writes",
-    "A write that has reached no other node is lost with its disk, or when an older copy replaces that disk.")
-RESCUED = Exemption(
-    "rescue list", 0.1, "operations",
-    "This affects writes made before a host joined, after it was forgotten, with a clock far ahead, or on one of two copies of a disk.")
-CLOCK_ORDER = Exemption(
-    "clock order", 0.01, "reads", "Of two writes to a key, the one with the later clock reading wins on every node.")
-IN_PARTS = Exemption("in parts", 0.01, "reads", "Other nodes may receive a transaction in parts.")
-OWN_FAULT = Exemption(  # The plan "storm" keeps all nodes down for most of its time.
-    "own fault", 0.9, "operations", "A node also refuses writes while it opens its store or takes a new id.",
-    grows_with_load=True)
-LATE_REPAIR = Exemption(
-    "late repair", 0.2, "heals", "If a link drops pushed writes, their writer may wait 25 s before it reconnects and repairs.")
+NO_REPLY = Exemption("no reply", 0.1, "writes", "Unknown outcome")
+EMPTY_DELETE = Exemption("empty delete", 0.2, "writes", "Delete of a missing key")
+LOST_DISK = Exemption("lost disk", 0.1, "writes", "Lost disk")
+RESCUED = Exemption("rescue list", 0.1, "operations", "Rescued writes")
+CLOCK_ORDER = Exemption("clock order", 0.01, "reads", "Clock order")
+IN_PARTS = Exemption("in parts", 0.01, "reads", "No order across keys")
+# The plan "storm" keeps all nodes down for most of its time.
+OWN_FAULT = Exemption("own fault", 0.9, "operations", "Refused writes", grows_with_load=True)
+LATE_REPAIR = Exemption("late repair", 0.2, "heals", "KI-56")
 
 ALL = [value for value in list(globals().values()) if isinstance(value, Exemption)]

@@ -112,10 +112,10 @@ class Case(unittest.TestCase):
         self.assertEqual(report.verdict, "violated")
 
     def passes(self, *excused):
-        """The exemptions `excused` were needed, and no other known defect."""
+        """The exemptions `excused` were needed, and no other known issue."""
         report = self.h.report()
         self.assertEqual((report.verdict, report.doubts), ("passed", []), [f.text for f in report.findings])
-        self.assertEqual({one for one in report.excused if one.is_defect or one in excused}, set(excused))
+        self.assertEqual({one for one in report.excused if one.is_bug or one in excused}, set(excused))
 
     def is_unknown(self, words):
         report = self.h.report()

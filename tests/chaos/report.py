@@ -46,8 +46,8 @@ def as_json(report):
             "violations": dict(report.counts), "doubts": report.doubts, "evidence": history.evidence,
             "findings": [{"rule": finding.rule, "text": finding.text} for finding in report.findings],
             "workloads": report.workloads, "summary": summary(report),
-            "exemptions": [{"name": one.name, "defect": one.is_defect, "count": len(report.excused[one]),
-                            "ceiling": one.ceiling(report.totals), "sentence": one.sentence} for one in exemptions.ALL],
+            "exemptions": [{"name": one.name, "bug": one.is_bug, "count": len(report.excused[one]),
+                            "ceiling": one.ceiling(report.totals), "cites": one.cites} for one in exemptions.ALL],
             "figures": report.figures}
 
 
@@ -74,19 +74,19 @@ def as_text(report):
 def summary(report):
     history = report.history
     violations = ", ".join(f"{count:,} {rule}" for rule, count in report.counts.items()) or "0 violations"
-    known = sum(len(cases) for exemption, cases in report.excused.items() if exemption.is_defect)
+    known = sum(len(cases) for exemption, cases in report.excused.items() if exemption.is_bug)
     return (f"{history.plan}, seed {history.seed}, {len(history.nodes)} nodes: {report.verdict.upper()}, {violations} "
-            f"in {len(history.operations):,} operations, {known:,} cases of known defects")
+            f"in {len(history.operations):,} operations, {known:,} cases of known issues")
 
 
 def tables(report):
     lines = [f"{'workload':18}" + "".join(f"{column:>14}" for column in COLUMNS)]
     for name, row in [*report.workloads.items(), ("all", sum(report.workloads.values(), collections.Counter()))]:
         lines.append(f"{name:18}" + "".join(f"{row[column]:14,}" for column in COLUMNS))
-    for title, is_defect in (("excused: limit", False), ("known defect", True)):
-        lines += ["", f"{title:18}{'count':>8}{'ceiling':>9}{'':13}guarantees.md"]
-        lines += [f'{one.name:18}{len(report.excused[one]):8,}{one.ceiling(report.totals):9,} {one.unit:12}"{one.sentence}"'
-                  for one in exemptions.ALL if one.is_defect == is_defect]
+    for title, is_bug in (("excused: limit", False), ("known issue", True)):
+        lines += ["", f"{title:18}{'count':>8}{'ceiling':>9}{'':13}in the manual"]
+        lines += [f'{one.name:18}{len(report.excused[one]):8,}{one.ceiling(report.totals):9,} {one.unit:12}{one.cites}'
+                  for one in exemptions.ALL if one.is_bug == is_bug]
     took = collections.defaultdict(list)
     for seconds, _, fault in report.figures["convergence, s"]:
         took[fault].append(seconds)

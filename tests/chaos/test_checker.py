@@ -151,9 +151,11 @@ class Destroyed(Case):
 
 
 class Exemptions(Case):
-    def test_each_quotes_the_manual(self):
-        manual = " ".join((pathlib.Path(__file__).resolve().parents[2] / "deploy/manual/guarantees.md").read_text().split())
-        self.assertEqual([one.name for one in exemptions.ALL if one.sentence not in manual], [])
+    def test_each_cites_a_limit_or_a_known_issue(self):
+        manual = pathlib.Path(__file__).resolve().parents[2] / "deploy/manual"
+        for one in exemptions.ALL:
+            page, entry = ("known-issues.md", f"| {one.cites} |") if one.is_bug else ("guarantees.md", f"- **{one.cites}.**")
+            self.assertTrue(entry in (manual / page).read_text(), f"{one.name}: {page} has no '{one.cites}'")
 
     def test_ceiling(self):
         self.h.set("a", "k")
