@@ -31,6 +31,8 @@ class Clients {
 
   void start();
   void stop() { is_stopped_ = true; }
+  // The clients of this host make no further calls until it restarts.
+  void stop_on(std::size_t host) { up_[host] = false; }
   // A single read that belongs to no client.
   void read(std::size_t host, const core::Bytes& key);
   // The same for a delete.

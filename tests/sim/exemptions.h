@@ -1,7 +1,7 @@
 #pragma once
-// All that the simulator excuses. A checker reports each violation of its promise. If the manual's
-// guarantees.md admits the case, the violation names an exemption, and is counted instead of
-// failing the run. exemptions.cc has the table.
+// Everything that the simulator excuses. A checker reports every violation of its promise. If the
+// case is a documented limit or a known issue, the violation names an exemption. In the profiles
+// that allow this exemption, it is counted instead of failing the run. exemptions.cc has the table.
 
 #include <cstdint>
 #include <map>
@@ -10,10 +10,11 @@
 #include <string>
 #include <string_view>
 
+#include "sim/profile.h"
+
 namespace starling::sim {
 
 enum class Exemption {
-  // Limits of the design.
   refused_call,
   power_loss,
   lost_disk,
@@ -59,7 +60,6 @@ enum class Exemption {
   undo_within_step,
   undo_across_gap,
   undo_of_brief_write,
-  // Expected failures: defects that are not fixed yet.
   conflict_of_copies,
   saturated_host,
 };
@@ -89,14 +89,19 @@ enum class Basis {
 struct Terms {
   Exemption exemption;
   std::string_view name;
+  Profile allowed_from;  // It is allowed in this profile and the more severe ones.
+  // The name of a limit in guarantees.md, or a number in known-issues.md, such as "KI-7".
+  std::string_view cites;
   double percent_max;
   Basis basis;
   std::string_view covers;
-  std::string_view sentence;  // As it stands in guarantees.md.
-  // Only of an expected failure. exemptions_test.cc has a plan that must show it.
+  // Set for an expected failure: a bug that a plan in exemptions_test.cc must still reproduce.
   std::string_view cause{};
 
-  bool is_defect() const { return !cause.empty(); }
+  bool is_bug() const { return cites.starts_with("KI-"); }
+  bool is_allowed_in(std::optional<Profile> profile) const {
+    return !profile || *profile >= allowed_from;
+  }
 };
 std::span<const Terms> exemptions();
 const Terms& terms_of(Exemption exemption);

@@ -13,20 +13,22 @@
 namespace starling::sim::exemptions_test {
 namespace {
 
-TEST_CASE("the manual admits each exemption as a limit, and each expected failure as a defect") {
-  std::ifstream manual{STARLING_TESTS_DIR "/../deploy/manual/guarantees.md"};
-  std::string limits;
-  std::string defects;
-  bool is_defect = false;
-  for (std::string word; manual >> word;) {
-    if (word.starts_with("**Defect")) is_defect = true;
-    if (word.starts_with("##")) is_defect = false;
-    (is_defect ? defects : limits) += word + ' ';
-  }
+// With one space after each word, so that line breaks do not matter.
+std::string manual_page(const std::string& name) {
+  std::ifstream page{STARLING_TESTS_DIR "/../deploy/manual/" + name};
+  std::string text;
+  for (std::string word; page >> word;) text += word + ' ';
+  return text;
+}
+
+TEST_CASE("each exemption cites a limit of the guarantees, or a known issue") {
+  const auto limits = manual_page("guarantees.md");
+  const auto bugs = manual_page("known-issues.md");
   for (const auto& terms : exemptions()) {
-    INFO(std::string{terms.name}, ": ", std::string{terms.sentence});
-    CHECK(terms.sentence.size() > 20);
-    CHECK((terms.is_defect() ? defects : limits).contains(terms.sentence));
+    const std::string cited{terms.cites};
+    INFO(std::string{terms.name}, ": ", cited);
+    CHECK((terms.is_bug() ? bugs.contains("| " + cited + " |")
+                          : limits.contains("- **" + cited + ".**")));
   }
 }
 
@@ -142,7 +144,7 @@ TEST_CASE("each expected failure still occurs in its plan") {
       {saturated_host, make_plan({.seed = 54200203, .hosts = 4, .is_steady = true})},
   };
   for (const auto& terms : exemptions()) {
-    if (!terms.is_defect()) continue;
+    if (terms.cause.empty()) continue;
     INFO("If ", std::string{terms.name},
          " is fixed, remove it from exemptions.cc and from the manual. Otherwise find another seed "
          "with --show.");

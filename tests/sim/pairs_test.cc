@@ -33,7 +33,7 @@ TEST_CASE("pairs: no write is confirmed without two durable holders") {
   for (std::uint64_t seed = 1; seed <= 12; ++seed) {
     const auto outcome =
         World{make_plan({.seed = seed, .hosts = 3, .has_pairs = true}), false}.run();
-    INFO(outcome.text(), outcome.repeat());
+    INFO(outcome.text(), outcome.plan.command());
     CHECK(outcome.violations.empty());
     confirmed += outcome.stats.confirmed_by_pair;
   }
@@ -47,7 +47,7 @@ TEST_CASE("streams and the filter of stored keys lose no write, confirmed by a p
             make_plan({.seed = seed, .hosts = 3, .has_pairs = seed % 2 == 0, .has_streams = true}),
             false}
             .run();
-    INFO(outcome.text(), outcome.repeat());
+    INFO(outcome.text(), outcome.plan.command());
     CHECK(outcome.violations.empty());
   }
 }
@@ -62,7 +62,7 @@ TEST_CASE("pairs: runs that once failed") {
         World{make_plan({.seed = seed, .hosts = hosts, .has_history = true, .has_pairs = true}),
               false}
             .run();
-    INFO(outcome.text(), outcome.repeat());
+    INFO(outcome.text(), outcome.plan.command());
     CHECK(outcome.violations.empty());
   }
 }

@@ -18,6 +18,9 @@ using namespace std::chrono_literals;
 // clients of a large cluster together make as many calls as those of so many hosts: some 50 a
 // second.
 constexpr std::int64_t busy_hosts = 6;
+// A clock that is further ahead than this is an accident.
+constexpr std::int64_t ordinary_lead_ms_max = 300'000;
+constexpr std::int64_t far_ahead_ms = 3'600'000;
 
 // In a short plan, `high` can lie below `low`. It then wins.
 core::Duration between(core::Prng& prng, core::Duration low, core::Duration high) {
@@ -166,7 +169,7 @@ Fault make_clocks_ahead(core::Prng& prng, const Plan& plan) {
   fault.lasts = between(prng, 2s, plan.trouble * 9 / 10 - fault.from);
   const bool are_all = plan.hosts < 4 || !plan.faults.empty();
   fault.hosts = some_hosts(prng, plan.hosts, are_all ? plan.hosts : plan.hosts - 1);
-  fault.step_ms = 3'600'000;
+  fault.step_ms = far_ahead_ms;
   return fault;
 }
 
@@ -190,9 +193,154 @@ Fault make_attack(core::Prng& prng, Plan& plan) {
   return attack;
 }
 
+void add_mixed_faults(core::Prng& prng, Plan& plan) {
+  const auto faults = plan.is_calm ? 0 : prng.below(10);
+  for (std::uint64_t i = 0; i < faults; ++i) plan.faults.push_back(make_fault(prng, plan));
+  if (!plan.is_calm && prng.chance(1, 8)) {
+    // The clocks are right otherwise.
+    std::erase_if(plan.faults, [](const Fault& fault) { return fault.step_ms != 0; });
+    if (prng.chance(1, 3)) plan.faults.clear();
+    plan.faults.push_back(make_clocks_ahead(prng, plan));
+  } else {
+    const auto acts = plan.is_calm || prng.chance(1, 2) ? 0 : 1 + prng.below(3);
+    for (std::uint64_t i = 0; i < acts; ++i) plan.faults.push_back(make_act(prng, plan));
+    if (prng.chance(1, 3)) plan.faults.push_back(make_attack(prng, plan));
+  }
 }
 
-namespace {
+// ---- profiles -----------------------------------------------------------------------------------
+
+// Each of these is one accident.
+constexpr FaultKind single_accidents[] = {
+    FaultKind::wipe,  FaultKind::restore,      FaultKind::put_back, FaultKind::clone,
+    FaultKind::rot,   FaultKind::clocks_ahead, FaultKind::forget,   FaultKind::join_with_data,
+    FaultKind::expel, FaultKind::thief};
+
+bool strikes_at_end(FaultKind kind) {
+  return kind == FaultKind::put_back || kind == FaultKind::restore ||
+         kind == FaultKind::join_with_data;
+}
+
+// Recovery from these begins as soon as the host reaches a member. The others last for their time.
+bool is_resolved_on_contact(FaultKind kind) {
+  return strikes_at_end(kind) || kind == FaultKind::clone || kind == FaultKind::rot;
+}
+
+std::size_t add_spare(Plan& plan) { return plan.hosts + plan.spares++; }
+
+void add_ordinary_faults(core::Prng& prng, Plan& plan) {
+  const auto add = [&](FaultKind kind, std::size_t host) -> Fault& {
+    const auto from = between(prng, 4s, plan.trouble / 2);
+    const auto lasts = between(prng, 4s, plan.trouble * 9 / 10 - from);
+    return plan.faults.emplace_back(Fault{kind, from, lasts, {host}});
+  };
+  if (prng.chance(1, 8)) add(FaultKind::stranger, 0);
+  if (plan.is_calm) return;
+  for (const auto count = plan.faults.size() + prng.below(10); plan.faults.size() < count;) {
+    const auto fault = make_fault(prng, plan);
+    if (!fault.is_accident()) plan.faults.push_back(fault);
+  }
+  if (prng.chance(1, 6)) add(FaultKind::join, add_spare(plan));
+  if (prng.chance(1, 8)) add(FaultKind::leave, add_spare(plan));
+  if (prng.chance(1, 12)) {
+    auto& behind = add(FaultKind::clock_step, prng.below(plan.hosts));
+    behind.step_ms = -(std::int64_t{60'000} << prng.below(20));  // From a minute to a year.
+  }
+  if (prng.chance(1, 12)) {
+    auto& ahead = add(FaultKind::clocks_ahead, prng.below(plan.hosts));
+    ahead.step_ms = ordinary_lead_ms_max >> prng.below(5);
+  }
+}
+
+FaultKind draw_accident(core::Prng& prng) {
+  return single_accidents[prng.below(std::size(single_accidents))];
+}
+
+// Returns a copy of the accident. A thief gets its host later, when all spares are known.
+Fault add_accident(core::Prng& prng, FaultKind kind, core::Duration strikes_at, Plan& plan) {
+  Fault accident{kind, strikes_at, {}, some_hosts(prng, plan.hosts, 1)};
+  if (strikes_at_end(kind)) {
+    accident.from = between(prng, 4s, strikes_at * 3 / 4);
+    accident.lasts = strikes_at - accident.from;
+  } else {
+    accident.lasts = between(prng, 4s, plan.trouble - strikes_at);
+  }
+  switch (kind) {
+    case FaultKind::clone:
+      accident.hosts.push_back(add_spare(plan));
+      break;
+    case FaultKind::join_with_data:
+      accident.hosts = {add_spare(plan)};
+      break;
+    case FaultKind::clocks_ahead:  // One clock, or the time server of all hosts.
+      if (prng.chance(1, 2)) accident.hosts = some_hosts(prng, plan.hosts, plan.hosts);
+      accident.step_ms = far_ahead_ms;
+      break;
+    case FaultKind::expel:
+      accident.step_ms = static_cast<std::int64_t>(often_zero(prng, 8'000));
+      if (prng.chance(1, 2)) accident.step_ms *= -1;
+      break;
+    case FaultKind::mutual_forget:
+      accident.hosts = some_hosts(prng, plan.hosts, plan.hosts / 2);
+      break;
+    case FaultKind::copied_image:
+      accident.hosts = {add_spare(plan), add_spare(plan)};
+      break;
+    default:
+      break;
+  }
+  return plan.faults.emplace_back(accident);
+}
+
+// One or two further accidents strike while the first one cannot be resolved.
+void add_overlapping_accidents(core::Prng& prng, Plan& plan) {
+  auto kind = draw_accident(prng);
+  // An isolated host cannot join, so a join is never the first accident. Two sites take its place.
+  if (kind == FaultKind::join_with_data)
+    kind = prng.chance(1, 2) ? FaultKind::mutual_forget : FaultKind::copied_image;
+  const auto start = between(prng, 6s, plan.trouble / 2);
+  auto unresolved = add_accident(prng, kind, start, plan);
+  if (is_resolved_on_contact(kind)) {
+    const auto lasts = between(prng, 4s, plan.trouble - start);
+    unresolved = Fault{FaultKind::isolation, start - 1ms, lasts, {unresolved.hosts.back()}};
+    plan.faults.push_back(unresolved);
+  }
+  for (auto further = 1 + prng.below(2); further > 0; --further) {
+    const auto at = between(prng, start + 1ms, unresolved.ends_at() - 1s);
+    add_accident(prng, draw_accident(prng), at, plan);
+  }
+}
+
+void add_profile_faults(core::Prng prng, Plan& plan) {
+  add_ordinary_faults(prng, plan);
+  if (plan.profile == Profile::accident) {
+    const auto at = between(prng, 6s, plan.trouble * 3 / 4);
+    add_accident(prng, draw_accident(prng), at, plan);
+  }
+  if (plan.profile == Profile::overlapping) add_overlapping_accidents(prng, plan);
+  for (auto& fault : plan.faults) {
+    if (fault.kind == FaultKind::thief)
+      fault.hosts.push_back(plan.hosts + plan.spares + plan.thieves++);
+  }
+}
+
+// If all hosts that can be dialled move, only an operator can tell the others where they are. So
+// one of them keeps its address, as the manual requires.
+void keep_one_address(Plan& plan) {
+  if (plan.shut.empty()) return;
+  std::size_t hub = 0;
+  while (!plan.is_open_to_all(hub)) ++hub;
+  for (auto& fault : plan.faults) {
+    if (!fault.moves || !std::ranges::contains(fault.hosts, hub)) continue;
+    if (fault.hosts.size() > 1 && fault.kind != FaultKind::blackout) {
+      std::erase(fault.hosts, hub);
+    } else {
+      fault.moves = fault.swap = false;
+    }
+  }
+}
+
+// ---- networks and load --------------------------------------------------------------------------
 
 // Firewalls and routers that stay as they are for most of the run. Not drawn from the generator of
 // the other faults.
@@ -313,10 +461,17 @@ void add_steady_writes(core::Prng prng, Plan& plan) {
 }
 
 bool is_act(FaultKind kind) {
-  return (kind >= FaultKind::forget && kind <= FaultKind::join) ||
-         kind == FaultKind::mutual_forget || kind == FaultKind::copied_image;
+  return (kind >= FaultKind::forget && kind <= FaultKind::join) || kind >= FaultKind::mutual_forget;
 }
 bool is_attack(FaultKind kind) { return kind >= FaultKind::stranger && kind <= FaultKind::thief; }
+
+bool Fault::is_accident() const {
+  if (kind == FaultKind::clocks_ahead) return step_ms > ordinary_lead_ms_max;
+  return std::ranges::contains(single_accidents, kind) || kind == FaultKind::mutual_forget ||
+         kind == FaultKind::copied_image;
+}
+
+core::Duration Fault::strikes_at() const { return strikes_at_end(kind) ? ends_at() : from; }
 
 const char* name_of(FaultKind kind) {
   switch (kind) {
@@ -358,6 +513,10 @@ const char* name_of(FaultKind kind) {
       return "a cloned disk";
     case FaultKind::join:
       return "a new host";
+    case FaultKind::leave:
+      return "a host that joins and leaves";
+    case FaultKind::join_with_data:
+      return "a join with data";
     case FaultKind::mutual_forget:
       return "two sites that forget each other";
     case FaultKind::copied_image:
@@ -394,6 +553,7 @@ Plan make_plan(const PlanOptions& options) {
   core::Prng prng = core::Prng{options.seed}.fork("plan");
   Plan plan;
   plan.seed = options.seed;
+  plan.profile = options.profile;
   static_cast<void>(prng.below(7));  // So that known seeds keep their plans.
   // Drawn even if the option is set, so that the option does not change the other draws.
   // In a star, hosts find their roles after half a minute.
@@ -401,7 +561,7 @@ Plan make_plan(const PlanOptions& options) {
   const auto trouble = is_long ? between(prng, 60s, 150s) : between(prng, 20s, 40s);
   plan.hosts = options.hosts != 0 ? options.hosts : draw_hosts(options);
   plan.trouble = options.trouble > 6s ? options.trouble : trouble;
-  plan.is_calm = prng.chance(1, 8);
+  plan.is_calm = prng.chance(1, 8) && (!plan.profile || plan.profile == Profile::ordinary);
   plan.knobs = plan.is_calm ? calm_knobs(prng) : wild_knobs(prng);
   if (plan.trouble > 45s) plan.knobs.think_time *= 3;
   plan.knobs.think_time *=
@@ -421,17 +581,10 @@ Plan make_plan(const PlanOptions& options) {
   // A new key ends the links of its host, and what it was forwarding then needs a repair.
   if (plan.is_calm && plan.hosts > node::limits::small_cluster_members_max)
     plan.changes_keys = false;
-  const auto faults = plan.is_calm ? 0 : prng.below(10);
-  for (std::uint64_t i = 0; i < faults; ++i) plan.faults.push_back(make_fault(prng, plan));
-  if (!plan.is_calm && prng.chance(1, 8)) {
-    // The clocks are right otherwise.
-    std::erase_if(plan.faults, [](const Fault& fault) { return fault.step_ms != 0; });
-    if (prng.chance(1, 3)) plan.faults.clear();
-    plan.faults.push_back(make_clocks_ahead(prng, plan));
+  if (plan.profile) {
+    add_profile_faults(prng.fork(name_of(*plan.profile)), plan);
   } else {
-    const auto acts = plan.is_calm || prng.chance(1, 2) ? 0 : 1 + prng.below(3);
-    for (std::uint64_t i = 0; i < acts; ++i) plan.faults.push_back(make_act(prng, plan));
-    if (prng.chance(1, 3)) plan.faults.push_back(make_attack(prng, plan));
+    add_mixed_faults(prng, plan);
   }
   add_firewall(core::Prng{options.seed}.fork("firewall"), plan);
   (options.is_star ? add_star : add_routers)(core::Prng{options.seed}.fork("routers"), plan);
@@ -440,7 +593,9 @@ Plan make_plan(const PlanOptions& options) {
         FaultKind::standing_queue, FaultKind::full_disks}) {
     add_edge_fault(core::Prng{options.seed}.fork(name_of(kind)), kind, plan);
   }
-  if (!options.is_steady) add_second_site(core::Prng{options.seed}.fork("second site"), plan);
+  if (plan.profile == Profile::ordinary) keep_one_address(plan);
+  if (!plan.profile && !options.is_steady)
+    add_second_site(core::Prng{options.seed}.fork("second site"), plan);
   std::ranges::stable_sort(plan.faults, {}, &Fault::from);
   // Corruption is found only when the stored bytes are read, so a plan with rot gets no record
   // cache.
@@ -460,6 +615,18 @@ Plan make_plan(const PlanOptions& options) {
 }
 
 core::Duration Plan::settled_after() const { return 12s + longer_joining(hosts); }
+
+bool Plan::is_open_to_all(std::size_t host) const {
+  return std::ranges::none_of(shut, [&](const auto& way) { return way.second == host; });
+}
+
+std::string Plan::command() const {
+  return std::format("tools/dev sim --seed {} --nodes {}{}{}{}{}{}{}", seed, hosts,
+                     profile ? std::format(" --faults {}", name_of(*profile)) : "",
+                     is_star ? " --star" : "", steady ? " --steady" : "",
+                     knobs.pairs.is_on ? " --pairs" : "", knobs.has_streams ? " --streams" : "",
+                     knobs.history.is_on ? "" : " --no-history");
+}
 
 std::string Plan::text() const {
   auto text = std::format(

@@ -11,6 +11,7 @@
 
 #include "core/time.h"
 #include "history/limits.h"
+#include "sim/profile.h"
 
 namespace starling::sim {
 
@@ -54,6 +55,9 @@ enum class FaultKind {
   // ---- acts that make two sites, which are joined again after the fault ------------------------
   mutual_forget,  // `hosts` and the others are cut off from each other, and forget each other.
   copied_image,   // The first of `hosts` runs apart on a copy of host 0, and invites the second.
+  // ---- acts that only plans with a profile contain ----------------------------------------------
+  leave,           // A new host joins. When the fault ends, it is removed as the manual describes.
+  join_with_data,  // A new host runs a cluster of its own, and joins when the fault ends.
 };
 const char* name_of(FaultKind kind);
 bool is_act(FaultKind kind);
@@ -69,6 +73,12 @@ struct Fault {
   std::int64_t step_ms = 0;
   bool moves = false;  // The hosts return at other addresses.
   bool swap = false;   // These are the former addresses of each other.
+
+  // Whether the fault model calls it an accident. Otherwise it is an ordinary fault.
+  bool is_accident() const;
+  // When the damage is done. That is the end of a fault which begins by preparing a disk.
+  core::Duration strikes_at() const;
+  core::Duration ends_at() const { return from + lasts; }
 };
 
 struct HistoryKnobs {
@@ -128,6 +138,8 @@ struct PlanOptions {
   bool has_history = false;  // Its batches shift the timing, so a seed has another run with it.
   bool has_pairs = false;    // Likewise.
   bool has_streams = false;  // Likewise.
+  // None: a mixed plan, with any number of accidents. Tests pin the seeds of such plans.
+  std::optional<Profile> profile{};
 };
 
 // Clients go on writing after the faults, and the hosts must make progress meanwhile.
@@ -144,6 +156,7 @@ inline constexpr std::size_t plan_hosts_max = 200;
 
 struct Plan {
   std::uint64_t seed = 1;
+  std::optional<Profile> profile;  // None: all checks apply, and all exemptions are allowed.
   std::size_t hosts = 3;
   std::size_t spares = 0;   // Further hosts, started when an act needs one.
   std::size_t thieves = 0;  // Hosts of attackers, numbered after the spares.
@@ -158,9 +171,13 @@ struct Plan {
   std::set<std::size_t> behind_nat;                    // All know the same address of themselves.
   std::set<std::pair<std::size_t, std::size_t>> shut;  // The first host cannot dial the second one.
 
+  // Whether every other host can dial this one.
+  bool is_open_to_all(std::size_t host) const;
   // In a calm cluster all hosts have joined by then.
   core::Duration settled_after() const;
   std::string text() const;
+  // The command line that draws this plan, apart from --seconds.
+  std::string command() const;
 };
 
 Plan make_plan(const PlanOptions& options);

@@ -2,19 +2,23 @@
 // --minutes, runs the seeds from --seed on and prints only the runs that broke a promise. Both end
 // with the exemptions that were used, and one line that sums up.
 //
-//   starling_sim --seed N [--runs N] [--minutes M] [--nodes N|A-B] [--seconds S] [--verbose]
+//   starling_sim --seed N [--faults PROFILE] [--runs N] [--minutes M] [--nodes N|A-B] [--verbose]
 //   starling_sim --scene NAME --nodes N: a large cluster, see scenes.h
 //   starling_sim --votes --seed N [--runs N]: decisions under attack, see votes.h
 //   starling_sim --queues --seed N [--runs N]: lists and streams, see queues.h
 
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <csignal>
 #include <cstdio>
 #include <format>
+#include <map>
 #include <optional>
+#include <set>
 #include <string_view>
 
 #include "core/limits.h"
@@ -47,6 +51,11 @@ std::optional<Number> number_of(std::string_view text) {
 int usage() {
   std::fputs(
       "usage: starling_sim --seed N [--runs N] [--nodes 2..200] [--seconds 7..3600] [--verbose]\n"
+      "                    [--faults ordinary]: no accident, and no operator helps\n"
+      "                    [--faults accident]: one accident on top of ordinary faults\n"
+      "                    [--faults overlapping]: several; fails only on a crash, an outsider\n"
+      "                        that gets in, or hosts that stay different\n"
+      "                        (without --faults: any number of accidents, and all checks)\n"
       "                    [--nodes A-B]: each seed draws its number of hosts; 2-9 unless set\n"
       "                    [--minutes M]: begins no further run after this time\n"
       "                    [--steady]: writers never pause, and progress is judged meanwhile\n"
@@ -55,6 +64,7 @@ int usage() {
       "                    [--streams]: small ranges are streamed, and stored keys have a filter\n"
       "                    [--no-history]: hosts keep none, and nothing is undone\n"
       "                    [--show EXEMPTION]: also prints the runs that use it\n"
+      "                    [--show counted]: also prints violations that are only counted\n"
       "                    [--only TEXT]: only the runs whose plan contains this text\n"
       "       starling_sim --scene NAME [--nodes 10..5120] [--seed N] [--seconds S] [--loss "
       "PERCENT]\n"
@@ -73,9 +83,57 @@ struct Series {
   std::optional<std::uint64_t> runs;
   std::optional<double> minutes;
   std::vector<std::string_view> only;
-  std::string_view shown;  // The name of an exemption.
+  std::string_view shown;  // The name of an exemption, or "counted".
   bool has_story = false;
 };
+
+// The results of a series so far.
+struct Totals {
+  std::uint64_t runs = 0;
+  std::uint64_t failed = 0;
+  std::uint64_t counted = 0;  // Runs that violated something which their profile does not promise.
+  std::map<std::string, std::uint64_t> runs_by_check;
+  starling::sim::Tally tally;
+
+  void add(const starling::sim::Outcome& outcome) {
+    ++runs;
+    if (!outcome.violations.empty()) ++failed;
+    if (!outcome.counted.empty()) ++counted;
+    std::set<std::string> checks;
+    for (const auto& one : outcome.violations) checks.insert("failed: " + one.invariant);
+    for (const auto& one : outcome.counted) checks.insert("counted: " + one.invariant);
+    for (const auto& check : checks) ++runs_by_check[check];
+    tally += outcome.tally;
+  }
+
+  std::string text() const {
+    auto lines = tally.text();
+    for (const auto& [check, count] : runs_by_check)
+      lines += std::format("  {:<60} in {} of {} runs\n", check, count, runs);
+    if (counted > 0)
+      lines +=
+          std::format("  {} of {} runs violated checks that are only counted\n", counted, runs);
+    return lines;
+  }
+};
+
+// Prepared before each run, because a signal handler cannot format text.
+std::string crash_report;
+
+void report_crashes() {
+  const auto report = [](int number) {
+    [[maybe_unused]] const auto written =
+        write(STDOUT_FILENO, crash_report.data(), crash_report.size());
+    std::signal(number, SIG_DFL);
+    std::raise(number);
+  };
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);
+  for (const int number : {SIGABRT, SIGSEGV, SIGFPE}) {
+    struct sigaction present{};
+    sigaction(number, nullptr, &present);
+    if (present.sa_handler == SIG_DFL) std::signal(number, report);  // A sanitizer keeps its own.
+  }
+}
 
 bool run(starling::sim::PlanOptions options, const Series& series) {
   using starling::sim::seconds_of;
@@ -87,41 +145,48 @@ bool run(starling::sim::PlanOptions options, const Series& series) {
   const auto seconds =
       options.trouble.count() == 0 ? "" : std::format(" --seconds {}", seconds_of(options.trouble));
   const auto first = options.seed;
-  starling::sim::Tally tally;
-  std::uint64_t runs = 0;
-  std::uint64_t failed = 0;
-  for (; runs == 0 || (runs < runs_max && has_time()); ++options.seed) {
+  Totals totals;
+  for (; totals.runs == 0 || (totals.runs < runs_max && has_time()); ++options.seed) {
     const auto plan = starling::sim::make_plan(options);
     if (!std::ranges::all_of(series.only, [&](auto text) { return plan.text().contains(text); })) {
       constexpr std::uint64_t searched_max = 100'000;
-      if (runs > 0 || options.seed - first < searched_max) continue;
+      if (totals.runs > 0 || options.seed - first < searched_max) continue;
       std::puts("FAILED: no plan contains the text of --only; a single run prints its plan");
       return false;
     }
+    const auto repeat = std::format("repeat: {}{}\n", plan.command(), seconds);
+    crash_report = std::format(
+        "{}{}{}FAILED: seed {} crashed, after {} of {} runs broke a promise; resume with --seed "
+        "{}\n",
+        plan.text(), repeat, totals.text(), plan.seed, totals.failed, totals.runs, plan.seed + 1);
     const auto outcome = starling::sim::World{plan, series.has_story}.run();
-    tally += outcome.tally;
-    ++runs;
-    const bool has_passed = outcome.violations.empty();
-    if (!has_passed) ++failed;
-    const bool is_shown = !series.shown.empty() && outcome.tally.text().contains(series.shown);
-    if (has_passed && runs_max > 1 && !series.has_story && !is_shown) continue;
-    std::printf("%s%srepeat: %s%s\n", plan.text().c_str(), outcome.text().c_str(),
-                outcome.repeat().c_str(), seconds.c_str());
-    std::fflush(stdout);
+    totals.add(outcome);
+    const bool is_shown =
+        series.shown == "counted"
+            ? !outcome.counted.empty()
+            : !series.shown.empty() && outcome.tally.text().contains(series.shown);
+    if (outcome.violations.empty() && runs_max > 1 && !series.has_story && !is_shown) continue;
+    std::fputs((plan.text() + outcome.text() + repeat).c_str(), stdout);
   }
-  const bool has_passed = failed == 0 && tally.broken_ceilings() == 0;
-  std::fputs(std::format("{}{}: {} of {} runs broke a promise (seeds {} to {}); {}\n", tally.text(),
-                         has_passed ? "passed" : "FAILED", failed, runs, first, options.seed - 1,
-                         tally.summary())
+  crash_report.clear();
+  const bool has_ceilings = options.profile != starling::sim::Profile::overlapping;
+  const bool has_passed =
+      totals.failed == 0 && !(has_ceilings && totals.tally.broken_ceilings() > 0);
+  std::fputs(std::format("{}{}: {} of {} runs broke a promise (seeds {} to {}); {}\n",
+                         totals.text(), has_passed ? "passed" : "FAILED", totals.failed,
+                         totals.runs, first, options.seed - 1, totals.tally.summary())
                  .c_str(),
              stdout);
   return has_passed;
 }
 
 // `play` returns the promises that a seed has broken. `summary` ends the last line.
-bool run_seeds(std::uint64_t first, std::uint64_t runs, const auto& play, const auto& summary) {
+bool run_seeds(std::string_view flag, std::uint64_t first, std::uint64_t runs, const auto& play,
+               const auto& summary) {
   std::uint64_t failed = 0;
   for (auto seed = first; seed - first < runs; ++seed) {
+    crash_report =
+        std::format("repeat: tools/dev sim {0} --seed {1}\nFAILED: seed {1} crashed\n", flag, seed);
     const auto broken = play(seed);
     if (!broken.empty()) ++failed;
     for (const auto& promise : broken)
@@ -143,7 +208,7 @@ bool run_votes(std::uint64_t first, std::uint64_t runs) {
     if (outcome.has_begun_anew) ++anew;
     return outcome.broken;
   };
-  return run_seeds(first, runs, play, [&] {
+  return run_seeds("--votes", first, runs, play, [&] {
     return std::format("{} decisions under attack; {} runs needed --anew", decisions, anew);
   });
 }
@@ -157,7 +222,7 @@ bool run_queues(std::uint64_t first, std::uint64_t runs) {
     all.waits_seen += outcome.waits_seen;
     return outcome.broken;
   };
-  return run_seeds(first, runs, play, [&] {
+  return run_seeds("--queues", first, runs, play, [&] {
     return std::format("{} entries read, {} jobs popped, {} reads beside waiting entries",
                        all.entries_read, all.jobs_popped, all.waits_seen);
   });
@@ -228,13 +293,19 @@ int main(int count, char** arguments) {
       options.is_steady = true;
       continue;
     }
+    if (name == "--faults" && i + 1 < count) {
+      options.profile = starling::sim::profile_called(arguments[++i]);
+      if (!options.profile) return usage();
+      continue;
+    }
     if (name == "--only" && i + 1 < count) {
       series.only.emplace_back(arguments[++i]);
       continue;
     }
     if (name == "--show" && i + 1 < count) {
       series.shown = arguments[++i];
-      if (!std::ranges::contains(starling::sim::exemptions(), series.shown,
+      if (series.shown != "counted" &&
+          !std::ranges::contains(starling::sim::exemptions(), series.shown,
                                  &starling::sim::Terms::name))
         return usage();
       continue;
@@ -281,6 +352,12 @@ int main(int count, char** arguments) {
       return usage();
     }
   }
+  if (options.profile && (run_apart != nullptr || scene != nullptr)) return usage();
+  // A series replaces this by the command for its current seed.
+  crash_report = "repeat: tools/dev sim";
+  for (int i = 1; i < count; ++i) crash_report += std::format(" {}", arguments[i]);
+  crash_report += '\n';
+  report_crashes();
   if (run_apart != nullptr) return run_apart(options.seed, series.runs.value_or(1)) ? 0 : 1;
   if (scene != nullptr) return of_scene.hosts < 10 ? usage() : play(*scene, of_scene) ? 0 : 1;
   if (needs_scene || options.hosts > starling::sim::plan_hosts_max) return usage();

@@ -27,7 +27,7 @@ struct Sum {
 };
 
 void add(Sum& sum, const Outcome& outcome) {
-  if (!outcome.violations.empty()) sum.failures.push_back(outcome.text() + outcome.repeat());
+  if (!outcome.violations.empty()) sum.failures.push_back(outcome.text() + outcome.plan.command());
   const auto& one = outcome.stats;
   auto& all = sum.stats;
   all.acknowledged += one.acknowledged;

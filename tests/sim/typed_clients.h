@@ -34,6 +34,8 @@ class TypedClients {
   void read_all(std::size_t host);
 
   void on_reply(std::size_t host, std::uint64_t ticket, const node::LocalReply& reply);
+  // The client of this host makes no further calls until it restarts.
+  void stop_on(std::size_t host) { up_.erase(host); }
   void on_host_up(std::size_t host) { up_.insert(host); }
   void on_host_down(std::size_t host, std::uint64_t batches_left);
 

@@ -27,14 +27,13 @@ constexpr std::size_t large_value_bytes = 100;
 
 std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uint64_t>(act); }
 
+// Of a violation that was not excused.
+std::string violation_text(const Violation& violation) {
+  auto text = violation.invariant + ": " + violation.detail;
+  if (violation.excuse) text += std::format(" (this profile does not allow {})", violation.name());
+  return text;
 }
 
-std::string Outcome::repeat() const {
-  return std::format("tools/dev sim --seed {} --nodes {}{}{}{}{}{}", plan.seed, plan.hosts,
-                     plan.is_star ? " --star" : "", plan.steady ? " --steady" : "",
-                     plan.knobs.pairs.is_on ? " --pairs" : "",
-                     plan.knobs.has_streams ? " --streams" : "",
-                     plan.knobs.history.is_on ? "" : " --no-history");
 }
 
 std::string Outcome::text() const {
@@ -57,9 +56,8 @@ std::string Outcome::text() const {
   if (plan.knobs.pairs.is_on) {
     text += std::format("  {} calls confirmed by a second host\n", stats.confirmed_by_pair);
   }
-  for (const auto& violation : violations) {
-    text += std::format("  VIOLATED {}: {}\n", violation.invariant, violation.detail);
-  }
+  for (const auto& one : counted) text += std::format("  counted {}\n", violation_text(one));
+  for (const auto& one : violations) text += std::format("  VIOLATED {}\n", violation_text(one));
   return text;
 }
 
@@ -115,12 +113,12 @@ Outcome World::run() {
   clients_.start();
   if (plan_.steady) clients_.keep_writing(*plan_.steady);
   if (plan_.steady && plan_.steady->narrow) network_.narrow(*plan_.steady->narrow);
-  if (!may_change_ids()) typed_.book().expect_no_accidents();
+  if (!may_change_ids() && !has_wrong_clocks()) typed_.book().expect_no_accidents();
   typed_.start();
   look_at_directories();
   keep_rules();
   if (plan_.changes_keys) timeline_.after(keys_last, [this] { change_keys(); });
-  follow_advice();
+  if (plan_.profile != Profile::ordinary) follow_advice();
   if (plan_.knobs.history.is_on) plan_looks_at_past();
   for (const auto& fault : plan_.faults) {
     timeline_.at(began_ + fault.from, [this, &fault] { begin(fault); });
@@ -133,7 +131,12 @@ Outcome World::run() {
   clients_.stop();
   typed_.stop();
   make_room();
-  outcome_.stats.equal_after = await_equal().value_or(0s);
+  auto equal_after = await_equal();
+  if (equal_after && leaving_) {
+    remove_leaving_host();
+    equal_after = await_equal();
+  }
+  outcome_.stats.equal_after = equal_after.value_or(0s);
   const bool are_equal = outcome_.stats.equal_after > 0s;
   TypedSnapshots early;  // More TTLs run now than in the end.
   if (are_equal) {
@@ -152,6 +155,7 @@ Outcome World::run() {
   count();
   is_audited_ = true;
   if (are_equal && plan_.knobs.history.is_on) check_undo();
+  separate_unpromised();
   return std::move(outcome_);
 }
 
@@ -179,7 +183,8 @@ void World::run_calm() {
 
 void World::start(std::size_t host) {
   if (hosts_[host]->is_up()) return;
-  if (hosts_[host]->is_blank() && (expelled_.contains(host) || !invite(host))) {
+  const bool needs_invitation = hosts_[host]->is_blank() && !founders_.contains(host);
+  if (needs_invitation && (expelled_.contains(host) || !invite(host))) {
     return timeline_.after(invite_again_after, [this, host] { start(host); });
   }
   const auto former = hosts_[host]->id();
@@ -202,6 +207,8 @@ void World::start(std::size_t host) {
   tell(std::format("host {} starts as {}", host, core::to_text(hosts_[host]->id())));
   if (hosts_[host]->id() != former) {
     ++outcome_.stats.ids_changed;
+    if (plan_.profile == Profile::ordinary)
+      add({{"ids stay", std::format("host {} took a new id without an accident", host)}});
     on_renewed(host, former, former_book);
   }
   note_set_aside(host);
@@ -320,10 +327,18 @@ void World::begin(const Fault& fault) {
     case FaultKind::freeze:
       return order(host, node::LocalAdmin::Act::freeze);
     case FaultKind::rot:
-      return rot(host);
+      if (!rot(host)) postpone(fault);
+      return;
     default:
       return;
   }
+}
+
+// A mixed plan does not promise any accident, so it skips this one.
+void World::postpone(const Fault& fault) {
+  const auto next = timeline_.time() + 100ms;
+  if (plan_.profile && next < began_ + fault.ends_at())
+    timeline_.at(next, [this, &fault] { begin(fault); });
 }
 
 void World::end(const Fault& fault) {
@@ -421,8 +436,8 @@ void World::partition(const Fault& fault, bool apart) {
 }
 
 // Corrupts the value of one copy of a record. Another host must durably hold the same record.
-// Prefers a recent record in half of the cases.
-void World::rot(std::size_t host) {
+// Prefers a recent record in half of the cases. Returns false if there is no such record.
+bool World::rot(std::size_t host) {
   const auto ours = contents_of(host);
   const bool wants_fresh = prng_.chance(1, 2);
   for (std::size_t other = 0; other < hosts_.size(); ++other) {
@@ -445,15 +460,17 @@ void World::rot(std::size_t host) {
     siblings_.on_rot(host, key);
     typed_.book().on_rot(host, key, ours.at(key));
     clients_.read(host, key);
-    return;
+    return true;
   }
+  return false;
 }
 
-// One host after the other, also while hosts are down or cut off.
+// One host after the other, also while hosts are down or cut off. That can lock a host out until it
+// is invited again, so in an ordinary run the operator waits until all hosts see each other.
 void World::change_keys() {
   if (timeline_.time() >= began_ + plan_.trouble) return;
   const auto host = outcome_.stats.keys_changed % hosts_.size();
-  if (is_ready(host)) {
+  if (is_ready(host) && (plan_.profile != Profile::ordinary || !what_is_unsettled())) {
     hosts_[host]->change_key(operator_id, ++orders_);
     ++outcome_.stats.keys_changed;
   }
@@ -513,11 +530,8 @@ void World::heal() {
     order(i, node::LocalAdmin::Act::thaw);
   }
   forget_retired();
-  timeline_.after(an_operator_looks_after, [this] {
-    meet_apart();
-    invite_missing();
-    adopt_fullest();
-  });
+  if (plan_.profile != Profile::ordinary)
+    timeline_.after(an_operator_looks_after, [this] { recover(); });
   read_rotten();
 }
 
@@ -563,16 +577,26 @@ void World::read_rotten() {
 // ---- telling -----------------------------------------------------------------------------------
 
 void World::add(const Violations& violations) {
-  for (const auto& violation : violations) {
+  for (auto violation : violations) {
     // Without a fault no entry of a journal may be false.
     const bool is_strict = plan_.is_calm && violation.invariant == "journals are true";
-    const auto excuse = is_strict ? Excuse{} : violation.excuse;
-    if (has_story_) {
-      const auto verdict =
-          excuse ? std::format("excused ({})", terms_of(*excuse).name) : "VIOLATED";
-      tell(verdict + " " + violation.invariant + ": " + violation.detail);
+    if (is_strict) violation.excuse.reset();
+    if (violation.excuse && terms_of(*violation.excuse).is_allowed_in(plan_.profile)) {
+      if (has_story_)
+        tell(std::format("excused ({}) {}: {}", violation.name(), violation.invariant,
+                         violation.detail));
+      outcome_.tally.add(*violation.excuse);
+    } else {
+      tell("VIOLATED " + violation_text(violation));
+      outcome_.violations.push_back(std::move(violation));
     }
-    excuse ? outcome_.tally.add(*excuse) : outcome_.violations.push_back(violation);
+  }
+}
+
+void World::separate_unpromised() {
+  for (auto& violation : std::exchange(outcome_.violations, {})) {
+    const bool fails = is_promised(violation.invariant, plan_.profile);
+    (fails ? outcome_.violations : outcome_.counted).push_back(std::move(violation));
   }
 }
 
@@ -943,6 +967,9 @@ void World::on_reply(std::size_t host, node::ClientId client, std::uint64_t tick
 }
 
 void World::on_notice(std::size_t host, const core::Notice& notice) {
+  if (notice.topic == "miscount") {
+    add({{"the directory follows the records", std::format("host {}: {}", host, notice.text)}});
+  }
   if (notice.text.contains("belong to separate rosters")) have_lived_apart_ = true;
   if (is_healthy_ && notice.severity != core::Severity::info &&
       (notice.topic == "session" || notice.topic == "membership" || notice.topic == "rumours")) {

@@ -83,13 +83,12 @@ struct RunStats {
 
 struct Outcome {
   Plan plan;
-  Violations violations;  // Those that no exemption covers.
-  Tally tally;            // The others.
+  Violations violations;  // These fail the run.
+  Violations counted;  // No exemption covers these either, but the profile does not promise them.
+  Tally tally;         // Those that an exemption covers.
   RunStats stats;
   std::uint64_t trace = 0;
 
-  // The command line that repeats this run.
-  std::string repeat() const;
   std::string text() const;
 };
 
@@ -198,8 +197,10 @@ class World final : private Receiver, private Surroundings {
   // world_operator.cc
   bool is_ready(std::size_t host) const;
   std::optional<std::size_t> home() const;
-  bool is_open_to_all(std::size_t host) const;
+  bool can_invite(std::size_t host) const;
   bool invite(std::size_t host);
+  void invite_founder(std::size_t host);
+  void recover();
   void follow_advice();
   void join_again(std::size_t host, std::size_t through);
   void meet_apart();
@@ -207,6 +208,8 @@ class World final : private Receiver, private Surroundings {
   void invite_missing();
   bool is_distant_member(std::size_t host, std::size_t through);
   bool sees(std::size_t host, std::size_t other);
+  void prepare_removal();
+  void remove_leaving_host();
   void forget_retired();
   void look_for_intruder(const std::string& notice);
   void adopt_fullest(int looks = 4);
@@ -249,7 +252,9 @@ class World final : private Receiver, private Surroundings {
   void start(std::size_t host);
   void note_set_aside(std::size_t host);
   void take_down(std::size_t host, FaultKind how);
-  void rot(std::size_t host);
+  bool rot(std::size_t host);
+  // Begins an accident again shortly, because its host was not in a state to suffer it.
+  void postpone(const Fault& fault);
   void change_keys();
   // Sends an operator's command to the host.
   void order(std::size_t host, node::LocalAdmin::Act act);
@@ -260,6 +265,8 @@ class World final : private Receiver, private Surroundings {
 
   // Returns how long it took; none: too long.
   std::optional<core::Duration> await_equal();
+  bool becomes_equal();
+  void tell_differences();
   std::optional<std::string> what_differs();
   bool is_equal() { return !what_differs(); }
   bool is_large() const;
@@ -282,6 +289,7 @@ class World final : private Receiver, private Surroundings {
   void check_writes();
   void count();
   void audit();
+  void separate_unpromised();
   void add(const Violations& violations);
   // For violations at the end of the run.
   void add_in_hindsight(Violations violations);
@@ -352,6 +360,10 @@ class World final : private Receiver, private Surroundings {
   bool have_lived_apart_ = false;
   std::set<core::NodeId> retired_;  // Ids that no host uses any more.
   std::set<std::size_t> expelled_;  // Hosts that the operator does not let in.
+  std::set<std::size_t> founders_;  // Hosts that run a cluster of their own until they are invited.
+  std::optional<std::size_t> leaving_;  // Its clients have stopped, and it waits to be removed.
+  core::NodeId departed_;  // The host that has left. It is forgotten, but not expelled.
+  std::set<SiblingBook::Write> set_aside_;  // Its rescue list.
   struct Outsider {
     std::size_t host;
     core::NodeId id;  // Of a member, or of a former one.

@@ -43,7 +43,11 @@ void World::begin_act(const Fault& fault) {
       return;
     case FaultKind::copied_image:
       return begin_second_site(fault);
+    case FaultKind::join_with_data:
+      founders_.insert(host);
+      [[fallthrough]];
     case FaultKind::join:
+    case FaultKind::leave:
       ++members_;
       return start(host);
     default:
@@ -67,6 +71,11 @@ void World::end_act(const Fault& fault) {
     case FaultKind::mutual_forget:
     case FaultKind::copied_image:
       return partition(fault, false);
+    case FaultKind::join_with_data:
+      return invite_founder(host);
+    case FaultKind::leave:
+      leaving_ = host;
+      return prepare_removal();
     default:
       return;
   }

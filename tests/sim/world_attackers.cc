@@ -80,13 +80,14 @@ void World::pester(const Fault& fault) {
   const auto verdict = hosts_[victim]->judge_stranger(hosts_[claimed]->id(), attacks_.next());
   const bool is_believed =
       verdict.act != node::Verdict::Reaction::refuse || verdict.reason == node::LinkRefusal::copied;
-  if (is_believed) add({{"strangers prove nothing", std::format("but to host {}", victim)}});
+  if (is_believed) add({{always::strangers_prove_nothing, std::format("but to host {}", victim)}});
   hosts_[victim]->deliver(node::PeerRefused{"elsewhere", {}, verdict.reason, false});
   auto bytes = recorded_[attacks_.below(recorded_.size())];
   if (attacks_.chance(1, 2)) return on_datagram(victim, attacks_.below(plan_.hosts), bytes);
   bytes[attacks_.below(bytes.size())] ^= static_cast<char>(1 + attacks_.below(255));
   const auto heard = hosts_[victim]->unpack(bytes);
-  if (!heard || *heard) add({{"forgeries are noticed", std::format("not by host {}", victim)}});
+  if (!heard || *heard)
+    add({{always::forgeries_are_noticed, std::format("not by host {}", victim)}});
 }
 
 // ---- a stolen key -------------------------------------------------------------------------------
@@ -96,7 +97,7 @@ void World::steal_key(const Fault& fault) {
   const auto host = fault.hosts.front();
   const auto thief = fault.hosts.back();
   // In the middle of a change the thief would get the new key, too.
-  if (!is_ready(host) || hosts_[host]->is_changing_key()) return;
+  if (!is_ready(host) || hosts_[host]->is_changing_key()) return postpone(fault);
   const auto loot = hosts_[host]->image();
   at(thief).put_image(&loot);
   note_fork(thief);
@@ -163,7 +164,7 @@ void World::note_who_knows() {
 void World::check_link_to_outsider(std::size_t host, std::size_t peer) {
   if (!expelled_.contains(peer)) return;
   if (!at(host).roster().membership_history().is_forgotten(at(peer).id())) return;
-  add({{"forgotten members get no link", std::format("but host {} accepts host {}", host, peer)}});
+  add({{always::forgotten_get_no_link, std::format("but host {} accepts host {}", host, peer)}});
 }
 
 // `host` has judged the hello of `peer`, which is another host.

@@ -17,6 +17,8 @@ using namespace std::chrono_literals;
 // Longest time until all hosts are equal. It covers the after-effects of faults: blocked links,
 // records held back because of a clock 8 s ahead, backoffs of 15 s.
 constexpr core::Duration equal_within = 30s + gossip::limits::catch_up_max;
+// Overlapping accidents have no time limit. The operator tries this many more times.
+constexpr int recoveries_max = 8;
 constexpr core::Duration quiet_for = 12s;
 // Equal hosts can differ for a moment: some apply a cut earlier than others, and a step of the
 // horizon suspends the exchange of roots until it has reached all members.
@@ -64,18 +66,37 @@ core::Hlc World::purgeable_until() {
   return core::Hlc::from_ms(static_cast<std::uint64_t>(hosts_[0]->wall().ms - waited));
 }
 
-std::optional<core::Duration> World::await_equal() {
-  const auto healed = timeline_.time();
-  while (timeline_.time() < healed + equal_within) {
+bool World::becomes_equal() {
+  const auto timeout = timeline_.time() + equal_within;
+  while (timeline_.time() < timeout) {
     timeline_.run_until(timeline_.time() + 100ms);
     look_at_roots();
     // A call that waits for the disk may still write.
     if (is_equal() &&
         std::ranges::none_of(statuses(), [](const auto& one) { return one.pending_calls > 0; }))
-      return timeline_.time() - healed;
+      return true;
   }
+  return false;
+}
+
+std::optional<core::Duration> World::await_equal() {
+  const auto healed = timeline_.time();
+  if (becomes_equal()) return timeline_.time() - healed;
   add({{"convergence", std::format("not equal {} s after healing: {}", seconds_of(equal_within),
                                    what_differs().value_or("just now"))}});
+  if (plan_.profile == Profile::overlapping) {
+    for (int i = 0; i < recoveries_max; ++i) {
+      forget_retired();
+      recover();
+      if (becomes_equal()) return timeline_.time() - healed;
+    }
+    add({{always::hosts_become_equal, what_differs().value_or("calls are pending")}});
+  }
+  tell_differences();
+  return std::nullopt;
+}
+
+void World::tell_differences() {
   for (const auto& status : statuses()) {
     std::string members;
     for (const auto& member : status.members) {
@@ -100,7 +121,6 @@ std::optional<core::Duration> World::await_equal() {
                        rank_text(Rank{record.head}), next));
     }
   }
-  return std::nullopt;
 }
 
 void World::look_at_roots() {
@@ -151,6 +171,7 @@ void World::check_quiet() {
   for (const auto& status : statuses()) add(check_rest(status));
   if (!is_equal_soon()) {
     add({{"quiet", "equal hosts became unequal without a write: " + what_differs().value_or("?")}});
+    if (plan_.profile == Profile::overlapping) await_equal();
   }
   // Wait long enough for the purge of all records that every host held.
   const auto horizon = purgeable_until();
@@ -301,13 +322,16 @@ void World::audit() {
   add(typed_.violations());
   add(typed_.book().violations());
   add_in_hindsight(conflicts_.violations());
-  std::set<SiblingBook::Write> set_aside;
+  auto set_aside = set_aside_;
   for (auto& host : hosts_) {
     set_aside.merge(host->set_aside());
     if (host->is_up()) check_counters(host->index());
   }
   add_in_hindsight(siblings_.check(contents_of(0), set_aside));
-  if (!set_aside.empty() && !may_change_ids()) {
+  if (!set_aside.empty() && plan_.profile == Profile::ordinary) {
+    add({{"rescue lists stay empty",
+          std::format("{} records were set aside without an accident", set_aside.size())}});
+  } else if (!set_aside.empty() && !may_change_ids()) {
     // A new host may have been cut off before it reached a member.
     const bool are_from_before_join =
         std::ranges::all_of(set_aside, [this](const auto& one) { return is_outside(one.second); });

@@ -88,6 +88,7 @@ bool World::has_wrong_clocks() const {
 }
 
 bool World::may_change_ids() const {
+  if (plan_.profile == Profile::ordinary) return false;
   return has_wrong_clocks() || std::ranges::any_of(plan_.faults, is_act, &Fault::kind) ||
          std::ranges::any_of(plan_.faults, is_attack, &Fault::kind);
 }

@@ -28,9 +28,9 @@ bool World::is_ready(std::size_t host) const {
   return status && status->is_ready;
 }
 
-// Invitations of other hosts would name an address that does not answer everybody.
-bool World::is_open_to_all(std::size_t host) const {
-  return std::ranges::none_of(plan_.shut, [&](const auto& way) { return way.second == host; });
+// An invitation must name an address that everybody can dial, in the cluster that is to remain.
+bool World::can_invite(std::size_t host) const {
+  return plan_.is_open_to_all(host) && !founders_.contains(host) && leaving_ != host;
 }
 
 // A member of the cluster as the operator sees it: a host that was not forgotten, with a horizon if
@@ -40,7 +40,7 @@ std::optional<std::size_t> World::home() const {
   std::tuple<bool, bool, std::ptrdiff_t, std::size_t> most;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     const auto status = hosts_[i]->status();
-    if (!status || !status->is_ready || expelled_.contains(i) || !is_open_to_all(i)) continue;
+    if (!status || !status->is_ready || expelled_.contains(i) || !can_invite(i)) continue;
     const auto links = std::ranges::count_if(status->members, [](const auto& member) {
       return member.is_linked && member.is_in_roster;
     });
@@ -53,19 +53,34 @@ std::optional<std::size_t> World::home() const {
   return best;
 }
 
+// The procedures of the manual for hosts that an accident has left apart or behind.
+void World::recover() {
+  meet_apart();
+  invite_missing();
+  adopt_fullest();
+}
+
 // ---- joining ------------------------------------------------------------------------------------
 
 // A host with an empty disk joins before its first start, unless it is the first of all. It is,
 // too, if no host has data but those that nobody can dial: these join it later.
 bool World::invite(std::size_t host) {
   const auto is_no_home = [this](const auto& one) {
-    return one->is_blank() || !is_open_to_all(one->index());
+    return one->is_blank() || !can_invite(one->index());
   };
-  if (std::ranges::all_of(hosts_, is_no_home)) return is_open_to_all(host);
+  if (std::ranges::all_of(hosts_, is_no_home)) return can_invite(host);
   const auto member = home();
   if (!member || !network_.is_path_open(host, *member)) return false;
   hosts_[host]->join(*hosts_[*member]);
   return true;
+}
+
+void World::invite_founder(std::size_t host) {
+  if (!founders_.contains(host)) return;
+  const auto through = home();
+  if (through && is_ready(host) && network_.is_path_open(host, *through))
+    join_again(host, *through);
+  timeline_.after(order_again_after, [this, host] { invite_founder(host); });
 }
 
 // Each host lists the peers that it cannot link to, with what to type. Of two hosts that refuse
@@ -119,7 +134,7 @@ std::set<std::size_t> World::stranded_hosts(std::size_t through) {
   for (const auto& host : hosts_) {
     if (!host->has_lived()) continue;
     const bool is_known = host->index() < plan_.hosts;  // Others may have joined too late.
-    if (is_known && is_open_to_all(host->index()) && !host->has_moved()) return {};
+    if (is_known && plan_.is_open_to_all(host->index()) && !host->has_moved()) return {};
     if (host->is_up() && host->index() != through) unreached[host->id()] = host->index();
   }
   for (std::deque open{through}; !open.empty(); open.pop_front()) {
@@ -170,7 +185,9 @@ void World::invite_missing() {
 
 void World::join_again(std::size_t host, std::size_t through) {
   // With --force, if `join` asks for it.
-  if (hosts_[host]->join(*hosts_[through])) excuse_purged(book_of(host));
+  if (!hosts_[host]->join(*hosts_[through])) return;
+  excuse_purged(book_of(host));
+  founders_.erase(host);
 }
 
 // Two clusters with separate histories have met: the operator tells every host of one cluster to
@@ -195,6 +212,41 @@ void World::meet_apart() {
 
 // ---- forgetting ---------------------------------------------------------------------------------
 
+// Stops the applications of the leaving host, and repeats `starling check --all` until all members
+// have its writes. If the faults prevent that, run() removes the host once all hosts are equal.
+void World::prepare_removal() {
+  const auto host = *leaving_;
+  clients_.stop_on(host);
+  typed_.stop_on(host);
+  timeline_.after(order_again_after, [this, host] {
+    if (timeline_.time() >= began_ + plan_.trouble) return;
+    core::Hlc newest;
+    for (const auto& [key, record] : contents_of(host)) {
+      if (record.head.made().origin == at(host).id())
+        newest = std::max(newest, record.head.made().hlc);
+    }
+    const bool is_idle = is_ready(host) && check_rest(*at(host).status()).empty();
+    is_idle && !what_is_unproven(core::cut_of(newest)) ? remove_leaving_host() : prepare_removal();
+  });
+}
+
+void World::remove_leaving_host() {
+  const auto host = *std::exchange(leaving_, std::nullopt);
+  tell(std::format("host {} leaves", host));
+  --members_;
+  const auto remove = [this, host] {
+    take_down(host, FaultKind::stop);
+    set_aside_.merge(at(host).set_aside());
+    at(host).decommission();
+    departed_ = at(host).id();
+    retire(departed_);
+    forget_retired();
+  };
+  // Not within the host's own turn.
+  const auto on_stopped = [this, remove](const node::LocalReply&) { timeline_.after(0s, remove); };
+  at(host).deliver(node::LocalAdmin{{operator_id, on_stopped}, node::LocalAdmin::Act::stop});
+}
+
 // Until no running host has an id in its roster that will never return.
 void World::forget_retired() {
   const auto knows = [&](std::size_t host, core::NodeId id) {
@@ -215,8 +267,8 @@ void World::forget_retired() {
       if (!knows(i, id)) continue;
       is_done = false;
       if (retired_.contains(hosts_[i]->id()) && (has_member || is_held(id))) continue;
-      hosts_[i]->deliver(
-          node::LocalForget{hosts_[i]->reply_to(operator_id, ++orders_), core::to_text(id), true});
+      hosts_[i]->deliver(node::LocalForget{hosts_[i]->reply_to(operator_id, ++orders_),
+                                           core::to_text(id), id != departed_});
       break;
     }
   }

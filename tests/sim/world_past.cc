@@ -186,12 +186,11 @@ void World::ask_for_past(std::size_t host) {
 
 // After accidents with members, disks and clocks, some versions are meant to reach no other host.
 bool World::knows_all_writes() const {
-  const auto is_accident = [](const Fault& fault) {
-    return is_act(fault.kind) ? fault.kind != FaultKind::join
-                              : is_attack(fault.kind) && fault.kind != FaultKind::stranger;
+  const auto loses_versions = [](const Fault& fault) {
+    return fault.is_accident() && (is_act(fault.kind) || is_attack(fault.kind));
   };
   return outcome_.stats.equal_after > 0s && outcome_.stats.ids_changed == 0 &&
-         std::ranges::none_of(plan_.faults, is_accident) &&
+         std::ranges::none_of(plan_.faults, loses_versions) &&
          std::ranges::all_of(
              hosts_, [](auto& host) { return host->versions().begun_again_at() == core::Hlc{}; });
 }

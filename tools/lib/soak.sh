@@ -14,6 +14,7 @@ scenes     computing   3  simulations of 1,250 hosts, of halves that unite, and 
 large      computing  15  fresh simulations of 9 to 100 hosts
 sim-asan   computing  10  fresh simulations under ASan and UBSan
 sim        computing  20  fresh simulations of 2 to 8 hosts
+profiles   computing  24  fresh simulations of each fault profile, also with stars, steady writes and pairs
 pairs      computing  10  fresh simulations of writes that wait for a second host
 votes      computing   3  fresh simulations of voters, of which some lie
 queues     computing   5  fresh simulations of lists and streams
@@ -46,7 +47,6 @@ not_sanitized='costly_inputs memory memory_by_command small_memory
 # soak_steps PART MINUTES: prints its steps. Lists are shuffled, so that short runs take different ones.
 soak_steps() {
   each() { awk "BEGIN { printf \"%.2f\", $1 / $2 }"; }
-  in_each_profile() { for faults in ordinary accident overlapping; do echo "$1 --faults $faults --minutes $(each "$2" 3)"; done; }
   case $1 in
     model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*,in a chain*'|" |
       sed '1a tools/dev test suite model --test-suite=long' ;;
@@ -59,14 +59,21 @@ soak_steps() {
 tools/dev test suite property -sf='*/power_test.cc'|"
       ;;
     scenes) echo "tools/dev test suite sim --test-suite=long" ;;
-    large) in_each_profile "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10" "$2" ;;
-    sim-asan) in_each_profile "tools/dev --preset asan sim --streams --seed ${seed}20000" "$2" ;;
-    sim) in_each_profile "tools/dev sim --streams --seed ${seed}30000 --nodes 2-8" "$2" ;;
-    pairs) in_each_profile "tools/dev sim --pairs --seed ${seed}60000 --nodes 2-8" "$2" ;;
+    large) echo "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10 --minutes $2" ;;
+    sim-asan) echo "tools/dev --preset asan sim --streams --seed ${seed}20000 --minutes $2" ;;
+    sim) echo "tools/dev sim --streams --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
+    profiles)
+      for variant in --streams '--star --nodes 4-14' --steady --pairs; do
+        for faults in ordinary accident overlapping; do
+          echo "tools/dev sim --faults $faults $variant --seed ${seed}90000 --minutes $(each "$2" 12)"
+        done
+      done
+      ;;
+    pairs) echo "tools/dev sim --pairs --seed ${seed}60000 --nodes 2-8 --minutes $2" ;;
     votes) echo "tools/dev sim --votes --seed ${seed}70000 --runs 2000" ;;
     queues) for part in 0 1 2 3 4; do echo "tools/dev sim --queues --seed ${seed}8${part}000 --runs 200"; done ;;
-    steady) in_each_profile "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8" "$2" ;;
-    stars) in_each_profile "tools/dev sim --star --seed ${seed}50000 --nodes 12-60" "$2" ;;
+    steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
+    stars) echo "tools/dev sim --star --seed ${seed}50000 --nodes 12-60 --minutes $2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
     chaos) tools/dev chaos --list | awk '$1 != "walk" && $1 != "apps" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
     tsan) for plan in kill short; do echo "tools/dev --preset tsan chaos $plan --seed $seed --minutes $(each "$2" 2)"; done ;;
@@ -143,7 +150,7 @@ build_for_soak() {
       model) echo release starling_model_test ;;
       power | properties) echo release starling_property_test ;;
       scenes) echo release starling_sim_test ;;
-      sim | pairs | votes | queues | steady | stars | large) echo release starling_sim ;;
+      sim | profiles | pairs | votes | queues | steady | stars | large) echo release starling_sim ;;
       sim-asan) echo asan starling_sim ;;
       fuzz) echo asan fuzzers ;;
       e2e-asan) echo asan "$e2e_programs" ;;

@@ -1,0 +1,33 @@
+#include "sim/profile.h"
+
+#include <algorithm>
+
+namespace starling::sim {
+
+std::string_view name_of(Profile profile) {
+  switch (profile) {
+    case Profile::ordinary:
+      return "ordinary";
+    case Profile::accident:
+      return "accident";
+    case Profile::overlapping:
+      return "overlapping";
+  }
+  return "?";
+}
+
+std::optional<Profile> profile_called(std::string_view name) {
+  for (const auto profile : profiles) {
+    if (name_of(profile) == name) return profile;
+  }
+  return std::nullopt;
+}
+
+bool is_promised(std::string_view invariant, std::optional<Profile> profile) {
+  constexpr std::string_view unconditional[] = {
+      always::hosts_become_equal, always::strangers_read_nothing, always::strangers_prove_nothing,
+      always::forgeries_are_noticed, always::forgotten_get_no_link};
+  return profile != Profile::overlapping || std::ranges::contains(unconditional, invariant);
+}
+
+}

@@ -1,0 +1,218 @@
+// Each profile draws the faults of its class, and fails on exactly what that class promises.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include "sim/world.h"
+#include "support/guards.h"
+
+namespace starling::sim::profiles_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+// With every combination of --star, --steady and --pairs. Some are as short as --seconds allows.
+std::vector<Plan> plans_of(Profile profile) {
+  std::vector<Plan> plans;
+  for (std::uint64_t seed = 1; seed <= 1'000; ++seed) {
+    plans.push_back(make_plan({.seed = seed,
+                               .trouble = seed % 5 == 0 ? 7s : 0s,
+                               .is_steady = (seed & 1) != 0,
+                               .is_star = (seed & 2) != 0,
+                               .has_pairs = (seed & 4) != 0,
+                               .profile = profile}));
+  }
+  return plans;
+}
+
+std::vector<Fault> accidents_of(const Plan& plan) {
+  std::vector<Fault> accidents;
+  std::ranges::copy_if(plan.faults, std::back_inserter(accidents), &Fault::is_accident);
+  std::ranges::stable_sort(accidents, {}, &Fault::strikes_at);
+  return accidents;
+}
+
+TEST_CASE("an ordinary plan has no accident") {
+  for (const auto& plan : plans_of(Profile::ordinary)) REQUIRE(accidents_of(plan).empty());
+}
+
+TEST_CASE("an accident plan has exactly one, and each kind occurs") {
+  std::set<FaultKind> kinds;
+  for (const auto& plan : plans_of(Profile::accident)) {
+    const auto accidents = accidents_of(plan);
+    REQUIRE(accidents.size() == 1);
+    kinds.insert(accidents.front().kind);
+  }
+  using enum FaultKind;
+  CHECK(kinds == std::set{wipe, restore, put_back, clone, rot, clocks_ahead, forget, join_with_data,
+                          expel, thief});
+}
+
+TEST_CASE("an overlapping accident strikes while the first one lasts, or its host is isolated") {
+  for (const auto& plan : plans_of(Profile::overlapping)) {
+    INFO(plan.text());
+    const auto accidents = accidents_of(plan);
+    REQUIRE(accidents.size() >= 2);
+    const auto& first = accidents.front();
+    const auto spans_all = [&](const Fault& fault) {
+      return fault.from <= first.strikes_at() && accidents.back().strikes_at() < fault.ends_at();
+    };
+    const auto prevents_recovery = [&](const Fault& fault) {
+      return fault.kind == FaultKind::isolation && fault.hosts.front() == first.hosts.back() &&
+             spans_all(fault);
+    };
+    REQUIRE((spans_all(first) || std::ranges::any_of(plan.faults, prevents_recovery)));
+  }
+}
+
+TEST_CASE("all faults end in time and name hosts that exist, and the profiles omit no kind") {
+  std::set<FaultKind> kinds;
+  for (const auto profile : profiles) {
+    for (const auto& plan : plans_of(profile)) {
+      INFO(plan.text());
+      for (const auto& fault : plan.faults) {
+        kinds.insert(fault.kind);
+        REQUIRE(fault.from >= 0s);
+        REQUIRE(fault.lasts >= 0s);
+        REQUIRE(fault.ends_at() <= plan.trouble);
+        const auto last = std::ranges::max(fault.hosts);
+        REQUIRE(last < plan.hosts + plan.spares + plan.thieves);
+        REQUIRE((last >= plan.hosts + plan.spares) == (fault.kind == FaultKind::thief));
+      }
+    }
+  }
+  CHECK(kinds.size() == static_cast<std::size_t>(FaultKind::join_with_data) + 1);
+}
+
+TEST_CASE("the replay line names the profile") {
+  const auto plan = make_plan(
+      {.seed = 7, .hosts = 3, .is_star = true, .has_history = true, .profile = Profile::accident});
+  CHECK(plan.command() == "tools/dev sim --seed 7 --nodes 3 --faults accident --star");
+  for (const auto profile : profiles) CHECK(profile_called(name_of(profile)) == profile);
+  CHECK_FALSE(profile_called("all").has_value());
+}
+
+TEST_CASE("each profile runs with a star, steady writes and pairs") {
+  for (const auto profile : profiles) {
+    const auto plan = make_plan({.seed = 2,
+                                 .hosts = 3,
+                                 .trouble = 15s,
+                                 .is_steady = true,
+                                 .is_star = true,
+                                 .has_history = true,
+                                 .has_pairs = true,
+                                 .profile = profile});
+    const auto outcome = World{plan, false}.run();
+    INFO(plan.text(), outcome.text());
+    CHECK(outcome.violations.empty());
+    CHECK(outcome.stats.confirmed_by_pair > 0);
+  }
+}
+
+// Two hosts and a spare. The faults need not fit the profile, so a test can provoke any violation.
+Plan plan_with(Profile profile, std::vector<Fault> faults) {
+  Plan plan;
+  plan.profile = profile;
+  plan.hosts = 2;
+  plan.spares = 1;
+  plan.trouble = 25s;
+  plan.changes_keys = false;
+  plan.knobs = {.delay_min = 5ms,
+                .link_queue_bytes_max = 1 << 20,
+                .work_spread = 1ms,
+                .think_time = 500ms,
+                .clients_per_host = 1,
+                .keys = 200,
+                .horizon_step_seconds = 1};
+  plan.faults = std::move(faults);
+  return plan;
+}
+
+Outcome run(Profile profile, std::vector<Fault> faults, core::Guard without = core::Guard::none) {
+  core::left_out = without;
+  auto outcome = World{plan_with(profile, std::move(faults)), false}.run();
+  core::left_out = core::Guard::none;
+  return outcome;
+}
+
+bool has(const Violations& violations, std::string_view name) {
+  return std::ranges::contains(violations, name, &Violation::name);
+}
+
+TEST_CASE("no operator helps an ordinary run") {
+  const Fault needs_invitation{FaultKind::forget, 6s, 10s, {1}};
+  CHECK(run(Profile::accident, {needs_invitation}).violations.empty());
+  CHECK(has(run(Profile::ordinary, {needs_invitation}).violations, "convergence"));
+}
+
+TEST_CASE("a new id and a rescue list fail an ordinary run") {
+  const std::vector<Fault> faults{{FaultKind::join, 3s, 1s, {2}},
+                                  {FaultKind::isolation, 8s, 9s, {1}},
+                                  {FaultKind::clocks_ahead, 9s, 6s, {1}, 3'600'000}};
+  CHECK(run(Profile::accident, faults).violations.empty());
+  const auto outcome = run(Profile::ordinary, faults);
+  CHECK(has(outcome.violations, "ids stay"));
+  CHECK(has(outcome.violations, "rescue lists stay empty"));
+}
+
+TEST_CASE("an exemption excuses nothing outside its profiles") {
+  const std::vector<Fault> faults{{FaultKind::isolation, 6s, 10s, {1}},
+                                  {FaultKind::wipe, 15s, 4s, {1}}};
+  const auto allowed = run(Profile::accident, faults);
+  CHECK(allowed.violations.empty());
+  CHECK(allowed.tally.of(Exemption::lost_disk) > 0);
+  const auto forbidden = run(Profile::ordinary, faults);
+  CHECK(has(forbidden.violations, "lost_disk"));
+  CHECK(forbidden.tally.of(Exemption::lost_disk) == 0);
+}
+
+TEST_CASE("a host leaves without a loss, also if a partition delays that") {
+  for (const auto isolated_for : {1s, 17s}) {
+    const auto outcome = run(Profile::ordinary, {{FaultKind::leave, 4s, 8s, {2}},
+                                                 {FaultKind::isolation, 8s, isolated_for, {2}}});
+    INFO(outcome.text());
+    CHECK(outcome.violations.empty());
+    CHECK(outcome.tally.of(Basis::hosts) == 2);
+  }
+}
+
+TEST_CASE("a host joins with data of its own") {
+  const auto outcome = run(Profile::accident, {{FaultKind::join_with_data, 4s, 12s, {2}}});
+  INFO(outcome.text());
+  CHECK(outcome.violations.empty());
+  CHECK(outcome.tally.of(Basis::hosts) == 3);
+  CHECK(outcome.stats.ids_changed == 1);
+}
+
+TEST_CASE("an overlapping run only counts what its class does not promise") {
+  auto plan = plan_with(Profile::accident, {{FaultKind::join_with_data, 4s, 12s, {2}}});
+  plan.is_calm = true;  // So the new id and the repair are violations.
+  const auto strict = World{plan, false}.run();
+  plan.profile = Profile::overlapping;
+  const auto lenient = World{plan, false}.run();
+  CHECK_FALSE(strict.violations.empty());
+  CHECK(lenient.violations.empty());
+  CHECK(lenient.counted.size() == strict.violations.size());
+}
+
+TEST_CASE("an overlapping run fails if an outsider gets in") {
+  const auto outcome = run(Profile::overlapping, {{FaultKind::stranger, 6s, 3s, {0}}},
+                           core::Guard::other_key_refused);
+  CHECK(has(outcome.violations, always::strangers_prove_nothing));
+}
+
+TEST_CASE("an overlapping run fails if the hosts never become equal, but not if they are late") {
+  const auto late = run(Profile::overlapping, {{FaultKind::isolation, 6s, 60s, {1}}});
+  CHECK(late.violations.empty());
+  CHECK(has(late.counted, "convergence"));
+  const auto never = run(Profile::overlapping, {{FaultKind::isolation, 6s, 1h, {1}}});
+  CHECK(has(never.violations, always::hosts_become_equal));
+}
+
+}
+}
