@@ -96,13 +96,17 @@ target_link_libraries(PkgConfig::lua INTERFACE ${CMAKE_DL_LIBS} m)
 # their own, and so does TSan, which must see RocksDB's atomics. All have the same version, and so the same headers.
 if(STARLING_ROCKSDB)
   set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "${STARLING_ROCKSDB};$<IF:$<BOOL:${STARLING_FOR_RELEASE}>,-l:liblz4.a,lz4>")
-  if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64 AND NOT STARLING_SANITIZE)  # See src/store/log_files.cc.
-    set(crc _ZN7rocksdb6crc32c6ExtendEjPKcm)  # rocksdb::crc32c::Extend
-    target_compile_definitions(PkgConfig::rocksdb INTERFACE STARLING_ROCKSDB_CRC="${crc}")
-    target_link_options(PkgConfig::rocksdb INTERFACE LINKER:--wrap=${crc},--undefined=__wrap_${crc})
-  endif()
 else()
   target_compile_definitions(PkgConfig::rocksdb INTERFACE STARLING_ROCKSDB_IS_DEBUG_BUILD)
+  if(NOT STARLING_SANITIZE)  # With the shared library, the daemon needs 4 MiB more and exceeds its memory budget.
+    set_target_properties(PkgConfig::rocksdb PROPERTIES INTERFACE_LINK_LIBRARIES "-l:librocksdb.a;snappy;z;bz2;lz4;zstd")
+    target_link_options(PkgConfig::rocksdb INTERFACE LINKER:--gc-sections,-z,pack-relative-relocs)
+  endif()
+endif()
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64 AND NOT STARLING_SANITIZE)  # See src/store/log_files.cc.
+  set(crc _ZN7rocksdb6crc32c6ExtendEjPKcm)  # rocksdb::crc32c::Extend
+  target_compile_definitions(PkgConfig::rocksdb INTERFACE STARLING_ROCKSDB_CRC="${crc}")
+  target_link_options(PkgConfig::rocksdb INTERFACE LINKER:--wrap=${crc},--undefined=__wrap_${crc})
 endif()
 
 # The library that every test program uses: the main function of the test framework, the include path of tests/, and
