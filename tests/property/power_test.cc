@@ -237,8 +237,8 @@ TEST_CASE("after a power loss all synced batches are there, followed by a prefix
     for (const auto step : steps) {
       INFO("seed ", seed + number, ", cut after step ", step, " of ", diary.steps());
       disk.go_to(step);
-      const auto env = disk.image(dice);
-      leaves += check_left(workload, step, env.get());
+      auto left = disk.image(dice);
+      leaves += check_left(workload, step, left.env());
       ++cuts;
     }
     if (told.empty()) continue;

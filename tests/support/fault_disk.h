@@ -269,8 +269,9 @@ class CrashedDisk {
   }
 
   // Returns a new, independent disk.
-  std::unique_ptr<rocksdb::Env> image(core::Prng& prng) const {
-    std::unique_ptr<rocksdb::Env> env{rocksdb::NewMemEnv(rocksdb::Env::Default())};
+  FaultDisk image(core::Prng& prng) const {
+    FaultDisk left;
+    auto* env = left.env();
     env->CreateDirIfMissing(directory_).PermitUncheckedError();
     auto names = durable_names_;
     const auto survivors = prng.below(pending_names_.size() + 1);
@@ -289,9 +290,9 @@ class CrashedDisk {
         bytes.append(prng.below(5000), '\0');
       }
       if (file.filled > 0 && prng.chance(1, 2)) bytes = with_holes(file, prng);
-      rocksdb::WriteStringToFile(env.get(), bytes, name).PermitUncheckedError();
+      rocksdb::WriteStringToFile(env, bytes, name).PermitUncheckedError();
     }
-    return env;
+    return left;
   }
 
  private:

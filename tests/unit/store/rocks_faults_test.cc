@@ -182,8 +182,8 @@ TEST_CASE("on a full disk a write is refused, a patient write waits, and nothing
   faulty.store.reset();
   crashed.go_to(steps);
   core::Prng prng{1};
-  const auto left = crashed.image(prng);
-  const auto survivor = RocksStore::open({path, memory_bytes, left.get()});
+  auto left = crashed.image(prng);
+  const auto survivor = RocksStore::open({path, memory_bytes, left.env()});
   REQUIRE(survivor.has_value());
   for (const auto* name : {"1", "2", "3"}) {
     CHECK((*survivor)->fetch(core::encode_key(name), ports::Want::values)->presence ==

@@ -279,18 +279,6 @@ TEST_CASE("a store starts although a file of the history cannot be opened") {
   CHECK(history.store->fetch(encode_key("a"), ports::Want::heads)->record.head.tombstone);
 }
 
-// The files of an image cannot take the zeros that a log writes ahead of its records.
-void copy_store(rocksdb::Env& from, rocksdb::Env& to) {
-  std::vector<std::string> names;
-  REQUIRE(from.GetChildren("/store", &names).ok());
-  REQUIRE(to.CreateDirIfMissing("/store").ok());
-  for (const auto& name : names) {
-    std::string bytes;
-    REQUIRE(rocksdb::ReadFileToString(&from, "/store/" + name, &bytes).ok());
-    REQUIRE(rocksdb::WriteStringToFile(&to, bytes, "/store/" + name).ok());
-  }
-}
-
 TEST_CASE("after a power loss in a trim, each row is there or counts as dropped") {
   FaultDisk disk;
   History history{&disk};
@@ -304,8 +292,7 @@ TEST_CASE("after a power loss in a trim, each row is there or counts as dropped"
   core::Prng prng{1};
   for (auto step = first; step <= disk.diary().steps(); ++step) {
     crashed.go_to(step);
-    FaultDisk left;
-    copy_store(*crashed.image(prng), *left.env());
+    auto left = crashed.image(prng);
     const auto survivor = RocksStore::open({.path = "/store", .env = left.env()}).value();
     const auto listing = all_rows(*survivor->snapshot());
     CHECK(listing.rows.size() + listing.dropped[0].ms() == 8);
