@@ -68,7 +68,7 @@ locked() {
 configure() { # configure PRESET
   [ "$1" != tsan ] ||
     need_rocksdb "with TSan" "$top/build/tsan/librocksdb.a" "-O1 -g1 -fsanitize=thread" CC=clang CXX=clang++ || return
-  # Ninja notices all other changes by itself.
+  # Ninja reconfigures when a CMake file changes, but it does not watch the presets.
   cmp -s "$top/CMakePresets.json" "$top/build/$1/presets.json" ||
     (cd "$top" && slowly "configuring $1" "$top/build/log/configure-$1.log" \
       locked "$1" cmake --preset "$1" && cp CMakePresets.json "build/$1/presets.json")
