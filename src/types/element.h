@@ -157,7 +157,7 @@ IndexEntry split_index_entry(core::BytesView begin, const Row& row);
 // The name index lists the live elements of a key that has many dead ones. `element` is the key of
 // an element, or a beginning of it that includes the base record.
 core::Bytes name_index_key(core::BytesView base, std::uint64_t epoch, core::BytesView element);
-// An element with many dead shares has an entry here: KeyMetadata::counted_epoch, Reading::mark.
+// An element with many dead shares has an entry here: Indexes::counted_epoch, Reading::mark.
 core::Bytes mark_key(core::BytesView base, core::BytesView element);
 // Ranks sort like their scores. No score has the rank 2^64 - 1.
 std::uint64_t rank_of_score(double score);

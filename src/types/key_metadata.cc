@@ -15,25 +15,24 @@ namespace {
 constexpr std::array all_types{Type::string, Type::hash, Type::set,
                                Type::zset,   Type::list, Type::stream};
 
-// The stored form begins with a word: 21 bits of flags, 3 for `journaled_for`, 8 for the number of
-// writers, and 32 that tell which numbers are not zero. Then come these numbers, the generations,
-// the writers, and `counted_to`. A generation is a mask of 2 bytes and its numbers; an empty mask
-// ends the list. With the last flag, a second mask and the numbers of lists and streams stand
-// before the generations.
+// The stored form begins with a word: 17 bits of flags, 2 each for `counting` and `removal`, 3 for
+// `journaled_for`, 8 for the number of writers, and 32 that tell which numbers are not zero. Then
+// come these numbers, the generations, the writers, and `counted_to`. A generation is a mask of 2
+// bytes and its numbers; an empty mask ends the list. With the last flag, a second mask and the
+// numbers of lists and streams stand before the generations.
 constexpr std::size_t numbers_max = 32;
 constexpr std::size_t sequence_numbers_max = 16;
-constexpr int sequence_bit = 20;
+constexpr int sequence_bit = 16;
 constexpr std::size_t mask_bytes = 2;
 using GenerationNumbers = std::array<std::uint64_t, 10>;
 
 void visit_flags(auto& entry, const auto& visit) {
-  [&](auto&... flag) {
-    (visit(flag), ...);
-  }(entry.has_elements, entry.has_shares, entry.has_element_shares, entry.has_ttl_records,
-    entry.has_index, entry.has_name_index, entry.has_marks, entry.has_string, entry.has_live_string,
-    entry.has_expired, entry.needs_recount, entry.is_counting, entry.is_removing,
-    entry.restarts_removal, entry.removes_passed, entry.has_old_indexes, entry.has_groups,
-    entry.has_positions_ahead, entry.may_release);
+  [&](auto&... flag) { (visit(flag), ...); }(
+      entry.has_elements, entry.has_shares, entry.has_element_shares, entry.has_ttl_records,
+      entry.indexes.has_entries, entry.indexes.has_names, entry.indexes.has_marks, entry.has_string,
+      entry.has_live_string, entry.has_expired, entry.sweep.removes_passed,
+      entry.indexes.has_obsolete, entry.has_groups, entry.has_positions_ahead,
+      entry.sweep.may_release);
 }
 
 void visit_numbers(auto& entry, const auto& visit) {
@@ -42,12 +41,13 @@ void visit_numbers(auto& entry, const auto& visit) {
     (all(of.count, of.newest.hlc.value, of.newest.origin.value), ...);
   };
   counts(entry.of(Type::string), entry.of(Type::hash), entry.of(Type::set), entry.of(Type::zset));
-  all(entry.floor.hlc.value, entry.floor.origin.value, entry.newest_element.hlc.value,
-      entry.newest_element.origin.value, entry.newest_share.value, entry.expiring,
-      entry.first_expiry_ms, entry.last_expiry_ms, entry.weight, entry.epoch, entry.counted_epoch,
-      entry.changes, entry.dead_weight, entry.hidden_since_ms, entry.removable_from.value,
+  all(entry.floor.hlc.value, entry.floor.origin.value, entry.counts.newest_element.hlc.value,
+      entry.counts.newest_element.origin.value, entry.counts.newest_share.value,
+      entry.counts.expiring, entry.counts.first_expiry_ms, entry.counts.last_expiry_ms,
+      entry.counts.weight, entry.indexes.epoch, entry.indexes.counted_epoch, entry.changes,
+      entry.dead_weight, entry.hidden_since_ms, entry.removable_from.value,
       entry.newest_generation.value, entry.untaken_from.value, entry.last_ended.hlc.value,
-      entry.last_ended.origin.value, entry.clears_up_to.value);
+      entry.last_ended.origin.value, entry.sweep.clears_up_to.value);
 }
 
 auto sequence_numbers(auto& entry) {
@@ -112,7 +112,8 @@ LiveGeneration generation_of(const GenerationNumbers& numbers) {
 KeyMetadata unknown_entry() {
   KeyMetadata entry;
   entry.has_elements = entry.has_shares = entry.has_element_shares = entry.has_ttl_records = true;
-  entry.has_index = entry.has_marks = entry.needs_recount = true;
+  entry.indexes.has_entries = entry.indexes.has_marks = true;
+  entry.sweep.request_recount();
   return entry;
 }
 
@@ -137,13 +138,29 @@ void LiveGeneration::remove(const Part& part) {
   }
 }
 
+void Counts::clear() {
+  generations.clear();
+  *this = {.generations = std::move(generations)};
+}
+
+void SweepState::advance_count(core::Bytes next) {
+  STARLING_ASSERT(is_counting());
+  counted_to = std::move(next);
+  if (counted_to.empty()) counting = needs_recount() ? Counting::due : Counting::exact;
+}
+
+void SweepState::finish_removal() {
+  removal = Removal::none;
+  removes_passed = false;
+}
+
 LiveGeneration* KeyMetadata::find(const core::Generation& generation) {
-  const auto at = std::ranges::find(generations, generation, &LiveGeneration::generation);
-  return at == generations.end() ? nullptr : &*at;
+  const auto at = std::ranges::find(counts.generations, generation, &LiveGeneration::generation);
+  return at == counts.generations.end() ? nullptr : &*at;
 }
 
 bool KeyMetadata::has(const core::Generation& generation) const {
-  return std::ranges::contains(generations, generation, &LiveGeneration::generation);
+  return std::ranges::contains(counts.generations, generation, &LiveGeneration::generation);
 }
 
 std::uint64_t KeyMetadata::elements() const {
@@ -168,60 +185,63 @@ Type KeyMetadata::newest_type(bool has_fields) const {
 }
 
 bool KeyMetadata::needs_sweep() const {
-  return needs_recount || blocks_calls() || is_removing || has_old_indexes || may_release ||
-         (has_two_types() && journaled_for != newest_type());
+  return sweep.needs_recount() || sweep.blocks_calls() || sweep.is_removing() ||
+         indexes.has_obsolete || sweep.may_release ||
+         (has_two_types() && sweep.journaled_for != newest_type());
 }
 
 bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
   const auto has_ended = [&](const auto& one) { return one.has_ended(horizon.ms(), horizon); };
   return needs_sweep() || stream.waiting > 0 || is_empty() ||
-         std::ranges::any_of(generations, has_ended) ||
+         std::ranges::any_of(counts.generations, has_ended) ||
          (removable_from != core::Hlc{} && removable_from <= horizon) ||
-         (expiring > 0 && last_expiry_ms <= horizon.ms());
+         (counts.expiring > 0 && counts.last_expiry_ms <= horizon.ms());
 }
 
 bool KeyMetadata::is_cluttered() const {
-  return (has_elements || has_element_shares) && dead_weight >= dead_weight_free + 2 * weight;
+  return (has_elements || has_element_shares) &&
+         dead_weight >= dead_weight_free + 2 * counts.weight;
 }
 
 Type KeyMetadata::type_at(std::uint64_t now_ms) const {
   // A key that is being counted is listed, even if that may find nothing.
-  if (is_empty() && (is_counting || needs_recount)) return has_elements ? Type::hash : Type::string;
+  if (is_empty() && !sweep.has_exact_counts()) return has_elements ? Type::hash : Type::string;
   const auto is_read = [&](const LiveGeneration& one) {
     return one.is_read(now_ms) && !is_over(one.end_ms(), now_ms);
   };
-  if (std::ranges::none_of(generations, is_read)) return Type::none;
-  return newest_type(expiring < of(Type::hash).count || now_ms < last_expiry_ms);
+  if (std::ranges::none_of(counts.generations, is_read)) return Type::none;
+  return newest_type(counts.expiring < of(Type::hash).count || now_ms < counts.last_expiry_ms);
 }
 
 void KeyMetadata::check_invariants() const {
   STARLING_ASSERT(has_string || !has_live_string);
-  STARLING_ASSERT(is_counting || counted_to.empty());
-  STARLING_ASSERT(is_removing || (!restarts_removal && !removes_passed));
-  STARLING_ASSERT(counted_epoch <= epoch);
+  STARLING_ASSERT(sweep.is_counting() || sweep.counted_to.empty());
+  STARLING_ASSERT(sweep.is_removing() || !sweep.removes_passed);
+  STARLING_ASSERT(indexes.counted_epoch <= indexes.epoch);
   STARLING_ASSERT(writers.size() <= core::limits::context_entries_max);
-  if (needs_recount) return;  // The counts will be discarded.
+  if (sweep.needs_recount()) return;  // The counts will be discarded.
 
   const auto shares = of(Type::string).count;
-  STARLING_ASSERT(expiring <= of(Type::hash).count);
-  STARLING_ASSERT(expiring == 0 || first_expiry_ms != 0);
+  STARLING_ASSERT(counts.expiring <= of(Type::hash).count);
+  STARLING_ASSERT(counts.expiring == 0 || counts.first_expiry_ms != 0);
   STARLING_ASSERT(stream.shown <= of(Type::stream).count);
   STARLING_ASSERT(stream.waiting <= of(Type::stream).count - stream.shown);
 
   // Reads and sweeps do not look for records whose flag is unset.
   STARLING_ASSERT(has_shares || shares == 0);
   STARLING_ASSERT(has_elements || has_element_shares || elements() == 0);
-  STARLING_ASSERT(has_index || expiring + of(Type::zset).count + of(Type::list).count == 0);
+  STARLING_ASSERT(indexes.has_entries ||
+                  counts.expiring + of(Type::zset).count + of(Type::list).count == 0);
 
   // Whatever is counted and has no TTL of its own belongs to a listed generation. Otherwise the key
   // would have a size, but reads would skip its elements.
   std::uint64_t lasting = 0;
-  for (const auto& one : generations) {
-    STARLING_ASSERT(std::ranges::count(generations, one.generation, &LiveGeneration::generation) ==
-                    1);
+  for (const auto& one : counts.generations) {
+    STARLING_ASSERT(
+        std::ranges::count(counts.generations, one.generation, &LiveGeneration::generation) == 1);
     lasting += one.lasting;
   }
-  STARLING_ASSERT(lasting >= shares + elements() - expiring);
+  STARLING_ASSERT(lasting >= shares + elements() - counts.expiring);
 }
 
 // ---- changes ------------------------------------------------------------------------------------
@@ -229,7 +249,7 @@ void KeyMetadata::check_invariants() const {
 void KeyMetadata::follow(const std::optional<core::RecordHead>& base, std::uint64_t now_ms,
                          core::Hlc horizon) {
   follow_within_call(base, now_ms, horizon);
-  if (needs_recount || now_ms < hidden_since_ms || is_in_doubt(now_ms)) begin_count();
+  if (sweep.needs_recount() || now_ms < hidden_since_ms || is_in_doubt(now_ms)) begin_count();
 }
 
 void KeyMetadata::follow_within_call(const std::optional<core::RecordHead>& base,
@@ -237,7 +257,7 @@ void KeyMetadata::follow_within_call(const std::optional<core::RecordHead>& base
   has_string = base && !base->tombstone;
   has_live_string = base && base->is_live(now_ms);
   bool has_ended = false;
-  for (auto& one : generations) {
+  for (auto& one : counts.generations) {
     if (has_string && one.generation.id == base->stamp) one.ttl = End::of(*base);
     has_ended |= one.has_ended(now_ms, horizon);
   }
@@ -245,23 +265,24 @@ void KeyMetadata::follow_within_call(const std::optional<core::RecordHead>& base
   follow_floor(base ? base->stamp : core::Stamp{});
   if (removable_from == core::Hlc{} || removable_from > horizon) return;
   removable_from = {};
-  is_removing = restarts_removal = removes_passed = true;
+  sweep.request_removal();
+  sweep.removes_passed = true;
 }
 
 void KeyMetadata::follow_floor(const core::Stamp& stamp) {
   // Elements that are being removed stay dead, even if their base record is purged meanwhile.
-  if (stamp < floor && is_removing) return;
+  if (stamp < floor && sweep.is_removing()) return;
   if (std::exchange(floor, stamp) >= stamp) return;
-  journaled_for = Type::none;  // The new base record may be a hidden string.
+  sweep.journaled_for = Type::none;  // The new base record may be a hidden string.
   if (!has_elements) return;
-  is_removing = restarts_removal = true;
-  if (newest_element <= floor && newest_share == core::Hlc{}) return count_nothing();
-  needs_recount = true;
+  sweep.request_removal();
+  if (counts.newest_element <= floor && counts.newest_share == core::Hlc{}) return count_nothing();
+  sweep.request_recount();
 }
 
 void KeyMetadata::end_generations(std::uint64_t now_ms, core::Hlc horizon) {
   std::uint64_t last_ms = 0;
-  std::erase_if(generations, [&](const LiveGeneration& one) {
+  std::erase_if(counts.generations, [&](const LiveGeneration& one) {
     if (!one.has_ended(now_ms, horizon)) return false;
     note_hidden(one.end_ms(), now_ms);
     if (one.end_ms() >= last_ms && one.is_read(one.end_ms())) {
@@ -271,42 +292,48 @@ void KeyMetadata::end_generations(std::uint64_t now_ms, core::Hlc horizon) {
     return true;
   });
   // The others may have nothing but fields that have expired.
-  if (std::ranges::none_of(generations, [&](const auto& one) { return one.is_read(now_ms); })) {
-    for (const auto& one : std::exchange(generations, {})) note_hidden(one.last_field_ms, now_ms);
+  if (std::ranges::none_of(counts.generations,
+                           [&](const auto& one) { return one.is_read(now_ms); })) {
+    for (const auto& one : std::exchange(counts.generations, {}))
+      note_hidden(one.last_field_ms, now_ms);
   }
-  has_expired = generations.empty() && !has_live_string;
-  if (generations.empty()) return count_nothing();
+  has_expired = counts.generations.empty() && !has_live_string;
+  if (counts.generations.empty()) return count_nothing();
   ++changes;
   // An element may have parts in several generations. A share of a counter stands alone.
-  needs_recount |= elements() > 0;
+  if (elements() > 0) sweep.request_recount();
   // A call that has set a TTL in the past reads on before that recount. It has ended every
   // generation but those of strings that have not arrived (awaits_value), which have only shares.
   const auto may_have_elements = [&](const LiveGeneration& one) {
     return one.is_read(now_ms) && !one.generation.id.origin;
   };
-  if (elements() == 0 || std::ranges::none_of(generations, may_have_elements)) count_only_shares();
+  if (elements() == 0 || std::ranges::none_of(counts.generations, may_have_elements))
+    count_only_shares();
 }
 
 // Requires that the listed generations have no live elements.
 void KeyMetadata::count_only_shares() {
   const auto before = of(Type::string).count;
   std::uint64_t shares = 0;
-  for (const auto& one : generations) shares += one.lasting;
+  for (const auto& one : counts.generations) shares += one.lasting;
   dead_weight += (before - std::min(before, shares)) * row_weight;
-  for (auto& type : types) type.count = 0;
+  for (auto& type : counts.types) type.count = 0;
   of(Type::string).count = shares;
-  expiring = stream.shown = stream.waiting = 0;
+  counts.expiring = stream.shown = stream.waiting = 0;
 }
 
 // An upper bound would decide the type or the TTL of the key, and other nodes may have another one.
 bool KeyMetadata::is_in_doubt(std::uint64_t now_ms) const {
-  if (first_expiry_ms == 0 || is_counting) return false;
-  if (first_expiry_ms <= now_ms && has_two_types()) return true;
+  if (counts.first_expiry_ms == 0 || sweep.is_counting()) return false;
+  if (counts.first_expiry_ms <= now_ms && has_two_types()) return true;
   const auto is_loose = [&](const LiveGeneration& one) {
     return one.lasting == 0 && one.is_last_field_gone && one.is_read(now_ms);
   };
-  const auto differs = [&](const auto& one) { return one.end_ms() != generations[0].end_ms(); };
-  return std::ranges::any_of(generations, is_loose) && std::ranges::any_of(generations, differs);
+  const auto differs = [&](const auto& one) {
+    return one.end_ms() != counts.generations[0].end_ms();
+  };
+  return std::ranges::any_of(counts.generations, is_loose) &&
+         std::ranges::any_of(counts.generations, differs);
 }
 
 void KeyMetadata::note_hidden(std::uint64_t end_ms, std::uint64_t now_ms) {
@@ -326,41 +353,35 @@ void KeyMetadata::note_removable(core::Hlc from) {
 }
 
 void KeyMetadata::tidy() {
-  std::erase_if(generations, [this](const LiveGeneration& one) {
+  std::erase_if(counts.generations, [this](const LiveGeneration& one) {
     return one.lasting == 0 && (one.last_field_ms == 0 || of(Type::hash).count == 0);
   });
-  if (has_name_index && !is_counting && dead_weight < dead_weight_free / 2 + weight) {
-    drop_name_index();
+  if (indexes.has_names && !sweep.is_counting() &&
+      dead_weight < dead_weight_free / 2 + counts.weight) {
+    indexes.drop_names();
   }
 }
 
-void KeyMetadata::drop_name_index() { has_old_indexes |= std::exchange(has_name_index, false); }
-
 void KeyMetadata::count_nothing() {
-  dead_weight += std::exchange(weight, 0) + of(Type::string).count * row_weight;
-  types = {};
+  dead_weight += counts.weight + of(Type::string).count * row_weight;
+  counts.clear();
   stream.shown = stream.waiting = 0;
-  if (!is_counting && !needs_recount) stream = {};  // A count takes the ids over.
-  generations.clear();
-  newest_element = {};
-  newest_share = {};
-  expiring = first_expiry_ms = last_expiry_ms = 0;
-  ++epoch;
+  if (sweep.has_exact_counts()) stream = {};  // A count takes the ids over.
+  ++indexes.epoch;
   ++changes;
-  has_old_indexes |= std::exchange(has_index, false);
-  has_name_index = (has_name_index && is_counting) || is_cluttered();
+  indexes.has_obsolete |= std::exchange(indexes.has_entries, false);
+  indexes.has_names = (indexes.has_names && sweep.is_counting()) || is_cluttered();
 }
 
 void KeyMetadata::begin_count() {
-  const bool wants_names = has_name_index || is_cluttered();
-  needs_recount = true;
+  const bool wants_names = indexes.has_names || is_cluttered();
+  sweep.request_recount();
   count_nothing();
-  has_name_index = wants_names;
-  counted_epoch = epoch;
+  indexes.has_names = wants_names;
+  indexes.counted_epoch = indexes.epoch;
   dead_weight = hidden_since_ms = 0;
-  needs_recount = false;
-  is_counting = true;
-  counted_to.clear();
+  sweep.counting = SweepState::Counting::running;
+  sweep.counted_to.clear();
 }
 
 // ---- the stored form ----------------------------------------------------------------------------
@@ -370,7 +391,10 @@ void KeyMetadata::begin_count() {
     std::uint64_t fixed = is_key() ? 1 : 0;
     int bit = 1;
     visit_flags(*this, [&](bool flag) { fixed |= std::uint64_t{flag} << bit++; });
-    fixed |= static_cast<std::uint64_t>(journaled_for) << 21 | writers.size() << 24;
+    STARLING_ASSERT(bit == sequence_bit);
+    fixed |= static_cast<std::uint64_t>(sweep.counting) << 17;
+    fixed |= static_cast<std::uint64_t>(sweep.removal) << 19;
+    fixed |= static_cast<std::uint64_t>(sweep.journaled_for) << 21 | writers.size() << 24;
     bit = 32;
     char* end = begin + sizeof fixed;
     visit_numbers(*this, [&](std::uint64_t number) {
@@ -385,17 +409,18 @@ void KeyMetadata::begin_count() {
       const auto values = [](auto*... number) { return std::array{*number...}; };
       end = put_masked(end, std::apply(values, sequence_numbers(*this)));
     }
-    for (const auto& one : generations) end = put_generation(end, one);
+    for (const auto& one : counts.generations) end = put_generation(end, one);
     end = std::fill_n(end, mask_bytes, '\0');
     for (const auto& [hlc, origin] : writers) {
       end = core::put_little_endian(core::put_little_endian(end, hlc.value), origin.value);
     }
     core::put_little_endian(begin, fixed);
-    return static_cast<std::size_t>(std::ranges::copy(counted_to, end).out - begin);
+    return static_cast<std::size_t>(std::ranges::copy(sweep.counted_to, end).out - begin);
   };
-  const auto bytes_max =
-      8 * (1 + numbers_max + sequence_numbers_max + 2 * writers.size()) + 2 * mask_bytes +
-      generations.size() * (mask_bytes + sizeof(GenerationNumbers)) + counted_to.size();
+  const auto bytes_max = 8 * (1 + numbers_max + sequence_numbers_max + 2 * writers.size()) +
+                         2 * mask_bytes +
+                         counts.generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
+                         sweep.counted_to.size();
   // Most entries need a quarter of that, and their memory stays in use until they are stored.
   std::array<char, 640> usual;
   if (bytes_max <= usual.size()) return {usual.data(), write(usual.data(), bytes_max)};
@@ -413,7 +438,7 @@ KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
 KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
   const auto former = decode(bytes);
   auto entry = unknown_entry();
-  entry.epoch = former.epoch;
+  entry.indexes.epoch = former.indexes.epoch;
   entry.stream = former.stream;
   entry.has_groups = former.has_groups;
   if (former.stream.added > 0) entry.writers = former.writers;
@@ -433,7 +458,10 @@ KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
   const auto fixed = take();
   int bit = 1;
   visit_flags(entry, [&](bool& flag) { flag = (fixed >> bit++ & 1) != 0; });
-  entry.journaled_for = static_cast<Type>(fixed >> 21 & 7);
+  entry.sweep.counting = static_cast<SweepState::Counting>(fixed >> 17 & 3);
+  entry.sweep.removal = static_cast<SweepState::Removal>(fixed >> 19 & 3);
+  is_whole &= entry.sweep.removal <= SweepState::Removal::running;
+  entry.sweep.journaled_for = static_cast<Type>(fixed >> 21 & 7);
   bit = 32;
   visit_numbers(entry, [&](std::uint64_t& number) {
     if ((fixed >> bit++ & 1) != 0) number = take();
@@ -447,11 +475,11 @@ KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
   while (auto mask = take(mask_bytes) % (1U << std::tuple_size_v<GenerationNumbers>)) {
     GenerationNumbers numbers{};
     for (; mask != 0; mask &= mask - 1) numbers[std::countr_zero(mask)] = take();
-    entry.generations.push_back(generation_of(numbers));
+    entry.counts.generations.push_back(generation_of(numbers));
   }
   entry.writers.resize(fixed >> 24 & 0xFF);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};
-  if (!bytes.empty()) entry.counted_to = bytes;
+  if (!bytes.empty()) entry.sweep.counted_to = bytes;
   if (!is_whole) entry = unknown_entry();
 }
 

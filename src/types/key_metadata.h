@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "core/context.h"
@@ -33,27 +34,84 @@ struct LiveGeneration {
   void remove(const Part& part);
 };
 
-struct KeyMetadata {
+// Totals over the live elements and shares of a key. A recount rebuilds them from the records.
+struct Counts {
   struct OfType {
     std::uint64_t count = 0;  // Fields whose own TTL is over count until they are reaped.
     core::Stamp newest{};     // No live element was written or incremented later.
   };
 
-  // ---- what is counted
   std::array<OfType, 6> types{};  // The shares of a counter count as elements of `string`.
   std::vector<LiveGeneration> generations{};  // Mostly one.
-  core::Stamp floor{};                        // Elements that are stamped up to here are dead.
   core::Stamp newest_element{};  // Upper bounds for the stamps of counted elements and shares.
   core::Hlc newest_share{};
   std::uint64_t expiring = 0;         // Counted fields with a TTL of their own.
   std::uint64_t first_expiry_ms = 0;  // No part of a counted field ends earlier; 0: none ends.
   std::uint64_t last_expiry_ms = 0;   // The last expiry among the `expiring` fields.
   std::uint64_t weight = 0;           // About what a walk over the counted elements costs.
-  core::Context writers{};            // The newest element of each of the last writers.
-  std::uint64_t epoch = 0;            // Names the indexes. Raising it empties them at once.
-  std::uint64_t counted_epoch = 0;    // The epoch at which the last count began.
-  std::uint64_t changes = 0;          // For WATCH.
+
+  // Resets all totals, but keeps the memory of `generations`.
+  void clear();
+};
+
+// The local index entries that a key may have in the store.
+struct Indexes {
+  std::uint64_t epoch = 0;          // Part of each entry's key. Raising it empties all indexes.
+  std::uint64_t counted_epoch = 0;  // The epoch at which the last count began.
+  bool has_entries = false;         // Entries of this epoch may be stored.
+  bool has_names = false;           // Every live element has an entry in the name index.
+  bool has_marks = false;           // See mark_key().
+  bool has_obsolete = false;        // Unused entries may remain. A sweep removes them.
+
+  void drop_names() { has_obsolete |= std::exchange(has_names, false); }
+};
+
+// The background work that a key needs. It is stored, so that a sweep resumes after a crash.
+struct SweepState {
+  //   exact ──request──▶ due ──next use of the key──▶ running ──last element──▶ exact
+  //                                           request │   ▲ next use of the key
+  //                                                   ▼   │
+  //                                                restart_due
+  enum class Counting : std::uint8_t { exact, due, running, restart_due };
+  // The removal of records that are dead for good. `due` starts at the first record, even if an
+  // earlier pass is unfinished.
+  enum class Removal : std::uint8_t { none, due, running };
+
+  // A SET or DEL of this node has yet to reset the shares that began up to here; zero: none.
+  core::Hlc clears_up_to{};
+  Counting counting = Counting::exact;
+  core::Bytes counted_to{};  // During a count, only the elements below this key are counted.
+  Removal removal = Removal::none;
+  bool removes_passed = false;      // The horizon has passed some of the records to remove.
+  bool may_release = false;         // Entries of a stream may have to wait no longer.
+  Type journaled_for = Type::none;  // The elements that this type hides are in the journal.
+
+  bool is_clearing() const { return clears_up_to != core::Hlc{}; }
+  bool has_exact_counts() const { return counting == Counting::exact; }
+  bool is_counting() const {
+    return counting == Counting::running || counting == Counting::restart_due;
+  }
+  bool needs_recount() const {
+    return counting == Counting::due || counting == Counting::restart_due;
+  }
+  bool is_removing() const { return removal != Removal::none; }
+  // Calls on the key must wait for the sweep.
+  bool blocks_calls() const { return is_clearing() || is_counting(); }
+
+  void request_recount() { counting = is_counting() ? Counting::restart_due : Counting::due; }
+  // The running count continues at the key `next`. Empty: it has counted the last element.
+  void advance_count(core::Bytes next);
+  void request_removal() { removal = Removal::due; }
+  void finish_removal();
+};
+
+struct KeyMetadata {
+  Counts counts{};
+  Indexes indexes{};
+  SweepState sweep{};
   StreamState stream{};
+  core::Context writers{};    // The newest element of each of the last writers.
+  std::uint64_t changes = 0;  // For WATCH.
 
   // ---- what is stored, but not counted
   std::uint64_t dead_weight = 0;      // About what it adds to a walk.
@@ -69,35 +127,20 @@ struct KeyMetadata {
   bool has_shares = false;
   bool has_element_shares = false;  // Shares of fields or scores, or TTL records of fields.
   bool has_ttl_records = false;
-  bool has_index = false;            // Index entries of this epoch.
-  bool has_name_index = false;       // Every live element has an entry in the name index.
-  bool has_marks = false;            // See mark_key().
   bool has_groups = false;           // Groups of a stream, or their local state.
   bool has_positions_ahead = false;  // Items whose positions are later than their stamps.
 
   // ---- the base record
+  core::Stamp floor{};      // Elements that are stamped up to here are dead.
   bool has_string = false;  // Expired or not.
   bool has_live_string = false;
 
-  // ---- what a sweep has to do
-  // A SET or DEL of this node has yet to amend the shares that began up to here; zero: none.
-  core::Hlc clears_up_to{};
-  bool needs_recount = false;  // Count again before the next use.
-  bool is_counting = false;    // Only elements below `counted_to` are counted so far.
-  core::Bytes counted_to{};
-  bool is_removing = false;         // Records may be stored that are dead for good.
-  bool restarts_removal = false;    // Also among those that the removal has looked at.
-  bool removes_passed = false;      // A step of the horizon has made them so.
-  bool has_old_indexes = false;     // Index entries that are out of use may remain.
-  bool may_release = false;         // Entries of a stream may have to wait no longer.
-  Type journaled_for = Type::none;  // The elements that this type hides are in the journal.
-
-  OfType& of(Type type) { return types[static_cast<std::size_t>(type) - 1]; }
-  const OfType& of(Type type) const { return types[static_cast<std::size_t>(type) - 1]; }
+  auto& of(Type type) { return counts.types[static_cast<std::size_t>(type) - 1]; }
+  const auto& of(Type type) const { return counts.types[static_cast<std::size_t>(type) - 1]; }
   // Null: it has ended, or nothing of it is counted.
   LiveGeneration* find(const core::Generation& generation);
   bool has(const core::Generation& generation) const;
-  Floors floors() const { return {floor, clears_up_to}; }
+  Floors floors() const { return {floor, sweep.clears_up_to}; }
   std::uint64_t elements() const;
   bool is_empty() const { return elements() == 0 && of(Type::string).count == 0; }
   // Two hosts have created the key with different types.
@@ -106,9 +149,6 @@ struct KeyMetadata {
   Type newest_type(bool has_fields = true) const;
   // The key counts for DBSIZE, and its base record does not.
   bool is_key() const { return !has_string && !is_empty(); }
-  bool is_clearing() const { return clears_up_to != core::Hlc{}; }
-  // Calls on the key must wait for a sweep.
-  bool blocks_calls() const { return is_clearing() || is_counting; }
   bool needs_sweep() const;
   // A sweep may find something to do now, even if no change has asked for one.
   bool may_need_sweep(core::Hlc horizon) const;
@@ -129,7 +169,6 @@ struct KeyMetadata {
   void note_removable(core::Hlc from);
   // Forgets generations without records, and a name index that does not pay any more.
   void tidy();
-  void drop_name_index();
   // All that is counted so far is dead.
   void count_nothing();
   void begin_count();

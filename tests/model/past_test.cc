@@ -13,6 +13,7 @@
 #include "core/prng.h"
 #include "history/limits.h"
 #include "model/one_key_host.h"
+#include "replica/write/key_undo.h"
 #include "support/bare_replica.h"
 #include "support/guards.h"
 #include "types/generations.h"
@@ -350,7 +351,8 @@ bool undo(Hosts& hosts, std::size_t at, const history::Selection& selection) {
     REQUIRE_FALSE(page.is_refused);
     for (const auto& plan : page.plans) {
       is_kept &= plan.outcome != history::Outcome::not_kept;
-      if (plan.has_writes()) hosts.call(at, [&](Collection& key) { key.undo(plan, selection); });
+      if (plan.has_writes())
+        hosts.call(at, [&](Collection& key) { replica::KeyUndo{key, plan, selection}.perform(); });
     }
     query.cursor = page.cursor;
   } while (!query.cursor.empty());

@@ -50,8 +50,8 @@ std::uint64_t stored_end_of(const Stored& stored, const core::Bytes& base,
 // Empty: nothing is wrong. A field that has expired is counted for as long as it has its place in
 // the order, with or without its record.
 std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMetadata& entry) {
-  const auto by_score = types::begin_of_index(base, entry.epoch, Kind::scored);
-  const auto by_expiry = types::begin_of_index(base, entry.epoch, Kind::field);
+  const auto by_score = types::begin_of_index(base, entry.indexes.epoch, Kind::scored);
+  const auto by_expiry = types::begin_of_index(base, entry.indexes.epoch, Kind::field);
   const auto expiring = keys_beginning(stored.derived, by_expiry);
   std::map<Type, std::uint64_t> counts{{Type::hash, expiring.size()}};
   std::set<core::Bytes> scored;
@@ -86,9 +86,10 @@ std::string fault_of(const Stored& stored, const core::Bytes& base, const KeyMet
                        types::name_of(type), counts[type]);
   }
   if (hides_live_part) return "it leaves out a generation that has not ended";
-  for (const auto& one : entry.generations) gain = gain - one.gain;
+  for (const auto& one : entry.counts.generations) gain = gain - one.gain;
   if (gain != types::Decimal{}) return "its total is not that of the shares";
-  if (entry.expiring != expiring.size()) return "it counts other expiring fields than it sorts";
+  if (entry.counts.expiring != expiring.size())
+    return "it counts other expiring fields than it sorts";
   return scored == keys_beginning(stored.derived, by_score) ? "" : "its order of scores is wrong";
 }
 
@@ -119,7 +120,7 @@ Violations for_each_entry(std::size_t host, const Stored& stored, const auto& fa
 
 Violations check_metadata(std::size_t host, const Stored& stored) {
   return for_each_entry(host, stored, [&](const core::Bytes& base, const KeyMetadata& entry) {
-    return entry.needs_recount || entry.is_counting ? "" : fault_of(stored, base, entry);
+    return entry.sweep.has_exact_counts() ? fault_of(stored, base, entry) : "";
   });
 }
 
@@ -130,14 +131,14 @@ Violations check_swept(std::size_t host, const Stored& stored) {
     const auto elements = core::begin_of_elements(base);
     std::erase_if(orders, [&](const core::Bytes& key) {
       return key.starts_with(
-                 types::begin_of_index(base, entry.epoch, types::StreamIndex::writers)) ||
-             (entry.has_marks && key.starts_with(types::mark_key(base, elements))) ||
-             (entry.has_name_index &&
-              key.starts_with(types::name_index_key(base, entry.epoch, elements)));
+                 types::begin_of_index(base, entry.indexes.epoch, types::StreamIndex::writers)) ||
+             (entry.indexes.has_marks && key.starts_with(types::mark_key(base, elements))) ||
+             (entry.indexes.has_names &&
+              key.starts_with(types::name_index_key(base, entry.indexes.epoch, elements)));
     });
     const auto of_queues =
         entry.of(Type::list).count + 2 * entry.stream.shown + entry.stream.waiting;
-    if (orders.size() != entry.of(Type::zset).count + entry.expiring + of_queues)
+    if (orders.size() != entry.of(Type::zset).count + entry.counts.expiring + of_queues)
       return "an old order is left";
     const auto found = stored.records.find(base);
     if (found == stored.records.end()) return "";

@@ -281,7 +281,7 @@ TEST_CASE("the key metadata and the order of scores must be what the records say
     return types::element_value(generation, "m", types::encode_score(score));
   };
   types::KeyMetadata entry;
-  entry.generations = {{.generation = generation, .lasting = 1}};
+  entry.counts.generations = {{.generation = generation, .lasting = 1}};
   entry.of(Type::zset).count = 1;
   Stored stored{{{member, {{.stamp = stamp_of(5)}, scored(2)}}},
                 {{place(2), {}}, {core::metadata_key(base), {{}, entry.encode()}}}};

@@ -5,6 +5,7 @@
 
 #include "history/obstacles.h"
 #include "node/limits.h"
+#include "replica/write/key_undo.h"
 
 namespace starling::node {
 namespace {
@@ -17,14 +18,15 @@ void cut_page(history::Page& page, std::size_t count) {
   page.keys_read = std::min<std::uint64_t>(page.keys_read, count);
 }
 
-// Returns one Collection::Undone for each plan before the first outdated one.
+// Returns one KeyUndo::Outcome for each plan before the first outdated one.
 core::Bytes perform_plans(RecordAccess& access, const history::Page& page,
                           const history::Selection& selection) {
-  using enum Collection::Undone;
+  using enum replica::KeyUndo::Outcome;
   core::Bytes results;
   for (const auto& plan : page.plans) {
     const auto result =
-        plan.has_writes() ? access.collection(plan.key).undo(plan, selection) : done;
+        plan.has_writes() ? replica::KeyUndo{access.collection(plan.key), plan, selection}.perform()
+                          : done;
     if (result == outdated || access.is_too_large()) break;
     results += static_cast<char>(result);
   }
@@ -183,7 +185,7 @@ void Past::on_written(std::uint64_t number, const LocalReply& result) {
   const auto& answer = std::get<Answer>(result);
   cut_page(*page, answer.bytes.size());
   for (std::size_t at = 0; at < page->plans.size(); ++at) {
-    if (answer.bytes[at] != static_cast<char>(Collection::Undone::changed_since)) continue;
+    if (answer.bytes[at] != static_cast<char>(replica::KeyUndo::Outcome::changed_since)) continue;
     auto& plan = page->plans[at];
     plan = {.key = plan.key,
             .type = plan.type,

@@ -245,7 +245,7 @@ RescueOutcome Rescue::judge(const RescueEntry& entry) {
         !follows_delete && collection.is_covered(core::split_element(entry.key), rescued);
   } else {
     // The increments of a counter stay beside the rescued value.
-    for (const auto& [count, newest] : collection.entry().types | std::views::drop(1)) {
+    for (const auto& [count, newest] : collection.entry().counts.types | std::views::drop(1)) {
       is_newer_here |= count > 0 && newest > rescued.stamp;
     }
   }

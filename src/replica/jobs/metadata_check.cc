@@ -100,7 +100,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     if (reading.expiry_ms == 0) {
       ++found.of(types::type_of(key.kind)).count;
     } else if (reading.is_live) {
-      ++found.expiring;
+      ++found.counts.expiring;
     }
   }
 
@@ -145,11 +145,11 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
 };
 
 bool MetadataCheck::Key::is_wrong() const {
-  if (is_unreadable || entry.is_counting || entry.needs_recount) return false;
+  if (is_unreadable || !entry.sweep.has_exact_counts()) return false;
   // An expired field counts until it is reaped, and its record may be purged before that.
-  if (found.expiring > entry.expiring) return true;
+  if (found.counts.expiring > entry.counts.expiring) return true;
   using enum types::Type;
-  return found.of(hash).count + entry.expiring != entry.of(hash).count ||
+  return found.of(hash).count + entry.counts.expiring != entry.of(hash).count ||
          std::ranges::any_of(
              std::array{string, set, zset, types::Type::list, stream},
              [this](types::Type type) { return found.of(type).count != entry.of(type).count; });

@@ -246,7 +246,7 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
     }
     transaction_.begin(Transaction::Role::upkeep);
     // A delete of this node must not take increments that arrive after it.
-    if (transaction_.collection(of_users).entry().is_clearing()) {
+    if (transaction_.collection(of_users).entry().sweep.is_clearing()) {
       work.lacks.count = of_users;
       return take_again(work, std::move(incoming));
     }

@@ -41,7 +41,7 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
       now_ms_{transaction.now_ms()} {
   core::assign_concatenation(key_, base);
   core::metadata_key(key_, metadata_key_);
-  entry_.generations.swap(spare.generations);
+  entry_.counts.generations.swap(spare.generations);
   entry_.writers.swap(spare.writers);
   const auto* stored = transaction.read(key_, ports::Want::heads);
   if (stored != nullptr && stored->presence == ports::Presence::found) base_ = stored->record.head;
@@ -54,24 +54,25 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
     was_key_ = entry_.is_key();
   }
   // It may be unknown which epochs of the indexes are stored.
-  const bool takes_new_epoch = entry_.needs_recount;
-  if (takes_new_epoch) entry_.epoch = std::max(entry_.epoch, clock.hlc().value);
+  const bool takes_new_epoch = entry_.sweep.needs_recount();
+  if (takes_new_epoch) entry_.indexes.epoch = std::max(entry_.indexes.epoch, clock.hlc().value);
   follow_base();
   if (takes_new_epoch && entry_.stream.ids_epoch != 0) {
-    transaction.note_unused(types::begin_of_index(key_, entry_.epoch, types::StreamIndex::writers));
+    transaction.note_unused(
+        types::begin_of_index(key_, entry_.indexes.epoch, types::StreamIndex::writers));
   }
-  lacks_name_index_ = !entry_.has_name_index && entry_.is_cluttered();
-  if (entry_.expiring > 0) {
-    field_weight_ = entry_.weight / std::max(entry_.expiring, entry_.elements());
+  lacks_name_index_ = !entry_.indexes.has_names && entry_.is_cluttered();
+  if (entry_.counts.expiring > 0) {
+    field_weight_ = entry_.counts.weight / std::max(entry_.counts.expiring, entry_.elements());
   }
-  if (entry_.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
+  if (entry_.sweep.blocks_calls() && !transaction.lacks_records()) transaction.wait_for_count(key_);
 }
 
 void Collection::hand_over(Buffers& spare) {
   spare.key = std::move(key_);
   spare.metadata_key = std::move(metadata_key_);
-  entry_.generations.clear();
-  entry_.generations.swap(spare.generations);
+  entry_.counts.generations.clear();
+  entry_.counts.generations.swap(spare.generations);
   entry_.writers.clear();
   entry_.writers.swap(spare.writers);
 }
@@ -81,15 +82,17 @@ void Collection::follow_base() { entry_.follow(base_, now_ms_, horizon()); }
 void Collection::flush() {
   is_changed_ &= is_stored_ || entry_.has_elements || entry_.has_shares || entry_.has_ttl_records;
   if (!is_changed_) return;
-  if (!entry_.is_counting && !entry_.has_two_types()) entry_.journaled_for = types::Type::none;
+  if (!entry_.sweep.is_counting() && !entry_.has_two_types())
+    entry_.sweep.journaled_for = types::Type::none;
   if (std::exchange(has_lost_last_expiry_, false)) {
     const auto begin = begin_of_index(Kind::field);
-    const auto end = types::index_key(begin, std::exchange(entry_.last_expiry_ms, 0) + 1);
+    const auto end = types::index_key(begin, std::exchange(entry_.counts.last_expiry_ms, 0) + 1);
     const auto take_last = [&](const Row& row) {
-      entry_.last_expiry_ms = types::split_index_entry(begin, row).rank;
+      entry_.counts.last_expiry_ms = types::split_index_entry(begin, row).rank;
       return false;
     };
-    if (entry_.expiring > 0) transaction_.each({begin, end}, Direction::backwards, 0, take_last);
+    if (entry_.counts.expiring > 0)
+      transaction_.each({begin, end}, Direction::backwards, 0, take_last);
   }
   transaction_.set_derived(metadata_key_,
                            is_dropped_ ? std::nullopt : std::optional{entry_.encode()},
@@ -99,7 +102,7 @@ void Collection::flush() {
 // ---- reading ------------------------------------------------------------------------------------
 
 core::Bytes Collection::begin_of_index(Kind kind) const {
-  return types::begin_of_index(key_, entry_.epoch, kind);
+  return types::begin_of_index(key_, entry_.indexes.epoch, kind);
 }
 
 core::Range Collection::expired_fields() const {
@@ -110,8 +113,9 @@ core::Range Collection::expired_fields() const {
 
 // The fields that are counted, although they have expired.
 std::uint64_t Collection::count_expired() {
-  if (entry_.expiring == 0 || now_ms_ < entry_.first_expiry_ms) return 0;
-  return entry_.last_expiry_ms <= now_ms_ ? entry_.expiring : transaction_.count(expired_fields());
+  if (entry_.counts.expiring == 0 || now_ms_ < entry_.counts.first_expiry_ms) return 0;
+  return entry_.counts.last_expiry_ms <= now_ms_ ? entry_.counts.expiring
+                                                 : transaction_.count(expired_fields());
 }
 
 bool Collection::has_many_expired() {
@@ -166,12 +170,12 @@ std::optional<Collection::Arrival> Collection::arrival() {
 
 // Zero: the element has none.
 core::Hlc Collection::mark_of(core::BytesView element) {
-  if (!entry_.has_marks || !entry_.has_element_shares) return {};
+  if (!entry_.indexes.has_marks || !entry_.has_element_shares) return {};
   const auto* const stored = transaction_.read(types::mark_key(key_, element), ports::Want::values);
   if (stored == nullptr) return no_generation;  // This run is dropped, and need not list them all.
   const core::BytesView value = stored->record.value;
   const bool is_valid = stored->presence == ports::Presence::found && value.size() == 16 &&
-                        core::little_endian_at(value) == entry_.counted_epoch;
+                        core::little_endian_at(value) == entry_.indexes.counted_epoch;
   return {is_valid ? core::little_endian_at(value, 8) : 0};
 }
 
@@ -259,7 +263,7 @@ void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit
   const auto kind = types::kind_of(type);
   auto range = core::range_beginning(core::begin_of_elements(key_, kind));
   if (!from.empty()) range.begin = core::encode_element(key_, kind, from);
-  if (entry_.has_name_index) return each_by_name(range, skip, visit);
+  if (entry_.indexes.has_names) return each_by_name(range, skip, visit);
   core::Bytes name;
   core::Bytes text;
   each_reading(range, skip, is_listed(), [&](const core::ElementKey& key, const Reading& reading) {
@@ -270,9 +274,9 @@ void Collection::each(Type type, core::BytesView from, std::uint64_t skip, Visit
 // Reads the elements that the name index has in `range`, one by one.
 void Collection::each_by_name(const core::Range& range, std::uint64_t skip, Visit visit) {
   const auto prefix = core::begin_of_elements(key_);
-  const auto index_bytes = types::name_index_key(key_, entry_.epoch, prefix).size();
-  const core::Range names{types::name_index_key(key_, entry_.epoch, range.begin),
-                          types::name_index_key(key_, entry_.epoch, range.end)};
+  const auto index_bytes = types::name_index_key(key_, entry_.indexes.epoch, prefix).size();
+  const core::Range names{types::name_index_key(key_, entry_.indexes.epoch, range.begin),
+                          types::name_index_key(key_, entry_.indexes.epoch, range.end)};
   ReadAhead ahead{.left = limits::dead_shares_max, .growth = 2};
   transaction_.each(names, Direction::forwards, skip, [&](const Row& row) {
     const auto place = core::Bytes{prefix}.append(row.key.substr(index_bytes));
@@ -322,7 +326,7 @@ std::uint64_t Collection::count(const ScoreRange& range) {
 std::optional<types::Decimal> Collection::gain() {
   if (entry_.of(Type::string).count == 0) return std::nullopt;
   types::Decimal sum;
-  for (const auto& one : entry_.generations) sum = sum + one.gain;
+  for (const auto& one : entry_.counts.generations) sum = sum + one.gain;
   return sum;
 }
 
@@ -352,7 +356,10 @@ bool Collection::has_place(core::BytesView place) {
 // assertion, because the metadata comes from the disk. The key is counted again, and the commit
 // logs an alarm.
 void Collection::lower_count(std::uint64_t& counted, std::uint64_t by) {
-  if (counted < by && !entry_.needs_recount) is_miscounted_ = entry_.needs_recount = true;
+  if (counted < by && !entry_.sweep.needs_recount()) {
+    is_miscounted_ = true;
+    entry_.sweep.request_recount();
+  }
   counted -= std::min(counted, by);
 }
 
@@ -366,20 +373,20 @@ void Collection::uncount(const core::ElementKey& key, const Reading& reading) {
   if (const auto place = place_in_index(key, reading)) {
     if (key.kind == Kind::field) {
       if (!has_place(*place)) return lower(entry_.dead_weight, reading.weight);
-      lower_count(entry_.expiring, 1);
-      has_lost_last_expiry_ |= reading.expiry_ms == entry_.last_expiry_ms;
+      lower_count(entry_.counts.expiring, 1);
+      has_lost_last_expiry_ |= reading.expiry_ms == entry_.counts.last_expiry_ms;
     }
     transaction_.set_derived(*place, std::nullopt, Transaction::Known::present);
   }
-  if (key.kind != Kind::number) lower(entry_.weight, reading.weight);
+  if (key.kind != Kind::number) lower(entry_.counts.weight, reading.weight);
   lower_count(entry_.of(types::type_of(key.kind)).count, 1);
 }
 
 void Collection::count(const core::ElementKey& key, const Reading& reading) {
   entry_.dead_weight += reading.dead_weight;
   if (!reading.is_counted) return;
-  entry_.newest_element = std::max(entry_.newest_element, reading.written);
-  entry_.newest_share = std::max(entry_.newest_share, reading.newest_share);
+  entry_.counts.newest_element = std::max(entry_.counts.newest_element, reading.written);
+  entry_.counts.newest_share = std::max(entry_.counts.newest_share, reading.newest_share);
   if (reading.written.origin) entry_.note_writer(reading.written);
   if (!reading.is_live) {
     entry_.dead_weight += reading.weight;
@@ -391,17 +398,17 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
     core::Bytes long_name{key.kind == Kind::scored ? reading.long_name : core::BytesView{}};
     if (key.kind == Kind::field) {
       if (has_place(*place)) return;
-      ++entry_.expiring;
-      has_lost_last_expiry_ &= reading.expiry_ms < entry_.last_expiry_ms;
-      entry_.last_expiry_ms = std::max(entry_.last_expiry_ms, reading.expiry_ms);
+      ++entry_.counts.expiring;
+      has_lost_last_expiry_ &= reading.expiry_ms < entry_.counts.last_expiry_ms;
+      entry_.counts.last_expiry_ms = std::max(entry_.counts.last_expiry_ms, reading.expiry_ms);
     }
-    entry_.has_index = true;
+    entry_.indexes.has_entries = true;
     transaction_.set_derived(*place, std::move(long_name), Transaction::Known::absent);
   }
   if (key.kind == Kind::item && !entry_.has_positions_ahead) {
     entry_.has_positions_ahead = types::is_ahead_of(core::unescape(key.escaped), reading.written);
   }
-  if (key.kind != Kind::number) entry_.weight += reading.weight;
+  if (key.kind != Kind::number) entry_.counts.weight += reading.weight;
   ++counted;
 }
 
@@ -412,25 +419,25 @@ bool Collection::add_part(const types::Part& part) {
   if (generation == nullptr) return false;
   generation->add(part);
   if (part.end_ms > now_ms_) {
-    entry_.first_expiry_ms = types::earlier_end(entry_.first_expiry_ms, part.end_ms);
+    entry_.counts.first_expiry_ms = types::earlier_end(entry_.counts.first_expiry_ms, part.end_ms);
   }
   return true;
 }
 
 void Collection::set_name_entry(const core::ElementKey& key, bool is_live) {
-  if (!entry_.has_name_index || key.kind == Kind::number) return;
-  if (++names_written_ > limits::names_at_once_max) return entry_.drop_name_index();
-  entry_.has_index = true;
-  transaction_.set_derived(types::name_index_key(key_, entry_.epoch, key.element),
+  if (!entry_.indexes.has_names || key.kind == Kind::number) return;
+  if (++names_written_ > limits::names_at_once_max) return entry_.indexes.drop_names();
+  entry_.indexes.has_entries = true;
+  transaction_.set_derived(types::name_index_key(key_, entry_.indexes.epoch, key.element),
                            is_live ? std::optional{core::Bytes{}} : std::nullopt);
 }
 
 void Collection::set_mark(core::BytesView element, core::Hlc mark) {
-  entry_.has_marks = true;
+  entry_.indexes.has_marks = true;
   entry_.note_hidden(now_ms_, now_ms_);
   transaction_.set_derived(
       types::mark_key(key_, element),
-      core::little_endian(entry_.counted_epoch) + core::little_endian(mark.value));
+      core::little_endian(entry_.indexes.counted_epoch) + core::little_endian(mark.value));
 }
 
 bool Collection::change_element(core::BytesView element, core::Hlc oldest,
@@ -440,7 +447,8 @@ bool Collection::change_element(core::BytesView element, core::Hlc oldest,
   if (key.is_share || entry_.has_elements) transaction_.hold(element, ports::Want::values);
   is_changed_ = true;
   ++entry_.changes;
-  if (entry_.is_counting && element >= entry_.counted_to) {  // The count has not come here yet.
+  if (entry_.sweep.is_counting() &&
+      element >= entry_.sweep.counted_to) {  // The count has not come here yet.
     change({});
     return false;
   }
@@ -464,8 +472,9 @@ bool Collection::change_element(core::BytesView element, core::Hlc oldest,
   entry_.tidy();
   // Only a count finds the newest element of each type, which decides between two types.
   const bool has_lost_newest = was_newest && after.newest < before.newest;
-  if (entry_.has_two_types() && (!had_two_types || has_lost_newest) && !entry_.is_counting) {
-    entry_.needs_recount = true;
+  if (entry_.has_two_types() && (!had_two_types || has_lost_newest) &&
+      !entry_.sweep.is_counting()) {
+    entry_.sweep.request_recount();
   }
   return before.is_live;
 }
@@ -473,13 +482,13 @@ bool Collection::change_element(core::BytesView element, core::Hlc oldest,
 // ---- changes of this node -----------------------------------------------------------------------
 
 core::Hlc Collection::stamps_above() const {
-  return std::max({entry_.floor.hlc, entry_.newest_element.hlc, entry_.newest_share,
+  return std::max({entry_.floor.hlc, entry_.counts.newest_element.hlc, entry_.counts.newest_share,
                    base_ ? base_->made().hlc : core::Hlc{}});
 }
 
 // Returns whether the element was live before.
 bool Collection::write_element(core::BytesView element, core::Record record, core::Hlc generation) {
-  if (entry_.is_removing) journal_if_dead(element);
+  if (entry_.sweep.is_removing()) journal_if_dead(element);
   return change_element(element, no_generation, [&](const Reading&) {
     if (entry_.has_shares && entry_.has_element_shares && !keeps_increments_)
       take_shares_of(element);
@@ -539,6 +548,24 @@ void Collection::take_shares_of(core::BytesView element) {
     });
   }
   take_shares(range);
+}
+
+void Collection::take(const history::Take& planned) {
+  const auto* const stored = transaction_.hold(planned.key, ports::Want::values);
+  if (stored == nullptr || stored->presence != ports::Presence::found) return;
+  const auto head = stored->record.head;
+  const auto value = types::split_value(core::split_element(planned.key), stored->record.value);
+  auto share = types::Share::decode(value.payload);
+  if (!share || head.stamp != planned.stamp || share->taken_at >= planned.up_to.added_at) return;
+  share->take_up_to(planned.up_to);
+  write_share(planned.key, value.long_name, *share, head.stamp,
+              transaction_.stamp_above(head.made().hlc));
+}
+
+void Collection::restore_take(const history::Take& taken) {
+  const auto key = core::split_element(taken.key);
+  const auto element = key.kind == core::Kind::number ? core::BytesView{taken.key} : key.element;
+  change_element(element, no_generation, [&](const auto&) { take(taken); });
 }
 
 // Where the key may have shares with a gain.
@@ -670,9 +697,14 @@ double Collection::add_to_score(core::BytesView name, double amount) {
   return score == wanted || transaction_.lacks_records() ? score : add(wanted - score);
 }
 
+void Collection::write_beside_increments(const core::Record& base) {
+  is_changed_ = true;
+  change_base(base, [&] { transaction_.write(key_, core::Record{base}, stamps_above()); });
+}
+
 void Collection::replace(core::Record base) {
   if (keeps_increments_ && entry_.has_shares) return write_beside_increments(base);
-  const bool needs_sweep = entry_.is_clearing() || has_many_shares();
+  const bool needs_sweep = entry_.sweep.is_clearing() || has_many_shares();
   needs_sweep ? transaction_.answer_after_sweep(key_) : take_shares(range_of_shares());
   // A write of which this node may lack earlier ones does not count as seen.
   for (const auto& [hlc, origin] : entry_.writers) {
@@ -682,7 +714,7 @@ void Collection::replace(core::Record base) {
   const auto* const written = transaction_.write(key_, std::move(base), stamps_above());
   if (written == nullptr) return;
   base_ = written->head;
-  if (needs_sweep) entry_.clears_up_to = base_->stamp.hlc;
+  if (needs_sweep) entry_.sweep.clears_up_to = base_->stamp.hlc;
   entry_.untaken_from = no_generation;
   entry_.count_nothing();
   is_changed_ = true;
@@ -706,9 +738,9 @@ void Collection::end_replacement(core::Hlc floor) {
   transaction_.write_stamped(key_, std::move(base));
   // The floor ends nothing that is counted, so no recount is needed. Expired fields and elements of
   // another type would be counted, although the caller has not seen them.
-  if (entry_.expiring == 0 && !entry_.has_two_types()) {
+  if (entry_.counts.expiring == 0 && !entry_.has_two_types()) {
     entry_.floor = stamp;
-    entry_.is_removing = entry_.restarts_removal = true;
+    entry_.sweep.request_removal();
   }
   is_changed_ = true;
   follow_base();

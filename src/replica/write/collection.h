@@ -51,19 +51,6 @@ struct ScoreRange {
   static ScoreRange all();
 };
 
-// How far a sweep has come in a phase that the metadata entry does not record.
-struct SweepProgress {
-  core::Bytes cleared_to{};
-  core::Bytes removed_to{};
-  std::uint64_t dead_weight_before = 0;  // In the metadata, when the removal began.
-  std::uint64_t dead_weight_left = 0;
-  core::Bytes journaled_to{};
-  core::Bytes released_to{};
-  bool has_released = false;           // It has looked at the waiting entries of all writers.
-  std::vector<core::Stamp> awaited{};  // For each writer whose entries still wait.
-  bool is_awaited = false;             // A call waits for this sweep.
-};
-
 class Collection {
  public:
   // Returns false to end the visit. It may read, but must not change any record.
@@ -83,6 +70,7 @@ class Collection {
 
   // A key whose only values are siblings (core/siblings.h) counts as absent here.
   KeyState state();
+  const types::KeyMetadata& entry() const { return entry_; }
 
   // ---- elements ---------------------------------------------------------------------------------
   // `type` is not string. The caller has checked that the key has this type or none.
@@ -152,17 +140,6 @@ class Collection {
   // Whether the TTL record at this place concerns an element or a gain.
   bool has_data_under(core::BytesView ttl_place);
 
-  // ---- undo (collection_undo.cc) ----------------------------------------------------------------
-
-  enum class Undone : std::uint8_t {
-    done,
-    changed_since,  // Nothing is written: others have replaced the key since the plan was made.
-    outdated,       // Nothing is written: a TTL has ended. Plan again from `plan.cursor`.
-  };
-  // Leaves alone each element that others have written since the plan was made. `selection`:
-  // Query::widened().
-  Undone undo(const history::KeyPlan& plan, const history::Selection& selection);
-
   // ---- records of peers (collection_merge.cc) ---------------------------------------------------
   // The key of the record that has ended this element or share for good: a delete, or a TTL that
   // the horizon has passed. None: it may be stored.
@@ -179,16 +156,10 @@ class Collection {
   // The caller is about to store this base record, element, share or TTL record.
   void stage(core::BytesView key, const core::Record& record);
 
-  // ---- sweeps (collection_sweep.cc) -------------------------------------------------------------
-  // Does the next part of the sweep that the key metadata calls for, at most core::limits::run_rows
-  // elements. Returns true when the sweep is complete.
-  bool sweep(SweepProgress& progress);
-  // A call that waits for the sweep could not run yet.
-  bool keeps_calls_waiting();
-  const types::KeyMetadata& entry() const { return entry_; }
-
  private:
   friend class Transaction;
+  friend class KeySweep;
+  friend class KeyUndo;
   friend class List;
   friend class Stream;
   // How many more lacking records a visit asks for. Each run asks for more than the one before.
@@ -281,6 +252,8 @@ class Collection {
                    const core::Stamp& since, const core::Stamp& now);
   void take_shares(const core::Range& range, core::Hlc begun_up_to = {~std::uint64_t{0}});
   void take_shares_of(core::BytesView element);
+  void take(const history::Take& planned);
+  void write_beside_increments(const core::Record& base);
   void add_to_share(types::Type type, core::BytesView name,
                     core::FunctionRef<void(types::Share&)> add);
   core::Range range_of_shares() const;
@@ -295,27 +268,6 @@ class Collection {
   void journal(core::BytesView key, core::Record loser, core::Record winner);
   void journal_if_dead(core::BytesView key);
   void journal_gains(core::BytesView element);
-
-  bool has_other_type_since(const history::KeyPlan& plan, const history::Selection& selection);
-  bool has_ttl_since(core::BytesView place, const core::Stamp& seen);
-  void take(const history::Take& planned);
-  void write_beside_increments(const core::Record& base);
-  void end_string();
-  void restore_string(const history::Restore& restore, std::uint64_t expiry_ms,
-                      const core::Stamp& seen);
-  void restore_element(const history::Restore& restore, std::uint64_t expiry_ms,
-                       const core::Stamp& seen);
-
-  void clear_some(SweepProgress& progress);
-  void count_some();
-  void remove_some(SweepProgress& progress);
-  std::uint64_t look_at_kept(const types::Row& row);
-  core::Bytes remove_marks(const core::Bytes& from);
-  std::size_t remove_index_entries(const core::Range& range);
-  void remove_old_indexes();
-  bool reap(std::uint64_t up_to_ms);
-  void journal_hidden(SweepProgress& progress);
-  void drop_if_unused();
 
   Storage& storage_;
   Clock& clock_;

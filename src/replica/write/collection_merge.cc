@@ -95,6 +95,8 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
   if (!core::has_seen(base, stamp)) journal(key, dead, std::move(base));
 }
 
+void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, entry_.floor); }
+
 void Collection::journal_if_dead(core::BytesView key) {
   const auto* const stored = transaction_.hold(key, ports::Want::values);
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
@@ -154,7 +156,7 @@ void Collection::change_base(const core::Record& record, core::FunctionRef<void(
   base_ = head_at(key_);
   for (const auto& [generation, before] : ends) follow_ttl(generation, before);
   follow_base();
-  entry_.needs_recount |= !had_two_types && entry_.has_two_types();
+  if (!had_two_types && entry_.has_two_types()) entry_.sweep.request_recount();
 }
 
 void Collection::stage_base(const core::Record& record) {
@@ -174,9 +176,9 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
     follow_ttl(generation, before);
     return follow_base();
   }
-  if (entry_.is_removing) journal_if_dead(key);
+  if (entry_.sweep.is_removing()) journal_if_dead(key);
   auto oldest = split.suffix.empty() ? no_generation : split.first_generation().hlc;
-  if (split.suffix.empty() && split.kind == Kind::field && entry_.has_marks) {
+  if (split.suffix.empty() && split.kind == Kind::field && entry_.indexes.has_marks) {
     oldest = head_at(key).value_or(record.head).stamp.hlc;
   }
   change_element(split.element, oldest, [&](const Reading&) {
@@ -191,7 +193,7 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
     }
   });
   if (split.is_ttl) return;
-  const bool is_of_other_type = entry_.has_two_types() && !entry_.is_counting &&
+  const bool is_of_other_type = entry_.has_two_types() && !entry_.sweep.is_counting() &&
                                 entry_.newest_type() != types::type_of(split.kind);
   if (is_of_other_type && record.head.is_live(now_ms_) && !is_hidden(split, record)) {
     journal(key, record, winning_type());

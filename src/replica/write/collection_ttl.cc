@@ -53,7 +53,7 @@ std::pair<End, core::Bytes> Collection::field_end_of(const core::ElementKey& sha
 types::LiveGeneration* Collection::admit(const core::Generation& generation) {
   if (auto* const known = entry_.find(generation)) return known;
   const types::LiveGeneration found{generation, end_of(generation.id)};
-  if (!found.has_ended(now_ms_, horizon())) return &entry_.generations.emplace_back(found);
+  if (!found.has_ended(now_ms_, horizon())) return &entry_.counts.generations.emplace_back(found);
   entry_.note_hidden(found.end_ms(), now_ms_);
   return nullptr;
 }
@@ -63,15 +63,14 @@ void Collection::follow_ttl(const core::Stamp& generation, const End& before) {
   const auto after = end_of(generation);
   if (after == before) return;
   ++entry_.changes;
-  for (auto& one : entry_.generations) {
+  for (auto& one : entry_.counts.generations) {
     if (one.generation.id == generation) one.ttl = after;
   }
   if (entry_.hidden_since_ms == 0) return;
   if (after.has_come(now_ms_, horizon())) return entry_.note_hidden(after.ms, now_ms_);
   if (!before.has_come(now_ms_, horizon())) return;
-  if (entry_.has_elements || entry_.has_element_shares || entry_.is_counting ||
-      entry_.needs_recount) {
-    entry_.needs_recount = true;
+  if (entry_.has_elements || entry_.has_element_shares || !entry_.sweep.has_exact_counts()) {
+    entry_.sweep.request_recount();
     return;
   }
   // The shares of a counter lie together, so the other generations need no count.
@@ -111,7 +110,7 @@ std::optional<types::Candidate> Collection::longest_generation(types::Type type)
     const auto deadline_ms = limit ? limit->expiry_for(base_->stamp.hlc.ms(), 0) : 0;
     longest = {{base_->stamp, deadline_ms}, base_->expiry_ms};
   }
-  for (const auto& one : entry_.generations) {
+  for (const auto& one : entry_.counts.generations) {
     if (one.is_read(now_ms_) && (is_number || !one.generation.id.origin)) {
       types::prefer(longest, {one.generation, one.end_ms()});
     }
@@ -122,14 +121,15 @@ std::optional<types::Candidate> Collection::longest_generation(types::Type type)
 core::Generation Collection::generation_to_write(types::Type type) {
   if (transaction_.has_deferred_delete(key_)) replace({{.tombstone = true}});
   if (resumed_) return *resumed_;
-  if (entry_.expiring > 0 && state().type == types::Type::none) {  // Its fields have all expired.
-    entry_.note_hidden(entry_.last_expiry_ms, now_ms_);
+  if (entry_.counts.expiring > 0 &&
+      state().type == types::Type::none) {  // Its fields have all expired.
+    entry_.note_hidden(entry_.counts.last_expiry_ms, now_ms_);
     entry_.count_nothing();
   }
   const auto longest = longest_generation(type);
   if (!longest) return storage_.max_ttl.of(key_) ? begin_generation(0) : reuse_generation();
-  if (!entry_.generations.empty() && !core::holds(Guard::longest_generation)) {
-    return entry_.generations.front().generation;
+  if (!entry_.counts.generations.empty() && !core::holds(Guard::longest_generation)) {
+    return entry_.counts.generations.front().generation;
   }
   const auto& [generation, end_ms] = *longest;
   if (may_be_set_aside(*longest)) return begin_generation(end_ms);
@@ -169,7 +169,7 @@ core::Generation Collection::reuse_generation() {
 core::Generation Collection::begin_generation(std::uint64_t end_ms) {
   const auto deadline_ms = deadline_from(core::Hlc::from_ms(now_ms_));
   end_ms = types::earlier_end(end_ms, deadline_ms);
-  for (const auto& one : entry_.generations) {  // An earlier write may have begun it.
+  for (const auto& one : entry_.counts.generations) {  // An earlier write may have begun it.
     const bool fits = !one.generation.id.origin && one.is_read(now_ms_) && one.end_ms() == end_ms;
     if (fits && !may_be_set_aside({one.generation, end_ms})) return one.generation;
   }
@@ -263,7 +263,7 @@ void Collection::amend(std::uint64_t expiry_ms) {
   is_changed_ = true;
   const auto known = base_ ? base_->stamp : core::Stamp{};
   const auto longest = longest_generation(types::Type::string);
-  for (const auto& one : std::vector{entry_.generations}) {
+  for (const auto& one : std::vector{entry_.counts.generations}) {
     const auto& [id, deadline_ms] = one.generation;
     if (!one.is_read(now_ms_) || is_of_string(id) || types::awaits_value(id, known, horizon()) ||
         (!core::holds(Guard::expire_all) && id != longest->generation.id)) {
@@ -331,7 +331,7 @@ bool Collection::has_data_under(core::BytesView ttl_place) {
   const auto key = core::split_element(ttl_place);
   const auto id = key.first_generation();
   if (key.kind == core::Kind::ttl) {
-    return std::ranges::any_of(entry_.generations,
+    return std::ranges::any_of(entry_.counts.generations,
                                [&](auto& one) { return one.generation.id == id; });
   }
   bool has_gain = false;

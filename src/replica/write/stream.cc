@@ -27,7 +27,7 @@ core::Hlc last_forgotten(const types::KeyMetadata& metadata, core::NodeId writer
   if (bound == writers.end() && writers.size() >= core::limits::context_entries_max) {
     bound = std::ranges::min_element(writers);
   }
-  if (metadata.epoch == 0 || bound == writers.end()) return metadata.floor.hlc;
+  if (metadata.indexes.epoch == 0 || bound == writers.end()) return metadata.floor.hlc;
   return std::max(metadata.floor.hlc, bound->hlc);
 }
 
@@ -45,7 +45,8 @@ Stream::Stream(Collection& collection)
       state_{collection.entry_.stream} {}
 
 core::Bytes Stream::place(StreamIndex index, core::BytesView rest) const {
-  return types::begin_of_index(collection_.key_, collection_.entry_.epoch, index).append(rest);
+  return types::begin_of_index(collection_.key_, collection_.entry_.indexes.epoch, index)
+      .append(rest);
 }
 
 // ---- reading ------------------------------------------------------------------------------------
@@ -216,7 +217,7 @@ bool Stream::owns(const ConsumerGroup& group, core::BytesView host) const {
          (name == host && (!storage.stability.frontier_of(id) || group.has_position()));
 }
 
-bool Stream::remove_ended_groups() {
+bool Stream::remove_ended_groups(core::FunctionRef<std::size_t(const core::Range&)> remove_part) {
   auto& has_groups = collection_.entry_.has_groups;
   if (!has_groups) return false;
   std::vector<core::Bytes> live;
@@ -224,10 +225,10 @@ bool Stream::remove_ended_groups() {
   std::ranges::sort(live);
   auto rest = core::range_beginning(types::begin_of_groups(collection_.key_));
   for (const auto& begin : live) {
-    if (collection_.remove_index_entries({rest.begin, begin}) > 0) return true;
+    if (remove_part({rest.begin, begin}) > 0) return true;
     rest.begin = core::end_of_prefix(begin);
   }
-  if (collection_.remove_index_entries(rest) > 0) return true;
+  if (remove_part(rest) > 0) return true;
   has_groups = !live.empty();
   return false;
 }
@@ -262,7 +263,7 @@ void Stream::show(core::BytesView name, bool is_restored) {
   state_.last_id = id;
   ++state_.added;
   ++collection_.entry_.changes;
-  state_.ids_epoch = collection_.entry_.epoch + 1;
+  state_.ids_epoch = collection_.entry_.indexes.epoch + 1;
   index(name, id, is_restored);
 }
 
@@ -281,7 +282,7 @@ void Stream::add_waiting(core::BytesView name, core::Bytes wait) {
   transaction_.set_derived(place(StreamIndex::waiting, name), std::move(wait),
                            Transaction::Known::absent);
   ++state_.waiting;
-  collection_.entry_.may_release = true;
+  collection_.entry_.sweep.may_release = true;
 }
 
 void Stream::remove_waiting(core::BytesView name) {
@@ -294,10 +295,10 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const types:
   auto& metadata = collection_.entry_;
   const auto name = core::unescape(key.escaped);
   const auto entry = types::entry_of_name(name);
-  metadata.has_index = true;
+  metadata.indexes.has_entries = true;
   if (types::group_of_name(name)) {
     metadata.has_groups = true;
-    metadata.has_old_indexes |= was_live;
+    metadata.indexes.has_obsolete |= was_live;
   }
   if (!entry) return;
   auto wait = wait_of(*entry, after);
@@ -312,17 +313,17 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const types:
     state_.max_deleted_id = std::max(state_.max_deleted_id, StreamId::decode(*id));
     return;
   }
-  metadata.may_release |= state_.waiting > 0 && !is_added_here;
+  metadata.sweep.may_release |= state_.waiting > 0 && !is_added_here;
   if (was_live) remove_waiting(name);
   if (!after.is_live) return;
   // A count may begin again, and then takes only the ids of the last whole epoch.
-  const bool waits = !is_added_here && (metadata.is_counting || awaited(*entry, wait));
+  const bool waits = !is_added_here && (metadata.sweep.is_counting() || awaited(*entry, wait));
   waits ? add_waiting(name, std::move(wait)) : show(name, wait.empty());
 }
 
 void Stream::on_counted(const core::ElementKey& key, const types::Reading& reading) {
   const auto name = core::unescape(key.escaped);
-  collection_.entry_.has_index = true;
+  collection_.entry_.indexes.has_entries = true;
   if (const auto of_group = types::group_of_name(name)) {
     collection_.entry_.has_groups = true;
     // If the metadata was lost, new ids must still lie beyond the group.
@@ -344,7 +345,7 @@ void Stream::release_some(SweepProgress& progress) {
   const auto begin = place(StreamIndex::waiting);
   auto& from = progress.released_to;
   if (from.empty()) {
-    collection_.entry_.may_release = false;
+    collection_.entry_.sweep.may_release = false;
     progress.awaited.clear();
   }
   for (std::size_t step = 0; step < core::limits::run_rows / 2; ++step) {

@@ -18,6 +18,8 @@
 
 namespace starling::replica {
 
+struct SweepProgress;
+
 class Stream {
  public:
   // The views are valid during the visit.
@@ -79,13 +81,14 @@ class Stream {
 
  private:
   friend class Collection;
+  friend class KeySweep;
 
   // An element has changed; a count has found one.
   void on_changed(const core::ElementKey& key, bool was_live, const types::Reading& after);
   void on_counted(const core::ElementKey& key, const types::Reading& reading);
   // Parts of a sweep. The second returns false if it has found nothing.
   void release_some(SweepProgress& progress);
-  bool remove_ended_groups();
+  bool remove_ended_groups(core::FunctionRef<std::size_t(const core::Range&)> remove_part);
 
   core::Bytes place(types::StreamIndex index, core::BytesView rest = {}) const;
   core::Hlc last_shown(core::NodeId writer);

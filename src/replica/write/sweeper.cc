@@ -99,11 +99,12 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   const auto added_before = collection.entry().stream.added;
   // Amending shares is a write of this node.
   const bool is_refused =
-      collection.entry().is_clearing() &&
+      collection.entry().sweep.is_clearing() &&
       (writer_.refusal({.needs_room = false}) || storage_.index.is_full() || clock_.is_unjudged());
   if (is_refused) paused_until_ = clock_.instant() + sweep_pause;
-  const bool is_done = !is_refused && !transaction.lacks_records() && collection.sweep(progress);
-  const bool keeps_waiting = progress.is_awaited && !is_done && collection.keeps_calls_waiting();
+  KeySweep sweep{collection, progress};
+  const bool is_done = !is_refused && !transaction.lacks_records() && sweep.step();
+  const bool keeps_waiting = progress.is_awaited && !is_done && sweep.keeps_calls_waiting();
   const auto rows = transaction.rows_used();
   if (!transaction.finish()) {
     Lacks lacks;
@@ -118,10 +119,11 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   if (entry.stream.added > added_before) released_.insert(base);
   if (entry.stream.waiting == 0) progress.awaited.clear();
   if (progress.has_released || is_done) writer_waits_.set(base, progress.awaited);
-  const bool is_late = entry.removes_passed || entry.floor.hlc <= storage_.stability.horizon() ||
+  const bool is_late = entry.sweep.removes_passed ||
+                       entry.floor.hlc <= storage_.stability.horizon() ||
                        clock_.instant() - job.since > limits::sweep_timeout;
-  set_overdue(job, entry.is_removing && is_late);
-  if (!entry.is_removing) job.since = clock_.instant();
+  set_overdue(job, entry.sweep.is_removing() && is_late);
+  if (!entry.sweep.is_removing()) job.since = clock_.instant();
   auto waiting = keeps_waiting ? std::vector<Continuation>{} : std::exchange(job.waiting, {});
   transaction.commit();
   if (!waiting.empty()) --awaited_;

@@ -1,5 +1,5 @@
 #pragma once
-// Works on keys with elements in the background (Collection::sweep), a bounded part in each turn.
+// Works on keys with elements in the background (KeySweep), a bounded part in each turn.
 // The key metadata says what each key needs, so the work goes on after a crash. Keys take turns.
 
 #include <cstdint>
@@ -16,7 +16,7 @@
 #include "replica/state/clock.h"
 #include "replica/state/range_loader.h"
 #include "replica/state/storage.h"
-#include "replica/write/collection.h"
+#include "replica/write/key_sweep.h"
 #include "replica/write/local_writer.h"
 #include "replica/write/transaction.h"
 #include "replica/write/writer_waits.h"
@@ -41,7 +41,7 @@ class Sweeper {
   // The key with this base record may need a sweep. `has_passed`: the horizon has passed a TTL
   // that may end some of its records.
   void visit(core::BytesView base, bool has_passed = false);
-  // Runs `done` when the key blocks no calls any more (Collection::keeps_calls_waiting).
+  // Runs `done` when the key blocks no calls any more (KeySweep::keeps_calls_waiting).
   void when_counted(core::BytesView base, Continuation done);
 
   void on_time();

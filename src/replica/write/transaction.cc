@@ -643,7 +643,7 @@ core::Hlc Transaction::apply() {
     if (collection->is_dropped_ && collection->base_)
       records_.recorder().keep_trace(base, *collection->base_);
     if (collection->is_changed_ && !collection->is_dropped_ && collection->entry_.needs_sweep()) {
-      sweeper_.visit(base, collection->entry_.removes_passed);
+      sweeper_.visit(base, collection->entry_.sweep.removes_passed);
     }
   }
   close();

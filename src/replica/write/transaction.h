@@ -158,6 +158,8 @@ class Transaction {
 
  private:
   friend class Collection;
+  friend class KeySweep;
+  friend class KeyUndo;
   friend class Stream;
   enum class How : std::uint8_t { unchanged, written, amended, staged, removed, derived };
   struct Slot {

@@ -181,29 +181,41 @@ TEST_CASE("a record must not name a generation from its future") {
   CHECK_FALSE(is_well_formed(core::split_element(member), {{.stamp = at(4)}, value}));
 }
 
+TEST_CASE("a recount that is requested during a count is still due when that count ends") {
+  SweepState sweep{.counting = SweepState::Counting::running};
+  sweep.advance_count("half");
+  sweep.request_recount();
+  CHECK(sweep.blocks_calls());
+  sweep.advance_count({});
+  CHECK(sweep.counting == SweepState::Counting::due);
+}
+
 TEST_CASE("key metadata survives encoding, and a truncated entry has its key counted again") {
   KeyMetadata entry;
   entry.of(Type::zset) = {3, at(9)};
   entry.floor = at(4);
-  entry.generations = {{first}, {{at(4), 70}, {60, at(61).hlc}, 3}};
+  entry.counts.generations = {{first}, {{at(4), 70}, {60, at(61).hlc}, 3}};
   entry.writers = {at(7), at(9, node_b)};
-  entry.clears_up_to = Hlc{6};
-  entry.has_elements = entry.has_old_indexes = entry.is_counting = true;
-  entry.counted_to = "key";
-  entry.journaled_for = Type::hash;
+  entry.sweep.clears_up_to = Hlc{6};
+  entry.has_elements = entry.indexes.has_obsolete = true;
+  entry.sweep.counting = SweepState::Counting::running;
+  entry.sweep.request_removal();
+  entry.sweep.counted_to = "key";
+  entry.sweep.journaled_for = Type::hash;
   const auto bytes = entry.encode();
   const auto read = KeyMetadata::decode(bytes);
   CHECK(read.encode() == bytes);
   CHECK(read.of(Type::zset).count == 3);
   CHECK(read.floor == entry.floor);
-  CHECK(read.clears_up_to == entry.clears_up_to);
-  CHECK(read.generations.at(1).ttl == entry.generations[1].ttl);
+  CHECK(read.sweep.clears_up_to == entry.sweep.clears_up_to);
+  CHECK(read.counts.generations.at(1).ttl == entry.counts.generations[1].ttl);
   CHECK(read.writers == entry.writers);
-  CHECK(read.counted_to == "key");
+  CHECK(read.sweep.counted_to == "key");
   CHECK(KeyMetadata::is_key(bytes));
-  CHECK_FALSE(read.needs_recount);
-  for (std::size_t size = 0; size < bytes.size() - entry.counted_to.size(); ++size) {
-    REQUIRE(KeyMetadata::decode(bytes.substr(0, size)).needs_recount);
+  CHECK(read.sweep.counting == SweepState::Counting::running);
+  CHECK(read.sweep.removal == SweepState::Removal::due);
+  for (std::size_t size = 0; size < bytes.size() - entry.sweep.counted_to.size(); ++size) {
+    REQUIRE(KeyMetadata::decode(bytes.substr(0, size)).sweep.needs_recount());
   }
 }
 

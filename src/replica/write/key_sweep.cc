@@ -1,4 +1,4 @@
-// The work on one key that is done in the background, a part at a time. `sweeper` decides when.
+#include "replica/write/key_sweep.h"
 
 #include <algorithm>
 #include <utility>
@@ -7,7 +7,6 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "replica/limits.h"
-#include "replica/write/collection.h"
 #include "replica/write/stream.h"
 #include "replica/write/transaction.h"
 
@@ -58,59 +57,68 @@ core::Bytes visit_part(Transaction& transaction, const core::Range& range,
 
 }
 
-bool Collection::sweep(SweepProgress& progress) {
-  if (!is_stored_) return true;
-  is_changed_ = true;
-  if (entry_.is_clearing()) {
-    clear_some(progress);
-  } else if (entry_.is_counting) {
+KeySweep::KeySweep(Collection& collection, SweepProgress& progress)
+    : collection_{collection},
+      progress_{progress},
+      transaction_{collection.transaction_},
+      entry_{collection.entry_},
+      key_{collection.key_},
+      now_ms_{collection.now_ms_},
+      horizon_{collection.horizon()} {}
+
+bool KeySweep::step() {
+  if (!collection_.is_stored_) return true;
+  collection_.is_changed_ = true;
+  if (entry_.sweep.is_clearing()) {
+    clear_some();
+  } else if (entry_.sweep.is_counting()) {
     count_some();
-  } else if (progress.is_awaited && has_many_expired()) {
+  } else if (progress_.is_awaited && collection_.has_many_expired()) {
     if (!reap(now_ms_)) entry_.begin_count();
-  } else if (progress.is_awaited && lacks_name_index_) {
+  } else if (progress_.is_awaited && collection_.lacks_name_index_) {
     entry_.begin_count();
-  } else if (entry_.is_removing) {
-    remove_some(progress);
-  } else if (entry_.has_old_indexes) {
+  } else if (entry_.sweep.is_removing()) {
+    remove_some();
+  } else if (entry_.indexes.has_obsolete) {
     remove_old_indexes();
-  } else if (entry_.may_release || (entry_.stream.waiting > 0 && !progress.has_released)) {
-    Stream{*this}.release_some(progress);
+  } else if (entry_.sweep.may_release || (entry_.stream.waiting > 0 && !progress_.has_released)) {
+    Stream{collection_}.release_some(progress_);
   } else if (entry_.needs_sweep()) {
-    journal_hidden(progress);
-  } else if (!reap(has_many_expired() ? now_ms_ : std::min(now_ms_, horizon().ms()))) {
+    journal_hidden();
+  } else if (!reap(collection_.has_many_expired() ? now_ms_ : std::min(now_ms_, horizon_.ms()))) {
     drop_if_unused();
     return !entry_.needs_sweep();
   }
   return false;
 }
 
-bool Collection::keeps_calls_waiting() {
-  return entry_.blocks_calls() || (!entry_.has_name_index && entry_.is_cluttered()) ||
-         has_many_expired();
+bool KeySweep::keeps_calls_waiting() {
+  return entry_.sweep.blocks_calls() || (!entry_.indexes.has_names && entry_.is_cluttered()) ||
+         collection_.has_many_expired();
 }
 
 // Neither calls nor records of peers have come since the delete, so it has seen all these shares.
-void Collection::clear_some(SweepProgress& progress) {
-  auto part = elements_from(key_, progress.cleared_to);
-  progress.cleared_to = visit_part(transaction_, part, [](const types::Row&) {});
-  if (!progress.cleared_to.empty()) part.end = progress.cleared_to;
-  take_shares(part, entry_.clears_up_to);
-  if (!progress.cleared_to.empty()) return;
+void KeySweep::clear_some() {
+  auto part = elements_from(key_, progress_.cleared_to);
+  progress_.cleared_to = visit_part(transaction_, part, [](const types::Row&) {});
+  if (!progress_.cleared_to.empty()) part.end = progress_.cleared_to;
+  collection_.take_shares(part, entry_.sweep.clears_up_to);
+  if (!progress_.cleared_to.empty()) return;
   // No share that began earlier has a gain now, so nothing comes back without this floor.
-  entry_.clears_up_to = {};
+  entry_.sweep.clears_up_to = {};
 }
 
-void Collection::count_some() {
-  if (entry_.counted_to.empty() && entry_.newest_generation == core::Hlc{}) {
-    entry_.counted_to = core::begin_of_elements(key_);
+void KeySweep::count_some() {
+  if (entry_.sweep.counted_to.empty() && entry_.newest_generation == core::Hlc{}) {
+    entry_.sweep.counted_to = core::begin_of_elements(key_);
   }
   // Counting changes records, so it comes after the visit. The rows stay where they are.
   std::vector<std::pair<core::ElementKey, types::Reading>> found;
   Part part;
   core::Bytes next;
-  each_reading(
-      elements_from(key_, entry_.counted_to), 0,
-      [this](const types::Part& one) { return add_part(one); },
+  collection_.each_reading(
+      elements_from(key_, entry_.sweep.counted_to), 0,
+      [this](const types::Part& one) { return collection_.add_part(one); },
       [&](const core::ElementKey& key, const types::Reading& reading) {
         part.add(reading.weight + reading.dead_weight - types::row_weight);
         found.emplace_back(key, reading);
@@ -118,84 +126,84 @@ void Collection::count_some() {
         return next.empty();
       });
   for (const auto& [key, reading] : found) {
-    if (key.kind == core::Kind::ttl) note_ttl_record(key.first_generation());
-    count(key, reading);
-    if (reading.is_live && key.kind == core::Kind::entry) Stream{*this}.on_counted(key, reading);
-    if (reading.is_live) set_name_entry(key, true);
-    if (reading.rows_to_mark > limits::dead_shares_max) set_mark(key.element, reading.mark);
+    if (key.kind == core::Kind::ttl) collection_.note_ttl_record(key.first_generation());
+    collection_.count(key, reading);
+    if (reading.is_live && key.kind == core::Kind::entry)
+      Stream{collection_}.on_counted(key, reading);
+    if (reading.is_live) collection_.set_name_entry(key, true);
+    if (reading.rows_to_mark > limits::dead_shares_max)
+      collection_.set_mark(key.element, reading.mark);
   }
-  entry_.is_counting = !next.empty();
-  if (next.empty()) entry_.stream.ids_epoch = entry_.stream.shown > 0 ? entry_.epoch + 1 : 0;
-  entry_.counted_to = std::move(next);
+  if (next.empty())
+    entry_.stream.ids_epoch = entry_.stream.shown > 0 ? entry_.indexes.epoch + 1 : 0;
+  entry_.sweep.advance_count(std::move(next));
   entry_.tidy();
 }
 
-void Collection::remove_deleted(core::BytesView key) { transaction_.remove(key, entry_.floor); }
-
 // A row that a removal leaves. Notes when to look at it again, and returns its dead weight.
-std::uint64_t Collection::look_at_kept(const types::Row& row) {
+std::uint64_t KeySweep::look_at_kept(const types::Row& row) {
   const auto key = core::split_element(row.key, key_.size());
   bool is_dead = key.is_ttl || types::is_over(row.expiry_ms, now_ms_);
   if (!key.is_ttl && row.expiry_ms != types::Share::taken_expiry_ms) {
     const auto generation = types::split_value(key, row.value).generation;
     if (!entry_.has(generation)) {
       is_dead = true;
-      entry_.note_removable(end_of(generation.id).final_at);
+      entry_.note_removable(collection_.end_of(generation.id).final_at);
     }
     if (key.is_share && key.kind == core::Kind::field) {
-      const auto end = field_end_of(key).first;
+      const auto end = collection_.field_end_of(key).first;
       is_dead |= types::is_over(end.ms, now_ms_);
       entry_.note_removable(end.final_at);
     }
   }
   // The purger takes what has passed by its own expiry.
-  const bool has_passed =
-      types::is_over(row.expiry_ms, horizon().ms()) && row.stamp.hlc <= horizon();
+  const bool has_passed = types::is_over(row.expiry_ms, horizon_.ms()) && row.stamp.hlc <= horizon_;
   return is_dead && !has_passed ? types::row_weight + row.value.size() : 0;
 }
 
 // First the marks, which sort before the elements.
-void Collection::remove_some(SweepProgress& progress) {
-  auto& from = progress.removed_to;
-  if (std::exchange(entry_.restarts_removal, false) || from.empty()) {
+void KeySweep::remove_some() {
+  auto& from = progress_.removed_to;
+  using enum types::SweepState::Removal;
+  if (std::exchange(entry_.sweep.removal, running) == due || from.empty()) {
     from.clear();
-    progress.dead_weight_before = entry_.dead_weight;
-    progress.dead_weight_left = 0;
+    progress_.dead_weight_before = entry_.dead_weight;
+    progress_.dead_weight_left = 0;
   }
-  if (entry_.has_marks && !core::is_element(from)) {
+  if (entry_.indexes.has_marks && !core::is_element(from)) {
     from = remove_marks(from);
     if (!from.empty()) return;
   }
   std::vector<std::pair<core::Bytes, bool>> dead;
   from = visit_part(transaction_, elements_from(key_, from), [&](const types::Row& row) {
-    if (ended_by(row)) {
+    if (collection_.ended_by(row)) {
       dead.emplace_back(row.key, row.stamp <= entry_.floor && !core::is_share(row.key));
     } else {
-      progress.dead_weight_left += look_at_kept(row);
+      progress_.dead_weight_left += look_at_kept(row);
     }
   });
   for (const auto& [key, is_deleted] : dead) {
-    journal_if_dead(key);
+    collection_.journal_if_dead(key);
     const auto split = core::split_element(key, key_.size());
     // After the clock was set back, the horizon can end a share that is still counted.
-    if (split.is_share && split.kind == core::Kind::field && now_ms_ < horizon().ms() &&
-        !types::is_over(field_end_of(split).first.ms, now_ms_)) {
-      change_element(split.element, split.first_generation().hlc,
-                     [&](const types::Reading&) { transaction_.remove(key, {}); });
+    if (split.is_share && split.kind == core::Kind::field && now_ms_ < horizon_.ms() &&
+        !types::is_over(collection_.field_end_of(split).first.ms, now_ms_)) {
+      collection_.change_element(split.element, split.first_generation().hlc,
+                                 [&](const types::Reading&) { transaction_.remove(key, {}); });
     } else {
-      is_deleted ? remove_deleted(key) : transaction_.remove(key, {});
+      is_deleted ? collection_.remove_deleted(key) : transaction_.remove(key, {});
     }
   }
   if (!from.empty()) return;
-  entry_.is_removing = entry_.removes_passed = false;
-  entry_.dead_weight -= std::min(entry_.dead_weight, progress.dead_weight_before);
-  entry_.dead_weight += progress.dead_weight_left;
+  entry_.sweep.finish_removal();
+  entry_.dead_weight -= std::min(entry_.dead_weight, progress_.dead_weight_before);
+  entry_.dead_weight += progress_.dead_weight_left;
   entry_.tidy();
 }
 
 // Removes the marks in the next part that have no records before them any more.
 // Returns where to go on; empty: nowhere.
-core::Bytes Collection::remove_marks(const core::Bytes& from) {
+core::Bytes KeySweep::remove_marks(const core::Bytes& from) {
   auto range = marks_of(key_);
   const auto prefix_bytes = range.begin.size();
   if (!from.empty()) range.begin = from;
@@ -214,12 +222,12 @@ core::Bytes Collection::remove_marks(const core::Bytes& from) {
   for (const auto& key : unused) {
     transaction_.set_derived(key, std::nullopt, Transaction::Known::present);
   }
-  entry_.has_marks = has_others || !next.empty();
+  entry_.indexes.has_marks = has_others || !next.empty();
   return next;
 }
 
 // Removes the next part of the entries in `range`. Returns how many.
-std::size_t Collection::remove_index_entries(const core::Range& range) {
+std::size_t KeySweep::remove_index_entries(const core::Range& range) {
   std::vector<core::Bytes> keys;
   visit_part(transaction_, range, [&](const types::Row& row) { keys.emplace_back(row.key); });
   for (const auto& key : keys) {
@@ -228,71 +236,74 @@ std::size_t Collection::remove_index_entries(const core::Range& range) {
   return keys.size();
 }
 
-void Collection::remove_old_indexes() {
-  const auto next_epoch = types::begin_of_index(key_, entry_.epoch + 1, core::Kind::field);
-  const auto names = core::range_beginning(begin_of_index(core::Kind::member));
-  entry_.has_old_indexes = remove_index_entries({core::Bytes{core::index_prefix} + key_,
-                                                 begin_of_index(core::Kind::field)}) > 0 ||
-                           remove_index_entries({next_epoch, marks_of(key_).begin}) > 0 ||
-                           (!entry_.has_name_index && remove_index_entries(names) > 0) ||
-                           Stream{*this}.remove_ended_groups();
+void KeySweep::remove_old_indexes() {
+  const auto next_epoch = types::begin_of_index(key_, entry_.indexes.epoch + 1, core::Kind::field);
+  const auto names = core::range_beginning(collection_.begin_of_index(core::Kind::member));
+  entry_.indexes.has_obsolete =
+      remove_index_entries({core::Bytes{core::index_prefix} + key_,
+                            collection_.begin_of_index(core::Kind::field)}) > 0 ||
+      remove_index_entries({next_epoch, marks_of(key_).begin}) > 0 ||
+      (!entry_.indexes.has_names && remove_index_entries(names) > 0) ||
+      Stream{collection_}.remove_ended_groups(
+          [this](const auto& range) { return remove_index_entries(range); });
 }
 
 // Takes some fields that have expired by this time out of the count. False: there were none.
-bool Collection::reap(std::uint64_t up_to_ms) {
-  if (entry_.expiring == 0) return false;
-  const auto begin = begin_of_index(core::Kind::field);
+bool KeySweep::reap(std::uint64_t up_to_ms) {
+  if (entry_.counts.expiring == 0) return false;
+  const auto begin = collection_.begin_of_index(core::Kind::field);
   const core::Range expired{begin, types::index_key(begin, up_to_ms + 1)};
   std::vector<core::Bytes> named;
   visit_part(transaction_, expired, [&](const types::Row& row) {
     const auto [end_ms, sub_key] = types::split_index_entry(begin, row);
-    if (entry_.has_name_index)
+    if (entry_.indexes.has_names)
       named.push_back(core::encode_element(key_, core::Kind::field, sub_key));
-    if (end_ms <= horizon().ms()) return;
+    if (end_ms <= horizon_.ms()) return;
     entry_.note_hidden(end_ms, now_ms_);
-    entry_.dead_weight += field_weight_;
+    entry_.dead_weight += collection_.field_weight_;
   });
   for (const auto& field : named) {
     // Its record may have been purged, and written again.
-    if (!read(field).is_live) set_name_entry(core::split_element(field), false);
+    if (!collection_.read(field).is_live)
+      collection_.set_name_entry(core::split_element(field), false);
   }
   const std::uint64_t reaped = remove_index_entries(expired);
-  lower_count(entry_.expiring, reaped);
-  entry_.weight -= std::min(entry_.weight, reaped * field_weight_);
-  lower_count(entry_.of(types::Type::hash).count, reaped);
+  collection_.lower_count(entry_.counts.expiring, reaped);
+  entry_.counts.weight -= std::min(entry_.counts.weight, reaped * collection_.field_weight_);
+  collection_.lower_count(entry_.of(types::Type::hash).count, reaped);
   entry_.tidy();
   return reaped > 0;
 }
 
-void Collection::journal_hidden(SweepProgress& progress) {
+void KeySweep::journal_hidden() {
   const auto type = entry_.newest_type();
-  if (progress.journaled_to.empty() && type != types::Type::string && base_ &&
-      base_->is_live(now_ms_)) {
+  if (progress_.journaled_to.empty() && type != types::Type::string && collection_.base_ &&
+      collection_.base_->is_live(now_ms_)) {
     const auto* const string = transaction_.hold(key_, ports::Want::values);
-    if (string != nullptr) journal(key_, string->record, winning_type());
+    if (string != nullptr) collection_.journal(key_, string->record, collection_.winning_type());
   }
-  progress.journaled_to =
-      visit_part(transaction_, elements_from(key_, progress.journaled_to), [&](const auto& row) {
+  progress_.journaled_to =
+      visit_part(transaction_, elements_from(key_, progress_.journaled_to), [&](const auto& row) {
         const auto key = core::split_element(row.key);
         types::Reading reading;
-        reading.add(key, row, entry_.floors(), now_ms_, is_listed());
+        reading.add(key, row, entry_.floors(), now_ms_, collection_.is_listed());
         if (reading.is_live && types::type_of(key.kind) != type) {
-          journal(row.key, record_of(row), winning_type());
+          collection_.journal(row.key, Collection::record_of(row), collection_.winning_type());
         }
       });
-  if (progress.journaled_to.empty()) entry_.journaled_for = type;
+  if (progress_.journaled_to.empty()) entry_.sweep.journaled_for = type;
 }
 
-void Collection::drop_if_unused() {
+void KeySweep::drop_if_unused() {
   if (!entry_.is_empty()) return;
   if (entry_.stream.last_id != types::StreamId{})
     return entry_.count_nothing();  // Its writers are indexed.
-  is_dropped_ = true;
+  collection_.is_dropped_ = true;
   transaction_.each(core::range_beginning(core::begin_of_elements(key_)), core::Direction::forwards,
-                    0, [this](const types::Row&) { return is_dropped_ = false; });
-  if (!is_dropped_ || !entry_.has_marks) return;
-  entry_.has_old_indexes = remove_index_entries(marks_of(key_)) > 0;
-  is_dropped_ = !entry_.has_old_indexes;
+                    0, [this](const types::Row&) { return collection_.is_dropped_ = false; });
+  if (!collection_.is_dropped_ || !entry_.indexes.has_marks) return;
+  entry_.indexes.has_obsolete = remove_index_entries(marks_of(key_)) > 0;
+  collection_.is_dropped_ = !entry_.indexes.has_obsolete;
 }
 
 }

@@ -1,0 +1,57 @@
+#pragma once
+// One step of the background work on a key, within a transaction: resetting its shares, counting
+// its elements, or removing dead records. types::SweepState says what is due, and the Sweeper
+// decides when a step runs.
+
+#include <cstdint>
+#include <vector>
+
+#include "replica/write/collection.h"
+
+namespace starling::replica {
+
+// How far a sweep has come in a phase that the metadata entry does not record.
+struct SweepProgress {
+  core::Bytes cleared_to{};
+  core::Bytes removed_to{};
+  std::uint64_t dead_weight_before = 0;  // In the metadata, when the removal began.
+  std::uint64_t dead_weight_left = 0;
+  core::Bytes journaled_to{};
+  core::Bytes released_to{};
+  bool has_released = false;           // It has looked at the waiting entries of all writers.
+  std::vector<core::Stamp> awaited{};  // For each writer whose entries still wait.
+  bool is_awaited = false;             // A call waits for this sweep.
+};
+
+class KeySweep {
+ public:
+  // Both arguments outlive this. Discard `progress` if the transaction does not commit.
+  KeySweep(Collection& collection, SweepProgress& progress);
+
+  // Handles at most core::limits::run_rows elements. Returns true when the sweep is complete.
+  bool step();
+  // A call that waits for the sweep could not run yet.
+  bool keeps_calls_waiting();
+
+ private:
+  void clear_some();
+  void count_some();
+  void remove_some();
+  std::uint64_t look_at_kept(const types::Row& row);
+  core::Bytes remove_marks(const core::Bytes& from);
+  std::size_t remove_index_entries(const core::Range& range);
+  void remove_old_indexes();
+  bool reap(std::uint64_t up_to_ms);
+  void journal_hidden();
+  void drop_if_unused();
+
+  Collection& collection_;
+  SweepProgress& progress_;
+  Transaction& transaction_;
+  types::KeyMetadata& entry_;
+  const core::Bytes& key_;
+  const std::uint64_t now_ms_;
+  const core::Hlc horizon_;
+};
+
+}

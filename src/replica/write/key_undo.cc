@@ -1,0 +1,124 @@
+#include "replica/write/key_undo.h"
+
+#include <algorithm>
+
+#include "replica/write/transaction.h"
+
+namespace starling::replica {
+
+KeyUndo::KeyUndo(Collection& collection, const history::KeyPlan& plan,
+                 const history::Selection& selection)
+    : collection_{collection},
+      plan_{plan},
+      selection_{selection},
+      transaction_{collection.transaction_},
+      entry_{collection.entry_},
+      key_{collection.key_},
+      now_ms_{collection.now_ms_} {}
+
+// The change is newer than what the plan has seen, and is not selected for the undo.
+bool KeyUndo::stays(const core::Stamp& change, const core::Stamp& seen) const {
+  return change > seen && !selection_.has(change);
+}
+
+KeyUndo::Outcome KeyUndo::perform() {
+  if (types::is_over(plan_.valid_until_ms, now_ms_)) return Outcome::outdated;
+  const auto& base = collection_.base_;
+  if ((base && stays(base->stamp, plan_.base_seen)) || has_newer_type())
+    return Outcome::changed_since;
+  auto expiry_ms = plan_.expiry_ms;
+  for (const auto& one : entry_.counts.generations) {
+    if (expiry_ms && has_newer_ttl(core::encode_key_ttl(key_, one.generation.id)))
+      expiry_ms = one.end_ms();
+  }
+
+  if (plan_.ends_string) end_string();
+  for (const auto& restore : plan_.restores) {
+    const auto head = collection_.head_at(restore.key).value_or(core::RecordHead{});
+    if (stays(head.stamp, restore.seen.stamp)) continue;
+    const auto end_ms =
+        stays(head.amended, restore.seen.made()) ? head.expiry_ms : restore.expiry_ms;
+    restore.key == key_ ? restore_string(restore, end_ms) : restore_element(restore, end_ms);
+  }
+  const auto is_wrong = [&](const types::LiveGeneration& one) {
+    return one.is_read(now_ms_) && one.end_ms() != expiry_ms;
+  };
+  if (expiry_ms && std::ranges::any_of(entry_.counts.generations, is_wrong))
+    collection_.amend(*expiry_ms);
+  return Outcome::done;
+}
+
+bool KeyUndo::has_newer_type() const {
+  const auto type = entry_.newest_type();
+  const bool writes_base = !plan_.restores.empty() && plan_.restores.front().key == key_;
+  const auto written = writes_base ? types::Type::string : plan_.type;
+  if (type == types::Type::none || written == types::Type::none || type == written) return false;
+  return stays(entry_.of(type).newest, plan_.newest_seen);
+}
+
+// Whether an EXPIRE or PERSIST has written this TTL record since the plan was made.
+bool KeyUndo::has_newer_ttl(core::BytesView place) {
+  const auto head = collection_.head_at(place);
+  return head && head->stamp > plan_.newest_seen && !head->is_amended();
+}
+
+// A tombstone would also end the elements that have yet to be restored, and those of other hosts.
+void KeyUndo::end_string() {
+  std::vector<core::Bytes> shares;
+  transaction_.each(core::range_beginning(core::begin_of_elements(key_, core::Kind::number)),
+                    core::Direction::forwards, 0, [&](const types::Row& row) {
+                      if (row.expiry_ms != types::Share::taken_expiry_ms)
+                        shares.emplace_back(row.key);
+                      return true;
+                    });
+  for (const auto& share : shares) {
+    collection_.change_element(share, Collection::no_generation, [&](const auto&) {
+      collection_.take_shares({share, share + '\0'});
+    });
+  }
+  if (!entry_.has_live_string) return;
+  collection_.amend_value(key_, core::encode_key_ttl(key_, collection_.base_->stamp), now_ms_,
+                          false);
+  collection_.base_ = collection_.head_at(key_);
+  collection_.is_changed_ = true;
+  entry_.follow_within_call(collection_.base_, now_ms_, collection_.horizon());
+}
+
+void KeyUndo::restore_string(const history::Restore& restore, std::uint64_t expiry_ms) {
+  if (restore.is_only_ttl) return collection_.amend(expiry_ms);
+  for (const auto& one : restore.takes) collection_.restore_take(one);
+  for (const auto& place : restore.ttl_records) {
+    if (!has_newer_ttl(place))
+      collection_.write_ttl(core::split_element(place).first_generation(), expiry_ms);
+  }
+  auto base = restore.payload ? core::Record{{.expiry_ms = expiry_ms}, *restore.payload}
+                              : core::Record{{.tombstone = true}};
+  collection_.gain() ? collection_.write_beside_increments(base)
+                     : collection_.replace(std::move(base));
+}
+
+void KeyUndo::restore_element(const history::Restore& restore, std::uint64_t expiry_ms) {
+  if (restore.is_only_ttl) return collection_.amend_field(restore.name, expiry_ms);
+  core::Record record{{.tombstone = true}};
+  core::Generation generation;
+  if (restore.payload) {
+    generation =
+        collection_.generation_to_write(types::type_of(core::split_element(restore.key).kind));
+    record = {{.expiry_ms = types::earlier_end(expiry_ms, generation.deadline_ms)},
+              types::element_value(generation, restore.name, *restore.payload)};
+  }
+  if (entry_.sweep.is_removing()) collection_.journal_if_dead(restore.key);
+  collection_.change_element(restore.key, {}, [&](const types::Reading&) {
+    for (const auto& one : restore.takes) collection_.take(one);
+    for (const auto& place : restore.ttl_records) {
+      if (!has_newer_ttl(place))
+        collection_.write_ttl_record(place, expiry_ms, Collection::TtlCause::command);
+      entry_.has_ttl_records = true;
+    }
+    entry_.has_elements |= !record.head.tombstone;
+    transaction_.write(restore.key, std::move(record),
+                       std::max(collection_.stamps_above(), generation.id.hlc));
+  });
+}
+
+}
