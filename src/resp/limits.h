@@ -175,6 +175,10 @@ inline constexpr std::size_t user_pattern_bytes_max = 256;
 inline constexpr std::size_t denials_max = 128;
 inline constexpr std::size_t denied_name_bytes_max = 128;
 
+// Absolute times of clients are not adjusted for a lead of node time up to this size. Restarts and
+// ordinary clock skew cause such leads, and they vary from one command to the next.
+inline constexpr std::int64_t ignored_lead_ms_max = 1000;
+
 // The maximum TTLs that one database may get in its life. All stay, and each write looks at them.
 inline constexpr std::size_t max_ttls_per_database_max = 64;
 

@@ -20,12 +20,12 @@ GRACE = 2.0  # Seconds after a node's own fault in which it may still refuse.
 FOUND_OUT_WITHIN = 10.0  # Seconds in which nodes must notice a shared id, or an old copy of their disk.
 QUIET_FOR = 3.0  # Seconds without a session after the clients have stopped and all is equal.
 
-# Faults of a node itself: it may refuse its clients or not answer. All other faults are in the network, and a node
-# must serve its own clients during them.
-LOCAL_FAULTS = {"kill", "storm", "pause", "clock", "disk_full", "wipe", "put_back", "restore", "clone", "corrupt_sst",
+# Faults of a node itself: it may refuse its clients or not answer. All other faults are in the network or the
+# clock, and a node must serve its own clients during them.
+LOCAL_FAULTS = {"kill", "storm", "pause", "disk_full", "wipe", "put_back", "restore", "clone", "corrupt_sst",
                 "upgrade", "roll_out", "slow", "forget"}
 # Only these faults let their nodes put writes on a rescue list.
-RESCUING_FAULTS = {"forget", "put_back", "restore", "clone", "wipe", "corrupt_sst", "clock"}
+RESCUING_FAULTS = {"forget", "put_back", "restore", "clone", "wipe", "corrupt_sst"}
 DROPPING_FAULTS = {"halves", "one_way", "isolate", "bridge", "ring", "flap", "slow", "loss", "forget"}
 
 
@@ -123,7 +123,7 @@ def explains(fault, op, is_in_write):
     """Whether this fault of its node lets the operation fail, or be late."""
     if not op.error.partition(" ")[0].isupper():  # Not an error reply.
         return True
-    if fault in ("clock", "disk_full"):
+    if fault == "disk_full":
         return is_in_write
     return fault != "slow"  # The clients of the test share the slow link.
 
@@ -212,7 +212,7 @@ def check_identity(report):
 
 
 def check_rescues(report):
-    """Set aside: a node may put writes on its rescue list only after a fault of its own id, disk or clock."""
+    """Set aside: a node may put writes on its rescue list only after a fault of its own id or disk."""
     causes = [event for event in report.history.events_of("begin") if event.fault in RESCUING_FAULTS]
     for event in report.history.events_of("rescued"):
         node, = event.nodes

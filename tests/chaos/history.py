@@ -159,6 +159,7 @@ class Sample:
     id: str = ""
     purged: int = 0  # Since the start of the process.
     horizon: float = 0.0  # Seconds since 1970.
+    lead: float = 0.0  # Seconds by which node time, and so each cut, is ahead of the true time.
 
 
 # By the time `at`, all nodes had shown the same root for `cut`. Both are times of the run.
@@ -209,7 +210,7 @@ class History:
             if sample.root and sample.node not in nodes:
                 nodes.add(sample.node)
                 if len(nodes) == len(self.nodes):
-                    agreements.append(Agreement(sample.at, sample.cut - self.began_unix))
+                    agreements.append(Agreement(sample.at, sample.cut - sample.lead - self.began_unix))
         return agreements
 
 

@@ -83,7 +83,7 @@ class Nemesis:
             with contextlib.suppress(StopIteration):
                 while True:  # Some have more to do before they can end.
                     generator.send(False)
-            more = abs(dict(fault.arguments).get("ms", 0)) / 1000 + 1 if fault.kind == "clock" else ANEW.get(fault.kind, 0)
+            more = ANEW.get(fault.kind, 0)
             self.recorder.event("end", fault=fault.kind, nodes=victims, extra=more)
             extra = max(extra, more)
         for kind, count in self._effects().items():

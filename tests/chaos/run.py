@@ -248,7 +248,8 @@ class Run:
         self._require(lambda: all(sample.up and sample.at >= since for sample in self.watcher.last()), "all nodes answer")
 
     def _is_equal_from_now(self, after=0):
-        cut = math.ceil(self.recorder.history.began_unix + self.recorder.now() + after)
+        lead = max(sample.lead for sample in self.watcher.last())
+        cut = math.ceil(self.recorder.history.began_unix + self.recorder.now() + lead + after)
         return lambda: self.watcher.equal_cut(self.field.nodes) >= cut
 
     # ---- time ---------------------------------------------------------------------------------

@@ -76,8 +76,9 @@ class Nodes(Case):
         self.h.event("ignored", nodes=["b"])
         self.finds("ignored")
 
-    def test_right_clock_is_blamed(self):
-        self.h.set("a", "l", "fail", error="ERR clock is 600 ms off its peers")
+    def test_wrong_clock_excuses_no_refusal(self):
+        self.h.event("begin", fault="clock", nodes=["a"])
+        self.h.set("a", "l", "fail", error="ERR the clock is wrong")
         self.finds("refused")
 
     def test_sanitizer(self):

@@ -99,4 +99,5 @@ def sample_of(at, node, status, late):
                   sessions_total=counters["sessions_repaired"] + counters["sessions_failed"],
                   conflicts=counters["same_stamp_conflicts"], corrupt=counters["corrupt_records"],
                   refuses=status["refuses_writes"], late=round(late, 3), id=status["id"], purged=counters["purged"],
-                  horizon=int(status["horizon"].partition("+")[0]) / 1000)
+                  horizon=int(status["horizon"].partition("+")[0]) / 1000,
+                  lead=max(0.0, int(status["hlc"].partition("+")[0]) / 1000 - time.time()))

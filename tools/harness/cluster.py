@@ -206,6 +206,10 @@ class Node:
         """The reply to STARLING STATUS."""
         return json.loads(self.redis("STARLING", "STATUS"))
 
+    def time_ms(self):
+        """Node time, which can be ahead of the wall clock."""
+        return int(self.status()["hlc"].partition("+")[0])
+
     def members(self):
         """The other members by name, from the reply to STARLING MEMBERS. Of several ids of one host, the linked one."""
         members = json.loads(self.redis("STARLING", "MEMBERS"))["members"]
@@ -335,7 +339,7 @@ class Cluster:
         """Waits until these nodes (None: all) have one root, at cuts that cover every write made so
         far; returns their states."""
         nodes = [self[name] for name in names] if names else self.nodes
-        newest_write = int(time.time())
+        newest_write = max(node.time_ms() for node in nodes) // 1000
         states = []
 
         def equal():

@@ -31,7 +31,7 @@ const CommandGroup command_groups[] = {
     {"Set up hosts",
      {"init", "invite", "join", "forget", "meet", "expose", "rotate-key", "upgrade"}},
     {"Back up and move data", {"backup", "restore", "export", "import"}},
-    {"Resolve conflicts and recover", {"conflicts", "precedents", "rescue", "adopt"}},
+    {"Resolve conflicts and recover", {"conflicts", "precedents", "rescue", "adopt", "clock"}},
     {"Rules and reports", {"spec", "voters", "approve", "report"}}};
 
 // Lists the commands by group. Commands that are in no group come last.
@@ -118,6 +118,7 @@ class CommandLine {
     add_points();
     add_pairs();
     add_recovery();
+    add_clock();
   }
 
   Outcome<Parsed> parse(int argc, const char* const* argv) {
@@ -1004,6 +1005,22 @@ class CommandLine {
         ->add_flag("--yes", adopt_.has_yes, "Do not ask for confirmation");
   }
 
+  void add_clock() {
+    auto* const clock = command(
+        "clock", follow_clock_, "Adopt the time of a member whose clock is far from this node's",
+        "  starling clock follow edge-a --yes         run it on the node whose time is wrong\n"
+        "Nodes that stay more than 10 minutes apart do not replicate. Correct the hosts' dates\n"
+        "first, which is usually enough. This command never changes the date of a host.\n"
+        "If the member is ahead, this node's time jumps forward, and keys expire accordingly.\n"
+        "If it is behind, this node takes a new id and sets aside the writes that it stamped in\n"
+        "the future: see starling rescue list.\n");
+    clock->usage("Usage: starling clock [OPTIONS] follow MEMBER");
+    clock->add_option("ACTION", "follow")->required()->check(one_of({"follow"}));
+    clock->add_option("MEMBER", follow_clock_.member, "Name or id of a member with the right time")
+        ->required();
+    clock->add_flag("--yes", follow_clock_.is_sure, "Do not ask for confirmation");
+  }
+
   void add_max_ttl() {
     auto* const max_ttl = command(
         "max-ttl", max_ttl_, "Set, raise or lift the maximum TTL of a database",
@@ -1444,6 +1461,7 @@ class CommandLine {
   Voters voters_;
   Approve approve_;
   Meet meet_;
+  FollowClock follow_clock_;
   Backup backup_;
   Restore restore_;
   Get get_;

@@ -24,7 +24,7 @@ std::optional<std::uint64_t> field_expiry_at(DataCall& call, std::size_t index, 
   const auto amount = integer_at(call, index);
   if (!amount) return std::nullopt;
   if (*amount < 0) return complain(call, "ERR invalid expire time, must be >= 0");
-  const auto at = expiry_at(*amount, form, call.records.now_ms());
+  const auto at = expiry_at(call, *amount, form);
   if (!at) return complain(call, invalid_expire_time(call.request.command->name));
   return static_cast<std::uint64_t>(std::max<std::int64_t>(*at, 1));
 }
@@ -82,8 +82,7 @@ void reply_field_expiries(DataCall& call, ExpiryForm form) {
   reply_fields(call, *hash, 2, [&](core::BytesView, const std::optional<Element>& field) {
     if (!field) return call.reply.integer(no_field);
     if (field->expiry_ms == 0) return call.reply.integer(no_field_expiry);
-    const auto since = form.is_relative ? call.records.now_ms() : 0;
-    const auto ms = static_cast<std::int64_t>(field->expiry_ms - since);
+    const auto ms = static_cast<std::int64_t>(field->expiry_ms) - epoch_ms(call, form);
     call.reply.integer((ms + form.unit_ms - 1) / form.unit_ms);
   });
 }

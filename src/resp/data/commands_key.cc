@@ -40,10 +40,9 @@ void set_expiry(DataCall& call, ExpiryForm form) {
   if (!conditions) return;
   const auto amount = parse_integer(call.argument(2));
   if (!amount) return call.reply.error(texts::not_an_integer);
+  auto at = expiry_at(call, *amount, form);
   // Redis takes every number in PEXPIREAT. A record can expire until the year 10889.
-  const auto at = !form.is_relative && form.unit_ms == 1
-                      ? std::min<std::int64_t>(*amount, core::limits::expiry_ms_max)
-                      : expiry_at(*amount, form, call.records.now_ms());
+  if (!at && form == at_ms) at = *amount < 0 ? 0 : core::limits::expiry_ms_max;
   if (!at) return call.reply.error(invalid_expire_time(call.request.command->name));
   const auto state = call.describe(1);
   // A time in the past makes the key expire at once; 0 would mean that it never does.
@@ -58,15 +57,13 @@ void set_expiry(DataCall& call, ExpiryForm form) {
 constexpr std::int64_t no_key = -2;
 constexpr std::int64_t no_expiry = -1;
 
-// `remaining`: replies the time from now, else the time since 1970. Seconds are rounded to the
-// nearest, as in Redis.
-void reply_expiry(DataCall& call, std::int64_t unit_ms, bool remaining) {
+// Seconds are rounded to the nearest, as in Redis.
+void reply_expiry(DataCall& call, ExpiryForm form) {
   const auto state = call.describe(1);
   if (state.type == Type::none) return call.reply.integer(no_key);
   if (state.expiry_ms == 0) return call.reply.integer(no_expiry);
-  auto ms = static_cast<std::int64_t>(state.expiry_ms);
-  if (remaining) ms -= static_cast<std::int64_t>(call.records.now_ms());
-  call.reply.integer(unit_ms == 1 ? ms : (ms + unit_ms / 2) / unit_ms);
+  const auto ms = static_cast<std::int64_t>(state.expiry_ms) - epoch_ms(call, form);
+  call.reply.integer((ms + form.unit_ms / 2) / form.unit_ms);
 }
 
 // Estimated from the first elements of the key that is the second argument.
@@ -90,10 +87,10 @@ void pexpire(DataCall& call) { set_expiry(call, from_now_in_ms); }
 void expireat(DataCall& call) { set_expiry(call, at_second); }
 void pexpireat(DataCall& call) { set_expiry(call, at_ms); }
 
-void ttl(DataCall& call) { reply_expiry(call, 1000, true); }
-void pttl(DataCall& call) { reply_expiry(call, 1, true); }
-void expiretime(DataCall& call) { reply_expiry(call, 1000, false); }
-void pexpiretime(DataCall& call) { reply_expiry(call, 1, false); }
+void ttl(DataCall& call) { reply_expiry(call, from_now_in_seconds); }
+void pttl(DataCall& call) { reply_expiry(call, from_now_in_ms); }
+void expiretime(DataCall& call) { reply_expiry(call, at_second); }
+void pexpiretime(DataCall& call) { reply_expiry(call, at_ms); }
 
 void persist(DataCall& call) {
   const auto state = call.describe(1);

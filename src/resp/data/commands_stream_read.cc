@@ -9,6 +9,7 @@
 
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
+#include "resp/data/expiry.h"
 #include "resp/data/streams.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
@@ -330,7 +331,9 @@ std::optional<Claim> with_claim_options(DataCall& call, std::size_t at, Claim cl
       if (!given) return std::nullopt;
       // A time before 1970 wraps around. Like a time in the future, it counts as now.
       const auto ms = static_cast<std::uint64_t>(*given);
-      claim.delivered_ms = std::min(claim.now_ms, is_idle ? claim.now_ms - ms : ms);
+      const auto lead_ms = static_cast<std::uint64_t>(epoch_ms(call, at_ms));
+      const auto then_ms = is_idle ? claim.now_ms - ms : std::min(ms, claim.now_ms) + lead_ms;
+      claim.delivered_ms = std::min(claim.now_ms, then_ms);
     } else if (has("retrycount")) {
       const auto count =
           integer_at(call, ++at, "ERR Invalid RETRYCOUNT option argument for XCLAIM");

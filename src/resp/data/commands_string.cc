@@ -65,7 +65,7 @@ std::optional<std::uint64_t> parse_expiry(DataCall& call, std::size_t index, Exp
     call.reply.error(texts::not_an_integer);
     return std::nullopt;
   }
-  const auto at = expiry_at(*amount, form, call.records.now_ms());
+  const auto at = expiry_at(call, *amount, form);
   if (*amount <= 0 || !at) {
     call.reply.error(invalid_expire_time(call.request.command->name));
     return std::nullopt;

@@ -1,6 +1,8 @@
 #include "resp/data/expiry.h"
 
 #include "core/limits.h"
+#include "resp/dispatch/command.h"
+#include "resp/limits.h"
 
 namespace starling::resp {
 
@@ -12,11 +14,17 @@ std::optional<ExpiryForm> expiry_form_of(core::BytesView option) {
   return std::nullopt;
 }
 
-std::optional<std::int64_t> expiry_at(std::int64_t amount, ExpiryForm form, std::uint64_t now_ms) {
+std::int64_t epoch_ms(const DataCall& call, ExpiryForm form) {
+  const auto now_ms = static_cast<std::int64_t>(call.records.now_ms());
+  if (form.is_relative) return now_ms;
+  const auto lead_ms = now_ms - call.service.world.now().wall.ms;
+  return lead_ms > limits::ignored_lead_ms_max ? lead_ms : 0;
+}
+
+std::optional<std::int64_t> expiry_at(const DataCall& call, std::int64_t amount, ExpiryForm form) {
   constexpr auto latest = static_cast<std::int64_t>(core::limits::expiry_ms_max);
   if (amount > latest / form.unit_ms || amount < -(latest / form.unit_ms)) return std::nullopt;
-  const auto at = amount * form.unit_ms +
-                  (form.is_relative ? static_cast<std::int64_t>(now_ms) : std::int64_t{0});
+  const auto at = epoch_ms(call, form) + amount * form.unit_ms;
   if (at > latest) return std::nullopt;
   return at;
 }

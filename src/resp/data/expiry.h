@@ -10,9 +10,13 @@
 
 namespace starling::resp {
 
+struct DataCall;
+
 struct ExpiryForm {
   std::int64_t unit_ms;
   bool is_relative;
+
+  bool operator==(const ExpiryForm&) const = default;
 };
 
 inline constexpr ExpiryForm from_now_in_seconds{1000, true};
@@ -23,8 +27,14 @@ inline constexpr ExpiryForm at_ms{1, false};
 // The form that an option of SET or GETEX names: EX, PX, EXAT or PXAT, ignoring case.
 std::optional<ExpiryForm> expiry_form_of(core::BytesView option);
 
-// Milliseconds since 1970, possibly in the past or negative; none when out of range.
-std::optional<std::int64_t> expiry_at(std::int64_t amount, ExpiryForm form, std::uint64_t now_ms);
+// The node time, in milliseconds, from which a client counts a time of this form. Clients compute
+// absolute times from the host's wall clock, so for those it is the lead of node time over that
+// clock. A lead of up to a second counts as 0, so that absolute times normally read back exactly.
+std::int64_t epoch_ms(const DataCall& call, ExpiryForm form);
+
+// Converts a client's time to node time in milliseconds, which may be in the past or negative.
+// Returns none if it is out of range.
+std::optional<std::int64_t> expiry_at(const DataCall& call, std::int64_t amount, ExpiryForm form);
 
 // The options of EXPIRE and HEXPIRE.
 struct ExpireConditions {

@@ -62,6 +62,21 @@ TEST_CASE("SET accepts an expiry in four forms") {
   CHECK(server.ask("GET k") == null);
 }
 
+TEST_CASE("absolute times refer to the wall clock if node time is over a second ahead of it") {
+  FakeServer server;
+  const auto deadline = std::to_string(noon_ms + 5000);
+  for (const auto& [lead_ms, ttl] : {std::pair{1000U, ":5000\r\n"}, {1001U, ":6001\r\n"}}) {
+    server.node.lead_ms = lead_ms;
+    CHECK(server.ask("SET k v PXAT " + deadline) == ok);
+    CHECK(server.ask("PTTL k") == ttl);
+    CHECK(server.ask("PEXPIRETIME k") == ":" + deadline + "\r\n");
+  }
+  CHECK(server.ask("PEXPIREAT k 9223372036854775807") == ":1\r\n");
+  CHECK(server.ask("EXISTS k") == ":1\r\n");
+  CHECK(server.ask("PEXPIREAT k -9223372036854775807") == ":1\r\n");
+  CHECK(server.ask("EXISTS k") == ":0\r\n");
+}
+
 TEST_CASE("invalid expiry times are refused with the errors of Redis") {
   FakeServer server;
   const std::string invalid = "-ERR invalid expire time in 'set' command\r\n";

@@ -20,7 +20,7 @@ World FakeNode::world() {
       .now =
           [this] {
             return core::Now{core::Instant{core::Duration{now * 1'000'000}},
-                             core::WallTime{static_cast<std::int64_t>(now)}};
+                             core::WallTime{static_cast<std::int64_t>(now - lead_ms)}};
           },
       .measure = [this] { return views::Measurements{status, daemon}; },
       .back_up = [this](node::OnReply answer,

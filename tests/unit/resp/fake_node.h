@@ -28,6 +28,7 @@ class FakeNode final : public node::RecordAccess {
 
   // ---- set by the test: its clock, and how it answers
   std::uint64_t now = noon_ms;
+  std::uint64_t lead_ms = 0;  // How far `now` is ahead of the wall clock.
   std::optional<node::Refusal> refuses;
   bool refuses_only_growth = false;  // Of these, only changes that need room.
   bool reads_at_once = false;

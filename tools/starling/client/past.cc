@@ -27,10 +27,11 @@ std::vector<std::pair<const char*, std::string>> ranges_of(const KeyScope& scope
   return ranges;
 }
 
-PastPart past_part_of(const Json& object) {
-  const auto expiry_of = [](const Json& one) {
+// Converts expiry times from node time to the wall clock, as PEXPIRETIME does.
+PastPart past_part_of(const Json& object, std::uint64_t lead_ms) {
+  const auto expiry_of = [lead_ms](const Json& one) {
     const auto ms = number_field(one, "expiry");
-    return ms == 0 ? std::nullopt : std::optional{ms};
+    return ms == 0 ? std::nullopt : std::optional{ms - std::min(ms - 1, lead_ms)};
   };
   PastPart found{{.key = key_field(object).value_or(""),
                   .type = collection_type(text_field(object, "key_type")),
@@ -75,9 +76,9 @@ Outcome<Past> Past::open(const Access& access, Output& output) {
   const auto* const self = past.roster_.self();
   if (self == nullptr) return cannot_parse("the node's list of members");
   if (auto read = past.read_clock(); !read) return std::unexpected(read.error());
-  if (self->clock_lead_ms >= 1000) {
-    output.note("times are those of the cluster's common clock, which is " +
-                age_text(Milliseconds{self->clock_lead_ms}) + " ahead of real time");
+  if (self->clock_lead_ms > ignored_lead_ms_max) {
+    past.lead_ms_ = self->clock_lead_ms;
+    output.note(lead_text(past.lead_ms_) + "; the history uses node time");
   }
   return past;
 }
@@ -236,7 +237,7 @@ Outcome<void> Past::read_at(const std::string& at, const KeyScope& scope,
   if (auto waited = wait_for(*ms); !waited) return waited;
   auto done =
       read("PAST", scope, {"AT", std::to_string(*ms)}, [&](const Json& object, unsigned database) {
-        return text_field(object, "type") == "past" ? take(past_part_of(object), database)
+        return text_field(object, "type") == "past" ? take(past_part_of(object, lead_ms_), database)
                                                     : Outcome<void>{};
       });
   const auto nearest =

@@ -144,7 +144,7 @@ Line host_clock(const Settings& settings) {
   const auto written = found == settings.end() ? fs::file_time_type::min()
                                                : fs::last_write_time(found->second, error);
   if (!error && written > fs::file_time_type::clock::now() + std::chrono::minutes{1}) {
-    return {"failure", "clock", "the clock is behind the last write of the node",
+    return {"warning", "clock", "the clock is behind the last write of the node",
             "set it: timedatectl status, chronyc tracking"};
   }
   return {"ok", "clock", "the clock is after the last write of the node"};

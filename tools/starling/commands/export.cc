@@ -17,6 +17,7 @@
 
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/client/past.h"
+#include "tools/starling/client/roster.h"
 #include "tools/starling/client/snapshot_reader.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/copy/exported.h"
@@ -253,6 +254,17 @@ class Exporter {
   Totals totals_;
 };
 
+// If the host's clock is behind, so are the deadlines in the file, and an import elsewhere drops
+// keys as expired. A server without STARLING MEMBERS has no lead.
+void warn_of_lead(Client& client, const Output& output) {
+  const auto roster = ask_roster(client);
+  const auto* const self = roster ? roster->self() : nullptr;
+  if (self == nullptr || self->clock_lead_ms <= ignored_lead_ms_max) return;
+  output.note(lead_text(self->clock_lead_ms) +
+              ". Expiry times in the file follow the host's clock: if it is wrong, correct it and "
+              "export again");
+}
+
 std::string json_of(const Export& command, const Exporter::Totals& totals) {
   Json object{{"type", "export"}};
   put_bytes(object, "file", command.file);
@@ -284,6 +296,7 @@ Outcome<Exit> run(const Export& command, Context context) {
   }
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
+  warn_of_lead(*client, output);
   NewFile file{command.file};
   if (!is_to_stdout) {
     if (auto created = file.create(); !created) return std::unexpected(created.error());

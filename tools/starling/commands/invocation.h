@@ -275,6 +275,10 @@ struct Meet {
   std::string address;
   bool is_sure = false;
 };
+struct FollowClock {
+  std::string member;
+  bool is_sure = false;
+};
 struct Backup {
   std::string folder;
 };
@@ -289,7 +293,7 @@ using Command =
                  Report, Top, Doctor, Version, Get, Set, Del, Scan, Redis, Export, Import, Watch,
                  Check, Diff, Why, Conflicts, Precedents, Rescue, Adopt, Verify, Freeze, Forget,
                  Invite, Join, RotateKey, Meet, Backup, Restore, Expose, Upgrade, MaxTtl, History,
-                 Undo, Points, Anchors, Evidence, Voters, Approve, Pairs>;
+                 Undo, Points, Anchors, Evidence, Voters, Approve, Pairs, FollowClock>;
 
 struct Invocation {
   Access access;
@@ -347,6 +351,7 @@ Outcome<Exit> run(const Invite& command, Context context);
 Outcome<Exit> run(const Join& command, Context context);
 Outcome<Exit> run(const RotateKey& command, Context context);
 Outcome<Exit> run(const Meet& command, Context context);
+Outcome<Exit> run(const FollowClock& command, Context context);
 Outcome<Exit> run(const Backup& command, Context context);
 Outcome<Exit> run(const Restore& command, Context context);
 Outcome<Exit> run(const Expose& command, Context context);

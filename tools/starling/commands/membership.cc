@@ -1,4 +1,4 @@
-// forget, rotate-key and meet: change the roster, the key of this node, or its links.
+// forget, rotate-key, meet and clock: change the roster, or this node's key, links or time.
 
 #include <unistd.h>
 
@@ -71,6 +71,16 @@ Outcome<Exit> run(const Meet& command, Context context) {
     return std::unexpected(sure.error());
   }
   return carry_out(context, {"STARLING", "MEET", command.address}, "meet", "starling members");
+}
+
+Outcome<Exit> run(const FollowClock& command, Context context) {
+  const auto again = "starling clock follow " + shell_word(command.member);
+  const auto* const what = "changing this node's time can expire keys or set writes aside, and";
+  if (auto sure = ask_first(command.is_sure, what, again); !sure) {
+    return std::unexpected(sure.error());
+  }
+  return carry_out(context, {"STARLING", "CLOCK", "FOLLOW", command.member}, "clock",
+                   "starling doctor");
 }
 
 }

@@ -89,10 +89,8 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& sta
   for (const auto& peer : refused_peers(status)) {
     rows.push_back({"no link", output.painted(Paint::bad, "refused") + ": " + peer});
   }
-  if (const auto lead = number_field(status, "clock_lead_ms"); lead > 0) {
-    rows.push_back(
-        {"clock", "the clocks of the members were ahead: stamps, cuts and horizon stay " +
-                      age_of(lead) + " ahead until real time has caught up"});
+  if (const auto lead = number_field(status, "clock_lead_ms"); lead > ignored_lead_ms_max) {
+    rows.push_back({"clock", lead_text(lead)});
   }
   if (const auto rescued = number_field(status, "rescued_records"); rescued > 0) {
     rows.push_back({"rescued", output.painted(Paint::bad, plural(rescued, "record", "records")) +

@@ -349,6 +349,10 @@ std::string took_text(Milliseconds took) {
   return age_text(took);
 }
 
+std::string lead_text(std::uint64_t lead_ms) {
+  return "node time is " + age_text(Milliseconds{lead_ms}) + " ahead of the host's clock";
+}
+
 std::string clock_text(std::uint64_t ms_since_epoch, bool with_ms) {
   const auto second = ms_since_epoch / 1000 % 86'400;
   const auto ms = static_cast<unsigned>(ms_since_epoch % 1000);
