@@ -1,49 +1,81 @@
-/* A preloaded library that shifts the wall clock of a node. The offset in nanoseconds is in the first eight bytes
- * of the file named by CLOCK_SHIFT and can change at any time. Monotonic clocks are unchanged. It asks the kernel
- * directly and allocates no memory. libfaketime allocates, and hangs with jemalloc, which reads the time while it
+/* A preloaded library that moves the clocks of a node. It maps two files of 64-bit integers, which can change at any
+ * time. Times are in nanoseconds, and a missing file or number counts as zero.
+ *
+ *   CLOCK_SHIFT  for one host: the error of its wall clock; the time that it has spent suspended, which
+ *                CLOCK_MONOTONIC omits; whether adjtimex() reports a synchronised clock
+ *   CLOCK_SKIP   for all hosts: the time that the test has skipped, which is added to every clock
+ *
+ * Reading a clock allocates no memory. libfaketime allocates, and hangs with jemalloc, which reads the time while it
  * starts. */
 #define _GNU_SOURCE
+#include <dlfcn.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
+#include <sys/timex.h>
 #include <time.h>
 #include <unistd.h>
 
-typedef const _Atomic int64_t offset_ns;
+typedef _Atomic int64_t number;
+enum { wall_error, suspended, is_synchronised, numbers_max };
 
-static offset_ns nothing = 0;
-
-static int64_t shift(void) {
-  static _Atomic(offset_ns*) shared;
-  offset_ns* known = atomic_load(&shared);
-  if (known == NULL) {
-    known = &nothing;
-    const char* path = getenv("CLOCK_SHIFT");
-    const int file = path == NULL ? -1 : open(path, O_RDONLY | O_CLOEXEC);
-    if (file >= 0) {
-      void* mapped = mmap(NULL, sizeof(int64_t), PROT_READ, MAP_SHARED, file, 0);
-      close(file);
-      if (mapped != MAP_FAILED) known = mapped;
-    }
-    atomic_store(&shared, known);
+static number* map_once(_Atomic(number*)* cache, const char* variable) {
+  static number zeros[numbers_max];
+  number* numbers = *cache;
+  if (numbers != NULL) return numbers;
+  numbers = zeros;
+  const char* path = getenv(variable);
+  const int file = path == NULL ? -1 : open(path, O_RDONLY | O_CLOEXEC);
+  if (file >= 0) {
+    void* mapped = mmap(NULL, sizeof zeros, PROT_READ, MAP_SHARED, file, 0);
+    close(file);
+    if (mapped != MAP_FAILED) numbers = mapped;
   }
-  return atomic_load((_Atomic int64_t*)known);
+  return *cache = numbers;
+}
+
+static number* host(void) {
+  static _Atomic(number*) cache;
+  return map_once(&cache, "CLOCK_SHIFT");
+}
+
+static int64_t skipped(void) {
+  static _Atomic(number*) cache;
+  return *map_once(&cache, "CLOCK_SKIP");
+}
+
+static int64_t shift_of(clockid_t clock) {
+  switch (clock) {
+    case CLOCK_REALTIME:
+    case CLOCK_REALTIME_COARSE:
+      return skipped() + host()[wall_error];
+    case CLOCK_MONOTONIC:
+    case CLOCK_MONOTONIC_COARSE:
+      return skipped() - host()[suspended];
+    case CLOCK_BOOTTIME:
+      return skipped();
+    default:
+      return 0;
+  }
+}
+
+static struct timespec shifted(struct timespec at, int64_t nanoseconds) {
+  const int64_t second = 1000000000;
+  at.tv_sec += nanoseconds / second;
+  at.tv_nsec += nanoseconds % second;
+  if (at.tv_nsec < 0) at.tv_nsec += second, --at.tv_sec;
+  if (at.tv_nsec >= second) at.tv_nsec -= second, ++at.tv_sec;
+  return at;
 }
 
 int clock_gettime(clockid_t clock, struct timespec* now) {
-  const long failed = syscall(SYS_clock_gettime, clock, now);
-  if (failed || (clock != CLOCK_REALTIME && clock != CLOCK_REALTIME_COARSE)) return (int)failed;
-  const int64_t second = 1000000000;
-  const int64_t off = shift();
-  int64_t nanoseconds = now->tv_nsec + off % second;
-  now->tv_sec += off / second;
-  if (nanoseconds < 0) nanoseconds += second, --now->tv_sec;
-  if (nanoseconds >= second) nanoseconds -= second, ++now->tv_sec;
-  now->tv_nsec = nanoseconds;
+  if (syscall(SYS_clock_gettime, clock, now) != 0) return -1;
+  *now = shifted(*now, shift_of(clock));
   return 0;
 }
 
@@ -61,4 +93,26 @@ time_t time(time_t* kept) {
   if (clock_gettime(CLOCK_REALTIME, &exact) != 0) return -1;
   if (kept != NULL) *kept = exact.tv_sec;
   return exact.tv_sec;
+}
+
+int adjtimex(struct timex* state) {
+  const int is_set = host()[is_synchronised] != 0;
+  *state = (struct timex){.status = is_set ? 0 : STA_UNSYNC};
+  return is_set ? TIME_OK : TIME_ERROR;
+}
+
+int ntp_adjtime(struct timex* state) { return adjtimex(state); }
+
+/* The kernel compares deadlines with the real clocks. Without these two, a thread would spin or oversleep. */
+int pthread_cond_clockwait(pthread_cond_t* condition, pthread_mutex_t* mutex, clockid_t clock,
+                           const struct timespec* deadline) {
+  static _Atomic(__typeof__(&pthread_cond_clockwait)) next;
+  if (next == NULL) next = dlsym(RTLD_NEXT, "pthread_cond_clockwait");
+  const struct timespec real = shifted(*deadline, -shift_of(clock));
+  return next(condition, mutex, clock, &real);
+}
+
+/* Assumes that the condition variable has the default clock. */
+int pthread_cond_timedwait(pthread_cond_t* condition, pthread_mutex_t* mutex, const struct timespec* deadline) {
+  return pthread_cond_clockwait(condition, mutex, CLOCK_REALTIME, deadline);
 }

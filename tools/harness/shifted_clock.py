@@ -1,24 +1,61 @@
-"""A wall clock that a test can set, for real daemons."""
-import struct
+"""Clocks that a test can set, for real daemons: see tests/chaos/clock_shift.c."""
+import mmap
 import subprocess
+import time
 
 from cluster import TOP
 
-DAY_NS = 86_400_000_000_000
+SECOND_NS = 1_000_000_000
+DAY_NS = 86_400 * SECOND_NS
+WALL_ERROR, SUSPENDED, IS_SYNCHRONISED = range(3)
+
+
+def shared_numbers(path, count):
+    """Creates a file of 64-bit zeros and maps it, so that daemons see each change immediately."""
+    path.write_bytes(bytes(8 * count))
+    with path.open("r+b") as file:
+        return memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
 
 
 class Clock:
-    """Of the nodes that start while it is in use: see tests/chaos/clock_shift.c."""
+    """The clocks of the nodes that start under wrapper(). At first they are right, but not reported as synchronised."""
 
     def __init__(self, folder):
         self.library, self.offset = folder / "clock.so", folder / "offset"
         source = TOP / "tests/chaos/clock_shift.c"
         subprocess.run(["cc", "-shared", "-fPIC", "-O2", "-o", self.library, source], check=True)
-        self.offset.write_bytes(bytes(8))
+        self.numbers = shared_numbers(self.offset, 3)
 
     def set_ahead(self, nanoseconds):
-        with self.offset.open("r+b") as file:  # In place: the node has this file mapped.
-            file.write(struct.pack("<q", nanoseconds))
+        self.numbers[WALL_ERROR] = nanoseconds
+
+    def set_synchronised(self, is_synchronised):
+        """Sets what adjtimex() reports."""
+        self.numbers[IS_SYNCHRONISED] = int(is_synchronised)
+
+    def add_suspend(self, nanoseconds):
+        """Takes this time off the monotonic clock. The daemon must have been stopped for at least as long."""
+        self.numbers[SUSPENDED] += nanoseconds
 
     def wrapper(self):
         return ["env", f"LD_PRELOAD={self.library}", f"CLOCK_SHIFT={self.offset}"]
+
+
+class Timeline:
+    """The true time of several hosts. It runs in real time, and a test can skip ahead."""
+
+    def __init__(self, folder):
+        self.path = folder / "skipped"
+        self.skipped = shared_numbers(self.path, 1)
+        self.began = time.monotonic()
+
+    def now(self):
+        """Seconds since this object was created, including the skipped ones."""
+        return time.monotonic() - self.began + self.skipped[0] / SECOND_NS
+
+    def skip(self, seconds):
+        """Advances all clocks of all hosts at once. An idle daemon notices that when it next wakes up."""
+        self.skipped[0] += round(seconds * SECOND_NS)
+
+    def wrapper(self, clock):
+        return [*clock.wrapper(), f"CLOCK_SKIP={self.path}"]
