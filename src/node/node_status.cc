@@ -321,13 +321,10 @@ void Node::watch_horizon() {
                                             core::end_of(storage_.index.newest_cut())),
                                         .is_frozen = shared_.is_frozen(),
                                         .newest = storage_.index.newest_cut(),
+                                        .step_seconds = stability.step_seconds(),
                                         .members = {}};
   if (!observation.is_waited_for) return horizon_watch_.look(observation, now);
-  if (neighbours_.is_large()) {
-    // Other members' progress is known in steps, and each of the two sets needs time to spread.
-    observation.usual_lag = 4 * stability.step_seconds();
-    if (observation.newest.second % core::limits::cuts_kept != 0) return;
-  }
+  if (neighbours_.is_large() && observation.newest.second % core::limits::cuts_kept != 0) return;
   const auto frontier = stability.frontier();
   const auto acknowledged = stability.acknowledgements();
   const auto ids = joining_.roster().ids();  // In the same order as the two vectors above.

@@ -123,6 +123,21 @@ TEST_CASE_FIXTURE(Star, "a host that dies with its only neighbour is found dead"
   CHECK(fleet.run_until([&] { return !view(0, 11).is_equal(); }, 2min));
 }
 
+TEST_CASE("in a small star, only a shop that is away holds the horizon back") {
+  Star star{{.hosts = 4, .offices = 1}};
+  auto& fleet = star.fleet;
+  for (std::size_t key = 0; key < 60; ++key) {
+    fleet.write(0, key);
+    fleet.run_for(5s);
+    fleet.erase(0, key);
+    REQUIRE(fleet.count([](Host& host) { return host.status()->held_by.has_value(); }) == 0);
+  }
+  const auto away = fleet.host(2).id();
+  fleet.lose_power(2);
+  fleet.run_for(3min);
+  CHECK(fleet.count([&](Host& host) { return host.status()->held_by.value().id == away; }) == 3);
+}
+
 TEST_CASE("a host that cannot dial out does not make the office a spoke") {
   Fleet fleet{{.hosts = 12, .offices = 2}};
   fleet.network().shut(1, 0);

@@ -1,45 +1,64 @@
 #include "node/horizon/horizon_watch.h"
 
+#include <algorithm>
+#include <chrono>
+#include <ranges>
+#include <utility>
+
 #include "core/limits.h"
 #include "node/limits.h"
 
 namespace starling::node {
 namespace {
 
-bool is_late(core::Cut known, const HorizonWatch::Observation& observation) {
-  return known.second + observation.usual_lag < observation.newest.second;
+constexpr std::chrono::minutes look_interval_max{1};
+
+// Acknowledgements move in steps, and they and the frontiers each need time to spread.
+std::chrono::seconds usual_wait(const HorizonWatch::Observation& observation) {
+  return std::chrono::seconds{4 * observation.step_seconds};
 }
 
-// The member that holds the horizon back, without the time.
-std::optional<HorizonWatch::Held> holder_of(const HorizonWatch::Observation& observation) {
-  if (!observation.is_waited_for || observation.members.size() < 2) return std::nullopt;
-  const HorizonWatch::Member* least_known = nullptr;
-  const HorizonWatch::Member* least_said = nullptr;
-  for (const auto& member : observation.members) {
-    if (member.id != observation.self &&
-        (least_known == nullptr || member.frontier < least_known->frontier)) {
-      least_known = &member;
-    }
-    if (least_said == nullptr || member.acknowledged < least_said->acknowledged) {
-      least_said = &member;
-    }
-  }
-  const auto known = least_known != nullptr ? least_known->frontier : observation.newest;
-  if (is_late(known, observation)) {
-    return HorizonWatch::Held{
-        observation.is_frozen ? observation.self : least_known->id, known, {}};
-  }
-  if (!is_late(least_said->acknowledged, observation)) return std::nullopt;
-  return HorizonWatch::Held{least_said->id, least_said->acknowledged, {}};
+std::chrono::seconds lag_between(core::Cut earlier, core::Cut later) {
+  return std::chrono::seconds{later.second - std::min(earlier, later).second};
+}
+
+HorizonWatch::Member least_acknowledged(const HorizonWatch::Observation& observation) {
+  return std::ranges::min(observation.members, {}, &HorizonWatch::Member::acknowledged);
+}
+
+HorizonWatch::Held holder_of(const HorizonWatch::Observation& observation, core::Instant since) {
+  const auto is_other = [&](const auto& member) { return member.id != observation.self; };
+  const auto least_known = std::ranges::min(observation.members | std::views::filter(is_other), {},
+                                            &HorizonWatch::Member::frontier);
+  const auto slowest = least_acknowledged(observation);
+  // While a member is away, the acknowledgements of all others stop just below its frontier.
+  const bool lacks_data =
+      lag_between(least_known.frontier, observation.newest) > usual_wait(observation) ||
+      lag_between(slowest.acknowledged, least_known.frontier) < usual_wait(observation) / 2;
+  if (!lacks_data) return {slowest.id, slowest.acknowledged, since};
+  return {observation.is_frozen ? observation.self : least_known.id, least_known.frontier, since};
 }
 
 }
 
 void HorizonWatch::look(const Observation& observation, core::Instant now) {
-  auto holder = holder_of(observation);
-  if (holder) holder->since = held_ ? held_->since : now;
-  held_ = holder;
-  if (!held_) logged_at_.reset();
+  const bool was_paused = now - std::exchange(looked_at_, now) > look_interval_max;
+  if (!waiting_since_ || was_paused) waiting_since_ = now;
+  if (observation.is_waited_for && observation.members.size() > 1) {
+    const auto lag = lag_between(least_acknowledged(observation).acknowledged, observation.newest);
+    // Compared in seconds: the age of cut 0 may not fit into a Duration.
+    if (lag <= std::chrono::floor<std::chrono::seconds>(now - *waiting_since_))
+      waiting_since_ = now - lag;
+  } else {
+    waiting_since_.reset();
+  }
+
+  if (waiting_since_ && now - *waiting_since_ > usual_wait(observation)) {
+    held_ = holder_of(observation, *waiting_since_);
+  } else {
+    held_.reset();
+    logged_at_.reset();
+  }
 }
 
 bool HorizonWatch::take_due(core::Instant now) {

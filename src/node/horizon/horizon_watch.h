@@ -2,9 +2,13 @@
 // Finds the member that holds the horizon back, and decides when to warn the operator: after ten
 // minutes, and then once an hour.
 //
-// The horizon is held back if records wait to be purged and some member lags by more than is
-// usual. The watch names the member whose data we lack most: it is away, or differs from us. If we
-// hold the data of all members, it names the member that has acknowledged least.
+// The watch measures how long the oldest delete has waited for acknowledgements. That is at most
+// the age of the least acknowledgement, so it stays short while the horizon moves. Only time that
+// this process has observed counts: after a night, every acknowledgement is hours old.
+//
+// The horizon is held back if that wait is longer than usual. The watch then names the member whose
+// data we lack most: it is away, or differs from us. If we hold the data of all members, it names
+// the member that has acknowledged least.
 
 #include <optional>
 #include <vector>
@@ -28,21 +32,24 @@ class HorizonWatch {
     bool is_waited_for = false;  // Records wait to be purged.
     bool is_frozen = false;      // This node is frozen, so it is the one that lacks data.
     core::Cut newest;            // Our newest cut.
-    std::uint64_t usual_lag = core::limits::cuts_kept;  // In seconds.
-    std::vector<Member> members;                        // The roster, this node included.
+    std::uint64_t step_seconds = core::limits::horizon_step_seconds;
+    std::vector<Member> members;  // The roster, this node included.
   };
   struct Held {
     core::NodeId by;
     core::Cut acknowledged;  // The member is known to be complete up to here.
-    core::Instant since;     // When this process noticed.
+    core::Instant since;     // When the wait began.
   };
 
+  // Call it every few seconds. A pause of over a minute, as in a suspend, restarts the wait.
   void look(const Observation& observation, core::Instant now);
   const std::optional<Held>& held() const { return held_; }
   // Returns true if a warning is due now, and then false for an hour.
   bool take_due(core::Instant now);
 
  private:
+  core::Instant looked_at_;
+  std::optional<core::Instant> waiting_since_;
   std::optional<Held> held_;
   std::optional<core::Instant> logged_at_;
 };

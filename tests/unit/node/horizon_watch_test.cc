@@ -2,6 +2,9 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+#include <set>
+
 #include "core/limits.h"
 
 namespace starling::node::horizon_watch_test {
@@ -9,84 +12,132 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr core::Instant noon{std::chrono::hours{12}};
-constexpr std::uint64_t newest = 1000;
-constexpr std::uint64_t late = newest - core::limits::cuts_kept - 1;
+constexpr std::uint64_t step = core::limits::horizon_step_seconds;
 
-// This node is 1. Members 2 and 3 have the given frontier and acknowledgement.
-HorizonWatch::Observation observation(HorizonWatch::Member two, HorizonWatch::Member three) {
-  return {.self = {1},
-          .is_waited_for = true,
-          .newest = {newest},
-          .members = {{{1}, {newest}, {newest}}, two, three}};
-}
-HorizonWatch::Member member(std::uint64_t id, std::uint64_t frontier, std::uint64_t acknowledged) {
-  return {{id}, {frontier}, {acknowledged}};
-}
+// Node 1 watches a cluster of three, in which deletes wait all the time.
+struct Watched {
+  // Each second, the members that are present catch up, and acknowledge in steps.
+  void pass(std::chrono::seconds time) {
+    for (; time > 0s; --time) {
+      skip(1s);
+      auto complete = seen.newest;
+      for (auto& member : seen.members) {
+        if (member.id != away) member.frontier = {seen.newest.second - relay_seconds};
+        complete = std::min(complete, member.frontier);
+      }
+      for (auto& member : seen.members) {
+        if (member.id != away && member.id != incomplete)
+          member.acknowledged = {complete.second / step * step};
+      }
+      watch.look(seen, now);
+      if (watch.held()) named.insert(watch.held()->by.value);
+      if (watch.take_due(now)) ++warnings;
+    }
+  }
+  void skip(std::chrono::seconds time) {
+    now += time;
+    seen.newest.second += static_cast<std::uint64_t>(time.count());
+  }
 
-std::uint64_t holder_of(const HorizonWatch::Observation& observation) {
   HorizonWatch watch;
-  watch.look(observation, noon);
-  return watch.held() ? watch.held()->by.value : 0;
-}
+  HorizonWatch::Observation seen{.self = {1},
+                                 .is_waited_for = true,
+                                 .newest = {1'800'000'000},
+                                 .members = {{{1}, {}, {}}, {{2}, {}, {}}, {{3}, {}, {}}}};
+  core::Instant now{12h};
+  std::uint64_t relay_seconds = 20;
+  core::NodeId away{};
+  core::NodeId incomplete{};  // This node has its data, but it lacks the data of another member.
+  std::set<std::uint64_t> named;
+  int warnings = 0;
+};
 
 }
 
-TEST_CASE("a member that lags by no more than the kept cuts does not hold the horizon back") {
-  const auto edge = late + 1;
-  CHECK(holder_of(observation(member(2, edge, edge), member(3, newest, newest))) == 0);
-  CHECK(holder_of(observation(member(2, late, edge), member(3, newest, newest))) == 2);
-  CHECK(holder_of(observation(member(2, edge, late), member(3, newest, newest))) == 2);
+TEST_CASE_FIXTURE(Watched, "acknowledgements that come late and in steps hold nothing back") {
+  pass(1h);
+  CHECK(named.empty());
+  CHECK(warnings == 0);
 }
 
-TEST_CASE("the watch names the member whose data is missing, not the members that also lack it") {
-  // 3 is away. 2 has acknowledged even less, because it also lacks the data of 3.
-  CHECK(holder_of(observation(member(2, newest, late - 5), member(3, late, late))) == 3);
-  // This node holds the data of all members, but 3 lacks something.
-  CHECK(holder_of(observation(member(2, newest, newest), member(3, newest, late))) == 3);
+TEST_CASE_FIXTURE(Watched, "while the horizon moves, the wait is only as long as its lag") {
+  relay_seconds = 180;
+  pass(1h);
+  CHECK(now - watch.held().value().since < 4min);
+  CHECK(warnings == 0);
+  relay_seconds = 900;
+  pass(10min);
+  CHECK(warnings == 1);
 }
 
-TEST_CASE("a frozen node holds the horizon back itself") {
-  auto frozen = observation(member(2, late, late), member(3, late, late));
-  frozen.is_frozen = true;
-  CHECK(holder_of(frozen) == 1);
+TEST_CASE_FIXTURE(Watched, "the watch names only the member that causes the wait") {
+  pass(15min);
+  SUBCASE("it is away, so the others lack its data") { away = {3}; }
+  SUBCASE("it lacks data") { incomplete = {3}; }
+  pass(9min);
+  CHECK(warnings == 0);
+  pass(1min);
+  CHECK(warnings == 1);
+  CHECK(named == std::set<std::uint64_t>{3});
 }
 
-TEST_CASE("nothing is held back if nothing can be purged or the node is alone") {
-  auto idle = observation(member(2, late, late), member(3, late, late));
-  idle.is_waited_for = false;
-  CHECK(holder_of(idle) == 0);
-  auto alone = idle;
-  alone.is_waited_for = true;
-  alone.members.resize(1);
-  alone.members[0].acknowledged = {0};
-  CHECK(holder_of(alone) == 0);
+TEST_CASE_FIXTURE(Watched, "a frozen node holds the horizon back itself") {
+  seen.is_frozen = true;
+  away = {2};
+  pass(3min);
+  CHECK(named == std::set<std::uint64_t>{1});
 }
 
-TEST_CASE("the operator is told after ten minutes, and then once an hour") {
-  const auto held = observation(member(2, late, late), member(3, newest, newest));
-  HorizonWatch watch;
-  watch.look(held, noon);
-  watch.look(held, noon + 1min);  // This does not change `since`.
-  CHECK(watch.held()->since == noon);
-  CHECK(watch.held()->acknowledged == core::Cut{late});
-  CHECK_FALSE(watch.take_due(noon + 10min - 1ns));
-  CHECK(watch.take_due(noon + 10min));
-  CHECK_FALSE(watch.take_due(noon + 10min + 1h - 1ns));
-  CHECK(watch.take_due(noon + 10min + 1h));
+TEST_CASE_FIXTURE(Watched, "nothing is held back if nothing can be purged or the node is alone") {
+  incomplete = {1};
+  SUBCASE("no deletes") { seen.is_waited_for = false; }
+  SUBCASE("alone") { seen.members.resize(1); }
+  pass(15min);
+  CHECK(named.empty());
 }
 
-TEST_CASE("when the horizon moves again the watch starts over") {
-  const auto held = observation(member(2, late, late), member(3, newest, newest));
-  HorizonWatch watch;
-  watch.look(held, noon);
-  CHECK(watch.take_due(noon + 10min));
-  watch.look(observation(member(2, newest, newest), member(3, newest, newest)), noon + 11min);
+TEST_CASE_FIXTURE(Watched, "old acknowledgements alone do not make a long wait") {
+  pass(15min);
+  SUBCASE("a restart after a night") {
+    skip(12h);
+    watch = {};
+  }
+  SUBCASE("a suspend") { skip(12h); }
+  SUBCASE("a step of the clock") { seen.newest.second += 86'400; }
+  SUBCASE("a new roster") { seen.members[2] = {{3}, {}, {}}; }
+  away = {3};
+  pass(1min);
+  CHECK(named.empty());
+  pass(8min);
+  CHECK(warnings == 0);
+  pass(2min);
+  CHECK(warnings == 1);
+}
+
+TEST_CASE_FIXTURE(Watched, "the operator is told after ten minutes, and then once an hour") {
+  away = {2};
+  pass(10min);
+  CHECK(warnings == 0);
+  pass(1s);
+  CHECK(warnings == 1);
+  pass(1h - 1s);
+  CHECK(warnings == 1);
+  pass(1s);
+  CHECK(warnings == 2);
+  CHECK(now - watch.held().value().since == 70min);
+}
+
+TEST_CASE_FIXTURE(Watched, "when the horizon moves again the watch starts over") {
+  away = {2};
+  pass(11min);
+  away = {};
+  pass(1s);
   CHECK_FALSE(watch.held());
-  CHECK_FALSE(watch.take_due(noon + 5h));
-  watch.look(held, noon + 6h);
-  CHECK(watch.held()->since == noon + 6h);
-  CHECK(watch.take_due(noon + 6h + 10min));
+  away = {3};
+  pass(9min);
+  CHECK(warnings == 1);
+  pass(1min);
+  CHECK(warnings == 2);
 }
 
 }

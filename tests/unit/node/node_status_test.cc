@@ -32,8 +32,7 @@ TEST_CASE("a status reports the node, its data and the state of each member") {
   CHECK(status.members[1].offset_ms.has_value());
 }
 
-TEST_CASE(
-    "the member that holds the horizon back is shown at once, and notified after ten minutes") {
+TEST_CASE("the member that holds the horizon back is shown, and logged after ten minutes") {
   FakePair pair;
   pair.start();
   pair.pass(12s);
@@ -43,17 +42,17 @@ TEST_CASE(
   pair.a.set("k", "v");
   pair.a.del("k");
   pair.a.pass(15s);
-  pair.a.pass(5s);
+  for (int second = 0; second < 125; ++second) pair.a.pass(1s);
   const auto status = pair.a.node.status(pair.a.now);
   REQUIRE(status.held_by);
   CHECK(status.held_by->name == "n2");
-  CHECK(status.held_by->held_for == 5s);
+  CHECK(status.held_by->held_for == 125s);
   const auto told = [&pair] {
     return std::ranges::count_if(pair.a.notices, [](const core::Notice& notice) {
       return notice.topic == "horizon" && notice.text.find("held back by n2") != std::string::npos;
     });
   };
-  for (int second = 0; second < 590; ++second) pair.a.pass(1s);
+  for (int second = 0; second < 470; ++second) pair.a.pass(1s);
   CHECK(told() == 0);
   for (int second = 0; second < 10; ++second) pair.a.pass(1s);
   CHECK(told() == 1);
