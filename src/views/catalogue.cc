@@ -218,10 +218,6 @@ constexpr Metric rows[] = {
           status<&Status::is_sketch_complete>),
     gauge("cut", Unit::time, "Time of the newest cut of the Merkle index.",
           [](const Measurements& from) { return number(from.node.cut.second); }),
-    gauge("future_records", Unit::count,
-          "Records stamped too far in the future, which are held back until the clock reaches "
-          "their stamps.",
-          status<&Status::future_records>),
     gauge("settling_versions", Unit::count,
           "Recent changes that are kept to compute Merkle roots at older cuts.",
           status<&Status::settling_versions>),
@@ -319,10 +315,10 @@ constexpr Metric rows[] = {
           "Peers that are alive, and neither equal nor known to differ.", not_compared),
     gauge("peers_linked", Unit::count, "Peers with an open connection.", linked),
     gauge("clock_offset_max", Unit::duration,
-          "The largest difference between the clock of a peer and that of this node.",
+          "The largest difference between the wall clock of a peer and that of this host.",
           clock_offset_max),
     gauge("clock_lead", Unit::duration,
-          "How far stamps are ahead of the clock, because the clocks of all members were ahead.",
+          "How far node time, which stamps and TTLs use, is ahead of this host's wall clock.",
           clock_lead),
 
     // The horizon.
@@ -406,7 +402,7 @@ constexpr Metric rows[] = {
 
     // Faults of data.
     total("future_records",
-          "Records that were held back because they were stamped too far in the future.",
+          "Records that were declined because their stamps were ahead of node time.",
           counter<&Counters::future_records>),
     total("conflicts", "Writes that lost to a concurrent write; see `starling conflicts`.",
           counter<&Counters::conflicts>),

@@ -79,8 +79,7 @@ HealthFinding writes(const Status& status) {
   if (!status.refuses_writes.empty()) {
     const std::string_view why = status.refuses_writes;
     return {"node", Level::failure, status.name + " refuses writes: " + status.refuses_writes,
-            why.contains("clock")   ? "set the clock right: timedatectl status, chronyc tracking"
-            : why.contains("disk")  ? "see the line about the disk"
+            why.contains("disk")    ? "see the line about the disk"
             : why.contains("rules") ? "starling health --spec"
                                     : "wait; starling status shows when it accepts writes"};
   }
@@ -229,8 +228,7 @@ std::string advice_about_unequal(const MemberStatus& member, const Status& statu
   if (member.obstacle == node::Obstacle::no_room) return "free space on the disk of data_dir";
   if (member.obstacle == node::Obstacle::no_room_there)
     return there + "free space on the disk of data_dir";
-  if (member.obstacle == node::Obstacle::other_clock)
-    return "set the wrong clock right: chronyc tracking, on both hosts";
+  if (member.obstacle == node::Obstacle::other_clock) return "see the line about the clock";
   return member.differs ? diff : there + "starling doctor";
 }
 
@@ -305,16 +303,24 @@ void refused(const Status& status, Findings& findings) {
   if (shown == 0) findings.push_back({"refused", Level::ok, "no peer is refused"});
 }
 
+// "400 ms ahead of", "9 h behind"
+std::string offset_text(std::int64_t offset_ms) {
+  const auto ms = std::abs(offset_ms);
+  return (ms < 10'000 ? std::to_string(ms) + " ms" : span_text(ms)) +
+         (offset_ms > 0 ? " ahead of" : " behind");
+}
+
 HealthFinding clock(const Facts& facts) {
   const auto& status = facts.node;
   const auto judged = judge(Check::clock, facts);
   if (!judged.about) return {"clock", Level::ok, "no other clock to compare with"};
   const auto farthest = std::ranges::find(status.members, judged.about, &MemberStatus::id);
   const auto offset = *farthest->offset_ms;
-  const auto text =
-      "largest offset " + std::to_string(offset) + " ms, to " + called(*farthest, status);
-  if (judged.result == policy::Result::pass) return {"clock", Level::ok, text};
-  return {"clock", Level::warning, text,
+  const auto name = called(*farthest, status);
+  if (judged.result == policy::Result::pass)
+    return {"clock", Level::ok, "largest offset " + std::to_string(offset) + " ms, to " + name};
+  return {"clock", Level::warning,
+          "the clock of " + name + " is " + offset_text(offset) + " this host's",
           "synchronise both clocks: chronyc tracking, or timedatectl status"};
 }
 

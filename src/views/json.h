@@ -29,12 +29,6 @@ std::string check_json(const node::Status& status);
 // Every check with its result and, if it failed, the reason; and how many members hold equal data.
 std::string health_json(const node::Status& status, bool is_alive, bool is_draining);
 
-// The time for ages and TTLs in a report.
-struct Clocks {
-  core::Hlc wall;
-  core::Hlc common;  // The clock that stamps use: core/common_clock.h.
-};
-
 using MemberNames = std::map<core::NodeId, std::string>;
 MemberNames names_of(const node::Status& status);
 
@@ -52,7 +46,7 @@ std::string adopted_json(const node::Adopted& adopted);
 
 // A row for every member of the roster: which version wins the merge, by which rule, and whether
 // the member has it. Ages and expiry are those at `now`.
-std::string why_json(const node::WhyReport& report, const MemberNames& names, const Clocks& now);
+std::string why_json(const node::WhyReport& report, const MemberNames& names, core::Hlc now);
 
 struct ConflictSummary {
   std::uint64_t shown = 0;

@@ -62,22 +62,20 @@ void RescueSummary::count(Outcome outcome) {
   }
 }
 
-std::string conflict_json(const ports::Kept& conflict, const MemberNames& names,
-                          const Clocks& now) {
+std::string conflict_json(const ports::Kept& conflict, const MemberNames& names, core::Hlc now) {
   const auto& [key, loser, winner, found, value_bytes] = conflict;
   auto json = kept_object("conflict", key, names, loser.value);
   // An element may have lost against the base record of its key, or against a key of another type.
   const bool is_element = core::is_element(key);
-  json["lost"] = side_object(key, loser.head, value_bytes, names, now.common);
-  json["won"] =
-      side_object(core::key_for_users(key), winner.head, winner.value.size(), names, now.common);
+  json["lost"] = side_object(key, loser.head, value_bytes, names, now);
+  json["won"] = side_object(core::key_for_users(key), winner.head, winner.value.size(), names, now);
   // It was written after the end of its key or field.
   if (is_element && winner.head.expiry_ms != 0 && !winner.is_bare && winner.value.empty())
     json["won"]["life_time_only"] = true;
   if (winner.is_bare) json["won"].erase("bytes");  // Not known here.
   json["rule"] = winner.head.stamp.hlc == loser.head.stamp.hlc ? "origin" : "hlc";
   json["kept"] = !is_element && core::stays_as_sibling(winner, loser, {});
-  json["found_age_ms"] = now.wall.ms() - std::min(now.wall.ms(), found.ms());
+  json["found_age_ms"] = now.ms() - std::min(now.ms(), found.ms());
   if (!loser.is_bare && !loser.head.tombstone) {
     put_bytes(json, "value", readable_value(key, loser));
   }

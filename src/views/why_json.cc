@@ -132,7 +132,7 @@ std::optional<bool> are_elements_equal(const node::WhyReport& report) {
 
 // How the members that have answered differ, in the words of a comparison. Empty: they do not.
 std::string_view kind_of_report(const node::WhyReport& report, const Judgement& judgement,
-                                const Clocks& now) {
+                                core::Hlc now) {
   std::set<types::Type> read_types;
   std::set<std::uint64_t> values;
   std::set<std::uint64_t> ttls;
@@ -143,7 +143,7 @@ std::string_view kind_of_report(const node::WhyReport& report, const Judgement& 
     if (verdict == "unknown") continue;
     differs |= verdict != "wins" && verdict != "agrees";
     is_deleted |= verdict == "wins" && row.finding.type == types::Type::none &&
-                  !row.finding.head->is_live(now.wall.ms());
+                  !row.finding.head->is_live(now.ms());
     read_types.insert(row.finding.type);
     values.insert(row.finding.values_hash);
     ttls.insert(row.finding.ttls_hash);
@@ -159,7 +159,7 @@ std::string_view kind_of_report(const node::WhyReport& report, const Judgement& 
 }
 
 Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& judgement,
-                const MemberNames& names, const Clocks& now) {
+                const MemberNames& names, core::Hlc now) {
   Json json{{"name", row.name},
             {"id", core::to_text(row.id)},
             {"self", row.is_self},
@@ -168,9 +168,9 @@ Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& j
   const auto& finding = row.finding;
   if (row.contact != Contact::answered) return json;
   if (finding.head) {
-    json.update(side_object(key, *finding.head, finding.value_bytes, names, now.common));
+    json.update(side_object(key, *finding.head, finding.value_bytes, names, now));
     json["hash"] = core::to_hex(finding.head->value_hash);
-    json["expired"] = finding.head->is_expired(now.wall.ms());
+    json["expired"] = finding.head->is_expired(now.ms());
     if (judgement.verdict_of(row) == "loses") {
       json["because"] =
           judgement.is_deleted(row) ? "deleted" : rule_between(*judgement.winner(), *finding.head);
@@ -190,7 +190,7 @@ Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& j
 
 }
 
-std::string why_json(const node::WhyReport& report, const MemberNames& names, const Clocks& now) {
+std::string why_json(const node::WhyReport& report, const MemberNames& names, core::Hlc now) {
   const Judgement judgement{report};
   Json json{{"type", "why"}};
   put_key(json, report.key, names);

@@ -26,11 +26,9 @@ void AskingOperation::ask_scan(core::Range range, std::size_t records, std::uint
   service_.world.submit(node::LocalScan{reply_to_, std::move(range), records, cursor});
 }
 
-core::Hlc AskingOperation::now() const { return core::hlc_of(service_.world.now().wall); }
-
-views::Clocks AskingOperation::clocks() {
+core::Hlc AskingOperation::now() {
   if (!clock_lead_ms_) clock_lead_ms_ = service_.world.status().clock_lead_ms;
-  return {now(), core::Hlc::from_ms(now().ms() + *clock_lead_ms_)};
+  return core::Hlc::from_ms(core::hlc_of(service_.world.now().wall).ms() + *clock_lead_ms_);
 }
 
 std::string AskingOperation::trouble_of(const node::LocalReply& answer) const {

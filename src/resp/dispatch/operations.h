@@ -27,9 +27,7 @@ class AskingOperation : public Operation {
       : service_{caller.service}, reply_to_{caller.reply_to()} {}
 
   void ask_scan(core::Range range, std::size_t records, std::uint64_t cursor = 0);
-  core::Hlc now() const;  // The wall clock.
-  // For ages in answers.
-  views::Clocks clocks();
+  core::Hlc now();  // Node time.
   // The error text when the node refused the call or gave a reply of an unexpected type.
   std::string trouble_of(const node::LocalReply& answer) const;
   // Ends the operation with an error.

@@ -119,7 +119,7 @@ class ConflictsOperation final : public AskingOperation {
     for (auto& conflict : listing->records) {
       if (!is_meant(conflict.key) || conflict.found < since_) continue;
       if (options_.precedent && !would_change(conflict)) continue;
-      lines_.push_back(views::conflict_json(conflict, names_, clocks()));
+      lines_.push_back(views::conflict_json(conflict, names_, now()));
       bytes_ += lines_.back().size();
       if (bytes_ > service_.settings.reply_bytes_max()) {
         return fail(reply, texts::reply_too_large);

@@ -8,7 +8,6 @@
 #include <string>
 #include <utility>
 
-#include "core/hybrid_clock.h"
 #include "core/limits.h"
 #include "identity/invitation.h"
 #include "resp/dispatch/commands.h"
@@ -164,8 +163,8 @@ std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
 
 void starling_precedents(Caller caller, const Request&, Reply& reply) {
   const auto& world = caller.service.world;
-  const auto now_ms = core::hlc_of(world.now().wall).ms();
-  reply.bulk(views::precedents_json(world.documents(), world.status(), now_ms));
+  const auto status = world.status();
+  reply.bulk(views::precedents_json(world.documents(), status, status.hlc.ms()));
 }
 
 std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, Reply& reply) {

@@ -46,8 +46,7 @@ std::unique_ptr<Operation> add_point(Caller caller, const Arguments& words, Repl
         "ERR the history of this node is off (history = \"0\"); add the point on another member");
   }
   const core::Cut cut{core::cut_of(status.hlc).second + policy::point_ahead_seconds};
-  const policy::RestorePoint point{words[3], cut,
-                                   (cut.second + seconds) * 1000 - status.clock_lead_ms};
+  const policy::RestorePoint point{words[3], cut, (cut.second + seconds) * 1000};
   return change_history_rules(caller, policy::Action::add_point, policy::encode(point));
 }
 

@@ -79,7 +79,7 @@ class RescueOperation final : public AskingOperation {
       ++looked_at_;
       last_key_ = std::max(last_key_, entry.key);
       summary_.count(entry.outcome);
-      keep(views::rescue_entry_json(entry, names_, clocks().common), reply);
+      keep(views::rescue_entry_json(entry, names_, now()), reply);
     }
     if (options_.names_keys) note_if_not_listed(chunk, reply);
     summary_.left = chunk.left;

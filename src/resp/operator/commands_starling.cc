@@ -55,7 +55,7 @@ class CompareOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* page = std::get_if<diff::Page>(&answer);
     if (page == nullptr) return fail(reply, trouble_of(answer));
-    const auto at = clocks().common;
+    const auto at = now();
     const bool is_whole = call_.pages == ComparedPages::all;
     for (const auto& entry : page->entries) {
       if (is_whole && is_too_large()) break;

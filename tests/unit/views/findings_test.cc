@@ -79,7 +79,7 @@ TEST_CASE("nothing is wrong with a healthy node, also with one that is alone") {
 TEST_CASE("each fault changes exactly its own lines, and each names what helps") {
   using M = Measurements;
   CHECK(changed_by([](M& m) { m.node.is_ready = false; }) == "node");
-  CHECK(changed_by([](M& m) { m.node.refuses_writes = "its clock is off its peers"; }) == "node");
+  CHECK(changed_by([](M& m) { m.node.refuses_writes = "its disk is full"; }) == "node");
   CHECK(changed_by([](M& m) { m.node.members[2].state = MemberState::dead; }) == "member");
   CHECK(changed_by([](M& m) { m.node.members[1].is_tcp_blocked = true; }) == "network");
   CHECK(changed_by([](M& m) { m.node.members[1].differs = true; }) == "data");
@@ -221,7 +221,7 @@ TEST_CASE("each reason to refuse writes has a remedy that concerns it") {
     from.node.refuses_writes = why;
     return findings_of(from, {}, now).front().fix;
   };
-  CHECK(fix("its clock is off its peers").contains("chronyc"));
+  CHECK(fix("its disk is full").contains("chronyc"));
   CHECK(fix("its disk is full").contains("disk"));
   CHECK(fix("it violates the rules of the fleet") == "starling health --spec");
 }

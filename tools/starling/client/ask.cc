@@ -28,4 +28,12 @@ std::vector<std::string> refused_peers(const Json& object) {
   return lines;
 }
 
+Outcome<std::uint64_t> ask_node_time(Client& client) {
+  const auto reply = client.ask({"STARLING", "STATUS"});
+  if (!reply) return std::unexpected(reply.error());
+  const auto ms = milliseconds_of_stamp(text_field(parse_json(reply->text), "hlc"));
+  if (!ms) return cannot_parse("the node's reply to STARLING STATUS");
+  return *ms;
+}
+
 }

@@ -22,4 +22,7 @@ struct Asked {
 // `words`: STARLING and a subcommand, then its arguments.
 Outcome<Asked> ask_for_object(const Access& access, const std::vector<std::string>& words);
 
+// Node time in milliseconds since 1970. It can be ahead of the wall clock.
+Outcome<std::uint64_t> ask_node_time(Client& client);
+
 }

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <functional>
 
+#include "tools/starling/client/ask.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/conflict.h"
 #include "tools/starling/format/text.h"
@@ -40,7 +41,7 @@ Outcome<Page> page_of(const Reply& reply) {
 }
 
 std::vector<std::string> words_of(const Conflicts& command, std::size_t count,
-                                  const std::string& after) {
+                                  const std::string& after, std::uint64_t since_ms) {
   std::vector<std::string> words{"STARLING", "CONFLICTS"};
   if (command.action != Conflicts::Action::list) {
     const bool shows = command.action == Conflicts::Action::show;
@@ -50,11 +51,7 @@ std::vector<std::string> words_of(const Conflicts& command, std::size_t count,
   } else {
     words.insert(words.end(), {"LIST", "COUNT", std::to_string(count)});
     if (!command.prefix.empty()) words.insert(words.end(), {"PREFIX", command.prefix});
-    if (command.since) {
-      const auto from = std::chrono::system_clock::now() - *command.since;
-      const auto ms = std::chrono::duration_cast<Milliseconds>(from.time_since_epoch()).count();
-      words.insert(words.end(), {"SINCE", std::to_string(ms)});
-    }
+    if (since_ms > 0) words.insert(words.end(), {"SINCE", std::to_string(since_ms)});
   }
   if (!after.empty()) words.insert(words.end(), {"AFTER", after});
   return words;
@@ -64,11 +61,17 @@ std::vector<std::string> words_of(const Conflicts& command, std::size_t count,
 using Take = std::function<void(const std::string& json, Conflict conflict)>;
 Outcome<ConflictTotals> read_journal(const Conflicts& command, Client& client, std::size_t wanted,
                                      const Take& take) {
+  std::uint64_t since_ms = 0;
+  if (command.since) {
+    const auto now_ms = ask_node_time(client);
+    if (!now_ms) return std::unexpected(now_ms.error());
+    since_ms = *now_ms - std::min(*now_ms, static_cast<std::uint64_t>(command.since->count()));
+  }
   ConflictTotals totals;
   std::string next;
   do {
     const auto left = wanted - totals.shown;
-    const auto reply = client.ask(words_of(command, std::min(left, shown_at_once), next));
+    const auto reply = client.ask(words_of(command, std::min(left, shown_at_once), next, since_ms));
     if (!reply) return std::unexpected(reply.error());
     auto page = page_of(*reply);
     if (!page) return std::unexpected(page.error());

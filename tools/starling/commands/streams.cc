@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/starling/client/ask.h"
 #include "tools/starling/client/element_reader.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/fields.h"
@@ -32,7 +33,8 @@ Json stream_object(const std::string& key, const Reply& reply) {
   return stream;
 }
 
-std::vector<std::string> stream_row(const std::string& key, const Json& stream, bool is_plain) {
+std::vector<std::string> stream_row(const std::string& key, const Json& stream, bool is_plain,
+                                    std::uint64_t now_ms) {
   std::string groups;
   for (const auto& group : part(stream, "groups")) {
     groups += (groups.empty() ? "" : ", ") + escaped(bytes_field(group, "name").value_or("")) +
@@ -52,7 +54,7 @@ std::vector<std::string> stream_row(const std::string& key, const Json& stream, 
             std::to_string(undelivered),
             std::to_string(since_ms)};
   }
-  const Milliseconds age{std::max(unix_time_ms(), oldest_ms) - oldest_ms};
+  const Milliseconds age{std::max(now_ms, oldest_ms) - oldest_ms};
   return {shortened(key, key_columns_max),
           grouped(entries),
           entries == 0 ? "–" : age_text(age),
@@ -66,6 +68,8 @@ std::vector<std::string> stream_row(const std::string& key, const Json& stream, 
 Outcome<Exit> run(const Streams& command, Context context) {
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
+  // A user may be allowed to read streams, but not the status.
+  const auto now_ms = ask_node_time(*client).value_or(unix_time_ms());
   auto& output = context.output;
   std::vector<std::vector<std::string>> rows;
   const auto take = [&](const std::vector<std::string>& keys) -> Outcome<void> {
@@ -75,7 +79,7 @@ Outcome<Exit> run(const Streams& command, Context context) {
       if (reply->elements.empty()) continue;  // It was deleted meanwhile.
       const auto stream = stream_object(key, *reply);
       output.is_json() ? output.line(stream.dump())
-                       : rows.push_back(stream_row(key, stream, output.is_plain()));
+                       : rows.push_back(stream_row(key, stream, output.is_plain(), now_ms));
     }
     return {};
   };

@@ -154,10 +154,10 @@ Element clock_and_store(const View& view) {
   const auto& metrics = part(view.reply, "figures");
   const auto& held = part(view.reply, "horizon_held_by");
   const auto free = part(metrics, "disk_free_ratio");
-  Elements rows{heading("Clocks and links"),
-                row("Largest clock offset", largest_offset(view.reply)),
-                row("Stamped ahead, held back", count(part(metrics, "future_records"))),
-                row("Links", links(view.reply))};
+  Elements rows{
+      heading("Clocks and links"), row("Largest clock offset", largest_offset(view.reply)),
+      row("Stamped ahead, declined", count(part(part(view.reply, "counters"), "future_records"))),
+      row("Links", links(view.reply))};
   for (const auto& rate : view.rates)
     rows.push_back(row(rate.substr(0, rate.find('\t')), rate.substr(rate.find('\t') + 1)));
   rows.push_back(heading("Store"));
