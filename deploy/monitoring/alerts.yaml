@@ -68,7 +68,18 @@ groups:
             To see the offset of each peer, type: starling members
             If all peers are off by the same amount, the clock of this host is wrong.
             On the host with the wrong clock, check NTP: timedatectl timesync-status, or chronyc tracking
-            Worry from half a second on: a node whose clock is so wrong refuses writes.
+
+      - alert: ClocksApart
+        expr: starling_members_apart > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The times of {{ $labels.instance }} and a member are more than 10 minutes apart"
+          description: Both nodes accept writes, but their data cannot converge, and no deletes are purged.
+          runbook: |
+            To see which member it is, type: starling doctor
+            Check both hosts, and correct the wrong date: timedatectl status
+            If the nodes stay apart, see: starling clock --help
 
       - alert: DuplicateId
         expr: >-

@@ -40,6 +40,7 @@ tests:
       - {series: 'starling_members_equal{job="starling", instance="a"}', values: '4x50 3x9 4x360'}
       - {series: 'starling_frozen{job="starling", instance="a"}', values: '0x10 1x59 0x360'}
       - {series: 'starling_clock_offset_max_seconds{job="starling", instance="a"}', values: '0.25x420'}
+      - {series: 'starling_members_apart{job="starling", instance="a"}', values: '0x59 1x3 0x357'}
       # The counters had these values before the last hour.
       - {series: 'starling_same_stamp_conflicts_total{job="starling", instance="a"}', values: '7x420'}
       - {series: 'starling_foreign_frames_total{reason="own_id", job="starling", instance="a"}', values: '7x420'}
@@ -79,6 +80,7 @@ tests:
       - {series: 'starling_members_equal{job="starling", instance="a"}', values: '4x59 3x400'}
       - {series: 'starling_frozen{job="starling", instance="a"}', values: '0x59 1x400'}
       - {series: 'starling_clock_offset_max_seconds{job="starling", instance="a"}', values: '0.01x59 0.26x400'}
+      - {series: 'starling_members_apart{job="starling", instance="a"}', values: '0x59 1x400'}
       - {series: 'starling_foreign_frames_total{reason="own_id", job="starling", instance="a"}', values: '0x59 1x400'}
       - {series: 'starling_horizon_held_seconds{job="starling", instance="a"}', values: '_x59 0+60x400'}
       - {series: 'starling_horizon_held_by_info{peer="edge-e", job="starling", instance="a"}', values: '_x59 1x400'}
@@ -103,6 +105,7 @@ tests:
         eval_time: 1h15m
         exp_samples:
           - {labels: '{alertname="ClockSkew"}', value: 1}
+          - {labels: '{alertname="ClocksApart"}', value: 1}
           - {labels: '{alertname="ConflictsMany"}', value: 1}
           - {labels: '{alertname="CorruptRecord"}', value: 1}
           - {labels: '{alertname="DiskFull"}', value: 1}

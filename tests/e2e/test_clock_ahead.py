@@ -1,13 +1,10 @@
-"""A host boots with a clock that is a day ahead, while no other can tell it, and takes writes. Then its clock is set right.
-It must take writes again within seconds, its early writes must never win by themselves, and none of them may be lost.
-Then the clocks of all hosts are ahead together, and are set right: writes go on, and nothing is set aside."""
+"""Clocks that are far ahead, and the manual's procedures for them. No member follows such a clock. The writes that it stamped
+never win by themselves, and none is lost."""
 import contextlib
 import pathlib
+import shutil
 import sys
 import tempfile
-import time
-
-import redis
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
@@ -20,101 +17,148 @@ from shifted_clock import DAY_NS, Clock  # noqa: E402
 checks = Checks()
 
 
-def refuses(node):
-    """Why the node takes no write now; empty: it takes them."""
-    try:
-        redis.Redis(port=node.redis_port).set("probe", "1")
-    except redis.RedisError as error:
-        return str(error)
-    return ""
+def wait_apart(*nodes):
+    wait_until(lambda: all(node.metrics()["starling_members_apart"] for node in nodes), 60, "nodes that are apart", 0.2)
 
 
-def writes_anew(node, former):
-    with contextlib.suppress(OSError):  # The process restarts.
-        return not refuses(node) and node.status()["id"] != former
+def wait_new_id(node, former):
+    def has_new_id():
+        with contextlib.suppress(OSError):  # The process restarts.
+            return node.status()["id"] != former and node.is_ready()
+
+    wait_until(has_new_id, 60, lambda: f"a new id:\n{node.log_tail()}", 0.1)
+
+
+def one_host(cluster, clock):
+    a, b = cluster.nodes
+    a.redis("SET", "configuration", "old")
+    a.redis("SET", "session", 1, "EX", 3600)
+    a.redis("INCRBY", "hits", 100)
+    b.redis("XGROUP", "CREATE", "log", "g", 0, "MKSTREAM")
+    read_log = ("XREADGROUP", "GROUP", "g", "w", "STREAMS", "log", ">")
+    cluster.wait_equal()
+    former = b.status()["id"]
+    with checks.case("one of two hosts is years ahead: both accept writes and report it, and nothing expires on the other"):
+        b.stop()
+        clock.set_ahead(1000 * DAY_NS)
+        b.start().wait_ready()
+        b.redis("SET", "configuration", "by the host ahead")
+        b.redis("SET", "only here", "by the host ahead")
+        for words in (("HSET", "user", "name", "Ada"), ("EXPIRE", "user", 1000), ("ZADD", "board", 1.5, "ada"),
+                      ("INCRBY", "hits", 5), ("SADD", "retyped", "m"), ("RPUSH", "jobs", 1, 2), ("XADD", "log", "*", "n", 1), read_log,
+                      ("XADD", "new log", "*", "n", 1)):
+            b.redis(*words)
+        wait_apart(a, b)
+        for node in a, b:
+            done = node.cli("doctor")
+            equal(done.returncode, 1, done.stdout)
+            contains(done.stdout, "correct the wrong date")
+        equal(a.redis("MGET", "session", "configuration"), [b"1", b"old"])
+        a.redis("SET", "meanwhile", 1)
+    with checks.case("clock follow needs a confirmation, a member, and a corrected date"):
+        contains(b.cli("clock", "follow", a.name).stderr, "starling clock follow edge-a --yes")
+        equal(b.cli("clock", "follow", "nobody", "--yes").returncode, 2)
+        contains(b.cli("clock", "follow", a.name, "--yes").stderr, "date")
+    with checks.case("when its date is corrected, the node goes back under a new id"):
+        clock.set_ahead(0)
+        wait_new_id(b, former)
+        cluster.wait_equal()
+        equal(b.redis("MGET", "session", "meanwhile"), [b"1", b"1"])
+    with checks.case("what it stamped ahead does not win, and waits on the rescue list"):
+        for node in cluster.nodes:
+            equal(node.redis("GET", "configuration"), b"old", node.name)
+            equal(node.redis("GET", "only here"), None, node.name)
+        listed = b.cli("rescue", "list", check=True).stdout
+        contains(listed, "configuration", "only here")
+        b.redis("SET", "configuration", "the real last word")
+        applied = b.cli("rescue", "apply", "only here", "--yes")
+        equal(applied.returncode, 0, applied.stdout + applied.stderr)
+        cluster.wait_equal()
+        equal(a.redis("GET", "configuration"), b"the real last word")
+        equal(a.redis("GET", "only here"), b"by the host ahead")
+    with checks.case("elements on the list are added to their keys, and increments to their counters"):
+        contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ", "jobs (item right:")
+        b.redis("HSET", "retyped", "f", "v")
+        b.cli("rescue", "apply", "user", "hits", "jobs", "log", "new log", "--yes", check=True)
+        contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "another type")
+        contains(b.cli("rescue", "discard", "retyped", "--yes", check=True).stdout, "1 discarded")
+        follow({"here": b}, "members.md", "The rescue list", **{"cart:8123": "board --yes"})
+        cluster.wait_equal()
+        equal((a.redis("HGET", "user", "name"), a.redis("ZSCORE", "board", "ada"), a.redis("GET", "hits")),
+              (b"Ada", b"1.5", b"105"))
+        equal((a.redis("LRANGE", "jobs", 0, -1), a.redis("XRANGE", "log", "-", "+")[0][1]), ([b"1", b"2"], [b"n", b"1"]))
+        assert b.redis(*read_log), "the group has skipped the entry"
+        assert a.redis("TTL", "user") > 0
+        b.cli("verify", check=True)
+    with checks.case("once the old id is forgotten, doctor passes"):
+        contains(b.cli("status").stdout, f"starling forget {former}")
+        wait_until(lambda: b.cli("forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
+        wait_until(lambda: not any(node.cli("doctor").returncode for node in (a, b)), 30, lambda: a.cli("doctor").stdout, 0.5)
+
+
+def write_ahead_and_reboot(cluster, clock, key):
+    """Leaves edge-b a day ahead, in a process that has not seen the correction of its date. Returns its id."""
+    b = cluster["b"]
+    clock.set_ahead(DAY_NS)
+    b.redis("SET", key, 1)
+    b.stop()
+    clock.set_ahead(0)
+    wait_apart(b.start().wait_ready())
+    return b.status()["id"]
+
+
+def unseen_correction(cluster, clock):
+    a, b = cluster.nodes
+    with checks.case("a node that has not seen the correction goes back when NTP reports the clock as synchronised"):
+        former = write_ahead_and_reboot(cluster, clock, "first")
+        clock.set_synchronised(True)
+        wait_new_id(b, former)
+        clock.set_synchronised(False)
+        cluster.wait_equal()
+    with checks.case("without NTP, it goes back when the operator says so"):
+        former = write_ahead_and_reboot(cluster, clock, "second")
+        follow({"here": b}, "clocks.md", "Choose a side")
+        wait_new_id(b, former)
+        cluster.wait_equal()
+        contains(b.cli("rescue", "list").stdout, "first", "second")
+    with checks.case("the operator can also choose the side that is ahead"):
+        clock.set_ahead(1000 * DAY_NS)
+        b.redis("SET", "configuration", "early")
+        wait_apart(a)
+        a.cli("clock", "follow", b.name, "--yes", check=True)
+        cluster.wait_equal()
+        equal(a.redis("GET", "configuration"), b"early")
+
+
+def all_hosts(cluster, clock):
+    a, b = cluster.nodes
+    with checks.case("if all nodes were ahead, they carry on, and new TTLs keep their length"):
+        ids = [node.status()["id"] for node in cluster.nodes]
+        clock.set_ahead(0)
+        b.redis("SET", "configuration", "late", "EX", 3600)
+        cluster.wait_equal()
+        assert 3300 < a.redis("TTL", "configuration") <= 3601
+        equal([node.status()["id"] for node in cluster.nodes], ids)
+    with checks.case("an export and an import into a new cluster remove the lead"):
+        b.stop()
+        shutil.rmtree(b.folder)
+        b.start().wait_ready()
+        for name, options in ("present", ()), ("past", ("--at", "1s")):
+            file = cluster.folder / name
+            contains(a.cli("export", file, "--prefix", "configuration", *options, check=True).stderr, "follow the host's clock")
+            b.cli("import", file, check=True)
+            assert 3300 < b.redis("TTL", "configuration") <= 3601, name
+            b.redis("DEL", "configuration")
+        assert b.status()["clock_lead_ms"] < 1000
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="starling-") as name, \
-            Cluster(pathlib.Path(name, "cluster"), 2) as cluster:
-        a, b = checks.nodes = cluster.nodes
+    with tempfile.TemporaryDirectory(prefix="starling-") as name, Cluster(pathlib.Path(name, "cluster"), 2) as cluster:
+        checks.nodes = cluster.nodes
         clock = Clock(pathlib.Path(name))
-        cluster.wait_linked()
-        a.redis("SET", "configuration", "old")
-        a.redis("INCRBY", "hits", 100)
-        cluster.wait_equal()
-        b.redis("XGROUP", "CREATE", "log", "g", 0, "MKSTREAM")
-        read_log = ("XREADGROUP", "GROUP", "g", "w", "STREAMS", "log", ">")
-        cluster.wait_equal()
-        former = b.status()["id"]
-        for node in cluster.nodes:
-            node.stop()
-        with checks.case("alone with a wrong clock, a node takes writes"):
-            clock.set_ahead(DAY_NS)
-            cluster.wrapper[:] = clock.wrapper()
-            b.start().wait_ready()
-            b.redis("SET", "configuration", "by the host ahead")
-            b.redis("SET", "only here", "by the host ahead")
-            for words in (("HSET", "user", "name", "Ada"), ("EXPIRE", "user", 1000), ("ZADD", "board", 1.5, "ada"),
-                          ("INCRBY", "hits", 5), ("SADD", "retyped", "m"), ("RPUSH", "jobs", 1, 2), ("XADD", "log", "*", "n", 1), read_log,
-                          ("XADD", "new log", "*", "n", 1)):
-                b.redis(*words)
-        with checks.case("when the clock is set right, it refuses writes and says what can be done"):
-            clock.set_ahead(0)
-            contains(wait_until(lambda: refuses(b), 10, "a refusal"), "ms behind what this node has stamped", "starling meet")
-        with checks.case("as soon as a member confirms the clock, it goes on under a new id"):
-            cluster.wrapper.clear()
-            a.start().wait_ready()
-            wait_until(lambda: writes_anew(b, former), 20, lambda: f"writes again:\n{b.log_tail()}")
-            contains(b.log(), "its clock was far ahead when it wrote, and is right now")
-            cluster.wait_equal()
-        with checks.case("what it stamped ahead does not win, and waits on the rescue list"):
-            for node in cluster.nodes:
-                equal(node.redis("GET", "configuration"), b"old", node.name)
-                equal(node.redis("GET", "only here"), None, node.name)
-            listed = b.cli("rescue", "list", check=True).stdout
-            contains(listed, "configuration", "only here")
-            b.redis("SET", "configuration", "the real last word")
-            applied = b.cli("rescue", "apply", "only here", "--yes")
-            equal(applied.returncode, 0, applied.stdout + applied.stderr)
-            cluster.wait_equal()
-            equal(a.redis("GET", "configuration"), b"the real last word")
-            equal(a.redis("GET", "only here"), b"by the host ahead")
-        with checks.case("elements on the list are added to their keys, and increments to their counters"):
-            contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ", "jobs (item right:")
-            b.redis("HSET", "retyped", "f", "v")
-            b.cli("rescue", "apply", "user", "hits", "jobs", "log", "new log", "--yes", check=True)
-            contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "another type")
-            contains(b.cli("rescue", "discard", "retyped", "--yes", check=True).stdout, "1 discarded")
-            follow({"here": b}, "members.md", "The rescue list", **{"cart:8123": "board --yes"})
-            cluster.wait_equal()
-            equal((a.redis("HGET", "user", "name"), a.redis("ZSCORE", "board", "ada"), a.redis("GET", "hits")),
-                  (b"Ada", b"1.5", b"105"))
-            equal((a.redis("LRANGE", "jobs", 0, -1), a.redis("XRANGE", "log", "-", "+")[0][1]), ([b"1", b"2"], [b"n", b"1"]))
-            assert b.redis(*read_log), "the group has skipped the entry"
-            assert a.redis("TTL", "user") > 0
-            b.cli("verify", check=True)
-        with checks.case("if all clocks were ahead, writes go on above the early ones, and nothing is set aside"):
-            cluster.wrapper[:] = clock.wrapper()
-            for node in cluster.nodes:
-                node.stop()
-                node.start().wait_ready()
-            cluster.wait_linked()
-            ids = [node.status()["id"] for node in cluster.nodes]
-            clock.set_ahead(DAY_NS)
-            for node in cluster.nodes:
-                wait_until(lambda node=node: not refuses(node), 10, "a write with the clock ahead")
-            a.redis("SET", "configuration", "early")
-            clock.set_ahead(0)
-            for node in cluster.nodes:
-                wait_until(lambda node=node: not refuses(node), 10, "a write with the clock set right")
-            b.redis("SET", "configuration", "late")
-            wait_until(lambda: a.redis("GET", "configuration") == b"late", 10, "the late write on a")
-            began = time.monotonic()
-            b.redis("SET", "short", "lived", "PX", "1500")
-            assert b.redis("EXISTS", "short") == 1 or time.monotonic() - began > 1.4, "the key has expired early"
-            wait_until(lambda: b.redis("EXISTS", "short") == 0, 3, "the end of a TTL")
-            equal([node.status()["id"] for node in cluster.nodes], ids)
+        cluster.wrapper = clock.wrapper()  # Only edge-b starts again.
+        for story in one_host, unseen_correction, all_hosts:
+            story(cluster, clock)
     checks.end()
 
 

@@ -13,7 +13,7 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
-from test_clock_ahead import Clock  # noqa: E402
+from shifted_clock import Clock  # noqa: E402
 from test_damaged_store import damage_live_table  # noqa: E402
 from test_disk_full import Disk  # noqa: E402
 from timing import timed  # noqa: E402
@@ -160,7 +160,7 @@ def in_pairs(folder):
         cluster.wrapper = clock.wrapper()
         clock.set_ahead(2_000_000_000)
         b.start().wait_ready()
-        expect("a clock that is two seconds ahead", a, 0, "largest offset")
+        expect("a clock that is two seconds ahead", a, 0, "ahead of this host's")
     with Cluster(folder / "names", 2) as cluster:
         a, b = cluster.nodes
         b.cli("backup", folder / "backup", check=True)

@@ -21,7 +21,7 @@ sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import CHAIN, PEER_PORT, Cluster, iptables, make_chain, wait_until  # noqa: E402
 from resp import ReplyError  # noqa: E402
-from shifted_clock import Clock  # noqa: E402
+from shifted_clock import DAY_NS, Clock  # noqa: E402
 
 checks = Checks()
 DECLINED = 'starling_rumours_total{result="declined"}'
@@ -273,12 +273,12 @@ def hindrances(cluster, clock, disk):
         equal(codes(a, ("GETDEL", "job"), ("DEL", "old"), ("DEL", "old")), ["NOREPLICAS", "UNCONFIRMED", "UNCONFIRMED"])
         wait_until(lambda: b.redis("GET", "old") is None, 60, "the delete")
     (disk / "filler").unlink()
-    with checks.case("a clock that is ahead of the second host's is named"):
+    with checks.case("a clock that is far ahead of the second host's is named"):
         cluster.wrapper = clock.wrapper()
         restart(a)
         wait_confirming(a)
         cluster.wait_equal()
-        clock.set_ahead(2_000_000_000)
+        clock.set_ahead(DAY_NS)
         wait_refusing(a, "ahead of the second host's", ("SET", "k", 1))
 
 

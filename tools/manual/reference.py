@@ -49,7 +49,7 @@ its row says, or is **refused** with an error. Try one with `starling redis COMM
   `HKEYS`. A larger command is refused as a whole: use `HSCAN`, `SSCAN` or `ZSCAN`. Range removals and copies
   [have no such limit](limits.md#commands-that-run-in-parts).
 - A database with a [maximum TTL](../applications/expiry.md) limits every TTL.
-- A node refuses writes while its clock is wrong, its disk is almost full, or a rule of the fleet forbids them.
+- A node refuses writes while its disk is almost full, or a rule of the fleet forbids them.
 - Fields and members come in the byte order of their names, not in the order of insertion or of numbers.
 - An expiry must lie before the year 10889.
 - Over TCP, an inline command ends the connection if it is unknown, has the wrong number of arguments, or has control bytes.
