@@ -40,9 +40,10 @@ struct KeyedRecord {
   key @0 :Data;
   record @1 :Data;
   # Little-endian: format version (1 byte), flags (1; 1: tombstone, 2: has an expiry, 4: bare,
-  # 8: amended, 16: has a context), hlc (8), origin (8), XXH3-64 of the value (8; 0 for a tombstone).
+  # 8: amended, 16: has a context; the top three bits: ChangeKind of core/record.h), hlc (8),
+  # origin (8), XXH3-64 of the value (8; 0 for a tombstone).
   # Then, only when flagged: expiry in milliseconds since 1970 (8, of which 48 bits are used); hlc (8)
-  # and origin (8) of the last change of the TTL alone; context: number of entries (1), and for
+  # and origin (8) of the last amendment; context: number of entries (1), and for
   # each the hlc (8) and origin (8) of a write that the writer had seen, ordered by origin. Last, up to
   # the end, the value; none for a tombstone or a bare record. A record is bare where only its head was
   # asked for, and in a rumour whose receiver probably holds the value that it amends.

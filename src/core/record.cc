@@ -1,6 +1,7 @@
 #include "core/record.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/assert.h"
 #include "core/limits.h"
@@ -17,8 +18,8 @@ enum Flag : std::uint8_t {
   flag_bare = 4,
   flag_amended = 8,
   flag_context = 16,
-  flags_known = 31,
 };
+constexpr int kind_shift = 5;  // The ChangeKind fills the rest of the byte.
 
 std::uint64_t number_at(BytesView bytes, std::size_t offset) {
   STARLING_ASSERT(offset + 8 <= bytes.size());
@@ -62,6 +63,30 @@ Result<void> decode_context(BytesView bytes, RecordHeader& header) {
 
 }
 
+bool RecordHead::is_consistent() const {
+  using enum ChangeKind;
+  const bool is_amended_by_nobody = is_amended() && !amended.origin;
+  if (is_amended_by_nobody != (kind == ttl_limit)) return false;
+  switch (kind) {
+    case write:
+    case creation:
+      return !is_amended();
+    case ttl_change:
+      return is_amended() && !tombstone;
+    case ttl_limit:
+      return !tombstone && expiry_ms != 0;
+    case ttl_copy:
+      return is_amended();
+    case increment:
+      return !tombstone;
+    case reset:
+      return !tombstone && expiry_ms == 0;
+    case replacement:
+      return is_amended() && amended.origin == stamp.origin && tombstone && expiry_ms == 0;
+  }
+  return false;
+}
+
 Result<RecordHeader> decode_record_header(BytesView bytes) {
   if (bytes.size() < fixed_bytes) return fail(Errc::malformed, "record shorter than its header");
   const auto version = static_cast<std::uint8_t>(bytes[0]);
@@ -69,9 +94,9 @@ Result<RecordHeader> decode_record_header(BytesView bytes) {
     return fail(Errc::format_unknown, "unknown record format " + std::to_string(version));
   }
   const auto flags = static_cast<std::uint8_t>(bytes[1]);
-  if ((flags & ~flags_known) != 0) return fail(Errc::malformed, "unknown record flags");
   RecordHeader header;
   header.head.tombstone = (flags & flag_tombstone) != 0;
+  header.head.kind = static_cast<ChangeKind>(flags >> kind_shift);
   header.is_bare = (flags & flag_bare) != 0;
   header.head.stamp = stamp_at(bytes, 2);
   header.head.value_hash = number_at(bytes, 18);
@@ -88,11 +113,11 @@ Result<RecordHeader> decode_record_header(BytesView bytes) {
     }
     header.head.amended = stamp_at(bytes, header.bytes);
     header.bytes += stamp_bytes;
-    const bool is_later = header.head.amended.hlc > header.head.stamp.hlc;
-    if (!header.head.is_amended() || !is_later) {
+    if (header.head.amended.hlc <= header.head.stamp.hlc) {
       return fail(Errc::malformed, "an impossible amendment");
     }
   }
+  if (!header.head.is_consistent()) return fail(Errc::malformed, "record contradicts its kind");
   if ((flags & flag_context) != 0) {
     if (auto good = decode_context(bytes, header); !good) return std::unexpected(good.error());
   }
@@ -139,7 +164,7 @@ char* encode_record(const Record& record, char* const out) {
                      (record.is_bare ? flag_bare : 0) | (head.is_amended() ? flag_amended : 0) |
                      (record.context.empty() ? 0 : flag_context);
   out[0] = static_cast<char>(format_version);
-  out[1] = static_cast<char>(flags);
+  out[1] = static_cast<char>(flags | std::to_underlying(head.kind) << kind_shift);
   char* end = put_little_endian(put_stamp(out + 2, head.stamp), head.value_hash);
   if (head.expiry_ms != 0) end = put_little_endian(end, head.expiry_ms);
   if (head.is_amended()) end = put_stamp(end, head.amended);

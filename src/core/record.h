@@ -5,7 +5,8 @@
 //
 // A command that changes only the TTL (EXPIRE, PERSIST, GETEX) amends this version: the
 // record keeps its stamp and gets a second one, `amended`. So it never takes back a write or delete
-// that its node had not seen.
+// that its node had not seen. Other changes amend records, too. The stamps only say when a change
+// was made; `kind` says what it means.
 
 #include <algorithm>
 #include <compare>
@@ -21,36 +22,56 @@
 
 namespace starling::core {
 
-// The origin of an amendment that every node computes alike: stability/ttl_limit.h. Ids of nodes
-// are 64 random bits.
-inline constexpr NodeId origin_of_expiry{0x51A1};
-constexpr bool is_reserved(NodeId origin) { return origin == origin_of_expiry; }
+// What the newest change of a record means. The numbers are stored, sent and hashed.
+enum class ChangeKind : std::uint8_t {
+  write = 0,        // A value or tombstone. In a TTL record: EXPIRE or PERSIST.
+  ttl_change = 1,   // EXPIRE or PERSIST has amended a string or field.
+  ttl_limit = 2,    // A max_ttl has shortened the TTL of a string (stability/ttl_limit.h).
+  ttl_copy = 3,     // A TTL record that repeats the TTL of a string or field for its increments.
+  creation = 4,     // A TTL record that was written because its key was created.
+  increment = 5,    // A counter share that adds to its number (types/share.h).
+  reset = 6,        // A counter share whose increments have all been replaced.
+  replacement = 7,  // A tombstone that completes a new collection (stability/replacement.h).
+};
 
 struct RecordHead {
   Stamp stamp{};                 // Identifies the write or delete.
   std::uint64_t value_hash = 0;  // XXH3-64 of the value; 0 for a tombstone.
   bool tombstone = false;
+  ChangeKind kind = ChangeKind::write;
   std::uint64_t expiry_ms = 0;  // Milliseconds since 1970; 0: never.
   Stamp amended{};              // The last amendment, later than `stamp`; zero if there is none.
 
   // Merge order without the value bytes. Only `stamp` and `amended` matter, unless two different
   // records have the same stamps by mistake.
   friend constexpr auto operator<=>(const RecordHead& a, const RecordHead& b) {
-    return std::tie(a.stamp, a.amended, a.value_hash, a.tombstone, a.expiry_ms) <=>
-           std::tie(b.stamp, b.amended, b.value_hash, b.tombstone, b.expiry_ms);
+    return std::tie(a.stamp, a.amended, a.value_hash, a.tombstone, a.expiry_ms, a.kind) <=>
+           std::tie(b.stamp, b.amended, b.value_hash, b.tombstone, b.expiry_ms, b.kind);
   }
   friend constexpr bool operator==(const RecordHead&, const RecordHead&) = default;
 
-  constexpr bool is_amended() const { return bool{amended.origin}; }
+  constexpr bool is_amended() const { return amended.hlc != Hlc{}; }
+  constexpr bool is_reset() const { return kind == ChangeKind::reset; }
   // The stamp of the newest change, be it the write or an amendment. It decides the cut.
+  // It has no origin if `kind` is ttl_limit, because every node computes that amendment itself.
   constexpr const Stamp& made() const { return is_amended() ? amended : stamp; }
+  constexpr void amend(ChangeKind change, const Stamp& at) {
+    kind = change;
+    amended = at;
+  }
+  // Whether the other fields are possible for this kind. Decoded heads are always consistent.
+  bool is_consistent() const;
 
   // An expired record reads as absent. TTLs follow the wall clock.
+  // A reset share counts as expired at any time.
   constexpr bool is_expired(std::uint64_t at_ms) const {
-    return expiry_ms != 0 && expiry_ms <= at_ms;
+    return is_reset() || (expiry_ms != 0 && expiry_ms <= at_ms);
   }
   constexpr bool is_live(std::uint64_t at_ms) const { return !tombstone && !is_expired(at_ms); }
 };
+
+// The kind uses padding. Caches and listings hold many heads.
+static_assert(sizeof(RecordHead) == 56);
 
 struct Record {
   RecordHead head;
@@ -68,7 +89,7 @@ struct Record {
 // The record may be purged once the horizon is at or above this reading: the later one of made()
 // and the expiry. None for a value without expiry, which stays until it is overwritten.
 constexpr std::optional<Hlc> purgeable_from(const RecordHead& head) {
-  if (!head.tombstone && head.expiry_ms == 0) return std::nullopt;
+  if (!head.tombstone && !head.is_reset() && head.expiry_ms == 0) return std::nullopt;
   // An expiry beyond the largest HLC time is never reached.
   return std::max(head.made().hlc, Hlc::from_ms(std::min(head.expiry_ms, Hlc::ms_max)));
 }
@@ -79,8 +100,8 @@ bool wins_over(const Record& challenger, const Record& holder);
 // The join: the larger record. Commutative, associative, idempotent, total.
 const Record& merge(const Record& a, const Record& b);
 
-// The stored form: format version, flags, stamp, value hash, then expiry, amendment and context if
-// there are any, then the value. Little-endian. Before the value lie at most
+// The stored form: format version, flags and kind, stamp, value hash, then expiry, amendment and
+// context if there are any, then the value. Little-endian. Before the value lie at most
 // `record_header_bytes_max` bytes and those of the context.
 inline constexpr std::size_t record_header_bytes_max = 50;
 std::size_t encoded_size(const Context& context);

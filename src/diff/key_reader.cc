@@ -91,7 +91,7 @@ bool KeyReader::add(const Excerpt& excerpt) {
     own_bytes_ = excerpt.bytes;
   }
   bool is_final = false;
-  reading_.add(key, {excerpt.key, value, head.stamp, head.expiry_ms}, {base_.stamp}, now_ms_,
+  reading_.add(key, types::Row::of(excerpt.key, value, head), {base_.stamp}, now_ms_,
                [&](const types::Part& part) {
                  is_final = end_of(part.generation.id).is_final(horizon_) ||
                             (part.is_share && types::is_over(part.end_ms, horizon_.ms()));

@@ -20,10 +20,10 @@ Change::Kind kind_of_write(const Version& version) {
   using enum Change::Kind;
   if (version.source == Version::Source::floor) return deleted_with_key;
   if (version.head.tombstone) return deleted;
-  return version.head.is_amended() ? ttl_changed : written;
+  return version.head.kind == core::ChangeKind::write ? written : ttl_changed;
 }
 
-// Taken shares and amended TTL records are side effects of other changes.
+// Resets, copies of TTLs and the TTL records of creations are side effects of other changes.
 auto events_of(const Item& item, const Selection& selection) {
   std::map<core::Stamp, Event, std::greater<>> events;
   const auto add = [&](const core::Stamp& stamp, Change::Kind kind, const Version& one) {
@@ -41,7 +41,8 @@ auto events_of(const Item& item, const Selection& selection) {
   }
   for (const auto& place : item.ttls) {
     for (const auto& one : place.versions) {
-      if (!one.head.is_amended()) add(one.head.stamp, Change::Kind::ttl_changed, one);
+      if (one.head.kind == core::ChangeKind::write)
+        add(one.head.stamp, Change::Kind::ttl_changed, one);
     }
   }
   return events;
@@ -53,8 +54,7 @@ void drop_short_lived(Place& place) {
   for (auto at = versions.size(); at-- > 1;) {
     const auto& one = versions[at - 1];
     const auto& next = versions[at].head.made();
-    if (one.source == Version::Source::successor && !one.head.tombstone &&
-        one.head.expiry_ms != types::Share::taken_expiry_ms &&
+    if (one.source == Version::Source::successor && !one.head.tombstone && !one.head.is_reset() &&
         one.head.made().origin == next.origin &&
         (core::cut_of(one.head.made().hlc) == core::cut_of(next.hlc) ||
          one.head.stamp == versions[at].head.stamp)) {

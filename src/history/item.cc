@@ -98,7 +98,7 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
   std::vector<core::Record> joined;
   joined.reserve(item.shares.size());  // `rows` refers to them.
   const auto add = [&](const Place& place, const core::Record& record) {
-    rows.push_back({place.key, record.value, record.head.stamp, record.head.expiry_ms});
+    rows.push_back(types::Row::of(place.key, record.value, record.head));
   };
   const auto add_last = [&](const Place& place) {
     if (const auto* one = place.at(moment); one != nullptr && one->has_value()) add(place, *one);

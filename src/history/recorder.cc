@@ -6,7 +6,6 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "types/generations.h"
-#include "types/share.h"
 
 namespace starling::history {
 namespace {
@@ -14,9 +13,7 @@ namespace {
 using core::Guard;
 using ports::Ending;
 
-bool is_delete(const core::RecordHead& head) {
-  return head.tombstone || head.expiry_ms == types::Share::taken_expiry_ms;
-}
+bool is_delete(const core::RecordHead& head) { return head.tombstone || head.is_reset(); }
 
 // A shorter TTL counts as a delete. Undo replays TTL records, so it needs them all.
 bool is_overwrite(const Recorder::Leaving& leaving, const core::RecordHead& after) {
@@ -31,7 +28,8 @@ bool is_overwrite(const Recorder::Leaving& leaving, const core::RecordHead& afte
 // An EXPIRE that does not follow the creation of its key at once. It replaces no record, but the
 // list of changes must show it.
 bool is_late_ttl(core::BytesView key, const core::RecordHead& head) {
-  if (head.expiry_ms == 0 || head.is_amended() || !core::is_ttl_record(key)) return false;
+  if (head.expiry_ms == 0 || head.kind != core::ChangeKind::write || !core::is_ttl_record(key))
+    return false;
   // A generation is named by the second in which it began.
   return core::split_element(key).first_generation().hlc.ms() + 1'100 < head.stamp.hlc.ms();
 }

@@ -241,7 +241,7 @@ void Scanner::thin_out(Place& place) const {
                       selection.has(made),
                       selection.has(one.head.stamp),
                       is_ttl && one.head.tombstone,
-                      is_ttl && one.head.is_amended(),
+                      is_ttl && one.head.kind != core::ChangeKind::write,
                       is_ruled ? one.head.stamp.origin : core::NodeId{},
                       is_share ? one.head.stamp : core::Stamp{},
                       is_share && one.has_value() ? share_in(place, one).taken_at : core::Hlc{}};

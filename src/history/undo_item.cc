@@ -24,9 +24,8 @@ bool may_skip_versions(const Version& earlier, const Version& next, core::Cut cu
                        const Ledger& ledger) {
   const auto made = earlier.head.made().hlc;
   const bool is_young = made.ms() + limits::young_ms > next.head.made().hlc.ms();
-  return is_young && next.head.is_live(types::Share::taken_expiry_ms) &&
-         made <= core::end_of(cut) && !ledger.has_rows_of(cut, {}) &&
-         ledger.step_at(core::cut_of(next.head.made().hlc)) > 1;
+  return is_young && !next.head.tombstone && !next.head.is_reset() && made <= core::end_of(cut) &&
+         !ledger.has_rows_of(cut, {}) && ledger.step_at(core::cut_of(next.head.made().hlc)) > 1;
 }
 
 // The step may grow among these cuts, so a multiple of the first step need not be kept.
@@ -104,7 +103,7 @@ struct ShareVersions {
     const auto next = std::ranges::find_if(
         versions, [&](const Version& one) { return one.head.made().hlc > at; });
     if (next == versions.end() || next == versions.begin()) return next == versions.end();
-    if (!next[-1].has_value()) return next[-1].head.expiry_ms == types::Share::taken_expiry_ms;
+    if (!next[-1].has_value()) return next[-1].head.is_reset();
     return !may_skip_versions(next[-1], *next, cut, ledger);
   }
 
@@ -548,8 +547,8 @@ bool is_popped(const Item& string, const Item& item) {
   const auto& removed = last->head.stamp;
   return string.value.last([&](const Version& base) {
     const auto& head = base.head;
-    return head.tombstone && head.stamp.origin == removed.origin && head.stamp < removed &&
-           removed < head.amended;
+    return head.kind == core::ChangeKind::replacement && head.stamp.origin == removed.origin &&
+           head.stamp < removed && removed < head.amended;
   }) == nullptr;
 }
 
@@ -558,13 +557,12 @@ bool is_popped(const Item& string, const Item& item) {
 // The copy of a value's TTL has the stamp of the command, and is amended by whoever has made it.
 void add_ttl_commands(const Place& place, core::Hlc start, const Selection& selection,
                       std::vector<TtlCommand>& commands) {
-  const bool is_copy = bool{core::split_element(place.key).first_generation().origin};
   bool prolongs = false;
   for (const auto& one : place.versions) {
     const auto& head = one.head;
     const TtlCommand command{head.stamp.hlc, one.has_value() ? head.expiry_ms : 0,
                              selection.has(head.stamp),
-                             !is_copy && head.tombstone && head.is_amended(), prolongs};
+                             head.tombstone && head.kind == core::ChangeKind::creation, prolongs};
     if (command.at > start) commands.push_back(command);
     prolongs = !command.is_selected && !command.is_creation;
   }

@@ -16,7 +16,7 @@ std::uint64_t first_end_of(const Item& string, const UndoTerms& terms, const Key
   if (survey.then.elements > 0) return survey.then.last_end_ms;
   const auto since = Moment::at(terms.since(), terms.node);
   const auto is_creation = [&](const Version& one) {
-    return !since.has(one) && one.head.tombstone && one.head.is_amended();
+    return !since.has(one) && one.head.tombstone && one.head.kind == core::ChangeKind::creation;
   };
   std::uint64_t end_ms = 0;
   for (const auto& place : string.ttls) {
@@ -103,11 +103,11 @@ class KeyPlanner {
   void note(Outcome outcome) {
     survey_.outcome = std::max<std::uint64_t>(survey_.outcome, std::to_underlying(outcome));
   }
-  // An amended tombstone is part of one command that has replaced a collection.
   bool was_deleted() const {
     const auto& base = part_.string.value;
-    const auto* const deleted =
-        base.last([](const Version& one) { return one.head.tombstone && !one.head.is_amended(); });
+    const auto* const deleted = base.last([](const Version& one) {
+      return one.head.tombstone && one.head.kind != core::ChangeKind::replacement;
+    });
     return stamp_of(deleted) > stamp_of(terms_.staying(base));
   }
   bool has_string_to_write() const {

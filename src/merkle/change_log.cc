@@ -22,6 +22,7 @@ enum Flag : std::uint8_t {
   flag_expiry = 4,
   flag_amended = 8,
 };
+constexpr int kind_shift = 4;
 
 template <typename Part>
 char* put(char* out, const Part& part) {
@@ -40,7 +41,7 @@ struct EncodedHead {
     char* end = data + 1;
     std::uint8_t flags = 0;
     if (head) {
-      flags = flag_present;
+      flags = static_cast<std::uint8_t>(flag_present | static_cast<int>(head->kind) << kind_shift);
       end = put(put(end, head->stamp), head->value_hash);
       if (head->tombstone) flags |= flag_tombstone;
       if (head->expiry_ms != 0) {
@@ -66,6 +67,7 @@ std::optional<RecordHead> decode_head(const char* in) {
   if ((flags & flag_present) == 0) return std::nullopt;
   RecordHead head;
   in = take(take(in, head.stamp), head.value_hash);
+  head.kind = static_cast<core::ChangeKind>(flags >> kind_shift);
   head.tombstone = (flags & flag_tombstone) != 0;
   if ((flags & flag_expiry) != 0) in = take(in, head.expiry_ms);
   if ((flags & flag_amended) != 0) take(in, head.amended);

@@ -31,6 +31,10 @@ char* put(char* out, core::BytesView bytes) {
 // Length of the key, two stamps, value hash, expiry; the tombstone flag.
 constexpr std::size_t item_bytes_beside_key = 7 * 8 + 1;
 
+unsigned flags_of(const core::RecordHead& head) {
+  return static_cast<unsigned>(head.kind) << 1 | unsigned{head.tombstone};
+}
+
 }
 
 std::uint64_t value_hash(core::BytesView value) { return XXH3_64bits(value.data(), value.size()); }
@@ -53,7 +57,7 @@ Digest DigestKey::item(core::BytesView key, const core::RecordHead& head) const 
   end = put(end, head.amended);
   end = put(end, head.value_hash);
   end = put(end, head.expiry_ms);
-  *end++ = head.tombstone ? 1 : 0;
+  *end++ = static_cast<char>(flags_of(head));
   const auto size = static_cast<std::size_t>(end - buffer);
   const auto hash = XXH3_128bits_withSecret(buffer, size, secret_.data(), bytes);
   return {hash.low64, hash.high64};
@@ -73,7 +77,7 @@ std::uint32_t rest_hash(const core::RecordHead& head) {
   auto hash = core::mix(head.stamp.origin.value);
   hash = core::mix(hash ^ head.value_hash);
   hash = core::mix(hash ^ head.expiry_ms);
-  hash = core::mix(hash ^ (head.tombstone ? 1 : 0));
+  hash = core::mix(hash ^ flags_of(head));
   if (head.is_amended()) {
     hash = core::mix(hash ^ head.amended.hlc.value);
     hash = core::mix(hash ^ head.amended.origin.value);

@@ -37,7 +37,6 @@ bool MembershipHistory::is_forgotten(core::NodeId id) const {
 }
 
 bool MembershipHistory::covers(core::NodeId origin, core::Hlc stamped) const {
-  if (core::is_reserved(origin)) return true;  // Such a record holds no data that could be lost.
   const auto* interval = find(origin);
   return interval != nullptr && interval->covers(stamped);
 }

@@ -9,9 +9,10 @@
 
 namespace starling::stability {
 
+// A replacement that is kept as a sibling ends no elements, so it does not count.
 inline bool is_replacement(core::BytesView key, const core::RecordHead& head) {
-  return head.tombstone && head.is_amended() && head.amended.origin == head.stamp.origin &&
-         head.expiry_ms == 0 && core::is_in_a_space(key) && core::space_of(key) < core::databases;
+  return head.kind == core::ChangeKind::replacement && core::is_in_a_space(key) &&
+         core::space_of(key) < core::databases;
 }
 
 }

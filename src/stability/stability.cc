@@ -99,6 +99,7 @@ void Stability::raise_frontiers(core::NodeId member, core::Cut cut,
 // members that hold the record now acknowledge it only when all others are known to hold it, too.
 void Stability::lower_frontiers_if_uncovered(const core::Stamp& made) {
   if (!core::holds(core::Guard::uncovered_lowers)) return;
+  if (!made.origin) return;  // Each member computes the amendment of a max_ttl itself.
   if (made.hlc == core::Hlc{} || membership_history_.covers(made.origin, made.hlc)) return;
   ++revision_;
   const core::Cut below{core::cut_of(made.hlc).second - 1};

@@ -27,13 +27,14 @@ struct TtlLimit {
   // False if the value outlives the limit, because its writer did not know the limit. Nodes that
   // know the limit refuse such a value.
   constexpr bool allows(const core::RecordHead& head) const {
-    return head.tombstone || head.expiry_ms == expiry_for(head.stamp.hlc.ms(), head.expiry_ms);
+    return head.tombstone || head.is_reset() ||
+           head.expiry_ms == expiry_for(head.stamp.hlc.ms(), head.expiry_ms);
   }
 
   // Returns the head to store instead of one that allows() rejects. Every node computes the same
   // amendment. It directly follows the last change of the record, so it undoes no later EXPIRE.
   constexpr core::RecordHead shortened(core::RecordHead head) const {
-    head.amended = {{head.made().hlc.value + 1}, core::origin_of_expiry};
+    head.amend(core::ChangeKind::ttl_limit, {.hlc = {head.made().hlc.value + 1}, .origin = {}});
     head.expiry_ms = expiry_for(head.stamp.hlc.ms(), head.expiry_ms);
     return head;
   }

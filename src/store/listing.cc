@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "types/share.h"
 
 namespace starling::store {
 
@@ -97,7 +96,7 @@ void PurgeCounter::add(core::PurgePoint entry, const std::optional<core::RecordH
     count_.tombstone_key_bytes += entry.key.size();
   }
   const auto space = core::space_of(entry.key);
-  if (!head || types::has_ttl(space, *head)) ++count_.expiring[space];
+  if (!head || head->expiry_ms != 0) ++count_.expiring[space];
   if (entry.hlc > horizon_) {
     if (!count_.next) count_.next = entry.hlc;
     return;

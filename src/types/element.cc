@@ -121,6 +121,17 @@ core::Bytes name_of(const core::ElementKey& key, core::BytesView value) {
   return core::unescape(key.escaped).substr(0, short_name_bytes_max);
 }
 
+bool is_possible_at(core::BytesView key, core::ChangeKind kind) {
+  using enum core::ChangeKind;
+  if (!core::is_element(key)) {
+    return kind == write || kind == ttl_change || kind == ttl_limit || kind == replacement;
+  }
+  const auto element = core::split_element(key);
+  if (element.is_share) return kind == increment || kind == reset;
+  if (element.is_ttl) return kind == write || kind == ttl_copy || kind == creation;
+  return kind == write || (kind == ttl_change && element.kind == Kind::field);
+}
+
 bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
   const auto& head = record.head;
   // No clock has shown a later generation, and new ones must get above it.
@@ -129,13 +140,16 @@ bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
   };
   if (!key.suffix.empty() && !has_begun(key.first_generation())) return false;
   if (head.tombstone) return !key.is_share && head.expiry_ms == 0;
-  if (key.is_ttl) return record.value.empty() && head.expiry_ms > Share::taken_expiry_ms;
+  if (key.is_ttl) return record.value.empty() && head.expiry_ms != 0;
   const auto [long_name, payload, generation] = split_value(key, record.value);
   if (!has_begun(generation.id) || (generation.id.origin && key.kind != Kind::number)) return false;
   if (has_long_name(key) && sub_key_of(long_name) != core::unescape(key.escaped)) return false;
   if (key.is_share) {
     const auto share = Share::decode(payload);
-    return share && share->record_expiry_ms(generation) == head.expiry_ms;
+    if (!share) return false;
+    auto expected = head;
+    share->describe(expected, generation);
+    return head == expected;
   }
   if (key.kind != Kind::field && head.expiry_ms != generation.deadline_ms) return false;
   if (key.kind == Kind::scored) return payload.size() == 8 && !std::isnan(decode_score(payload));
@@ -153,7 +167,7 @@ core::Record join_shares(const core::ElementKey& key, const core::Record& a,
       join(*Share::decode(payload), *Share::decode(split_value(key, b.value).payload));
   core::Record joined{a.head, share_value(long_name, share)};
   joined.head.amended = std::max(a.head.amended, b.head.amended);
-  joined.head.expiry_ms = share.record_expiry_ms(generation);
+  share.describe(joined.head, generation);
   joined.head.value_hash = merkle::value_hash(joined.value);
   return joined;
 }

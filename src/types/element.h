@@ -57,6 +57,8 @@ ElementValue split_value(const core::ElementKey& key, core::BytesView value);
 // The name of the field or member. Of a long name whose value was left out, only the first KiB.
 core::Bytes name_of(const core::ElementKey& key, core::BytesView value);
 
+// Whether a record of this kind can exist at this encoded key.
+bool is_possible_at(core::BytesView key, core::ChangeKind kind);
 // Whether a node can have written this element, share or TTL record. It must not be bare.
 bool is_well_formed(const core::ElementKey& key, const core::Record& record);
 // Merges two well-formed versions of a share that have the same stamp.
@@ -69,6 +71,11 @@ struct Row {
   core::BytesView value;
   core::Stamp stamp;
   std::uint64_t expiry_ms = 0;
+  bool is_reset = false;
+
+  static Row of(core::BytesView key, core::BytesView value, const core::RecordHead& head) {
+    return {key, value, head.stamp, head.expiry_ms, head.is_reset()};
+  }
 };
 
 // What a row costs a walk beside its value, in bytes.

@@ -4,8 +4,6 @@
 #include <tuple>
 
 #include "core/guards.h"
-#include "core/key.h"
-#include "types/share.h"
 
 namespace starling::types {
 
@@ -33,16 +31,17 @@ core::RecordHead ttl_record(std::uint64_t end_ms, const core::Stamp& now) {
 }
 
 core::RecordHead ttl_record_of(const core::RecordHead& value, const core::Stamp& now) {
-  // The earliest expiry marks shares without gain.
-  auto head = ttl_record(later_end(value.expiry_ms, Share::taken_expiry_ms + 1), value.made());
-  head.amended = now;
+  // A stamp needs an origin, and the amendment of a max_ttl has none.
+  const auto& command = value.kind == core::ChangeKind::ttl_limit ? value.stamp : value.made();
+  auto head = ttl_record(value.expiry_ms, command);
+  head.amend(core::ChangeKind::ttl_copy, now);
   return head;
 }
 
-bool is_fresh_amendment(core::BytesView key, const core::RecordHead& head, core::Hlc complete) {
-  const bool has_data = !head.tombstone && !core::is_ttl_record(key) &&
-                        !(core::is_share(key) && head.expiry_ms == Share::taken_expiry_ms);
-  return !has_data && head.is_amended() && head.amended.hlc > complete;
+bool is_fresh_amendment(const core::RecordHead& head, core::Hlc complete) {
+  using enum core::ChangeKind;
+  const bool has_no_data = head.kind == replacement || head.kind == ttl_copy || head.kind == reset;
+  return has_no_data && head.amended.hlc > complete;
 }
 
 }

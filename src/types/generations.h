@@ -71,6 +71,6 @@ core::RecordHead ttl_record_of(const core::RecordHead& value, const core::Stamp&
 // The record is stamped below our horizon, and we do not hold its version. Its rumour may be taken
 // all the same if it has no data that could come back, and was made after `complete`. Then it is
 // no late copy of something that we have purged, and its writer knew all that we have purged.
-bool is_fresh_amendment(core::BytesView key, const core::RecordHead& head, core::Hlc complete);
+bool is_fresh_amendment(const core::RecordHead& head, core::Hlc complete);
 
 }

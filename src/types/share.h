@@ -44,10 +44,10 @@ struct Share {
   void take_up_to(const Earlier& earlier);
   // Call it before an increment. `is_heard`: all members have got the version of that reading.
   void note_heard(core::FunctionRef<bool(core::Hlc)> is_heard);
-  // The expiry of the record. A share without gain has expired, so it is purged.
-  static constexpr std::uint64_t taken_expiry_ms = 1;
-  std::uint64_t record_expiry_ms(const core::Generation& generation) const {
-    return has_gain() ? generation.deadline_ms : taken_expiry_ms;
+  // Sets the kind and the expiry of the record that holds this share.
+  void describe(core::RecordHead& head, const core::Generation& generation) const {
+    head.kind = has_gain() ? core::ChangeKind::increment : core::ChangeKind::reset;
+    head.expiry_ms = head.is_reset() ? 0 : generation.deadline_ms;
   }
 
   core::Bytes encode() const;
@@ -56,11 +56,6 @@ struct Share {
 
   friend bool operator==(const Share&, const Share&) = default;
 };
-
-// The record has an expiry that depends on the wall clock. That of a share without gain does not.
-inline bool has_ttl(core::Space space, const core::RecordHead& head) {
-  return head.expiry_ms > (space == core::elements ? Share::taken_expiry_ms : 0);
-}
 
 // Merges two versions of one share. Commutative, associative, idempotent.
 Share join(Share a, const Share& b);

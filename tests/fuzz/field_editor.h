@@ -130,10 +130,20 @@ class FieldEditor {
   }
   void visit(core::RecordHead& head) {
     visit(head.stamp);
-    visit(head.tombstone);
+    if (is_next()) {
+      const auto flags = changed(static_cast<std::uint64_t>(head.kind) * 2 + head.tombstone);
+      head.tombstone = flags % 2 != 0;
+      head.kind = static_cast<core::ChangeKind>(flags / 2 % 8);
+    }
     visit(head.expiry_ms);
     if (is_next()) head.amended = {{changed(head.made().hlc.value)}, {2}};
     if (head.amended.hlc <= head.stamp.hlc) head.amended = {};
+    if (head.kind == core::ChangeKind::ttl_limit) head.amended.origin = {};
+    // The decoder would refuse the whole message.
+    if (!head.is_consistent()) {
+      using enum core::ChangeKind;
+      head.kind = !head.is_amended() ? write : head.tombstone ? replacement : ttl_change;
+    }
     if (head.tombstone) head.value_hash = 0;
   }
   void visit(core::Record& record) {

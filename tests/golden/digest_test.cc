@@ -24,17 +24,19 @@ const core::Stamp stamp{{0x0102030405060708}, {0x1112131415161718}};
 TEST_CASE("item digests, version 3") {
   REQUIRE(digest_version == 3);
   const auto name = core::encode_key("pkg/0ad");
-  CHECK(key.item(name, {stamp, value_hash("value"), false, 0}) ==
+  CHECK(key.item(name, {stamp, value_hash("value"), false}) ==
         Digest{0x8AF6B8DBB617AB67, 0x4B2B5DD7A6BF8703});
-  CHECK(key.item(name, {stamp, 0, true, 0}) == Digest{0x61F64EDF0C552D99, 0xE178FD585BE406D2});
-  CHECK(key.item(name, {stamp, value_hash("value"), false, 0x313233343536}) ==
-        Digest{0x64548E898C567906, 0xA8D9D3758A5F65AB});
+  CHECK(key.item(name, {stamp, 0, true}) == Digest{0x61F64EDF0C552D99, 0xE178FD585BE406D2});
+  CHECK(key.item(name, {stamp, value_hash("value"), false, core::ChangeKind::write,
+                        0x313233343536}) == Digest{0x64548E898C567906, 0xA8D9D3758A5F65AB});
   CHECK(key.item(core::encode_key(""), {}) == Digest{0x62B61F05B6F6F038, 0xAADAA37C8B7B256C});
-  const core::RecordHead amended{stamp, value_hash("value"), false, 7, {{0x0102030405060709}, {9}}};
+  const core::RecordHead amended{stamp, value_hash("value"),
+                                 false, core::ChangeKind::ttl_change,
+                                 7,     {{0x0102030405060709}, {9}}};
   CHECK(key.item(name, amended) == Digest{0x331E9B5AC049CA43, 0xAA7E365F3C2D1E11});
   CHECK(rest_hash(amended) == 0xFE428072);
   // Long enough to leave xxHash's special cases for short inputs.
-  CHECK(key.item(core::encode_key(core::Bytes(1000, 'k')), {stamp, 1, false, 0}) ==
+  CHECK(key.item(core::encode_key(core::Bytes(1000, 'k')), {stamp, 1, false}) ==
         Digest{0xEDF76EC5AD8A3EE9, 0xF53C03F29C00799A});
 }
 
@@ -42,7 +44,7 @@ TEST_CASE("value, key, rest and cluster hashes, version 3") {
   CHECK(value_hash("value") == 0x87D57E269B9DF0F0);
   CHECK(key.key_hash(core::encode_key("pkg/0ad")) == 0x847B766C842CE40D);
   CHECK(key.key_hash(core::encode_key(core::Bytes(1000, 'k'))) == 0xAC6094964855D943);
-  CHECK(rest_hash({stamp, value_hash("value"), false, 7}) == 0x8A2E6D9D);
+  CHECK(rest_hash({stamp, value_hash("value"), false, core::ChangeKind::write, 7}) == 0x8A2E6D9D);
   CHECK(key.cluster_id().value == 0xD9E06924395C90B9);
 }
 

@@ -26,6 +26,7 @@ inline std::vector<ports::KeyedRecord> records() {
           {core::encode_key("cfg"),
            {.head = {.stamp = {{0x0192'0000'0002'0000}, {0x5555666677778888}},
                      .value_hash = 7,
+                     .kind = core::ChangeKind::ttl_change,
                      .expiry_ms = 1'700'000'000'000,
                      .amended = {{0x0192'0000'0002'0001}, {0x1111222233334444}}},
             .value = {},

@@ -23,7 +23,7 @@ void check_form(const Record& record, BytesView bytes) {
 }
 
 TEST_CASE("a value, version 2") {
-  check_form({{stamp, 0x2122232425262728, false, 0}, "value", false},
+  check_form({{stamp, 0x2122232425262728, false}, "value", false},
              "\x02\x00"
              "\x08\x07\x06\x05\x04\x03\x02\x01"
              "\x18\x17\x16\x15\x14\x13\x12\x11"
@@ -32,7 +32,7 @@ TEST_CASE("a value, version 2") {
 }
 
 TEST_CASE("a tombstone, version 2") {
-  check_form({{stamp, 0, true, 0}, "", false},
+  check_form({{stamp, 0, true}, "", false},
              "\x02\x01"
              "\x08\x07\x06\x05\x04\x03\x02\x01"
              "\x18\x17\x16\x15\x14\x13\x12\x11"
@@ -40,20 +40,22 @@ TEST_CASE("a tombstone, version 2") {
 }
 
 TEST_CASE("an expiring value, version 2") {
-  check_form({{stamp, 0x2122232425262728, false, 0x313233343536}, "value", false},
-             "\x02\x02"
-             "\x08\x07\x06\x05\x04\x03\x02\x01"
-             "\x18\x17\x16\x15\x14\x13\x12\x11"
-             "\x28\x27\x26\x25\x24\x23\x22\x21"
-             "\x36\x35\x34\x33\x32\x31\x00\x00"
-             "value"sv);
+  check_form(
+      {{stamp, 0x2122232425262728, false, ChangeKind::write, 0x313233343536}, "value", false},
+      "\x02\x02"
+      "\x08\x07\x06\x05\x04\x03\x02\x01"
+      "\x18\x17\x16\x15\x14\x13\x12\x11"
+      "\x28\x27\x26\x25\x24\x23\x22\x21"
+      "\x36\x35\x34\x33\x32\x31\x00\x00"
+      "value"sv);
 }
 
 TEST_CASE("an amended value, and a bare one, version 2") {
   const Stamp amended{{0x4142434445464748}, {0x5152535455565758}};
-  const RecordHead head{stamp, 0x2122232425262728, false, 0x313233343536, amended};
+  const RecordHead head{stamp,  0x2122232425262728, false, ChangeKind::ttl_change, 0x313233343536,
+                        amended};
   check_form({head, "value", false},
-             "\x02\x0A"
+             "\x02\x2A"
              "\x08\x07\x06\x05\x04\x03\x02\x01"
              "\x18\x17\x16\x15\x14\x13\x12\x11"
              "\x28\x27\x26\x25\x24\x23\x22\x21"
@@ -61,12 +63,22 @@ TEST_CASE("an amended value, and a bare one, version 2") {
              "\x48\x47\x46\x45\x44\x43\x42\x41"
              "\x58\x57\x56\x55\x54\x53\x52\x51"
              "value"sv);
-  check_form({{stamp, 0x2122232425262728, false, 0x313233343536}, "", true},
+  check_form({{stamp, 0x2122232425262728, false, ChangeKind::write, 0x313233343536}, "", true},
              "\x02\x06"
              "\x08\x07\x06\x05\x04\x03\x02\x01"
              "\x18\x17\x16\x15\x14\x13\x12\x11"
              "\x28\x27\x26\x25\x24\x23\x22\x21"
              "\x36\x35\x34\x33\x32\x31\x00\x00"sv);
+}
+
+TEST_CASE("the kind of change is in the top three bits of the flags") {
+  using enum ChangeKind;
+  Bytes flags;
+  for (const auto kind :
+       {write, ttl_change, ttl_limit, ttl_copy, creation, increment, reset, replacement}) {
+    flags += encode_record({{.stamp = stamp, .kind = kind}})[1];
+  }
+  CHECK(flags == "\x00\x20\x40\x60\x80\xA0\xC0\xE0"sv);
 }
 
 TEST_CASE("a row of the history") {

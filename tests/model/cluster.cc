@@ -39,7 +39,9 @@ Reading reading_of(core::Hlc hlc) {
 core::RecordHead Version::head() const {
   core::RecordHead head{.stamp = {hlc_of(reading), {origin}}, .tombstone = is_tombstone};
   if (expires != 0) head.expiry_ms = core::end_of(cut_of(expires)).ms();
-  if (amends != 0) head.amended = std::exchange(head.stamp, {hlc_of(amends), {amends_origin}});
+  if (amends != 0)
+    head.amend(core::ChangeKind::ttl_change,
+               std::exchange(head.stamp, {hlc_of(amends), {amends_origin}}));
   return head;
 }
 

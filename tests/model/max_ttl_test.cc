@@ -150,7 +150,7 @@ class History {
   void amend(Host& host, std::uint64_t expiry_ms) {
     if (!is_live(host)) return;
     auto& head = *host.present.record;
-    head.amended = stamp(host);
+    head.amend(core::ChangeKind::ttl_change, stamp(host));
     const auto from = variant_ == Variant::prolongs ? now_ms(host) : head.stamp.hlc.ms();
     const TtlLimit ttl{host.present.ttl};
     head.expiry_ms = ttl.seconds > 0 ? ttl.expiry_for(from, expiry_ms) : expiry_ms;
@@ -173,7 +173,7 @@ class History {
     sync(host);
     walked = ttl;
     if (!record || allows(ttl, *record) || variant_ == Variant::no_walk) return;
-    const core::Stamp fresh{stamp(host).hlc, core::origin_of_expiry};
+    const core::Stamp fresh{stamp(host).hlc, {}};
     record = TtlLimit{ttl}.shortened(*record);
     if (variant_ == Variant::amends_now) record->amended = fresh;
   }
@@ -202,7 +202,7 @@ class History {
     host.durable = host.present;
     const auto& record = host.present.record;
     // The amendment of a walk is no command of a client.
-    if (record && !core::is_reserved(record->amended.origin)) {
+    if (record && record->kind != core::ChangeKind::ttl_limit) {
       newest_ = std::max(newest_, record);
     }
   }
@@ -393,7 +393,10 @@ class Raising {
       case Step::erase:
         return is_live(host) ? write(host, {.stamp = stamp(host), .tombstone = true}) : void();
       case Step::persist:
-        if (is_live(host)) write(host, {.stamp = host.record->stamp, .amended = stamp(host)});
+        if (is_live(host))
+          write(host, {.stamp = host.record->stamp,
+                       .kind = core::ChangeKind::ttl_change,
+                       .amended = stamp(host)});
         return;
       case Step::lift:
         return change(host, 0);

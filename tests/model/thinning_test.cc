@@ -95,13 +95,21 @@ class Line {
     const auto dice = prng_.below(10);
     const auto key = core::encode_key("k" + std::to_string(prng_.below(3)));
     if (dice < 2 && newest_.contains(key))
-      return add(key, {.stamp = newest_[key].stamp, .amended = stamp()}, value_bytes_);
+      return add(
+          key,
+          {.stamp = newest_[key].stamp, .kind = core::ChangeKind::ttl_change, .amended = stamp()},
+          value_bytes_);
     if (dice < 7) return add(key, {.stamp = stamp()}, value_bytes_);
     if (dice < 9) return add(member(0), {.stamp = stamp()}, 700);
     const auto floor = stamp();
     for (const auto number : {std::uint64_t{0}, 1 + prng_.below(1'000)})
       add(member(number), {.stamp = stamp()}, 700);
-    add(set_key, {.stamp = floor, .tombstone = true, .amended = stamp()}, 0);
+    add(set_key,
+        {.stamp = floor,
+         .tombstone = true,
+         .kind = core::ChangeKind::replacement,
+         .amended = stamp()},
+        0);
   }
 
   std::optional<core::Hlc> run_end(bool is_behind) const {

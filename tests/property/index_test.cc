@@ -340,7 +340,8 @@ void step(Replica& replica, core::Prng& prng) {
                   .tombstone = is_tombstone,
                   .expiry_ms = prng.chance(1, 6) ? replica.now_ms - 5'000 + prng.below(10'000) : 0};
   if (!is_tombstone && prng.chance(1, 4)) {
-    head.amended = {core::Hlc::from_ms(hlc.ms() + 50 * (1 + prng.below(20))), {1}};
+    head.amend(core::ChangeKind::ttl_change,
+               {core::Hlc::from_ms(hlc.ms() + 50 * (1 + prng.below(20))), {1}});
   }
   replica.hear(key, head);
 }

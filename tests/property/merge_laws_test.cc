@@ -87,7 +87,7 @@ TEST_CASE("a change of TTL takes back no write or delete, seen or not") {
           break;
         case 1:
           if (held.head.tombstone || !held.head.stamp.origin) break;
-          held.head.amended = stamp;
+          held.head.amend(core::ChangeKind::ttl_change, stamp);
           held.head.expiry_ms = prng.below(3);
           newest_amendment[held.head.stamp] = held;
           break;

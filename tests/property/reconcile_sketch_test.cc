@@ -31,7 +31,7 @@ core::Record written(std::uint64_t ms, std::uint64_t origin = 1, std::size_t byt
 }
 
 core::Record amended(core::Record record, std::uint64_t ms) {
-  record.head.amended = {core::Hlc::from_ms(ms), {2}};
+  record.head.amend(core::ChangeKind::ttl_change, {core::Hlc::from_ms(ms), {2}});
   record.head.expiry_ms = 9'000'000;
   return record;
 }

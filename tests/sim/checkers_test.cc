@@ -25,10 +25,10 @@ core::Stamp at(std::uint64_t ms, core::NodeId origin = node_a) {
 
 core::Record value_at(const core::Stamp& stamp, std::uint64_t write) {
   const auto value = value_of(write);
-  return {{stamp, merkle::value_hash(value), false, 0}, value, false};
+  return {{stamp, merkle::value_hash(value), false}, value, false};
 }
 
-core::Record tombstone_at(const core::Stamp& stamp) { return {{stamp, 0, true, 0}, {}, false}; }
+core::Record tombstone_at(const core::Stamp& stamp) { return {{stamp, 0, true}, {}, false}; }
 
 ports::Batch batch_of(core::Bytes name, core::Record record) {
   ports::Batch batch;
@@ -412,7 +412,7 @@ TEST_CASE("only a forgotten member can have ended a value that stays") {
   const auto first = story.put(at(1));
   const auto value = value_at(at(1), first);
   auto ended = value;
-  ended.head.amended = at(2);
+  ended.head.amend(core::ChangeKind::ttl_change, at(2));
   ended.head.expiry_ms = 3;
   const auto id = story.history.begin({0, key, false, node::Ack::durable, true});
   story.written(id, ended);

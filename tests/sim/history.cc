@@ -44,7 +44,7 @@ std::string text_of_key(core::BytesView key) {
 
 std::string rank_text(const Rank& rank) {
   const auto text = stamp_text(rank.stamp);
-  return rank.amended.origin ? text + " amended at " + stamp_text(rank.amended) : text;
+  return rank.amended != core::Stamp{} ? text + " amended at " + stamp_text(rank.amended) : text;
 }
 
 core::Bytes value_of(std::uint64_t write) {

@@ -44,7 +44,7 @@ struct Rank {
   Rank() = default;
   Rank(const core::Stamp& of) : stamp{of} {}  // Not amended. Implicit, for tests.
   explicit Rank(const core::RecordHead& head) : stamp{head.stamp}, amended{head.amended} {}
-  const core::Stamp& made() const { return amended.origin ? amended : stamp; }
+  const core::Stamp& made() const { return amended != core::Stamp{} ? amended : stamp; }
   friend auto operator<=>(const Rank&, const Rank&) = default;
 };
 std::string rank_text(const Rank& rank);

@@ -71,7 +71,7 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
 void Holdings::check_not_dead(core::NodeId id, const testing::Write& change) {
   const auto& node = nodes_[id];
   const auto version = version_of(change);
-  if (version.head.tombstone || version.head.expiry_ms == types::Share::taken_expiry_ms ||
+  if (version.head.tombstone || version.head.is_reset() ||
       !is_dead(node.newest, node.horizon, change.key, version)) {
     return;
   }
@@ -177,9 +177,8 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
   const auto [newest, is_new] = node.newest.try_emplace(change.key, version);
   // A node that is behind gives a TTL an old stamp, or takes the whole sum of an old share.
   // Neither record has a value that could come back.
-  const bool has_no_value = core::is_share(change.key)
-                                ? head.expiry_ms == types::Share::taken_expiry_ms
-                                : core::is_ttl_record(change.key);
+  const bool has_no_value =
+      core::is_share(change.key) ? head.is_reset() : core::is_ttl_record(change.key);
   const bool follows_purged = has_passed(node.horizon, newest->second.head) && has_no_value &&
                               head.made() > newest->second.head.made();
   if (!is_new && version.rank < newest->second.rank && !follows_purged) {

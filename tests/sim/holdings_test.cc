@@ -22,8 +22,8 @@ const core::Bytes key = core::encode_key("key");
 core::Stamp at(std::uint64_t ms, core::NodeId origin = node_a) {
   return {core::Hlc::from_ms(ms), origin};
 }
-core::Record value_at(const core::Stamp& stamp) { return {{stamp, 7, false, 0}, "v", false}; }
-core::Record tombstone_at(const core::Stamp& stamp) { return {{stamp, 0, true, 0}, {}, false}; }
+core::Record value_at(const core::Stamp& stamp) { return {{stamp, 7, false}, "v", false}; }
+core::Record tombstone_at(const core::Stamp& stamp) { return {{stamp, 0, true}, {}, false}; }
 
 // Two members of one roster. Batches are synced unless a test says otherwise.
 struct Pair {
@@ -294,7 +294,7 @@ TEST_CASE("an older record must not replace a newer one, not even after a purge"
 TEST_CASE("an older share may follow a purged one only if its whole sum is taken") {
   const auto share =
       core::encode_share(core::encode_element(key, core::Kind::number, {}), {at(1)}, node_b, 0);
-  constexpr auto taken = types::Share::taken_expiry_ms;
+  constexpr auto taken = core::ChangeKind::reset;
   Pair pair;
   const auto hold = [&](core::NodeId node, const core::RecordHead& head) {
     ports::Batch batch;
@@ -302,15 +302,15 @@ TEST_CASE("an older share may follow a purged one only if its whole sum is taken
     pair.write(node, batch);
   };
   for (const auto node : {node_a, node_b}) {
-    hold(node, {.stamp = at(2), .expiry_ms = taken, .amended = at(3)});
+    hold(node, {.stamp = at(2), .kind = taken, .amended = at(3)});
   }
   pair.set(node_a, Meta::completeness, 5);
   pair.set(node_a, Meta::horizon, 5);
-  core::RecordHead older{.stamp = at(1), .expiry_ms = taken, .amended = at(6)};
+  core::RecordHead older{.stamp = at(1), .kind = taken, .amended = at(6)};
   std::string expected;
   SUBCASE("taken") {}
   SUBCASE("with a gain") {
-    older.expiry_ms = 0;
+    older.kind = core::ChangeKind::increment;
     expected = "nothing older comes back";
   }
   hold(node_a, older);

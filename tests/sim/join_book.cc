@@ -17,7 +17,7 @@ void JoinBook::on_batch(std::size_t host, const ports::Batch& batch, core::Hlc p
     const auto& head = change.after.head;
     const auto purged = std::exchange(key.purged, {});
     // A value with a TTL may have expired.
-    if (head.tombstone || head.expiry_ms != 0) continue;
+    if (core::purgeable_from(head)) continue;
     const bool was_held = !key.values.insert(head.stamp).second;
     if (was_held && head.stamp < purged) undone_[{change.key, head.stamp}] = purged;
   }

@@ -231,8 +231,8 @@ class UndoJudge {
       add(no_end);
     // Without a selected creation, this write would have found the key empty.
     const auto has_created = [&](const Version& one) {
-      return has_kept_alive(one) && one.head.tombstone && one.head.is_amended() &&
-             part.first.hlc > one.head.stamp.hlc;
+      return has_kept_alive(one) && one.head.tombstone &&
+             one.head.kind != core::ChangeKind::write && part.first.hlc > one.head.stamp.hlc;
     };
     if (has_version(reader_.places, has_created)) add(no_end);
     for (const auto& other : parts_) {

@@ -16,7 +16,9 @@ namespace starling::testing {
 inline core::Record make_value(std::uint64_t ms, core::BytesView value,
                                std::uint64_t expiry_ms = 0) {
   const core::Stamp stamp{core::Hlc::from_ms(ms), core::NodeId{7}};
-  return {{stamp, merkle::value_hash(value), false, expiry_ms}, core::Bytes{value}, false};
+  return {{stamp, merkle::value_hash(value), false, core::ChangeKind::write, expiry_ms},
+          core::Bytes{value},
+          false};
 }
 
 inline core::Record make_tombstone(std::uint64_t ms) {
@@ -25,7 +27,7 @@ inline core::Record make_tombstone(std::uint64_t ms) {
 
 // `record` with another TTL, amended at `ms`.
 inline core::Record make_amended(core::Record record, std::uint64_t ms, std::uint64_t expiry_ms) {
-  record.head.amended = {core::Hlc::from_ms(ms), core::NodeId{8}};
+  record.head.amend(core::ChangeKind::ttl_change, {core::Hlc::from_ms(ms), core::NodeId{8}});
   record.head.expiry_ms = expiry_ms;
   return record;
 }

@@ -69,8 +69,9 @@ void KeyChanges::on_base_tombstone(const ports::Change& change) {
 }
 
 void KeyChanges::on_ttl_record(const core::ElementKey& key, const core::RecordHead& after) {
-  // An amended one repeats the TTL of a string or field, or belongs to the creation of its key.
-  if (after.is_amended() || after.is_expired(replica_.written_since_ms())) return;
+  // Copies and creations accompany another change, which has its own event.
+  if (after.kind != core::ChangeKind::write || after.is_expired(replica_.written_since_ms()))
+    return;
   if (key.kind == core::Kind::field) {
     return add_of_element(key, after.tombstone ? How::field_expiry_removed : How::field_expiry_set);
   }
@@ -105,7 +106,7 @@ void KeyChanges::on_element(const core::ElementKey& key,
   const auto since_ms = replica_.written_since_ms();
   if (key.is_ttl) {
     on_ttl_record(key, after);
-  } else if (key.is_share && after.expiry_ms == types::Share::taken_expiry_ms) {
+  } else if (after.is_reset()) {
     taken_.emplace(key.base, types::type_of(key.kind));
   } else if (after.tombstone) {
     // A field or score may have consisted of shares only.

@@ -166,7 +166,7 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
   entry.outcome = act == LocalRescue::Act::discard ? RescueOutcome::discarded : judge(entry);
   const auto take = entry.share ? unheard_take(transaction, listed) : std::nullopt;
   if (take) entry.outcome = RescueOutcome::waits;  // It leaves later increments alone.
-  const bool is_only_take = take && entry.share->head.expiry_ms == types::Share::taken_expiry_ms;
+  const bool is_only_take = take && entry.share->head.is_reset();
   if (is_only_take) {
     entry.share.reset();
     entry.rescued = core::RecordHead{.stamp = listed.record.head.made(), .tombstone = true};
@@ -216,7 +216,7 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
                          ? types::Share::Earlier{known.sum, known.added_at}
                          : types::Share::Earlier{share.sum, share.added_at});
   }
-  record.head.expiry_ms = share.record_expiry_ms(key.generation());
+  share.describe(record.head, key.generation());
   record.value = types::share_value(types::split_value(key, record.value).long_name, share);
   return record;
 }
@@ -259,7 +259,7 @@ RescueOutcome Rescue::write(const ports::Kept& listed) {
   auto& collection = transaction.collection(listed.key);
   const auto& head = listed.record.head;
   const bool has_room = applied_deletes_.size() < applied_deletes_max;
-  if (head.tombstone && head.is_amended() && !has_room)
+  if (head.kind == core::ChangeKind::replacement && !has_room)
     return RescueOutcome::waits;  // Elements follow for certain.
   replica::rewrite(collection, listed.key, listed.record, nullptr);
   // Elements can follow an expired string, too. Such strings leave half of the room to deletes.
@@ -282,8 +282,8 @@ RescueOutcome Rescue::write_element(const ports::Kept& listed) {
   }
   const auto field_ms =
       key.is_share && key.kind == core::Kind::field ? collection.field_expiry_of(key) : 0;
-  if (types::is_over(types::earlier_end(listed.record.head.expiry_ms, field_ms),
-                     transaction.now_ms()) ||
+  if (listed.record.head.is_expired(transaction.now_ms()) ||
+      types::is_over(field_ms, transaction.now_ms()) ||
       collection.has_ended(types::split_value(key, listed.record.value).generation)) {
     return RescueOutcome::written;
   }

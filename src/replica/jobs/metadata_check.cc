@@ -88,8 +88,8 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     const auto lives = [&](const types::Part& part) {
       return entry.has(part.generation) || entry.hidden_since_ms == 0;
     };
-    reading_.add(key, {encoded, record.value, record.head.stamp, record.head.expiry_ms},
-                 entry.floors(), clock_.expiry_now().ms(), lives);
+    reading_.add(key, types::Row::of(encoded, record.value, record.head), entry.floors(),
+                 clock_.expiry_now().ms(), lives);
   }
 
   void end_element() {

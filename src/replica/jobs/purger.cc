@@ -89,8 +89,7 @@ void Purger::on_step_listed(core::Hlc up_to, ports::PurgeListing listing) {
   const auto point = listing.is_complete ? core::PurgePoint::end_of(up_to) : listing.covered;
   for (const auto& [key, head] : listing.records) {
     const auto base = core::key_for_users(key);
-    if (types::has_ttl(core::space_of(key), head) &&
-        storage_.records.metadata_filter().may_have(base)) {
+    if (head.expiry_ms != 0 && storage_.records.metadata_filter().may_have(base)) {
       sweeper_.visit(base, true);
     }
   }
@@ -131,7 +130,7 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
     const auto base = core::key_for_users(key);
     const bool has_metadata = storage_.records.metadata_filter().may_have(base);
     // A TTL leaves the store after all that it ends.
-    const bool is_needed = has_metadata && head.expiry_ms != 0 && sweeper_.is_behind_with(base);
+    const bool is_needed = has_metadata && !head.tombstone && sweeper_.is_behind_with(base);
     const bool is_free =
         !is_needed && !touched->contains(key) && !storage_.pending_reads().is_waited_for(key);
     if (is_free && storage_.records.remove(key, head)) {

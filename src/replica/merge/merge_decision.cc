@@ -29,7 +29,7 @@ bool is_mark_in_doubt(const stability::Stability& stability, const core::Record&
 // `is_unseen`: the winner's context does not tell, but its writer had not seen the loser.
 bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core::Record& loser,
                  bool is_unseen) {
-  const auto& [stamp, value_hash, tombstone, expiry_ms, amended] = loser.head;
+  const auto& [stamp, value_hash, tombstone, kind, expiry_ms, amended] = loser.head;
   const auto& stability = facts.stability;
   const bool is_covered = stability.membership_history().covers(stamp.origin, stamp.hlc);
   // The mark of a context covers only what nodes wrote while they were members.

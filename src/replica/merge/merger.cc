@@ -91,11 +91,12 @@ std::size_t bytes_to_store(const core::Record& record, const ports::ReadResult& 
   return record.is_bare ? stored.value_bytes() : record.value.size();
 }
 
-bool is_sound(const ports::KeyedRecord& whole) {
-  const auto& [key, record] = whole;
+bool is_sound(const ports::KeyedRecord& incoming) {
+  const auto& [key, record] = incoming;
   const auto& head = record.head;
+  if (!types::is_possible_at(key, head.kind)) return false;
+  if (record.is_bare) return true;
   if (!head.tombstone && merkle::value_hash(record.value) != head.value_hash) return false;
-  if (core::is_reserved(head.stamp.origin)) return false;
   if (core::is_element(key)) return types::is_well_formed(core::split_element(key), record);
   return !head.tombstone || head.expiry_ms == 0;
 }
@@ -147,8 +148,8 @@ Merger::Merged Merger::sift(std::vector<ports::KeyedRecord>& records) {
   auto& counters = storage_.counters;
   Merged merged;
   merged.refused = std::erase_if(records, [&](ports::KeyedRecord& record) {
-    const auto& [head, value, is_bare, context] = record.record;
-    if (!is_bare && !is_sound(record)) {
+    const auto& head = record.record.head;
+    if (!is_sound(record)) {
       ++counters.corrupt_received;
       merged.incomplete.add(collection_of(record));
       return true;
@@ -561,10 +562,11 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
     const auto is_covered = [&](const core::Stamp& stamp) {
       return stability.membership_history().covers(stamp.origin, stamp.hlc);
     };
-    if (is_fresh_amendment(incoming, stored) && is_covered(head.made())) return true;
-    return stability::takes_rumour(
-        stability.horizon(), head.stamp.hlc, amends_ours,
-        (amends_ours || is_covered(head.stamp)) && is_covered(head.made()));
+    const bool is_change_covered =
+        head.kind == core::ChangeKind::ttl_limit || is_covered(head.made());
+    if (is_fresh_amendment(incoming, stored) && is_change_covered) return true;
+    return stability::takes_rumour(stability.horizon(), head.stamp.hlc, amends_ours,
+                                   (amends_ours || is_covered(head.stamp)) && is_change_covered);
   }
   return terms_now(*work.terms).may_take(head, amends_ours);
 }
@@ -577,7 +579,7 @@ bool Merger::is_fresh_amendment(const ports::KeyedRecord& incoming,
   const bool is_gone = stored.presence == ports::Presence::absent ||
                        storage_.index.has_passed(key, stored.record.head);
   return is_gone && stability.is_current() && record.head.stamp.hlc <= stability.horizon() &&
-         types::is_fresh_amendment(key, record.head, stability.completeness());
+         types::is_fresh_amendment(record.head, stability.completeness());
 }
 
 // The rumour is a late copy of an element. Its generation may have been removed meanwhile, with
@@ -607,7 +609,7 @@ bool Merger::was_lost(const Work& work, const core::RecordHead& head,
   if (!is_below || !work.terms || !work.terms->are_we_current) return false;
   if (!amends(head, stored)) return true;
   const auto& made = head.made();
-  return terms_now(*work.terms).is_peer_current && !core::is_reserved(made.origin) &&
+  return terms_now(*work.terms).is_peer_current && head.kind != core::ChangeKind::ttl_limit &&
          storage_.stability.membership_history().covers(made.origin, made.hlc);
 }
 

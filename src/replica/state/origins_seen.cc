@@ -7,7 +7,6 @@
 namespace starling::replica {
 
 void OriginsSeen::note(const core::Stamp& stamp) {
-  if (core::is_reserved(stamp.origin)) return;
   auto found = newest_.find(stamp.origin);
   if (found == newest_.end()) {
     // Room for all members and as many forgotten ones.
@@ -22,7 +21,7 @@ void OriginsSeen::note(const core::Stamp& stamp) {
 
 void OriginsSeen::note(const core::RecordHead& head) {
   note(head.stamp);
-  if (head.is_amended()) note(head.amended);
+  if (head.amended.origin) note(head.amended);
 }
 
 core::Hlc OriginsSeen::newest(core::NodeId origin) const {

@@ -30,13 +30,14 @@ class CachedRow {
 
   core::BytesView key() const { return core::BytesView{bytes_}.substr(0, key_bytes_); }
   types::Row row() const {
-    return {key(), core::BytesView{bytes_}.substr(key_bytes_), stamp_, expiry_ms_};
+    return {key(), core::BytesView{bytes_}.substr(key_bytes_), stamp_, expiry_ms_, is_reset_};
   }
   std::size_t memory() const { return sizeof *this + bytes_.capacity(); }
 
  private:
   core::Bytes bytes_;  // The key, then the value.
-  std::size_t key_bytes_;
+  std::uint32_t key_bytes_;
+  bool is_reset_;
   core::Stamp stamp_;
   std::uint64_t expiry_ms_;
 };

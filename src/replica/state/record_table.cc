@@ -10,13 +10,11 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "replica/limits.h"
-#include "types/share.h"
 
 namespace starling::replica {
 namespace {
 
 using Caching = OpenRecords::Caching;
-using ChangeKind = ports::Change::Kind;
 
 constexpr auto minus_one = ~std::uint64_t{0};  // Added to an unsigned number.
 constexpr std::size_t entries_ahead = 2;       // RecentRecords::prefetch takes two steps.
@@ -38,10 +36,10 @@ std::optional<core::BytesView> derived_value(const ports::ReadResult& entry) {
 
 // Whether the change takes `before` out of the index; whether it puts `after` there.
 bool removes_from_index(const ports::Change& change) {
-  return change.before && !change.is_before_corrupt && change.kind != ChangeKind::loser;
+  return change.before && !change.is_before_corrupt && change.kind != ports::Change::Kind::loser;
 }
 bool adds_to_index(const ports::Change& change) {
-  return change.is_write() || change.kind == ChangeKind::withdrawn;
+  return change.is_write() || change.kind == ports::Change::Kind::withdrawn;
 }
 
 void add_live(core::BySpace& live, core::BytesView key, const core::RecordHead& head,
@@ -233,7 +231,7 @@ MergeOutcome RecordTable::merge_in(const core::Bytes& key, core::Record record) 
     return is_conflict ? MergeOutcome::conflict : MergeOutcome::taken;
   }
   // The loser may still be the newest version at a cut that lies between the two stamps.
-  auto& loser = batch_.records.add(ChangeKind::loser, key);
+  auto& loser = batch_.records.add(ports::Change::Kind::loser, key);
   loser.before = held;
   loser.after = record.head;
   note_change(*pin.entry_, loser);
@@ -269,7 +267,7 @@ void RecordTable::write_derived(Pin pin, ports::ReadResult&& after) {
   // However often it changes, the batch gets it once: take_batch() adds the value.
   if (entry.use.batch == open_batch_) return;
   batch_.bytes += key.size() + entry.stored.record.value.size() + core::record_header_bytes_max;
-  note_change(entry, batch_.records.add(ChangeKind::derived_removal, key));
+  note_change(entry, batch_.records.add(ports::Change::Kind::derived_removal, key));
 }
 
 void RecordTable::write_meta(ports::Meta meta, core::Bytes value) {
@@ -319,7 +317,7 @@ void RecordTable::take_out(Entry& entry, const core::RecordHead& head,
   const auto& key = entry.key;
   const bool is_missing = missing_.erase(key) > 0;
   if (core::space_of(key) == core::siblings) siblings_.remove(key);
-  auto& removal = batch_.records.add(ChangeKind::removal, key);
+  auto& removal = batch_.records.add(ports::Change::Kind::removal, key);
   removal.before = head;
   removal.is_before_corrupt = is_missing;
   removal.after.stamp = ended_by;
@@ -389,7 +387,7 @@ void RecordTable::note_change(Entry& entry, const ports::Change& change) {
   auto& use = entry.use;
   ++use.changes;
   changed_.push_back(&entry);
-  if (change.kind == ChangeKind::loser) return;
+  if (change.kind == ports::Change::Kind::loser) return;
   use.batch = open_batch_;
   use.place = static_cast<std::uint32_t>(changed_.size() - 1);
   // New records of peers take only free room in the cache: a repair would evict all that clients
@@ -424,7 +422,7 @@ void RecordTable::change(Entry& entry, core::Record&& after, bool is_ours) {
 
   recorder_.on_written(key, entry.stored, after.head);
   // A share that arrives when it is taken already will be purged without ever leaving a row.
-  if (is_new && after.head.expiry_ms == types::Share::taken_expiry_ms && core::is_share(key))
+  if (is_new && after.head.is_reset())
     recorder_.on_removed({key, after, after.value.size(), false});
   // The context of a base record also names elements.
   if (!is_ours && !after.context.empty() &&
@@ -564,7 +562,7 @@ void RecordTable::move_index(const ports::Change& change) {
   if (change.is_derived()) return;
   const auto key = change.key;
   const auto& after = change.after;
-  if (change.kind == ChangeKind::loser) return index_.on_loser(key, *change.before, after);
+  if (change.kind == ports::Change::Kind::loser) return index_.on_loser(key, *change.before, after);
   const auto before = removes_from_index(change) ? change.before : std::nullopt;
   if (adds_to_index(change)) {
     watch_.on_change(key, after);
@@ -646,7 +644,7 @@ void RecordTable::count(core::BytesView key, const core::RecordHead& head, bool 
     tombstones_ += one;
     tombstone_bytes_ += one * (key.size() + stamp_bytes);
   }
-  if (types::has_ttl(space, head)) expiring_[space] += one;
+  if (head.expiry_ms != 0) expiring_[space] += one;
   if (index_.has_passed(key, head)) {
     passed_ += one;
   } else if (added) {

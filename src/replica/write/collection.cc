@@ -191,7 +191,7 @@ Reading Collection::read(core::BytesView element, core::Hlc mark, Admit admit) {
     if (stored != nullptr && stored->presence == ports::Presence::found &&
         !stored->record.head.tombstone) {
       const auto& [head, value, is_bare, context] = stored->record;
-      reading.add(key, {element, value, head.stamp, head.expiry_ms}, floors, now_ms_, admit);
+      reading.add(key, Row::of(element, value, head), floors, now_ms_, admit);
     }
   }
   if (!has_shares) return reading;
@@ -510,8 +510,8 @@ void Collection::write_share(core::BytesView key, core::BytesView long_name,
                              const types::Share& share, const core::Stamp& since,
                              const core::Stamp& now) {
   const auto generation = core::split_element(key, key_.size()).generation();
-  core::Record record{{.stamp = since, .expiry_ms = share.record_expiry_ms(generation)},
-                      types::share_value(long_name, share)};
+  core::Record record{{.stamp = since}, types::share_value(long_name, share)};
+  share.describe(record.head, generation);
   if (now != since) record.head.amended = now;
   transaction_.write_stamped(key, std::move(record));
 }
@@ -521,8 +521,7 @@ void Collection::take_shares(const core::Range& range, core::Hlc begun_up_to) {
   if (!entry_.has_shares) return;
   std::vector<core::Bytes> keys;
   transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
-    if (row.expiry_ms != types::Share::taken_expiry_ms && row.stamp.hlc <= begun_up_to &&
-        core::is_share(row.key)) {
+    if (!row.is_reset && row.stamp.hlc <= begun_up_to && core::is_share(row.key)) {
       keys.emplace_back(row.key);
     }
     return keys.size() <= core::limits::call_records_max;
@@ -732,7 +731,8 @@ void Collection::end_replacement(core::Hlc floor) {
   const core::Stamp stamp{floor, storage_.options.id};
   if (floor <= horizon() || (base_ && stamp <= base_->stamp)) return;
   const auto now = transaction_.stamp_above(std::max(stamps_above(), floor));
-  core::Record base{{.stamp = stamp, .tombstone = true, .amended = now}};
+  core::Record base{
+      {.stamp = stamp, .tombstone = true, .kind = core::ChangeKind::replacement, .amended = now}};
   if (base_) base.context = record_at(key_).context;
   base_ = base.head;
   transaction_.write_stamped(key_, std::move(base));

@@ -169,8 +169,6 @@ class Collection {
   };
   using VisitReading = core::FunctionRef<bool(const core::ElementKey&, const types::Reading&)>;
   using Admit = types::Reading::Admit;
-  // A TTL record that a creation has written is amended. So it is told from EXPIRE and PERSIST.
-  enum class TtlCause : std::uint8_t { command, creation };
   static constexpr core::Hlc no_generation{~std::uint64_t{0}};
 
   // Gives the transaction the metadata entry, if that has changed.
@@ -236,9 +234,9 @@ class Collection {
   core::Bytes field_generation_to_write(core::BytesView field);
   core::Hlc last_change_of(core::BytesView place);
   void copy_ttl(core::BytesView place, const core::RecordHead& value);
-  void write_ttl_record(core::BytesView place, std::uint64_t end_ms, TtlCause cause);
+  void write_ttl_record(core::BytesView place, std::uint64_t end_ms, core::ChangeKind kind);
   void write_ttl(const core::Stamp& generation, std::uint64_t end_ms,
-                 TtlCause cause = TtlCause::command);
+                 core::ChangeKind kind = core::ChangeKind::write);
   void amend_value(core::BytesView key, core::BytesView ttl_place, std::uint64_t expiry_ms,
                    bool is_number);
 

@@ -19,13 +19,13 @@ using types::Row;
 
 std::optional<core::Bytes> Collection::ended_by(core::BytesView key, const core::Record& record) {
   if (record.head.tombstone) return std::nullopt;
-  return ended_by({key, record.value, record.head.stamp, record.head.expiry_ms});
+  return ended_by(Row::of(key, record.value, record.head));
 }
 
 // A share without gain is exempt, like a tombstone: it goes when it is purged.
 std::optional<core::Bytes> Collection::ended_by(const Row& row) {
   const auto key = core::split_element(row.key, key_.size());
-  if (key.is_ttl || row.expiry_ms == types::Share::taken_expiry_ms) return std::nullopt;
+  if (key.is_ttl || row.is_reset) return std::nullopt;
   if (!key.is_share && row.stamp <= entry_.floor) return key_;
   const auto passed = core::holds(core::Guard::ended_stay) ? horizon() : clock_.hlc();
   const auto generation = types::split_value(key, row.value).generation;
@@ -131,10 +131,13 @@ void Collection::journal_gains(core::BytesView element) {
   });
 }
 
+// The record of a live row, without its amendment.
 core::Record Collection::record_of(const Row& row) {
-  return {
-      {.stamp = row.stamp, .value_hash = merkle::value_hash(row.value), .expiry_ms = row.expiry_ms},
-      core::Bytes{row.value}};
+  return {{.stamp = row.stamp,
+           .value_hash = merkle::value_hash(row.value),
+           .kind = core::is_share(row.key) ? core::ChangeKind::increment : core::ChangeKind::write,
+           .expiry_ms = row.expiry_ms},
+          core::Bytes{row.value}};
 }
 
 // Stands in the journal for the type that hides the others.

@@ -161,7 +161,7 @@ core::Generation Collection::reuse_generation() {
   if (end.ms == 0 || end.has_come(now_ms_, horizon())) {
     return {types::new_generation(clock_.hlc(), horizon(), newest.hlc)};
   }
-  if (core::holds(Guard::reuse_removes_ttl)) write_ttl(newest, 0, TtlCause::creation);
+  if (core::holds(Guard::reuse_removes_ttl)) write_ttl(newest, 0, core::ChangeKind::creation);
   return {newest};
 }
 
@@ -175,7 +175,7 @@ core::Generation Collection::begin_generation(std::uint64_t end_ms) {
   }
   const auto newest = std::max(clock_.hlc(), entry_.newest_generation);
   const auto id = types::new_generation(newest, horizon(), newest);
-  write_ttl(id, end_ms, TtlCause::creation);
+  write_ttl(id, end_ms, core::ChangeKind::creation);
   return {id, deadline_ms};
 }
 
@@ -228,16 +228,18 @@ void Collection::copy_ttl(core::BytesView place, const core::RecordHead& value) 
   note_ttl_record(value.stamp);
 }
 
-void Collection::write_ttl_record(core::BytesView place, std::uint64_t end_ms, TtlCause cause) {
+void Collection::write_ttl_record(core::BytesView place, std::uint64_t end_ms,
+                                  core::ChangeKind kind) {
   auto head = types::ttl_record(types::later_end(end_ms, now_ms_),
                                 transaction_.stamp_above(last_change_of(place)));
-  if (cause == TtlCause::creation) head.amended = transaction_.stamp_above(head.stamp.hlc);
+  head.kind = kind;
   transaction_.write_stamped(place, {head});
 }
 
-void Collection::write_ttl(const core::Stamp& generation, std::uint64_t end_ms, TtlCause cause) {
+void Collection::write_ttl(const core::Stamp& generation, std::uint64_t end_ms,
+                           core::ChangeKind kind) {
   const auto before = end_of(generation);
-  write_ttl_record(core::encode_key_ttl(key_, generation), end_ms, cause);
+  write_ttl_record(core::encode_key_ttl(key_, generation), end_ms, kind);
   note_ttl_record(generation);
   follow_ttl(generation, before);
 }
@@ -302,7 +304,7 @@ void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
         const auto end_ms = types::earlier_end(expiry_ms, part.generation.deadline_ms);
         amend_value(key, place, end_ms, is_number);
       } else if (!types::awaits_value(id, known, horizon())) {
-        write_ttl_record(place, expiry_ms, TtlCause::command);
+        write_ttl_record(place, expiry_ms, core::ChangeKind::write);
       }
     }
   });
@@ -317,7 +319,8 @@ void Collection::restore_ttl(core::BytesView place, std::uint64_t end_ms) {
   }
   entry_.has_ttl_records = entry_.has_element_shares = true;
   change_element(key.element, generation.hlc, [&](const auto&) {
-    write_ttl_record(core::encode_field_ttl(key.element, generation), end_ms, TtlCause::command);
+    write_ttl_record(core::encode_field_ttl(key.element, generation), end_ms,
+                     core::ChangeKind::write);
   });
 }
 

@@ -143,8 +143,8 @@ void KeySweep::count_some() {
 // A row that a removal leaves. Notes when to look at it again, and returns its dead weight.
 std::uint64_t KeySweep::look_at_kept(const types::Row& row) {
   const auto key = core::split_element(row.key, key_.size());
-  bool is_dead = key.is_ttl || types::is_over(row.expiry_ms, now_ms_);
-  if (!key.is_ttl && row.expiry_ms != types::Share::taken_expiry_ms) {
+  bool is_dead = key.is_ttl || row.is_reset || types::is_over(row.expiry_ms, now_ms_);
+  if (!key.is_ttl && !row.is_reset) {
     const auto generation = types::split_value(key, row.value).generation;
     if (!entry_.has(generation)) {
       is_dead = true;
@@ -157,7 +157,8 @@ std::uint64_t KeySweep::look_at_kept(const types::Row& row) {
     }
   }
   // The purger takes what has passed by its own expiry.
-  const bool has_passed = types::is_over(row.expiry_ms, horizon_.ms()) && row.stamp.hlc <= horizon_;
+  const bool has_passed =
+      (row.is_reset || types::is_over(row.expiry_ms, horizon_.ms())) && row.stamp.hlc <= horizon_;
   return is_dead && !has_passed ? types::row_weight + row.value.size() : 0;
 }
 

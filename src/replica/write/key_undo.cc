@@ -59,7 +59,7 @@ bool KeyUndo::has_newer_type() const {
 // Whether an EXPIRE or PERSIST has written this TTL record since the plan was made.
 bool KeyUndo::has_newer_ttl(core::BytesView place) {
   const auto head = collection_.head_at(place);
-  return head && head->stamp > plan_.newest_seen && !head->is_amended();
+  return head && head->stamp > plan_.newest_seen && head->kind == core::ChangeKind::write;
 }
 
 // A tombstone would also end the elements that have yet to be restored, and those of other hosts.
@@ -67,8 +67,7 @@ void KeyUndo::end_string() {
   std::vector<core::Bytes> shares;
   transaction_.each(core::range_beginning(core::begin_of_elements(key_, core::Kind::number)),
                     core::Direction::forwards, 0, [&](const types::Row& row) {
-                      if (row.expiry_ms != types::Share::taken_expiry_ms)
-                        shares.emplace_back(row.key);
+                      if (!row.is_reset) shares.emplace_back(row.key);
                       return true;
                     });
   for (const auto& share : shares) {
@@ -112,7 +111,7 @@ void KeyUndo::restore_element(const history::Restore& restore, std::uint64_t exp
     for (const auto& one : restore.takes) collection_.take(one);
     for (const auto& place : restore.ttl_records) {
       if (!has_newer_ttl(place))
-        collection_.write_ttl_record(place, expiry_ms, Collection::TtlCause::command);
+        collection_.write_ttl_record(place, expiry_ms, core::ChangeKind::write);
       entry_.has_ttl_records = true;
     }
     entry_.has_elements |= !record.head.tombstone;

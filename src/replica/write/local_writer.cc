@@ -124,8 +124,7 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
       former_cluster_.may_be_unknown(written);
   // The value may come from a copy of a member, and then nobody else would list this change of its
   // TTL.
-  const bool has_unheard_ttl = head.is_amended() && !head.tombstone && !core::is_share(key) &&
-                               !core::is_ttl_record(key) &&
+  const bool has_unheard_ttl = head.kind == core::ChangeKind::ttl_change &&
                                !covers({head.stamp.hlc, head.amended.origin}) &&
                                (!covers(head.amended) || head.amended.hlc > fence);
   const auto fate = stability::fate_of(

@@ -345,7 +345,7 @@ class Transaction::Walk {
         if (next->key() != key) rows.push_back(next->row());
       }
       const auto& [head, value, is_bare, context] = slot->after.record;
-      if (is_there(slot->after)) rows.push_back({key, value, head.stamp, head.expiry_ms});
+      if (is_there(slot->after)) rows.push_back(types::Row::of(key, value, head));
     }
     for (; next != cached.end(); ++next) rows.push_back(next->row());
     return charge(changes / 8) && visit(rows.size(), [&](auto at) { return rows[at]; });
@@ -499,7 +499,7 @@ const core::Record* Transaction::amend(core::BytesView key, std::uint64_t expiry
   const auto stamp = stamp_above(std::max(floor, made_of(slot->present())));
   auto record =
       slot->how == How::unchanged ? slot->pin.stored().record : std::move(slot->after.record);
-  record.head.amended = stamp;
+  record.head.amend(core::ChangeKind::ttl_change, stamp);
   record.head.expiry_ms = expiry_ms;
   // A moved record keeps its head, which change() compares.
   return change(*slot, slot->how == How::written ? How::written : How::amended, std::move(record));
@@ -595,7 +595,7 @@ void Transaction::mark_replacements() {
     if (!has_elements) continue;
     // An old element may consist of shares only, so these end after the new elements, too.
     for (auto* const share : taken_shares) share->amended = stamp_above(share->made().hlc);
-    tombstone.amended = stamp_above(tombstone.made().hlc);
+    tombstone.amend(core::ChangeKind::replacement, stamp_above(tombstone.made().hlc));
   }
 }
 

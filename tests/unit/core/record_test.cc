@@ -37,7 +37,7 @@ TEST_CASE("of two equal records, the one with a value wins") {
 
 TEST_CASE("an amendment beats the version that it amends, and no later write") {
   const auto amended = [](Record record, std::uint64_t hlc) {
-    record.head.amended = {{hlc}, {2}};
+    record.head.amend(ChangeKind::ttl_change, {{hlc}, {2}});
     return record;
   };
   const auto old = value_at(1, "old");
@@ -62,7 +62,7 @@ TEST_CASE("the header of a record decodes to its head") {
 TEST_CASE("a header is no longer than record_header_bytes_max") {
   auto record = value_at(~std::uint64_t{0}, {});
   record.head.stamp.hlc.value -= 1;
-  record.head.amended = {{~std::uint64_t{0}}, {1}};
+  record.head.amend(ChangeKind::ttl_change, {{~std::uint64_t{0}}, {1}});
   record.head.expiry_ms = 1;
   CHECK(encode_record(record).size() == record_header_bytes_max);
 }
@@ -76,9 +76,9 @@ TEST_CASE("bytes that encode_record cannot have made are refused") {
   other_version[0] = 1;
   CHECK(error_of(other_version) == Errc::format_unknown);
 
-  auto unknown_flag = good;
-  unknown_flag[1] = 16;
-  CHECK(error_of(unknown_flag) == Errc::malformed);
+  auto without_context = good;
+  without_context[1] = 16;
+  CHECK(error_of(without_context) == Errc::malformed);
 
   CHECK(error_of(encode_record(tombstone_at(1)) + "value") == Errc::malformed);
 
@@ -91,19 +91,43 @@ TEST_CASE("bytes that encode_record cannot have made are refused") {
   CHECK(error_of(without_expiry) == Errc::malformed);
   CHECK(error_of(without_expiry + Bytes(8, '\0')) == Errc::malformed);
 
-  auto not_amended = value_at(2, {});
   for (const Stamp& amended : {Stamp{{2}, {1}}, Stamp{{3}, {}}}) {
-    not_amended.head.amended = amended;
-    auto bytes = encode_record(not_amended);
-    if (!amended.origin) bytes = bytes.substr(0, 1) + '\x08' + bytes.substr(2) + Bytes(16, '\0');
-    CHECK(error_of(bytes) == Errc::malformed);
+    auto record = value_at(2, {});
+    record.head.amend(ChangeKind::ttl_change, amended);
+    CHECK(error_of(encode_record(record)) == Errc::malformed);
   }
 }
 
-TEST_CASE("a tombstone keeps its amendment") {
-  auto tombstone = tombstone_at(1);
-  tombstone.head.amended = {{2}, {1}};
-  CHECK(decode_record(encode_record(tombstone)).value() == tombstone);
+TEST_CASE("a head decodes only with the kinds that its other fields allow") {
+  const auto kinds_of = [](RecordHead head) {
+    head.stamp = {{1}, {1}};
+    std::vector<ChangeKind> kinds;
+    for (std::uint8_t number = 0; number < 8; ++number) {
+      head.kind = ChangeKind{number};
+      const auto decoded = decode_record(encode_record({head}));
+      if (!decoded) continue;
+      CHECK(decoded->head == head);
+      kinds.push_back(head.kind);
+    }
+    return kinds;
+  };
+  using enum ChangeKind;
+  const Stamp by_writer{{2}, {1}};
+  const Stamp by_peer{{2}, {2}};
+  const Stamp by_nobody{{2}, {}};
+  CHECK(kinds_of({.expiry_ms = 9}) == std::vector{write, creation, increment});
+  CHECK(kinds_of({.amended = by_peer}) == std::vector{ttl_change, ttl_copy, increment, reset});
+  CHECK(kinds_of({.expiry_ms = 9, .amended = by_nobody}) == std::vector{ttl_limit});
+  CHECK(kinds_of({.amended = by_nobody}).empty());
+  CHECK(kinds_of({.tombstone = true}) == std::vector{write, creation});
+  CHECK(kinds_of({.tombstone = true, .amended = by_writer}) == std::vector{ttl_copy, replacement});
+  CHECK(kinds_of({.tombstone = true, .amended = by_peer}) == std::vector{ttl_copy});
+}
+
+TEST_CASE("a reset share is never live, and may be purged from its reset on") {
+  const RecordHead head{.stamp = {{1}, {1}}, .kind = ChangeKind::reset, .amended = {{5}, {2}}};
+  CHECK_FALSE(head.is_live(0));
+  CHECK(purgeable_from(head) == Hlc{5});
 }
 
 TEST_CASE("a record may be purged from the later of its stamp and its expiry on") {
@@ -116,7 +140,7 @@ TEST_CASE("a record may be purged from the later of its stamp and its expiry on"
   CHECK(purgeable_from(head(5, false, 9)) == Hlc::from_ms(9));
   CHECK(purgeable_from(head(9, false, 5)) == Hlc::from_ms(9));
   auto amended = head(5, false, 7);
-  amended.amended = {Hlc::from_ms(9), {1}};
+  amended.amend(ChangeKind::ttl_change, {Hlc::from_ms(9), {1}});
   CHECK(purgeable_from(amended) == Hlc::from_ms(9));
   // An expiry beyond the largest HLC time must not wrap to an early one.
   CHECK(purgeable_from(head(5, false, Hlc::ms_max + 1)) == Hlc::from_ms(Hlc::ms_max));

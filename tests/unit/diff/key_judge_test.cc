@@ -21,7 +21,8 @@ Excerpt member(core::BytesView name, std::uint64_t ms) {
 Entry judge_replaced(std::uint64_t began_ms, const Excerpt* of_b) {
   KeyJudge judge{key, {30, {}, {}, core::Hlc::from_ms(began_ms), {}, false}};
   Excerpt base{key, testing::make_tombstone(20)};
-  base.record.head.amended = {core::Hlc::from_ms(21), base.record.head.stamp.origin};
+  base.record.head.amend(core::ChangeKind::replacement,
+                         {core::Hlc::from_ms(21), base.record.head.stamp.origin});
   const auto of_a = member("a", 10);
   judge.add(&base, nullptr);
   judge.add(&of_a, nullptr);

@@ -74,7 +74,7 @@ TEST_CASE("a change of TTL takes a small value along, and a large one if it was 
   const auto amend = [&](const core::Bytes& key, std::uint64_t of, std::size_t bytes) {
     core::Record record{{}, core::Bytes(bytes, 'v')};
     record.head.stamp = {at(of), {1}};
-    record.head.amended = {at(++story.written), {1}};
+    record.head.amend(core::ChangeKind::ttl_change, {at(++story.written), {1}});
     story.log.add({key, std::move(record)});
   };
   story.write(gossip::limits::value_resent_max, "small");

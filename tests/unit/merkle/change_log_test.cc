@@ -62,7 +62,7 @@ TEST_CASE("a chain ends where changes were dropped") {
 TEST_CASE("changes keep all parts of their heads, across many blocks") {
   ChangeLog log;
   auto amended = head(2);
-  amended.amended = {{3}, {8}};
+  amended.amend(core::ChangeKind::ttl_change, {{3}, {8}});
   amended.expiry_ms = 9;
   const core::RecordHead tombstone{.stamp = {{4}, {7}}, .tombstone = true};
   const core::Bytes key(5000, 'k');
@@ -93,7 +93,7 @@ TEST_CASE("changes keep all parts of their heads, across many blocks") {
 TEST_CASE("a head is replaced in place if there is room, which a longer one leaves behind") {
   ChangeLog log;
   auto amended = head(2);
-  amended.amended = {{3}, {7}};
+  amended.amend(core::ChangeKind::ttl_change, {{3}, {7}});
   log.push({"a", head(1), head(2), {}}, ChangeLog::nowhere);
   const auto second = log.next();
   log.push({"b", head(1), amended, {}}, ChangeLog::nowhere);

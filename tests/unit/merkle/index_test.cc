@@ -76,7 +76,7 @@ TEST_CASE("a version that beats an amended older one is shown from its own cut o
   Loaded index;
   const auto old = head_at(1'000);
   auto amended = old;
-  amended.amended = head_at(98'500).stamp;
+  amended.amend(core::ChangeKind::ttl_change, head_at(98'500).stamp);
   const auto late = head_at(97'500);
   index.on_change(plain[0], old, amended);
   index.on_change(plain[0], amended, late);

@@ -94,7 +94,7 @@ TEST_CASE("an amendment changes the sketch") {
   sketch.take_request();
   sketch.on_listed(core::keys_end, listing_of({{"ua", one}}));
   auto amended = one;
-  amended.amended = head_at(2).stamp;
+  amended.amend(core::ChangeKind::ttl_change, head_at(2).stamp);
   sketch.on_change("ua", &one, &amended);
   CHECK(holds(sketch, {{"ua", head_at(2)}}));
 }

@@ -254,6 +254,20 @@ TEST_CASE_FIXTURE(Fleet, "what a host wrote without knowing the limit is brought
   CHECK(c.has_noticed("starling rescue list"));
 }
 
+TEST_CASE_FIXTURE(Fleet, "peers accept the increment of a string that max_ttl has shortened") {
+  send_away(c);
+  declare(a, 600s);
+  pass(2s);
+  put(c, key_of("n"), "5");
+  bring_back(c);
+  check_agreement();
+  REQUIRE(a.store.records.at(key_of("n")).head.kind == core::ChangeKind::ttl_limit);
+
+  increment(a, key_of("n"));
+  check_agreement();
+  CHECK(stored(b) == 3);  // The string, the share and the copy of the TTL.
+}
+
 TEST_CASE_FIXTURE(Fleet, "of two limits that were declared apart, the shorter one counts") {
   send_away(c);
   declare(a, 60s);

@@ -158,6 +158,7 @@ TEST_CASE("a rescued replacement deletes its key, and its elements follow") {
   member.value = types::element_value({{{1}, {}}}, "m", "");
   const core::Record replacement{{.stamp = record(early, "").head.stamp,
                                   .tombstone = true,
+                                  .kind = core::ChangeKind::replacement,
                                   .amended = record(early + 2, "").head.stamp}};
   Place place{{{"a", replacement}, {"z", record(early, "v")}}};
   // It takes the place of the second record, so that the length of the list stays right.

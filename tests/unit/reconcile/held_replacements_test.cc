@@ -10,8 +10,10 @@ namespace {
 TEST_CASE("a replacement that is newer than the present cut is left to the next session") {
   constexpr core::Cut made{100};
   const core::Stamp amended{core::end_of(made), {1}};
-  const core::RecordHead head{
-      .stamp = {{amended.hlc.value - 1}, amended.origin}, .tombstone = true, .amended = amended};
+  const core::RecordHead head{.stamp = {{amended.hlc.value - 1}, amended.origin},
+                              .tombstone = true,
+                              .kind = core::ChangeKind::replacement,
+                              .amended = amended};
   for (const auto present : {made, core::Cut{99}}) {
     HeldReplacements held;
     HeldReplacements::Records records{{core::encode_key("set"), {head}}};

@@ -63,7 +63,7 @@ TEST_CASE("what happens to two records of one key") {
   const auto newer = written(peer, 300);
   const auto older = written(peer, 150);
   const auto amended = but(ours, [](Record& record) {
-    record.head.amended = {{300}, peer};
+    record.head.amend(core::ChangeKind::ttl_change, {{300}, peer});
     record.is_bare = true;
   });
   const auto equal_value = but(newer, [](Record& record) { record.head.value_hash = 200; });

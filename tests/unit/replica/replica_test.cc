@@ -59,7 +59,8 @@ struct Bare {
   // Stores an element or share that node 2 has written.
   core::RecordHead merge_element(const core::Bytes& key, const core::Bytes& value,
                                  core::Hlc stamped, const stability::RepairTerms& terms) {
-    const core::RecordHead head{.stamp = {stamped, {2}}, .value_hash = merkle::value_hash(value)};
+    core::RecordHead head{.stamp = {stamped, {2}}, .value_hash = merkle::value_hash(value)};
+    if (core::is_share(key)) head.kind = core::ChangeKind::increment;
     replica.merger.merge({{key, core::Record{head, value}}}, terms, [](Merger::Merged) {});
     turn();
     REQUIRE(store.records.contains(key));
@@ -128,6 +129,7 @@ TEST_CASE("a rumour is taken above the horizon, and only if its writer was a mem
 core::Record bare_amendment(std::uint64_t stamped, std::uint64_t at, std::uint64_t expiry_ms) {
   const core::RecordHead head{.stamp = {{stamped}, {2}},
                               .value_hash = merkle::value_hash("v"),
+                              .kind = core::ChangeKind::ttl_change,
                               .expiry_ms = expiry_ms,
                               .amended = {{at}, {1}}};
   return {head, {}, true};
@@ -148,6 +150,15 @@ TEST_CASE("a change of TTL without the value is taken where that very value is h
   CHECK(bare.merge_rumour(bare_amendment(1001, 1009, 99)).refused == 0);  // Nothing is missing.
   CHECK(bare.store.records.at(the_key).head.expiry_ms == 0);
   CHECK(bare.replica.storage.counters.same_stamp_conflicts == 0);
+}
+
+TEST_CASE("a record whose kind does not fit its key is refused, even without its value") {
+  Bare bare{horizon};
+  REQUIRE(bare.merge_rumour(core::Hlc{1001}).taken == 1);
+  auto forged = bare_amendment(1001, 1005, 0);
+  forged.head.kind = core::ChangeKind::reset;
+  CHECK(bare.merge_rumour(forged).refused == 1);
+  CHECK(bare.store.records.at(the_key).head.is_live(0));
 }
 
 core::Record written(std::uint64_t hlc, std::uint64_t origin, core::Bytes value) {
@@ -179,7 +190,7 @@ TEST_CASE("a large batch is merged in slices, and clients are served in between"
 TEST_CASE("a newer write whose TTL was changed does not get the value of an older one") {
   Bare bare{horizon};
   auto older = written(1001, 2, "older");
-  older.head.amended = {{1009}, {2}};
+  older.head.amend(core::ChangeKind::ttl_change, {{1009}, {2}});
   CHECK(bare.merge_rumour(older).taken == 1);
   auto newer = bare_amendment(1003, 1005, 77);
   CHECK(bare.merge_rumour(newer).refused == 1);

@@ -166,7 +166,7 @@ bool FakeNode::amend(core::BytesView key, std::uint64_t expiry_ms) {
   remember(key);
   ++amendments;
   auto& head = records_.find(key)->second.head;
-  head.amended = {core::Hlc{++stamps_}, core::NodeId{1}};
+  head.amend(core::ChangeKind::ttl_change, {core::Hlc{++stamps_}, core::NodeId{1}});
   head.expiry_ms = expiry_ms;
   return true;
 }

@@ -95,7 +95,7 @@ TEST_CASE("a replacement takes the increments that it has seen, and no later one
   seen.take_all();
   CHECK_FALSE(seen.has_gain());
   CHECK(join(seen, later).gain() == Decimal::from_integer(2));
-  CHECK(join(seen, later).record_expiry_ms({}) == 0);
+  CHECK(join(seen, later).has_gain());
 }
 
 TEST_CASE("keys of elements sort by base record, kind and name, and shares follow their element") {

@@ -57,7 +57,7 @@ inline core::Record any_record() {
   if (!record.head.tombstone) record.head.value_hash = any_number();
   const auto hlc = record.head.stamp.hlc.value;
   if (!record.head.tombstone && hlc < ~std::uint64_t{0} && any_bool()) {
-    record.head.amended = {{hlc + 1}, {any_number() | 1}};
+    record.head.amend(core::ChangeKind::ttl_change, {{hlc + 1}, {any_number() | 1}});
   }
   if (kind > 1) record.value = *rc::gen::arbitrary<std::string>();
   return record;
