@@ -87,6 +87,27 @@ struct LastPublication {
   number @1 :UInt64;
 }
 
+struct Bound {
+  # A node holds all writes of `origin` up to the reading `hlc`, or their successors.
+  origin @0 :UInt64;
+  hlc @1 :UInt64;
+}
+
+struct BoundsRequest {
+  # The sender's bounds for writers of which it has later records. The receiver keeps the newest
+  # request of each link, and sends one BoundsReply as soon as it has a higher bound for any of them.
+  bounds @0 :List(Bound);
+  # At most 128.
+}
+
+struct BoundsReply {
+  bounds @0 :List(Bound);
+  # At most 128. The records on which they rest are durable at the sender.
+  cut @1 :UInt64;
+  # Contains these records, and has not ended yet. The receiver takes the bounds over when its
+  # frontier for the sender has reached this cut.
+}
+
 struct HeartbeatRequest {
   # "Which heartbeats do you have of these members?" Their own ones do not reach the sender. Answered by
   # one HeartbeatReply. If the list names the receiver, it also sends its own heartbeat.

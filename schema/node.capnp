@@ -89,6 +89,8 @@ struct Frame {
     covered @8 :Gossip.Covered;
     clockProbe @27 :ClockProbe;
     dialTest @28 :DialTest;
+    boundsRequest @29 :Gossip.BoundsRequest;
+    boundsReply @30 :Gossip.BoundsReply;
   }
   ahead @13 :UInt64;
   # In milliseconds: how far `hlc` is ahead of the sender's wall clock, if that is more than clocks

@@ -72,6 +72,22 @@ struct HeartbeatReply {
   friend bool operator==(const HeartbeatReply&, const HeartbeatReply&) = default;
 };
 
+inline constexpr std::size_t bounds_asked_max = 128;
+
+// The sender has later records of these writers, but holds all their writes only up to these
+// stamps. The receiver answers once, as soon as it has a higher bound for any of them.
+struct BoundsRequest {
+  std::vector<core::Stamp> bounds{};  // At most bounds_asked_max.
+  friend bool operator==(const BoundsRequest&, const BoundsRequest&) = default;
+};
+// A node that covers the sender at `cut` holds all writes of these origins up to these stamps, or
+// their successors.
+struct BoundsReply {
+  std::vector<core::Stamp> bounds{};  // At most bounds_asked_max.
+  core::Cut cut{};
+  friend bool operator==(const BoundsReply&, const BoundsReply&) = default;
+};
+
 // An immutable list of records. It is shared, because the rumour log and the messages queued for
 // every peer hold the same records.
 class SharedRecords {

@@ -95,6 +95,7 @@ Effects Node::end_turn(core::Now now) {
   sessions_.update_local_state(exchange_.may_send_roots());
   // After on_new_cut(), which compares roots: an equal root shows which writes a peer holds.
   rumours_.end_turn();
+  bounds_.end_turn();
   surveys_.end_turn();
   // Paused writes run now, so that they are in the batch of this turn.
   local_calls_.end_turn();
@@ -226,6 +227,7 @@ void Node::on(LinkUp&& event) {
   rumours_.on_link_up(event.peer, event.continues);
   event.continues ? publications_.on_link_drained(event.peer)
                   : publications_.on_link_up(event.peer);
+  event.continues ? bounds_.on_frames_dropped(event.peer) : bounds_.on_link_ended(event.peer);
   heartbeats_.on_link_up(event.peer);
   sessions_.on_link_up(event.peer, event.continues);
   shared_.links.on_up(event);
@@ -266,6 +268,7 @@ void Node::on(LinkEnded&& event) {
   neighbours_.on_link_ended(event.peer);
   forwarding_.on_link_ended(event.peer);
   exchange_.on_link_ended(event.peer);
+  bounds_.on_link_ended(event.peer);
 }
 
 void Node::on(LinkDrained&& event) {
@@ -273,6 +276,7 @@ void Node::on(LinkDrained&& event) {
   neighbours_.on_link_drained(event.peer);
   forwarding_.trees().on_frames_dropped(event.peer);
   sessions_.on_frames_dropped(event.peer);
+  bounds_.on_frames_dropped(event.peer);
 }
 
 void Node::on(AwaitEquality&&) {
@@ -398,10 +402,23 @@ void Node::on(Restrict&& event) {
   sessions_.slow_down(event.slows_repair);
 }
 
+void Node::on(LocalAwait&& event) {
+  const auto& [client, answer] = event.reply_to;
+  if (replica_.prefix_waits.is_full())
+    return out_.at_once(Reply{answer, Awaited{Awaited::Outcome::too_many_waits}});
+  auto done = [this, answer](std::optional<replica::PrefixWaits::Timeout> timeout) {
+    if (!timeout) return out_.at_once(Reply{answer, Awaited{}});
+    const auto writer = timeout->writer ? name_of(timeout->writer) : "";
+    out_.at_once(Reply{answer, Awaited{Awaited::Outcome::timed_out, writer, timeout->key}});
+  };
+  replica_.prefix_waits.add({client.value, std::move(event.keys), event.deadline, std::move(done)});
+}
+
 void Node::on(LocalCancel&& event) {
   local_calls_.on_cancel(event.client);
   compares_.on_client_gone(event.client);
   rumours_.on_cancel(event.client);
+  replica_.prefix_waits.cancel(event.client.value);
   key_reports_.on_client_gone(event.client);
   rescue_.on_client_gone(event.client);
   past_.on_client_gone(event.client);
@@ -479,6 +496,7 @@ void Node::on_new_cut() {
   watch_conflicts();
   watch_paths();
   exchange_.collect_roots();
+  bounds_.on_cut(newest);
   survey_unproven();
 }
 

@@ -37,6 +37,7 @@
 #include "node/overlay/neighbours.h"
 #include "node/overlay/refused_peers.h"
 #include "node/overlay/router.h"
+#include "node/replication/bound_exchange.h"
 #include "node/replication/coverage_proofs.h"
 #include "node/replication/forwarding.h"
 #include "node/replication/heartbeat_exchange.h"
@@ -136,6 +137,7 @@ class Node {
   void on(LocalConflicts&& event) { local_calls_.on_conflicts(std::move(event)); }
   void on(LocalCompare&& event) { compares_.on_compare(std::move(event)); }
   void on(LocalWait&& event) { rumours_.on_wait(event); }
+  void on(LocalAwait&& event);
   void on(LocalWhy&& event) { key_reports_.on_why(std::move(event)); }
   void on(LocalSurvey&& event) { surveys_.on_local(std::move(event)); }
   void on(LocalRescue&& event) { rescue_.on_local(std::move(event)); }
@@ -157,6 +159,14 @@ class Node {
   }
   core::Result<void> on_body(core::NodeId peer, gossip::HeartbeatRequest&& request);
   core::Result<void> on_body(core::NodeId peer, gossip::HeartbeatReply&& reply);
+  core::Result<void> on_body(core::NodeId peer, gossip::BoundsRequest&& request) {
+    bounds_.on_request(peer, std::move(request));
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId peer, gossip::BoundsReply&& reply) {
+    bounds_.on_reply(peer, std::move(reply));
+    return {};
+  }
   core::Result<void> on_body(core::NodeId peer, gossip::Rumours&& rumours) {
     return rumours_.on_rumours(peer, std::move(rumours));
   }
@@ -272,6 +282,7 @@ class Node {
   Joining joining_;
   Sessions sessions_;
   HeartbeatExchange exchange_;
+  BoundExchange bounds_{shared_};
   Compares compares_;
   Rescue rescue_;
   KeyReports key_reports_;

@@ -83,7 +83,7 @@ enum class Meta : std::uint8_t {
   shared_since,      // 8 bytes: a copy of this store was in use under `shared_origin` from here on.
   shared_origin,     // 8 bytes: a former node id of this store, which a copy may have used, too.
   former_position,   // The cluster that this store was in before: stability/former_position.h.
-  heard,             // How far it holds the elements of each writer: replica/state/heard_writes.h.
+  heard,             // How far it holds the writes of each writer: replica/state/heard_writes.h.
   acknowledged,      // 8 bytes: the largest acknowledgement given, under any id: stability.h.
   rejoin_addresses,  // Where to ask for admission under a new node id.
   tree,              // The tree that the saved leaves belong to: replica/jobs/leaf_saver.h.

@@ -88,8 +88,15 @@ inline constexpr std::uint64_t context_margin_ms = 30'000;
 // Elements of peers that a node remembers one by one, 64 bytes each, until it is known to hold all
 // earlier writes of their writers. That takes some seconds after a gap.
 inline constexpr std::size_t heard_dots_max = 8 * 1024;
-// How often it saves how far it has heard each writer of elements. A crash loses as much.
-inline constexpr std::uint64_t heard_saved_every_ms = 2'000;
+// Writers with a bound, 56 bytes each: all ids of a roster, forgotten ones included.
+inline constexpr std::size_t heard_writers_max = 24 * 1024;
+// Separate chains of rumours above the bound of one writer. Those dropped must wait for a frontier.
+inline constexpr std::size_t heard_spans_max = 32;
+// Clients in STARLING AWAIT. Each record of a peer is compared with all their prefixes.
+inline constexpr std::size_t prefix_waits_max = 256;
+// The pause between two saves of the bounds, for each writer. So they take 500 bytes a second at
+// most. A crash loses what was proven during the pause.
+inline constexpr std::uint64_t heard_save_pause_ms = 50;
 // Keys that a joiner has removed, 48 bytes each. Further ones may be journaled as undone deletes.
 inline constexpr std::size_t given_up_keys_max = 32 * 1024;
 // TTL records that have gone on the rescue list, and are remembered for their elements: 3 MiB.

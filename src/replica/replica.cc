@@ -20,6 +20,7 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       transaction{storage, clock, writer, sweeper},
       sweeper{storage, clock, writer, range_loader, transaction, persisted.needs_sweeps},
       merger{storage, clock, writer, range_loader, transaction, sweeper},
+      prefix_waits{storage, clock, writer},
       clock_{clock},
       on_written_here_{std::move(callbacks.on_written_here)},
       on_changed_{std::move(callbacks.on_changed)},
@@ -86,6 +87,7 @@ Requests Replica::end_turn() {
   leaf_saver_.end_turn();
   sketch_filler_.end_turn();
   scrub_.end_turn();
+  prefix_waits.end_turn();
   writer.end_turn();
   auto batch = storage.records.take_batch(batches_ + 1);
   if (!batch.is_empty()) ++batches_;
@@ -114,7 +116,12 @@ void Replica::settle_written() {
                                in_flight_since_ms_);
       on_changed_(change);
     }
-    if (!change.is_ours) continue;
+    if (!change.is_ours) {
+      writer.heard().on_stored(change.after.stamp);
+      if (change.after.is_amended()) writer.heard().on_stored(change.after.made());
+      prefix_waits.on_stored(change.key, change.after);
+      continue;
+    }
     const auto call_bytes = writer.take_call_bytes(change.after.made().hlc);
     on_written_here_(change, call_bytes);
   }
@@ -127,6 +134,7 @@ void Replica::on_time() {
   merger.on_time();
   sweeper.on_time();
   range_loader.on_time();
+  prefix_waits.on_time();
   if (open_since_ms_) expiry_watch_.on_time(*open_since_ms_);
 }
 
@@ -136,7 +144,7 @@ std::optional<core::Instant> Replica::next_deadline() const {
   for (const auto& one :
        {storage.outbox.next_deadline(), purger_.next_deadline(), expiry_watch_.next_deadline(),
         merger.next_deadline(), sweeper.next_deadline(), range_loader.next_deadline(),
-        max_ttl_job_.next_deadline()}) {
+        max_ttl_job_.next_deadline(), prefix_waits.next_deadline()}) {
     core::take_earlier(first, one);
   }
   return first;

@@ -17,6 +17,7 @@
 #include "replica/jobs/leaf_saver.h"
 #include "replica/jobs/loader.h"
 #include "replica/jobs/max_ttl_job.h"
+#include "replica/jobs/prefix_waits.h"
 #include "replica/jobs/purger.h"
 #include "replica/jobs/scrub.h"
 #include "replica/jobs/sketch_filler.h"
@@ -104,6 +105,7 @@ class Replica {
   Transaction transaction;
   Sweeper sweeper;
   Merger merger;
+  PrefixWaits prefix_waits;
 
  private:
   void settle_written();

@@ -55,6 +55,20 @@ void fields(auto& pass, Is<gossip::LastPublication> auto& last) {
   pass(FIELD(Number), last.number);
 }
 
+void fields(auto& pass, Is<core::Stamp> auto& bound) {
+  pass(FIELD(Origin), bound.origin);
+  pass(FIELD(Hlc), bound.hlc);
+}
+
+void fields(auto& pass, Is<gossip::BoundsRequest> auto& request) {
+  pass(FIELD(Bounds), request.bounds, AtMost{gossip::bounds_asked_max, "bounds"});
+}
+
+void fields(auto& pass, Is<gossip::BoundsReply> auto& reply) {
+  pass(FIELD(Bounds), reply.bounds, AtMost{gossip::bounds_asked_max, "bounds"});
+  pass(FIELD(Cut), reply.cut);
+}
+
 void fields(auto& pass, Is<gossip::HeartbeatRequest> auto& request) {
   pass(FIELD(Members), request.members, AtMost{gossip::heartbeats_asked_max, "members"});
   pass(FIELD(Since), request.since);

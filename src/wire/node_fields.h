@@ -43,7 +43,8 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(WhyRequest), FIELD(WhyReply), FIELD(Datagram), FIELD(Publication),
               FIELD(PublicationAck), FIELD(HasSubscribers), FIELD(Claims), FIELD(TreeUpdate),
               FIELD(NewHorizon), FIELD(LinkUse), FIELD(Survey), FIELD(SurveyReply),
-              FIELD(RumourEcho), FIELD(Covered), FIELD(ClockProbe), FIELD(DialTest));
+              FIELD(RumourEcho), FIELD(Covered), FIELD(ClockProbe), FIELD(DialTest),
+              FIELD(BoundsRequest), FIELD(BoundsReply));
 }
 
 void fields(auto& pass, Is<node::LinkUse> auto& use) {

@@ -233,6 +233,8 @@ inline std::vector<NamedFrame> frames() {
   auto datagram = datagrams().front().message;
   datagram.sender = {};
   add("node/datagram", datagram);
+  add("gossip/bounds_request", gossip::BoundsRequest{{core::Stamp{{72}, {73}}}});
+  add("gossip/bounds_reply", gossip::BoundsReply{{core::Stamp{{74}, {73}}}, {1'700'000'005}});
   add("gossip/heartbeat_request", gossip::HeartbeatRequest{{{70}, {71}}, {1'700'000'004}});
   add("gossip/heartbeat_reply", gossip::HeartbeatReply{{{{72}, *datagram.heartbeat}}});
   say("reconcile/probe", reconcile::Probe{.session = session,

@@ -498,6 +498,8 @@ class CommandLine {
         "STARLING_CHANGES has one JSON object for each changed key: key, and value or deleted. If\n"
         "more than 1 MiB has changed, it only says so: {\"type\":\"more\"}. If the command calls\n"
         "starling, that call uses the same node and database.\n"
+        "Before each run, watch waits until this node holds everything that the writers of the\n"
+        "watched keys wrote before them. So write a version key last, and watch only that key.\n"
         "A key with elements is read whole after each change. Its object has key_type and\n"
         "elements, as that of starling get --json.\n");
     watch->add_option("PREFIX", watch_.prefix, "Only keys with this prefix");
@@ -505,6 +507,10 @@ class CommandLine {
         ->type_name("COMMAND");
     watch->add_flag("--initial", watch_.is_initial,
                     "Run the command at the start, even if nothing has changed");
+    watch
+        ->add_flag("--no-wait", watch_.skips_wait,
+                   "Run the command even if earlier writes of the same host may be missing")
+        ->needs("--exec");
     watch
         ->add_option("--state", watch_.state_file,
                      "Save progress in this file, to find changes made while watch is not running")

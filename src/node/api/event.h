@@ -183,9 +183,9 @@ using Event =
     std::variant<TimePassed, DatagramReceived, LinkUp, AddressChanged, BeaconReceived, DialAnswered,
                  PeerRefused, CopyFound, HostLetIn, LinkDown, LinkEnded, LinkMoved, FrameReceived,
                  LinkDrained, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
-                 LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalRescue,
-                 LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalMeet, Welcomed, KeyRotated,
-                 LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish,
-                 Listen, LocalPast, HistoryRules, ApprovedTtls>;
+                 LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalAwait,
+                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalMeet,
+                 Welcomed, KeyRotated, LoadMeasured, ClientsHold, RepairNow, AwaitEquality,
+                 Restrict, Combine, Publish, Listen, LocalPast, HistoryRules, ApprovedTtls>;
 
 }

@@ -62,6 +62,14 @@ struct Ran : Answer {
   std::uint64_t turn = 0;  // Wait for AnswersDue of this turn; zero: the answer may leave at once.
   bool is_write = false;   // As in its LocalCall.
 };
+struct Awaited {
+  enum class Outcome : std::uint8_t { complete, timed_out, too_many_waits };
+  Outcome outcome = Outcome::complete;
+  // After a timeout, if known: the name of a node whose earlier writes may be missing, and the
+  // encoded key of a later write.
+  std::string writer{};
+  core::Bytes key{};
+};
 struct Holders {
   std::size_t peers = 0;  // Members other than this node that durably hold the writes.
 };
@@ -123,9 +131,9 @@ struct PastPage {
   core::Hlc written{};  // The newest stamp that an undo has written for this page; zero: none.
 };
 
-using LocalReply =
-    std::variant<Answer, Refused, Scanned, diff::Page, WhyReport, Holders, Done, AdminResult,
-                 Adopted, RescueChunk, KeptListing, Verified, Ran, MetricsReport, PastPage>;
+using LocalReply = std::variant<Answer, Refused, Scanned, diff::Page, WhyReport, Holders, Awaited,
+                                Done, AdminResult, Adopted, RescueChunk, KeptListing, Verified, Ran,
+                                MetricsReport, PastPage>;
 
 // Takes an answer of the node. Some calls are answered several times.
 using OnReply = std::function<void(LocalReply)>;
@@ -338,6 +346,14 @@ struct LocalWait {
   ReplyTo reply_to;
   core::Hlc written;
   std::uint64_t peers = 0;
+  std::optional<core::Instant> deadline{};
+};
+
+// Waits until, for each record of these keys, this node holds all earlier writes of its writer or
+// their successors: see replica/jobs/prefix_waits.h. Answered by Awaited.
+struct LocalAwait {
+  ReplyTo reply_to;
+  core::Range keys;  // Within one database.
   std::optional<core::Instant> deadline{};
 };
 

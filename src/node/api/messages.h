@@ -151,7 +151,7 @@ using StreamBody =
                  reconcile::Message, diff::Message, WhyRequest, WhyReply, Datagram, Publication,
                  PublicationAck, Interest, membership::Claims, gossip::TreeUpdate,
                  gossip::NewHorizon, LinkUse, Survey, SurveyReply, gossip::RumourEcho,
-                 gossip::Covered, ClockProbe, DialTest>;
+                 gossip::Covered, ClockProbe, DialTest, gossip::BoundsRequest, gossip::BoundsReply>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

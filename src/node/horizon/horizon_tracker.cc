@@ -35,6 +35,7 @@ void HorizonTracker::on_equal(core::NodeId peer, core::Cut cut, std::vector<core
     const bool is_of_now = storage_.stability.revision() == revision;
     if (!core::meets(core::Guard::roster_restart, is_of_now)) return;
     storage_.stability.on_equal(peer, cut, frontier);
+    replica_.writer.heard().on_frontiers();
   };
   if (!core::holds(core::Guard::durable_frontiers)) {
     count();

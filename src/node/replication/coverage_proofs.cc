@@ -106,6 +106,7 @@ void CoverageProofs::prove(core::NodeId peer, const gossip::Covered& theirs) {
   if (!repair) return;
   ++shared_.counters.coverage_proofs;
   storage_.stability.on_covered(peer, *repair);
+  shared_.replica.writer.heard().on_frontiers();
   rumours_.on_equal(peer, repair->cut);
 }
 

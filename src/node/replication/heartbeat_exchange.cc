@@ -239,8 +239,7 @@ void HeartbeatExchange::send_full_heartbeat(core::NodeId peer, core::Cut cut, bo
 }
 
 void HeartbeatExchange::send_frontiers(core::Cut newest) {
-  if (tracker_.has_use() || !shared_.replica.sweeper.writer_waits().is_empty())
-    frontier_gossip_.on_need(newest, storage_.stability.step_seconds());
+  if (tracker_.has_use()) frontier_gossip_.on_need(newest, storage_.stability.step_seconds());
   if (newest >= frontier_gossip_.needed_until()) return;
   with_full_heartbeat(cut_reached_by_all(), [this](gossip::FullHeartbeat full) {
     for (const auto peer : frontier_gossip_.receivers_of(full, neighbours_.linked())) {

@@ -38,7 +38,6 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
     links_[peer] = {};
     log_.on_link_up(peer);
     intake_.on_link_up(peer);
-    replica_.writer.heard().on_rumours_missed(peer, clock_.hlc());
   }
   links_[peer].may_warn_at = clock_.instant() + limits::backlog_warned_after;
   catch_up_.on_sign(clock_.instant());
@@ -63,23 +62,14 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   auto arrival = intake_.on_rumours(peer, rumours);
   if (!arrival) return std::unexpected{arrival.error()};
   counters_.rumours_missed += arrival->missed;
-  if (arrival->missed > 0) replica_.writer.heard().on_rumours_missed(peer, clock_.hlc());
   const auto count = rumours.records->size();
   if (count == 0) {
     storage_.outbox.sync_soon();
     intake_.on_kept(arrival->receipt, 0);
     return {};
   }
-  const auto newest =
-      gossip::has_all_successors(rumours) ? gossip::newest_of(rumours) : core::Hlc{};
-  const core::Stamp first{rumours.records->front().record.head.made().hlc, peer};
-  replica_.writer.heard().begin_merge(first);
   take(peer, std::move(rumours),
-       [this, receipt = arrival->receipt, first, newest,
-        is_refused = refuses()](std::uint64_t refused) {
-         replica_.writer.heard().end_merge(first);
-         refused > 0 ? replica_.writer.heard().on_rumours_missed(receipt.peer, clock_.hlc())
-                     : replica_.writer.heard().on_rumours_taken(receipt.peer, newest, clock_.hlc());
+       [this, receipt = arrival->receipt, is_refused = refuses()](std::uint64_t refused) {
          if (is_refused) return intake_.on_kept(receipt, refused);
          storage_.outbox.after_sync_of_written([this, receipt, refused] {
            intake_.on_kept(receipt, refused);
@@ -94,13 +84,8 @@ core::Result<void> RumourTraffic::on_forwarded(core::NodeId peer, gossip::Rumour
   if (rumours.records->empty()) {
     return core::fail(core::Errc::malformed, "a forwarded message without records");
   }
-  const auto writer = !rumours.thinned ? writer_of(rumours, peer) : core::NodeId{};
-  auto done = [this, peer, number = rumours.first_sequence, bytes = gossip::size_of(rumours),
-               writer, follows = rumours.follows,
-               newest = gossip::newest_of(rumours)](std::uint64_t refused) {
-    if (refused == 0) replica_.writer.heard().on_forwarded(writer, follows, newest);
-    forwarding_.on_handled(peer, number, bytes);
-  };
+  auto done = [this, peer, number = rumours.first_sequence, bytes = gossip::size_of(rumours)](
+                  std::uint64_t) { forwarding_.on_handled(peer, number, bytes); };
   take(peer, std::move(rumours), std::move(done));
   return {};
 }
@@ -164,7 +149,8 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
 // Refuses the replacements of which an element may be missing: repair brings them.
 void RumourTraffic::merge(core::NodeId writer, gossip::Rumours rumours,
                           replica::Merger::OnMerged done) {
-  const auto newest = gossip::newest_of(rumours);
+  const replica::HeardWrites::Span span{rumours.follows, gossip::newest_of(rumours),
+                                        rumours.thinned.value_or(gossip::Thinned{}).until};
   auto records = std::move(rumours.records).take();
   const auto early = std::erase_if(records, [&](const ports::KeyedRecord& one) {
     if (!needs_earlier_rumours(one, rumours)) return false;
@@ -172,11 +158,13 @@ void RumourTraffic::merge(core::NodeId writer, gossip::Rumours rumours,
     return chain == nullptr || !chain->reaches_back_to(one.record.head.stamp.hlc);
   });
   replica_.merger.merge_rumours(
-      std::move(records), [this, writer, newest, early,
-                           done = std::move(done)](replica::Merger::Merged merged) mutable {
+      std::move(records),
+      [this, writer, span, early, done = std::move(done)](replica::Merger::Merged merged) mutable {
         auto* const chain = merged.incomplete.is_empty() ? nullptr : chain_of(writer);
-        if (chain != nullptr) chain->on_refused(newest);
+        if (chain != nullptr) chain->on_refused(span.newest);
         merged.refused += early;
+        if (merged.refused == 0 && span.newest <= clock_.hlc())
+          replica_.writer.heard().on_span(writer, span);
         done(merged);
       });
 }

@@ -1,61 +1,128 @@
 #include "replica/state/heard_writes.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "core/little_endian.h"
 #include "replica/limits.h"
 
 namespace starling::replica {
+namespace {
 
-// The stored form is a row of numbers: the id of this node, then each writer and its bound.
-HeardWrites::HeardWrites(core::NodeId self, const stability::Stability& stability,
-                         core::BytesView saved)
-    : self_{self}, stability_{stability} {
-  // Under another id, the store may have heard a copy of that writer.
-  if (saved.size() < 8 || core::little_endian_at(saved) != self.value) return;
-  for (std::size_t at = 8; at + 16 <= saved.size(); at += 16) {
-    writers_[{core::little_endian_at(saved, at)}].saved = {core::little_endian_at(saved, at + 8)};
+constexpr core::Hlc all_writes{~std::uint64_t{0}};
+
+void add_span(std::vector<HeardWrites::Span>& spans, HeardWrites::Span span) {
+  const auto first = std::ranges::lower_bound(spans, span.follows, {}, &HeardWrites::Span::newest);
+  auto last = first;
+  for (; last != spans.end() && last->follows <= span.newest; ++last) {
+    span = {std::min(span.follows, last->follows), std::max(span.newest, last->newest),
+            std::max(span.successors, last->successors)};
   }
+  spans.insert(spans.erase(first, last), span);
+  if (spans.size() > limits::heard_spans_max) spans.erase(spans.begin());
 }
 
-void HeardWrites::on_rumours_taken(core::NodeId peer, core::Hlc newest, core::Hlc now) {
-  auto& stream = streams_.try_emplace(peer, Stream{now}).first->second;
-  stream.newest = std::max(stream.newest, newest);
 }
 
-void HeardWrites::on_rumours_missed(core::NodeId peer, core::Hlc now) {
-  streams_.insert_or_assign(peer, Stream{now});
+// The stored form is a row of numbers: the id of this node, then each writer with its bound and its
+// inherited bound.
+HeardWrites::HeardWrites(core::NodeId self, const stability::Stability& stability,
+                         core::BytesView saved, core::Hlc lease)
+    : self_{self}, stability_{stability} {
+  if (saved.size() < 8) return;
+  const core::NodeId saved_by{core::little_endian_at(saved)};
+  for (std::size_t at = 8; at + 24 <= saved.size(); at += 24) {
+    const core::Hlc bound{core::little_endian_at(saved, at + 8)};
+    const core::Hlc inherited{core::little_endian_at(saved, at + 16)};
+    writers_[{core::little_endian_at(saved, at)}] =
+        saved_by == self ? Writer{bound, bound, inherited}
+                         : Writer{.inherited = std::max(bound, inherited)};
+  }
+  is_saved_ = saved_by == self;
+  if (!is_saved_) writers_[saved_by].inherited = lease;
 }
 
-void HeardWrites::on_forwarded(core::NodeId origin, core::Hlc follows, core::Hlc newest) {
-  if (!stability_.frontier_of(origin)) return;
-  auto& stream = streams_[origin];
-  if (follows > stream.newest) stream.gap_at = std::max(stream.gap_at, follows);
-  stream.newest = std::max(stream.newest, newest);
+// Null for a writer that needs no bound, or does not fit.
+HeardWrites::Writer* HeardWrites::note(const core::Stamp& stamp) {
+  const auto& [hlc, origin] = stamp;
+  if (!origin || origin == self_) return nullptr;
+  if (writers_.size() >= limits::heard_writers_max && !writers_.contains(origin)) {
+    has_untracked_ = true;
+    return nullptr;
+  }
+  auto& writer = writers_[origin];
+  if (writer.bound == writer.newest && hlc > writer.newest) open_.insert(origin);
+  writer.newest = std::max(writer.newest, hlc);
+  return &writer;
 }
+
+void HeardWrites::raise(core::NodeId origin, Writer& writer, core::Hlc bound) {
+  const auto frontier = stability_.frontier_of(origin).value_or(core::Cut{});
+  bound = std::max({bound, writer.bound, core::end_of(frontier)});
+  for (const auto& span : writer.spans) {
+    if (span.follows <= bound && span.successors <= span.newest)
+      bound = std::max(bound, span.newest);
+  }
+  std::erase_if(writer.spans, [bound](const Span& span) { return span.newest <= bound; });
+  bound = std::min(bound, writer.newest);
+  if (std::exchange(writer.bound, bound) != bound) is_saved_ = false;
+  if (bound == writer.newest) open_.erase(origin);
+}
+
+void HeardWrites::on_stored(const core::Stamp& stamp) { note(stamp); }
 
 void HeardWrites::on_element(std::uint64_t key_hash, const core::Stamp& stamp) {
   if (stamp.origin == self_ || !stability_.frontier_of(stamp.origin)) return;
-  auto& writer = writers_[stamp.origin];
-  writer.newest_element = std::max(writer.newest_element, stamp.hlc);
+  note(stamp);
   if (dots_.size() < limits::heard_dots_max) dots_.emplace(key_hash, stamp);
 }
 
-core::Hlc HeardWrites::up_to(core::NodeId origin) const {
+void HeardWrites::on_span(core::NodeId origin, const Span& span) {
+  if (span.newest <= span.follows || !stability_.frontier_of(origin)) return;
+  auto* const writer = note({span.newest, origin});
+  if (writer == nullptr) return;
+  add_span(writer->spans, span);
+  raise(origin, *writer);
+}
+
+void HeardWrites::on_proven(const core::Stamp& bound) {
+  if (open_.contains(bound.origin)) raise(bound.origin, writers_.at(bound.origin), bound.hlc);
+}
+
+void HeardWrites::on_frontiers() {
+  for (auto next = open_.begin(); next != open_.end();) {
+    const auto origin = *next++;  // raise() may erase it.
+    raise(origin, writers_.at(origin));
+  }
+}
+
+core::Hlc HeardWrites::bound_of(core::NodeId origin) const {
+  if (!origin || origin == self_) return all_writes;
   const auto frontier = stability_.frontier_of(origin);
-  if (!frontier || origin == self_) return {~std::uint64_t{0}};
-  auto held = std::max(core::end_of(*frontier), stability_.proven_completeness());
-  if (const auto writer = writers_.find(origin); writer != writers_.end()) {
-    held = std::max(held, writer->second.saved);
+  const auto found = writers_.find(origin);
+  if (found == writers_.end()) return core::end_of(frontier.value_or(core::Cut{}));
+  const auto& writer = found->second;
+  return std::max(writer.bound, frontier ? core::end_of(*frontier) : writer.inherited);
+}
+
+core::Hlc HeardWrites::up_to(core::NodeId origin) const {
+  if (!stability_.frontier_of(origin)) return all_writes;
+  return bound_of(origin);
+}
+
+bool HeardWrites::has_gaps() const {
+  return has_untracked_ || std::ranges::any_of(open_, [this](auto id) { return has_gap(id); });
+}
+
+std::vector<core::Stamp> HeardWrites::gaps(std::size_t count) const {
+  std::vector<core::Stamp> found;
+  for (const auto origin : open_) {
+    if (has_gap(origin)) found.push_back({writers_.at(origin).newest, origin});
   }
-  const auto stream = streams_.find(origin);
-  if (stream == streams_.end() || held < stream->second.gap_at) return held;
-  auto taken = stream->second.newest;
-  if (const auto open = merging_.lower_bound({origin, {}});
-      open != merging_.end() && open->first == origin) {
-    taken = std::min(taken, {open->second.value - 1});
-  }
-  return std::max(held, taken);
+  std::ranges::sort(found, std::greater{});
+  found.resize(std::min(found.size(), count));
+  for (auto& [hlc, origin] : found) hlc = bound_of(origin);
+  return found;
 }
 
 std::vector<core::Stamp> HeardWrites::dots_of(std::uint64_t key_hash) const {
@@ -67,20 +134,17 @@ std::vector<core::Stamp> HeardWrites::dots_of(std::uint64_t key_hash) const {
   return found;
 }
 
-std::optional<core::Bytes> HeardWrites::settle() {
-  std::erase_if(writers_, [this](const auto& one) { return !stability_.frontier_of(one.first); });
-  bool has_risen = false;
-  for (auto& [id, writer] : writers_) {
-    const auto bound = std::min(up_to(id), writer.newest_element);
-    has_risen |= bound > writer.saved;
-    writer.saved = std::max(writer.saved, bound);
-  }
+void HeardWrites::drop_dots() {
   std::erase_if(dots_,
                 [this](const auto& dot) { return dot.second.hlc <= up_to(dot.second.origin); });
-  if (!has_risen) return std::nullopt;
+}
+
+std::optional<core::Bytes> HeardWrites::take_unsaved() {
+  if (std::exchange(is_saved_, true)) return std::nullopt;
   auto bytes = core::little_endian(self_.value);
   for (const auto& [id, writer] : writers_) {
-    bytes += core::little_endian(id.value) + core::little_endian(writer.saved.value);
+    for (const auto number : {id.value, writer.bound.value, writer.inherited.value})
+      bytes += core::little_endian(number);
   }
   return bytes;
 }

@@ -1,21 +1,24 @@
 #pragma once
-// Which writes of other nodes this node has had. The context of a SET or DEL of a collection says
-// so, and only the other elements that it ends go into the conflict journal.
+// For each other writer, a *bound*: this node holds all of its writes up to there, or their
+// successors. Streams and STARLING AWAIT wait for bounds. The context of a SET or DEL of a
+// collection names them, so that only unseen elements go into the conflict journal.
 //
 //   writes of one origin   ●●●●●●●●●●│ ○ ○ ● ○ ● ●
-//                        up_to(): all│ dots_of(): single elements beyond a gap
+//                               bound│ a gap: later writes are stored. Elements among them are dots
 //
-// The bounds outlive a restart, the dots do not. What is forgotten causes false conflicts, and
-// never hides a true one.
+// A bound rises with an unbroken chain of rumours, with the frontier for the writer, or with the
+// bound of a peer that this node covers. It outlives a restart and the writer's membership; dots do
+// not. Lost knowledge causes waits and false conflicts, but never hides a missing write.
 
+#include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "core/bytes.h"
+#include "core/id_map.h"
 #include "core/stamp.h"
 #include "stability/stability.h"
 
@@ -23,44 +26,69 @@ namespace starling::replica {
 
 class HeardWrites {
  public:
-  // `stability` outlives this. `saved`: the last result of settle().
-  HeardWrites(core::NodeId self, const stability::Stability& stability, core::BytesView saved);
+  // Consecutive writes of one origin: those above `follows`, up to `newest`.
+  struct Span {
+    core::Hlc follows;
+    core::Hlc newest;
+    core::Hlc successors{};  // Some were skipped for successors, which are stamped up to here.
+  };
 
-  // This node has taken all rumours of `peer` since the last gap, up to the reading `newest`.
-  void on_rumours_taken(core::NodeId peer, core::Hlc newest, core::Hlc now);
-  void on_rumours_missed(core::NodeId peer, core::Hlc now);
-  // Call these around the merge of a message of rumours. `first` is its oldest stamp. Later
-  // messages may overtake it while it waits for the disk.
-  void begin_merge(const core::Stamp& first) { merging_.emplace(first.origin, first.hlc); }
-  void end_merge(const core::Stamp& first) { merging_.extract({first.origin, first.hlc}); }
-  // It has taken all writes of `origin` above `follows`, up to `newest`.
-  void on_forwarded(core::NodeId origin, core::Hlc follows, core::Hlc newest);
+  // `stability` outlives this. `saved`: the last result of take_unsaved(). `lease`: no write of
+  // this store is stamped later.
+  HeardWrites(core::NodeId self, const stability::Stability& stability, core::BytesView saved,
+              core::Hlc lease = {});
+
+  // ---- events -----------------------------------------------------------------------------------
+  // The store has a record with this stamp.
+  void on_stored(const core::Stamp& stamp);
   // It has stored an element of the collection whose key has this hash.
   void on_element(std::uint64_t key_hash, const core::Stamp& stamp);
+  // The store has taken this span without a refusal. Spans may come in any order.
+  void on_span(core::NodeId origin, const Span& span);
+  // This node covers a peer that had this bound.
+  void on_proven(const core::Stamp& bound);
+  // Call it when frontiers have risen. A restart or a new roster resets them, but not the bounds.
+  void on_frontiers();
 
-  // This node holds all writes of `origin` up to this reading, or the records that replaced them.
+  // ---- results ----------------------------------------------------------------------------------
+  // The bound of any writer; zero if nothing is known. That of this node is the largest reading.
+  core::Hlc bound_of(core::NodeId origin) const;
+  bool holds_up_to(const core::Stamp& write) const { return write.hlc <= bound_of(write.origin); }
+  // As bound_of(), but the largest reading for a former member: no more of its writes are expected.
   core::Hlc up_to(core::NodeId origin) const;
+  // False if the bounds cover every stamp that on_stored() was given.
+  bool has_gaps() const;
+  // The bounds of at most `count` writers with a gap. Those that wrote last come first.
+  std::vector<core::Stamp> gaps(std::size_t count) const;
+  std::size_t writer_count() const { return writers_.size(); }
   bool has_dots() const { return !dots_.empty(); }
   std::vector<core::Stamp> dots_of(std::uint64_t key_hash) const;
 
-  // Drops the dots that the bounds have passed. Returns the bounds if they must be saved.
-  std::optional<core::Bytes> settle();
+  // Drops the dots that the bounds have passed.
+  void drop_dots();
+  // The bounds in their stored form; none if they have not changed since the last call.
+  std::optional<core::Bytes> take_unsaved();
 
  private:
-  struct Stream {
-    core::Hlc gap_at;
-    core::Hlc newest{};
-  };
   struct Writer {
-    core::Hlc newest_element{};
-    core::Hlc saved{};
+    core::Hlc newest{};  // Of its records and spans.
+    core::Hlc bound{};   // At most `newest`, so an idle writer causes no writes to disk.
+    // Its bound when this store had another id. The store may have heard a copy of the writer then,
+    // so this counts only for a writer that is no member, and whose writes may have no other proof.
+    core::Hlc inherited{};
+    std::vector<Span> spans{};  // Above the bound. Sorted, and none touches another.
   };
+
+  Writer* note(const core::Stamp& stamp);
+  void raise(core::NodeId origin, Writer& writer, core::Hlc bound = {});
+  bool has_gap(core::NodeId origin) const { return bound_of(origin) < writers_.at(origin).newest; }
 
   core::NodeId self_;
   const stability::Stability& stability_;
-  std::map<core::NodeId, Stream> streams_;
-  std::multiset<std::pair<core::NodeId, core::Hlc>> merging_;
-  std::map<core::NodeId, Writer> writers_;  // Members whose elements this store has got.
+  core::IdMap<Writer> writers_;
+  std::set<core::NodeId> open_;  // The writers whose `bound` is below their `newest`.
+  bool has_untracked_ = false;   // Some writer did not fit into `writers_`.
+  bool is_saved_ = false;
   std::set<std::pair<std::uint64_t, core::Stamp>> dots_;
 };
 

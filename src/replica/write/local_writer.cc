@@ -30,7 +30,7 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
       shared_since_{persisted.shared_since},
       former_deliveries_{Deliveries::decode(persisted.delivered)},
       former_cluster_{storage, clock, persisted},
-      heard_{storage.options.id, storage.stability, persisted.heard},
+      heard_{storage.options.id, storage.stability, persisted.heard, persisted.clock_lease},
       durable_below_{persisted.clock_lease} {}
 
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
@@ -163,8 +163,23 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
 }
 
 void LocalWriter::save_heard() {
-  save_heard_at_ = clock_.instant() + std::chrono::milliseconds{limits::heard_saved_every_ms};
-  if (auto bounds = heard_.settle()) records_.write_meta(ports::Meta::heard, *std::move(bounds));
+  if (storage_.is_renewing()) return;
+  auto bounds = heard_.take_unsaved();
+  if (!bounds) return;
+  records_.write_meta(ports::Meta::heard, *std::move(bounds));
+  const std::chrono::milliseconds pause{limits::heard_save_pause_ms * heard_.writer_count()};
+  save_heard_at_ = clock_.instant() + pause;
+}
+
+void LocalWriter::maintain_heard() {
+  const auto now = clock_.instant();
+  if (storage_.is_loaded() && !std::exchange(knows_stored_writers_, true)) {
+    for (const auto& [origin, hlc] : storage_.origins.all()) heard_.on_stored({hlc, origin});
+  }
+  if (now >= save_heard_at_ && storage_.lifecycle() != Lifecycle::stopping) save_heard();
+  if (now < drop_dots_at_) return;
+  drop_dots_at_ = now + std::chrono::seconds{2};
+  heard_.drop_dots();
 }
 
 bool LocalWriter::is_known_to_all(const core::Stamp& write) const {
@@ -275,8 +290,7 @@ std::size_t LocalWriter::take_call_bytes(core::Hlc made) {
 }
 
 void LocalWriter::end_turn() {
-  if (clock_.instant() >= save_heard_at_ && storage_.lifecycle() == Lifecycle::serving)
-    save_heard();
+  maintain_heard();
   if (oldest_in_batch_) {
     renew_lease();
     note_when_durable({last_stamp_.value + 1});

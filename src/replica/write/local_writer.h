@@ -55,7 +55,9 @@ class LocalWriter {
 
   // ---- what this node has seen ------------------------------------------------------------------
   HeardWrites& heard() { return heard_; }
-  // Saves it with this turn's batch.
+  // heard() knows the newest stamp of each writer in the store. False until the index has loaded.
+  bool knows_stored_writers() const { return knows_stored_writers_; }
+  // Saves the bounds with this turn's batch, if they have changed.
   void save_heard();
   // A record of a peer replaces `ours`. The next own write of the key inherits the context of
   // `ours`. Such contexts are dropped at a restart, and when there are too many; then some
@@ -107,6 +109,7 @@ class LocalWriter {
                 std::span<const core::Record* const> seen) const;
   core::Context take_lost_context(const core::Bytes& key);
   void renew_lease();
+  void maintain_heard();
   void note_when_durable(core::Hlc bound);
 
   Storage& storage_;
@@ -125,6 +128,8 @@ class LocalWriter {
   std::set<std::uint64_t> rescued_ttls_;  // Hashes of their keys. Their elements may leave later.
   HeardWrites heard_;
   core::Instant save_heard_at_{};
+  core::Instant drop_dots_at_{};
+  bool knows_stored_writers_ = false;
   std::map<core::Bytes, core::Context> lost_contexts_;  // See keep_context().
   std::size_t lost_context_bytes_ = 0;
 

@@ -33,9 +33,10 @@ void WriterWaits::set(const core::Bytes& base, const std::vector<core::Stamp>& a
 }
 
 bool WriterWaits::is_over(const core::Stamp& awaited) const {
-  const auto& [reading, writer] = awaited;
+  const auto writer = awaited.origin;
   const bool is_peer = writer != self_ && stability_.frontier_of(writer);
-  if (is_peer && heard_.up_to(writer) >= reading && core::holds(core::Guard::frontier_ends_wait)) {
+  if (writer != self_ && heard_.holds_up_to(awaited) &&
+      core::holds(core::Guard::frontier_ends_wait)) {
     return true;
   }
   const auto heard = heard_at_.find(writer);

@@ -35,8 +35,9 @@ std::vector<Command> make_table() {
   std::vector<Command> table;
   for (const auto& row : all) {
     if (row.is_subcommand()) continue;
+    table.push_back(row);
     std::ranges::copy_if(all, std::back_inserter(table), [&](const Command& other) {
-      return other.name.substr(0, other.name.find('|')) == row.name;
+      return other.is_subcommand() && other.name.substr(0, other.name.find('|')) == row.name;
     });
   }
   STARLING_ASSERT(table.size() == all.size());  // Each name is unique, and has its container.

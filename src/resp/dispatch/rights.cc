@@ -26,7 +26,8 @@ constexpr std::string_view category_names[] = {
 
 // The subcommands of STARLING that change nothing but their connection, and reveal no key.
 constexpr std::string_view starling_for_applications =
-    " starling starling|ack starling|arriving starling|backlog starling|help starling|stream ";
+    " starling starling|ack starling|arriving starling|await"
+    " starling|backlog starling|help starling|stream ";
 constexpr std::string_view starling_for_monitoring =
     " starling|check starling|forecast starling|history starling|members starling|metrics"
     " starling|status starling|survey starling|tuning ";
@@ -64,7 +65,7 @@ std::vector<std::string_view> derive_categories(const Command& command) {
   add_if(is_admin, "admin");
   add_if(!of_group.empty(), of_group);
   names.push_back(command.has(flag_fast) ? "fast" : "slow");
-  add_if(command.has(flag_blocking) || command.name == "wait", "blocking");
+  add_if(command.has(flag_blocking) || is_among(" starling|await wait ", command.name), "blocking");
   add_if(is_admin || is_among(" flushall flushdb info keys role ", command.name) ||
              is_among(starling_for_monitoring, command.name),
          "dangerous");

@@ -1,8 +1,9 @@
 // Commands about the connection itself: HELLO, AUTH, QUIT and others. And WAIT, which concerns the
-// writes of this connection.
+// writes of this connection, with STARLING AWAIT, which concerns those of other nodes.
 
 #include <algorithm>
 #include <chrono>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <string>
@@ -56,6 +57,16 @@ void reply_hello(const Caller& caller, Reply& reply) {
 // A longer timeout counts as none.
 constexpr std::int64_t wait_ms_max = std::int64_t{365} * 24 * 3600 * 1000;
 
+// The end of a timeout in milliseconds; none for 0. The error is the text of the reply.
+std::expected<std::optional<core::Instant>, std::string_view> deadline_of_wait(
+    const Caller& caller, core::BytesView timeout) {
+  const auto ms = parse_integer(timeout);
+  if (!ms) return std::unexpected("ERR timeout is not an integer or out of range");
+  if (*ms < 0) return std::unexpected("ERR timeout is negative");
+  if (*ms == 0 || *ms >= wait_ms_max) return std::nullopt;
+  return caller.service.world.now().instant + std::chrono::milliseconds{*ms};
+}
+
 class WaitOperation final : public AskingOperation {
  public:
   WaitOperation(Caller caller, std::uint64_t peers, std::optional<core::Instant> deadline)
@@ -83,26 +94,66 @@ class WaitOperation final : public AskingOperation {
   const std::optional<core::Instant> deadline_;
 };
 
+class AwaitOperation final : public AskingOperation {
+ public:
+  AwaitOperation(Caller caller, core::Range keys, std::optional<core::Instant> deadline)
+      : AskingOperation{caller},
+        session_{caller.session},
+        keys_{std::move(keys)},
+        deadline_{deadline} {}
+
+  // The node keeps four more ranges of this size.
+  std::size_t held_bytes() const override { return sizeof *this + 10 * keys_.begin.size(); }
+  bool waits_for_peers() const override { return true; }
+
+  void ask() override { service_.world.submit(node::LocalAwait{reply_to_, keys_, deadline_}); }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    const auto* const awaited = std::get_if<node::Awaited>(&answer);
+    if (awaited == nullptr) return fail(reply, trouble_of(answer));
+    switch (awaited->outcome) {
+      case node::Awaited::Outcome::timed_out:
+        return fail(reply, "INCOMPLETE " + reason_of(*awaited));
+      case node::Awaited::Outcome::too_many_waits:
+        return fail(reply, "ERR too many clients wait in STARLING AWAIT, try again");
+      case node::Awaited::Outcome::complete:
+        reply.ok();
+    }
+    return Step::done;
+  }
+
+ private:
+  std::string reason_of(const node::Awaited& awaited) const {
+    if (awaited.writer.empty()) return "this node has not checked all keys with this prefix yet";
+    const auto key = core::decode_key(awaited.key);
+    const bool may_name = key && (!session_.user || session_.user->readable.matches(*key));
+    return "this node may lack writes that " + awaited.writer + " made before it changed " +
+           (may_name ? "'" + *key + "'" : "a key with this prefix");
+  }
+
+  const Session& session_;
+  const core::Range keys_;
+  const std::optional<core::Instant> deadline_;
+};
+
 }
 
 std::unique_ptr<Operation> wait(Caller caller, Request& request, Reply& reply) {
   const auto peers = parse_integer(request.arguments[1]);
-  const auto ms = parse_integer(request.arguments[2]);
-  if (!peers) {
-    reply.error(texts::not_an_integer);
-  } else if (!ms) {
-    reply.error("ERR timeout is not an integer or out of range");
-  } else if (*ms < 0) {
-    reply.error("ERR timeout is negative");
-  } else {
-    std::optional<core::Instant> deadline;
-    if (*ms > 0 && *ms < wait_ms_max) {
-      deadline = caller.service.world.now().instant + std::chrono::milliseconds{*ms};
-    }
-    const auto asked = static_cast<std::uint64_t>(std::max<std::int64_t>(*peers, 0));
-    return std::make_unique<WaitOperation>(caller, asked, deadline);
-  }
-  return nullptr;
+  if (!peers) return refuse(reply, texts::not_an_integer);
+  const auto deadline = deadline_of_wait(caller, request.arguments[2]);
+  if (!deadline) return refuse(reply, deadline.error());
+  const auto asked = static_cast<std::uint64_t>(std::max<std::int64_t>(*peers, 0));
+  return std::make_unique<WaitOperation>(caller, asked, *deadline);
+}
+
+std::unique_ptr<Operation> starling_await(Caller caller, Request& request, Reply& reply) {
+  const auto& prefix = request.arguments[2];
+  if (prefix.size() > core::limits::key_bytes_max) return refuse(reply, texts::key_too_large);
+  const auto deadline = deadline_of_wait(caller, request.arguments[3]);
+  if (!deadline) return refuse(reply, deadline.error());
+  return std::make_unique<AwaitOperation>(caller, core::range_of_prefix(prefix, request.database),
+                                          *deadline);
 }
 
 void ping(Caller caller, const Request& request, Reply& reply) {
@@ -220,6 +271,10 @@ Rows connection_rows() {
        "Resets the state of the connection.", reset},
       {"wait", 3, flags_steps, no_keys, "generic", "3.0.0",
        "Waits until N members hold the last write of this connection, at most TIMEOUT ms.", wait},
+      {"starling|await", 4, flag_readonly | flags_steps, after_subcommand, "starling", "0.4.0",
+       "Waits until this node holds everything that the writers of these keys wrote before them: "
+       "prefix timeout-ms.",
+       starling_await},
   };
 }
 

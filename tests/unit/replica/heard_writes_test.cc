@@ -10,33 +10,77 @@ namespace {
 constexpr core::NodeId us{1};
 constexpr core::NodeId writer{2};
 
-TEST_CASE("elements beyond a gap are dots, and the bound before it outlives a restart") {
+struct Heard {
+  Heard() {
+    members.add({.id = us});
+    members.add({.id = writer});
+    stability.set_membership_history(members);
+  }
+  void forget_writer() {
+    members.add({.id = writer, .until = {}});
+    stability.set_membership_history(members);
+  }
+  std::uint64_t bound() const { return heard.bound_of(writer).value; }
+
   stability::MembershipHistory members;
-  members.add({.id = us});
-  members.add({.id = writer});
   stability::Stability stability{us, {}, {}};
-  stability.set_membership_history(members);
   HeardWrites heard{us, stability, {}};
+};
+
+TEST_CASE_FIXTURE(Heard, "elements beyond a gap are dots, and the bound outlives a restart") {
   heard.on_element(7, {{10}, writer});
-  heard.on_forwarded(writer, {}, {10});
-  const auto saved = heard.settle().value();
+  heard.on_span(writer, {{}, {10}});
+  const auto saved = heard.take_unsaved().value();
+  heard.drop_dots();
   CHECK_FALSE(heard.has_dots());
 
   heard.on_element(7, {{30}, writer});
-  heard.on_forwarded(writer, {20}, {30});
-  CHECK_FALSE(heard.settle().has_value());
-  CHECK(heard.up_to(writer) == core::Hlc{10});
+  heard.on_span(writer, {{20}, {30}});
+  heard.drop_dots();
+  CHECK_FALSE(heard.take_unsaved().has_value());
+  CHECK(heard.gaps(8) == std::vector{core::Stamp{{10}, writer}});
   CHECK(heard.dots_of(7).size() == 1);
   CHECK(heard.dots_of(6).empty());
   CHECK(HeardWrites{us, stability, saved}.up_to(writer) == core::Hlc{10});
-  CHECK(HeardWrites{{3}, stability, saved}.up_to(writer) == core::Hlc{});
+}
 
-  HeardWrites overtaken{us, stability, {}};
-  overtaken.begin_merge({{20}, writer});
-  overtaken.on_rumours_taken(writer, {30}, {});
-  CHECK(overtaken.up_to(writer) == core::Hlc{19});
-  overtaken.end_merge({{20}, writer});
-  CHECK(overtaken.up_to(writer) == core::Hlc{30});
+TEST_CASE_FIXTURE(Heard, "rumours that have overtaken others count when the gap closes") {
+  heard.on_span(writer, {{30}, {40}});
+  heard.on_span(writer, {{10}, {20}});
+  CHECK(bound() == 0);
+  heard.on_span(writer, {{}, {10}});
+  CHECK(bound() == 20);
+  heard.on_proven({{30}, writer});
+  CHECK(bound() == 40);
+  CHECK_FALSE(heard.has_gaps());
+}
+
+TEST_CASE_FIXTURE(Heard, "skipped versions count when their successors have arrived") {
+  heard.on_span(writer, {.follows = {}, .newest = {10}, .successors = {25}});
+  heard.on_span(writer, {{10}, {20}});
+  CHECK(bound() == 0);
+  heard.on_span(writer, {{20}, {30}});
+  CHECK(bound() == 30);
+}
+
+TEST_CASE_FIXTURE(Heard, "forgetting a writer neither loses its bound nor closes its gap") {
+  heard.on_stored({core::end_of({9}), writer});
+  stability.on_equal(writer, {5}, {});
+  heard.on_frontiers();
+  forget_writer();
+  stability.on_own_cut({20});
+  CHECK(bound() == core::end_of({5}).value);
+  CHECK(heard.has_gaps());
+}
+
+TEST_CASE_FIXTURE(Heard, "under a new id, saved bounds count only for former members") {
+  heard.on_span(writer, {{}, {10}});
+  const HeardWrites renewed{{3}, stability, heard.take_unsaved().value(), {50}};
+  CHECK(renewed.bound_of(writer) == core::Hlc{});
+  members.add({.id = us, .until = {}});
+  forget_writer();
+  CHECK(renewed.bound_of(writer) == core::Hlc{10});
+  CHECK(renewed.bound_of(us) == core::Hlc{50});
 }
 
 TEST_CASE("a dot stands for one write, also after it was stored or joined") {

@@ -127,6 +127,8 @@ struct Watch {
   std::string program;     // Run by the shell after changes; empty: print them.
   std::string state_file;  // Empty: none.
   bool is_initial = false;
+  bool skips_wait =
+      false;  // The program does not wait for the earlier writes of a change's writer.
 };
 
 struct Check {

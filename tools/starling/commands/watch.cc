@@ -46,6 +46,9 @@ constexpr auto burst_max = 1s;
 constexpr auto retry_least = 1s;
 constexpr auto filling_max = 30s;
 constexpr auto retry_most = 60s;
+// The timeouts of STARLING AWAIT. After each one the changed keys are read again.
+constexpr Milliseconds await_least = 2s;
+constexpr Milliseconds await_most = 16s;
 constexpr auto long_run = 60s;  // After this time a running command is mentioned.
 constexpr std::string_view events_of_same_value[] = {"new", "expire", "persist", "hexpire",
                                                      "hpersist"};
@@ -141,7 +144,9 @@ class Watcher {
       // The node may be away for long.
       if (!is_away_) output_.note(broken.what + "; trying again until the node is back");
       is_away_ = true;
-      if (Clock::now() >= retry_at_) handle_changes();  // What is known needs no node.
+      // What is known to be complete needs no node.
+      const bool may_run = !waits() || complete_version_ == watched_.version();
+      if (may_run && Clock::now() >= retry_at_) handle_changes();
       std::this_thread::sleep_for(retry_least);
     }
   }
@@ -163,15 +168,52 @@ class Watcher {
     has_begun_ = true;
     if (std::exchange(is_away_, false)) output_.note("the node is back");
     must_run_ |= is_run_in_doubt_;
-    handle_changes();
+    retry_at_ = {};
     while (true) {
+      if (Clock::now() >= retry_at_) {
+        const auto may_run = await_earlier_writes(*data);
+        if (!may_run) return may_run.error();
+        *may_run ? handle_changes() : save();
+      }
       auto keys = next_burst(*events, channel.size());
       if (!keys) return keys.error();
       const auto before = watched_.version();
       if (auto read = read_keys(*data, *keys); !read) return read.error();
       if (watched_.version() != before) retry_at_ = {};  // The news may be what was wrong.
-      if (Clock::now() >= retry_at_) handle_changes();
     }
+  }
+
+  bool waits() const { return !command_.program.empty() && !command_.skips_wait; }
+
+  // Whether the changes may be handled now. After false, read the new changes and ask again.
+  Outcome<bool> await_earlier_writes(Client& data) {
+    if (!waits() || (!watched_.has_changes() && !must_run_)) return true;
+    complete_version_.reset();
+    const auto begin = Clock::now();
+    const auto timeout = std::to_string(wait_.timeout.count());
+    if (auto sent = data.send({"STARLING", "AWAIT", command_.prefix, timeout}); !sent)
+      return std::unexpected(sent.error());
+    const auto reply = data.receive_within(wait_.timeout + access_.timeout);
+    if (!reply) return std::unexpected(reply.error());
+    if (!*reply) return trouble("the node does not answer");
+    if ((*reply)->kind == Reply::Kind::error) {
+      note_wait((*reply)->text);
+      wait_.timeout = std::min(2 * wait_.timeout, await_most);
+      retry_at_ = begin + retry_least;  // A refusal comes immediately.
+      return false;
+    }
+    // The command should get the newest values, but steady writes must not keep it from running.
+    if (Clock::now() > begin + quiet && !std::exchange(wait_.has_read_again, true)) return false;
+    if (!wait_.reason.empty()) output_.note("the wait is over; running the command");
+    wait_ = {};
+    complete_version_ = watched_.version();
+    return true;
+  }
+
+  void note_wait(const std::string& error) {
+    if (std::exchange(wait_.reason, error) == error) return;
+    output_.note("waiting to run the command: " + escaped(error.substr(error.find(' ') + 1)) +
+                 " (--no-wait turns this wait off)");
   }
 
   // Keys, and how often each has got another value or none. Empty: it is time to try a command
@@ -483,6 +525,13 @@ class Watcher {
     has_state_ = true;
   }
 
+  // The wait before one run of the command.
+  struct Wait {
+    Milliseconds timeout = await_least;
+    std::string reason{};  // The last error that was shown.
+    bool has_read_again = false;
+  };
+
   const Watch& command_;
   const Access& access_;
   Output& output_;
@@ -495,6 +544,8 @@ class Watcher {
   std::string ended_;      // How the last run of the command ended.
   // The last run may have read a value that was changed back. Only events can show that.
   bool is_run_in_doubt_ = false;
+  Wait wait_;
+  std::optional<std::uint64_t> complete_version_;  // Of `watched_`, if its wait has succeeded.
   std::uint64_t bursts_ = 0;
   // In the state file: the version, and whether there were changes.
   std::optional<std::pair<std::uint64_t, bool>> saved_;

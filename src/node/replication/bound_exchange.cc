@@ -1,0 +1,119 @@
+#include "node/replication/bound_exchange.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "core/limits.h"
+
+namespace starling::node {
+namespace {
+
+// The cuts for which a bound must stand still before peers are asked. A linked writer usually
+// closes the gap with its next root.
+constexpr std::uint64_t gap_cuts = 1;
+constexpr std::uint64_t gap_cuts_if_linked = 10;
+
+}
+
+void BoundExchange::on_request(core::NodeId peer, gossip::BoundsRequest request) {
+  auto& link = links_[peer];
+  link.wanted = std::move(request.bounds);
+  link.is_answered = false;
+  answer(peer, link);
+}
+
+// An earlier reply stays: under steady writes, this node may never cover the cut of the newest one.
+void BoundExchange::on_reply(core::NodeId peer, gossip::BoundsReply reply) {
+  links_[peer].asked = {};
+  replies_.try_emplace(peer, std::move(reply));
+}
+
+void BoundExchange::on_frames_dropped(core::NodeId peer) {
+  const auto link = links_.find(peer);
+  if (link == links_.end()) return;
+  link->second.asked = {};
+  link->second.is_answered = false;
+}
+
+void BoundExchange::on_link_ended(core::NodeId peer) {
+  links_.erase(peer);
+  replies_.erase(peer);
+}
+
+void BoundExchange::on_cut(core::Cut newest) {
+  for (auto& [peer, link] : links_) answer(peer, link);
+  // An idle peer seldom sends its root unasked.
+  for (const auto& [peer, reply] : replies_) {
+    if (newest.second == reply.cut.second + 1)
+      send(peer, gossip::HeartbeatRequest{{peer}, reply.cut});
+  }
+  if (const auto gaps = lasting_gaps(newest); !gaps.empty()) ask(gaps);
+}
+
+void BoundExchange::end_turn() {
+  std::erase_if(replies_, [this](const auto& one) {
+    const auto& [peer, reply] = one;
+    if (stability_.frontier_of(peer) < reply.cut) return false;
+    for (const auto& [hlc, origin] : reply.bounds)
+      heard_.on_proven({std::min(hlc, core::end_of(reply.cut)), origin});
+    return true;
+  });
+}
+
+// The result is sorted.
+std::vector<core::Stamp> BoundExchange::lasting_gaps(core::Cut newest) {
+  auto before = std::exchange(gaps_since_, {});
+  for (const auto& gap : heard_.gaps(gossip::bounds_asked_max))
+    gaps_since_.insert(*before.try_emplace(gap, newest).first);
+  std::vector<core::Stamp> lasting;
+  for (const auto& [gap, since] : gaps_since_) {
+    const auto cuts = shared_.links.is_up(gap.origin) ? gap_cuts_if_linked : gap_cuts;
+    if (since.second + cuts <= newest.second) lasting.push_back(gap);
+  }
+  return lasting;
+}
+
+// A hub asks its spokes in turn, a few at each cut.
+void BoundExchange::ask(const std::vector<core::Stamp>& gaps) {
+  std::vector<core::NodeId> peers{shared_.links.up().begin(), shared_.links.up().end()};
+  std::ranges::rotate(peers, std::ranges::upper_bound(peers, asked_last_));
+  peers.resize(std::min(peers.size(), core::limits::small_cluster_peers_max));
+  for (const auto peer : peers) {
+    asked_last_ = peer;
+    if (!is_linked_member(peer) || replies_.contains(peer)) continue;
+    auto wanted = gaps;
+    // For the peer's own writes, a reply would prove no more than the frontier that it needs.
+    std::erase_if(wanted, [peer](const core::Stamp& gap) { return gap.origin == peer; });
+    auto& asked = links_[peer].asked;
+    if (std::ranges::includes(asked, wanted)) continue;
+    asked = wanted;
+    send(peer, gossip::BoundsRequest{std::move(wanted)});
+  }
+}
+
+void BoundExchange::answer(core::NodeId peer, Link& link) {
+  if (link.is_answered || !is_linked_member(peer)) return;
+  const auto now = shared_.clock.hlc();
+  // The successors on which a bound rests may be as new as the clock.
+  gossip::BoundsReply reply{.cut = core::cut_of(now)};
+  for (const auto& [theirs, origin] : link.wanted) {
+    const auto ours = std::min(heard_.bound_of(origin), now);
+    if (ours > theirs) reply.bounds.push_back({ours, origin});
+  }
+  if (reply.bounds.empty()) return;
+  link.is_answered = true;
+  // Otherwise this node could lose records with its power, and then be covered without them.
+  shared_.out.after_synced([this, peer, reply = std::move(reply)] { send(peer, reply); });
+}
+
+bool BoundExchange::is_linked_member(core::NodeId peer) const {
+  return shared_.links.is_up(peer) && stability_.frontier_of(peer);
+}
+
+void BoundExchange::send(core::NodeId peer, StreamBody body) {
+  if (shared_.links.is_up(peer))
+    shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), std::move(body)}});
+}
+
+}

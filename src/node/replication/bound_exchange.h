@@ -1,0 +1,55 @@
+#pragma once
+// Gets the bounds of writers (replica/state/heard_writes.h) from peers. So a gap closes although
+// its writer is off, forgotten, or several links away.
+//
+//   a gap lasts ──BoundsRequest──▶ peer keeps it until it has a higher bound, and has synced
+//   bounds rise ◀── this node covers the peer at the cut of the reply ◀──BoundsReply──┘
+//
+// A request is not repeated, so a gap that nobody can close causes no traffic. A peer with the same
+// gap asks its own peers. Nodes ask without a waiting client, which may come when they are offline.
+
+#include <map>
+#include <vector>
+
+#include "gossip/messages.h"
+#include "node/context/shared.h"
+
+namespace starling::node {
+
+class BoundExchange {
+ public:
+  // `shared` outlives this.
+  explicit BoundExchange(Shared& shared) : shared_{shared} {}
+
+  void on_request(core::NodeId peer, gossip::BoundsRequest request);
+  void on_reply(core::NodeId peer, gossip::BoundsReply reply);
+  // The last request or reply to this peer may not have arrived.
+  void on_frames_dropped(core::NodeId peer);
+  void on_link_ended(core::NodeId peer);
+  void on_cut(core::Cut newest);
+  // Takes over the bounds of the peers that this node covers now.
+  void end_turn();
+
+ private:
+  struct Link {
+    std::vector<core::Stamp> asked{};   // Our open request, sorted.
+    std::vector<core::Stamp> wanted{};  // The peer's last request.
+    bool is_answered = true;
+  };
+
+  std::vector<core::Stamp> lasting_gaps(core::Cut newest);
+  void ask(const std::vector<core::Stamp>& gaps);
+  void answer(core::NodeId peer, Link& link);
+  bool is_linked_member(core::NodeId peer) const;
+  void send(core::NodeId peer, StreamBody body);
+
+  Shared& shared_;
+  replica::HeardWrites& heard_ = shared_.replica.writer.heard();
+  const stability::Stability& stability_ = shared_.replica.storage.stability;
+  std::map<core::NodeId, Link> links_;
+  std::map<core::NodeId, gossip::BoundsReply> replies_;  // Those that do not count yet.
+  std::map<core::Stamp, core::Cut> gaps_since_;          // By the bound at which the gap begins.
+  core::NodeId asked_last_;
+};
+
+}
