@@ -150,19 +150,16 @@ struct Introduction {
   wantsAnswer @6 :Bool;
   members @7 :List(MemberUpdate);
   # In an answer within a small cluster: all other members that the sender knows, at most 5120.
-  uptime @8 :UInt64;
-  # Milliseconds since the sender's process started. The receiver doubts its own clock if it differs
-  # from that of a node that has run for longer.
-  forgotten @9 :List(MembershipInterval);
+  forgotten @8 :List(MembershipInterval);
   # In order of ids, at most 32768.
-  parts @10 :List(UInt64);
+  parts @9 :List(UInt64);
   # None or 64 hashes; part i covers the entries and keys of the ids that are i modulo 64. With them,
   # `roster` and `forgotten` have only the parts that `partsSent` names. The receiver takes all others
   # from its own roster. If one of them has another hash, it sends an introduction with these parts.
-  partsSent @11 :UInt64;
+  partsSent @10 :UInt64;
   # Bit i: part i.
-  removals @12 :List(Removal);
+  removals @11 :List(Removal);
   # For at most 256 ids of `forgotten`.
-  formerId @13 :UInt64;
+  formerId @12 :UInt64;
   # The id that the sender's store had before; 0: none.
 }

@@ -41,8 +41,8 @@ struct Datagram {
   # At most 32, in the space that is left.
   heartbeat @10 :Gossip.Heartbeat;
   # Null: none.
-  ahead @11 :UInt64;
-  isAheadTogether @12 :Bool;
+  clockLead @11 :UInt64;
+  isClockConfirmed @12 :Bool;
   # Both as in Frame.
   isUnanswered @13 :Bool;
   # The receiver has answered none of the sender's last questions by datagram. So it should send over
@@ -87,17 +87,15 @@ struct Frame {
     surveyReply @26 :SurveyReply;
     rumourEcho @7 :Gossip.RumourEcho;
     covered @8 :Gossip.Covered;
-    clockProbe @27 :ClockProbe;
-    dialTest @28 :DialTest;
-    boundsRequest @29 :Gossip.BoundsRequest;
-    boundsReply @30 :Gossip.BoundsReply;
+    dialTest @27 :DialTest;
+    boundsRequest @28 :Gossip.BoundsRequest;
+    boundsReply @29 :Gossip.BoundsReply;
   }
-  ahead @13 :UInt64;
-  # In milliseconds: how far `hlc` is ahead of the sender's wall clock, if that is more than clocks
-  # may differ; else 0. This happens after the sender's clock ran ahead and was corrected.
-  isAheadTogether @14 :Bool;
-  # The clocks of most members ran ahead. Stamps then continue above the newest ones until real time
-  # has caught up, and members whose clock was right follow.
+  clockLead @13 :UInt64;
+  # In milliseconds: how far `hlc` is ahead of the sender's wall clock. Only used for reports.
+  isClockConfirmed @14 :Bool;
+  # A member has agreed with the sender's time since the sender started and since its wall clock last
+  # jumped forward. src/stability/clock_rules.h says when the receiver follows `hlc`.
 }
 
 struct LinkUse {
@@ -118,16 +116,6 @@ struct DialTest {
   # "Dial me, although we have a link." Answered when a handshake has shown the asker, or after 15 s.
   isAnswer @0 :Bool;
   hasPassed @1 :Bool;
-}
-
-struct ClockProbe {
-  # Sent back at once. The reading in the answer's frame was taken after `sentAt`, whatever the delay.
-  sentAt @0 :UInt64;
-  # The asker's monotonic clock, in milliseconds.
-  isAnswer @1 :Bool;
-  wantsWitnesses @2 :Bool;
-  witnesses @3 :List(UInt64);
-  # In an answer: at most 64 members whose clocks the sender has lately found equal to its own.
 }
 
 struct Publication {

@@ -150,14 +150,16 @@ struct Assembly::Inside {
   void free_space(std::uint64_t stale);
   void report_disk(const store::DiskUse& disk);
   void trim_history();
+  // The clocks for the rules of the fleet, whose documents have TTLs: `wall` is node time.
+  core::Now node_now() const { return {loop.now().instant, node->time(loop.now())}; }
   // No row ages by a clock that may be wrong.
-  core::WallTime time_of_history() const {
-    return node->is_clock_trusted() ? loop.now().wall : core::WallTime{};
+  core::WallTime if_trusted(core::WallTime now) const {
+    return node->is_clock_trusted() ? now : core::WallTime{};
   }
   void write_audit() {
     coherence_log.save(node->coherence(), loop.now().instant, is_draining, *audit);
     if (!is_backup_reader)
-      audit->on_time(loop.now().instant, time_of_history(), !has_room_for_audit());
+      audit->on_time(loop.now().instant, if_trusted(loop.now().wall), !has_room_for_audit());
   }
   // The reserve of a full disk is for deletes. The log takes from it only before a stop.
   bool has_room_for_audit() const {
@@ -613,7 +615,7 @@ void Assembly::Inside::make_node() {
           [this](node::Event event) { driver->deliver(std::move(event)); },
           secure_peers->credentials().key, [this](const core::Notice& what) { notice(what); },
           [this] { return store->drop_history_and_journal(); }, [this] { return measure(); },
-          [this] { return loop.now(); }, [this] { return secure_peers->cluster_of_data(); },
+          [this] { return node_now(); }, [this] { return secure_peers->cluster_of_data(); },
           [this] { return !is_backup_reader && !node->disk().is_full(); },
           [this](const core::Error& error) { give_up(error); }});
   monitor.show_rules(rules->enforcer());
@@ -627,7 +629,7 @@ void Assembly::Inside::make_node() {
 core::Result<void> Assembly::Inside::begin_rules() {
   const auto welcomed = next_decision(settings.data_dir);
   if (!welcomed) return std::unexpected(welcomed.error());
-  if (auto begun = rules->begin(loop.now(), identity.id, *welcomed); !begun) return begun;
+  if (auto begun = rules->begin(node_now(), identity.id, *welcomed); !begun) return begun;
   secure_peers->offer([this] {
     const auto& decision = rules->votes().followed();
     return decision ? decision->record() : core::Bytes{};
@@ -638,7 +640,7 @@ core::Result<void> Assembly::Inside::begin_rules() {
 bool Assembly::Inside::lacks_permit(const std::string& command, const node::OnReply& answer) const {
   // A restored node has no link over which a permit could come.
   if (secure_peers->credentials().restored_from) return false;
-  const auto why = rules->votes().refusal_of(command, identity.id, loop.now().wall);
+  const auto why = rules->votes().refusal_of(command, identity.id, node_now().wall);
   if (why) answer(node::AdminResult{false, *why});
   return why.has_value();
 }
@@ -763,7 +765,7 @@ core::Result<void> Assembly::Inside::open_clients() {
             anchoring->answer(answer, request);
           },
           [this](const node::OnReply& answer, policy::Action order, const std::string& text) {
-            rules->carry_out(order, text, loop.now(), answer);
+            rules->carry_out(order, text, node_now(), answer);
           },
           [this]() -> const policy::Documents& { return rules->documents(); },
           [this](const node::OnReply& answer, std::size_t minutes, bool is_full) {
@@ -1106,14 +1108,15 @@ void Assembly::Inside::continue_stop() {
 void Assembly::Inside::housekeep() {
   if (is_draining) return continue_stop();
   log.on_time(loop.now());
+  driver->deliver(node::WallClockChecked{net::is_wall_clock_synchronised()});
   probe_store();
   look_at_addresses();
   follow_roster();
   const auto measured = measure();
   const auto& status = measured.node;
   monitor.on_time(measured, loop.now());
-  rules->on_time(measured, loop.now());
-  rules->publish_pops(settings.resp.allow_pops, status, loop.now());
+  rules->on_time(measured, node_now());
+  rules->publish_pops(settings.resp.allow_pops, status, node_now());
   auditor->on_time(measured, loop.now());
   write_audit();
   if (status.is_ready && !std::exchange(was_ready, true)) {
@@ -1201,7 +1204,7 @@ void Assembly::Inside::trim_history() {
   auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
   // Refused while the last job runs.
   static_cast<void>(space_worker->submit(
-      [this, done, now = time_of_history(), is_undoing = node->is_undoing()] {
+      [this, done, now = if_trusted(node_now().wall), is_undoing = node->is_undoing()] {
         *done = store->trim_history(now, is_undoing);
       },
       [this, done] {
@@ -1226,7 +1229,7 @@ void Assembly::Inside::free_space(std::uint64_t stale) {
   };
   // Refused while the last job runs.
   static_cast<void>(space_worker->submit(
-      [this, done, is_full = node->disk().is_full(), now = time_of_history(),
+      [this, done, is_full = node->disk().is_full(), now = if_trusted(node_now().wall),
        is_undoing = node->is_undoing()] {
         *done = store->trim_history(now, is_undoing);
         if (*done) *done = store->free_space(is_full);

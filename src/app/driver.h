@@ -56,7 +56,7 @@ class Driver {
   // turn.
   void deliver(node::Event event) {
     report_written();
-    node_.handle(std::move(event), loop_.recent_now());
+    node_.handle(std::move(event), loop_.fresh_now());
   }
 
   // The number of batches that the store has delayed.

@@ -247,10 +247,8 @@ std::optional<double> FleetPolicy::score(core::Duration uptime) const {
 void FleetPolicy::read() {
   auto documents = std::make_shared<policy::Documents>();
   is_reading_ = workers_.submit(
-      [this, documents, self = self_, decision = votes_.followed()] {
-        const auto now = std::chrono::system_clock::now().time_since_epoch();
-        const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-        *documents = read_documents(store_, decision.get(), self, static_cast<std::uint64_t>(ms));
+      [this, documents, self = self_, decision = votes_.followed(), now = callbacks_.now().wall] {
+        *documents = read_documents(store_, decision.get(), self, core::hlc_of(now).ms());
       },
       [this, documents, waiting = after_reading_] {
         is_reading_ = false;
@@ -264,7 +262,9 @@ void FleetPolicy::read() {
 }
 
 policy::Facts FleetPolicy::facts_of(const views::Measurements& measured, core::Now now) const {
-  auto facts = measured.facts(now.wall);
+  // Violations are reported by the host's date.
+  auto facts =
+      measured.facts({now.wall.ms - static_cast<std::int64_t>(measured.node.clock_lead_ms)});
   for (const auto& member : measured.node.members) {
     const auto state = documents_.members.find(member.id);
     if (member.is_self || state == documents_.members.end()) continue;

@@ -41,7 +41,7 @@ class FleetPolicy {
     // Blocks, on a worker: drops the files of history and conflict journal.
     std::function<core::Result<void>()> drop_past;
     std::function<views::Measurements()> measure;
-    std::function<core::Now()> now;
+    std::function<core::Now()> now;  // Here and in all arguments, `wall` is node time.
     std::function<core::ClusterId()> cluster;
     std::function<bool()> may_store;  // False: a write to the store would block, or is forbidden.
     std::function<void(const core::Error&)> give_up;

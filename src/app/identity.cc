@@ -106,6 +106,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   Facts facts{store};
   identity.id = {facts.number(ports::Meta::origin)};
   auto& persisted = identity.persisted;
+  persisted.clock_confirmed = {facts.number(ports::Meta::clock_confirmed)};
   persisted.clock_lease = {facts.number(ports::Meta::clock_lease)};
   persisted.horizon = {facts.number(ports::Meta::horizon)};
   persisted.completeness = {facts.number(ports::Meta::completeness)};

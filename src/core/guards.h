@@ -49,9 +49,8 @@ enum class Guard : std::uint8_t {
   overlap_is_copy,    // Two processes of one member that live at the same time use copies.
   only_overlap_is_copy,  // A process that follows another one is a restart.
   own_key_is_copy,       // Another process with the key of this node uses a copy.
-  ahead_alone,      // A node continues from stamps far ahead only if most members did the same.
-  ahead_together,   // If they have, no member sets anything aside.
-  unexpired_stays,  // The horizon passes no record that the wall clock has not expired.
+  ahead_alone,           // No node follows an unconfirmed clock that is far ahead.
+  ahead_together,        // No node goes back below a time that a member has confirmed.
   // ---- TTLs and counters
   horizon_settles,       // The horizon waits for writes concurrent with the records that it passes.
   longest_generation,    // A write goes into the generation of its key that ends last.

@@ -1,7 +1,7 @@
 #pragma once
-// Two kinds of time, both passed as arguments. `Instant` is monotonic and measures deadlines.
-// `WallTime` is the host's date and may jump. NodeClock has no now(), so pure code cannot ask for
-// the time.
+// Two kinds of time, both passed as arguments. `Instant` is monotonic, includes suspends, and
+// measures deadlines. `WallTime` is the host's date and may jump. NodeClock has no now(), so pure
+// code cannot ask for the time.
 
 #include <chrono>
 #include <cstdint>

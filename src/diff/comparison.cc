@@ -79,7 +79,7 @@ bool Comparison::begin_key() {
   const auto horizon = std::max(host.state().horizon, conversation_.theirs.horizon);
   judge_.emplace(
       core::Bytes{key},
-      JudgeOptions{.now_ms = host.expiry_now_ms(),
+      JudgeOptions{.now_ms = host.now_ms(),
                    .horizon = horizon,
                    .purged = std::max(horizon, host.aged_up_to(key)),
                    .began = began_,

@@ -20,7 +20,7 @@ class Host {
   virtual core::NodeId id() const = 0;
   virtual core::Instant instant() const = 0;  // The time of the event that is being handled.
   virtual core::Hlc hlc() const = 0;
-  virtual std::uint64_t expiry_now_ms() const = 0;
+  virtual std::uint64_t now_ms() const = 0;
 
   // The tree matches the store, and the store takes more reads.
   virtual bool is_ready() const = 0;

@@ -11,7 +11,6 @@
 namespace starling::gossip {
 namespace {
 
-constexpr std::uint64_t unchanged_root_interval = 8;  // In cuts.
 constexpr std::size_t partners_of_large_cluster = 2;
 // Clocks that are right differ by less. A root from further ahead would hide all that follow when
 // the clock of its sender is set right.
@@ -21,7 +20,7 @@ constexpr std::uint64_t cuts_ahead_max = 10;
 
 std::vector<core::NodeId> Heartbeats::partners(const Heartbeat& heartbeat,
                                                std::span<const core::NodeId> peers, bool is_large) {
-  const bool tells_unchanged = heartbeat.cut.second % unchanged_root_interval == 0;
+  const bool tells_unchanged = heartbeat.cut.second % limits::idle_heartbeat_cuts == 0;
   const auto most = is_large && !tells_unchanged ? partners_of_large_cluster : peers.size();
   auto rest = heartbeat;
   rest.cut = {};

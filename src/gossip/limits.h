@@ -53,4 +53,8 @@ inline constexpr std::uint64_t awaited_cuts = 4;
 // time for the next proof, also over several hops.
 inline constexpr std::uint64_t proof_counts_cuts = 45;
 
+// A root that has not changed is sent once in this many cuts. Each time costs an idle node one
+// sync.
+inline constexpr std::uint64_t idle_heartbeat_cuts = 8;
+
 }

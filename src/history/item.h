@@ -30,12 +30,8 @@ struct Moment {
   std::optional<core::Hlc> up_to;  // None: the present records.
   std::uint64_t wall_ms;           // Expiries are compared with this.
 
-  static Moment at(core::Hlc up_to, const Circumstances& node) {
-    return {up_to, node.wall_ms(up_to)};
-  }
-  static Moment present(const Circumstances& node) {
-    return {std::nullopt, node.wall_ms(node.now)};
-  }
+  static Moment at(core::Hlc up_to, const Circumstances&) { return {up_to, up_to.ms()}; }
+  static Moment present(const Circumstances& node) { return {std::nullopt, node.now.ms()}; }
   bool has(const Version& version) const {
     return up_to ? version.head.made().hlc <= *up_to : version.source == Version::Source::present;
   }

@@ -68,13 +68,10 @@ struct Circumstances {
   core::NodeId self;
   Ledger ledger;
   core::Hlc now;
-  std::uint64_t lead_ms = 0;  // How far stamps are ahead of the clock that TTLs follow.
   std::shared_ptr<const core::ConflictRules> rules{};  // Shared with the node; may be null.
   std::vector<Erasure> erasures{};
   std::vector<core::NodeId>
       members{};  // Sorted, with the forgotten ones. Empty: every writer is one.
-
-  std::uint64_t wall_ms(core::Hlc at) const { return at.ms() - std::min(at.ms(), lead_ms); }
 };
 
 // ---- answers

@@ -194,8 +194,7 @@ class ItemPlanner {
     // A field that was written into an ended generation is not read, but has its own TTL.
     const auto* const hidden =
         first || write_ == nullptr ? nullptr : item_.value.at(Moment::at(start_, node_));
-    if (hidden != nullptr && hidden->head.stamp.hlc == start_ &&
-        hidden->head.is_live(node_.wall_ms(start_)))
+    if (hidden != nullptr && hidden->head.stamp.hlc == start_ && hidden->head.is_live(start_.ms()))
       lifetime_ = {hidden->head.expiry_ms};
     // A concurrent write with the same clock reading is read at the start, too.
     if (write_ != nullptr && stamp_of(item_.value.at(Moment::at(start_, node_))) > reset_)
@@ -287,8 +286,7 @@ class ItemPlanner {
     }
     return ended_by && ended_by->hlc > start_ && selection_.has(*ended_by) &&
            !is_revived(item_, key.first_generation()) &&
-           !types::is_over(item_.end_of(key.first_generation(), last),
-                           node_.wall_ms(ended_by->hlc));
+           !types::is_over(item_.end_of(key.first_generation(), last), ended_by->hlc.ms());
   }
 
   // What was written before would have expired.
@@ -300,8 +298,7 @@ class ItemPlanner {
   std::optional<Value> staying_value() {
     if (write_ == nullptr || !write_->has_value()) return std::nullopt;
     const auto& head = write_->head;
-    if (head.stamp.hlc < expired_at() ||
-        head.is_expired(lifetime_ ? node_.wall_ms(start_) : now_.wall_ms))
+    if (head.stamp.hlc < expired_at() || head.is_expired(lifetime_ ? start_.ms() : now_.wall_ms))
       return std::nullopt;
     core::BytesView payload = write_->value;
     if (!item_.is_string()) {
@@ -359,19 +356,6 @@ class ItemPlanner {
     return true;
   }
 
-  // It was removed as expired, so a later write could not take it. The clock has been set back
-  // since.
-  bool has_expired_early(const ShareVersions& share) const {
-    if (node_.lead_ms == 0 || share.is_present() || share.closed_by() ||
-        stamp_of(write_) < share.versions.back().head.made())
-      return false;
-    const auto key = core::split_element(share.place.key);
-    const Moment last{ever, now_.wall_ms};
-    return !types::is_over(types::earlier_end(item_.end_of(key.first_generation(), last),
-                                              string_.end_of(key.generation().id, last)),
-                           now_.wall_ms);
-  }
-
   // The sum that the last staying write has replaced. If another member has joined that take with a
   // concurrent increment, it arrives under the stamp of the increment.
   Sum replaced_sum(const ShareVersions& share) const {
@@ -396,7 +380,7 @@ class ItemPlanner {
   // The increments of a share, in their order:   replaced │ go into the value │ are left
   //                                                      from              up_to
   void add(const ShareVersions& share) {
-    if (is_replaced(share) || has_expired_early(share)) return;
+    if (is_replaced(share)) return;
     const auto key = core::split_element(share.place.key);
     const auto own = key.first_generation();
     const auto own_end_ms = has_own_ttl() ? item_.end_of(own, now_) : 0;
@@ -572,8 +556,8 @@ void Lifetime::replay(std::vector<TtlCommand> commands, const Circumstances& nod
                       core::FunctionRef<bool(const TtlCommand&)> count) {
   core::Hlc set_at;
   const auto pass_to = [&](core::Hlc time) {
-    if (types::is_over(end_ms, node.wall_ms(time)))
-      *this = {0, std::max(set_at, core::Hlc::from_ms(end_ms + node.lead_ms))};
+    if (types::is_over(end_ms, time.ms()))
+      *this = {0, std::max(set_at, core::Hlc::from_ms(end_ms))};
   };
   std::ranges::stable_sort(commands, {}, &TtlCommand::at);
   for (const auto& command : commands) {

@@ -184,8 +184,7 @@ class KeyPlanner {
     has_later_write_ |= is_later_write;
     if (found.must_stay || is_later_write ||
         (is_same && (!present || present->expiry_ms == wanted->expiry_ms))) {
-      const auto then =
-          read_item(part_.string, item, {terms_.since(), node.wall_ms(node.now)}, node);
+      const auto then = read_item(part_.string, item, {terms_.since(), node.now.ms()}, node);
       return note(then.value == present ? Outcome::unchanged : Outcome::changed_since);
     }
 

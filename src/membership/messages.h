@@ -168,7 +168,6 @@ struct Introduction {
   bool wants_answer = false;
   // In an answer within a small cluster: all other members that the sender knows.
   std::vector<MemberUpdate> members{};
-  std::uint64_t uptime_ms = 0;  // The time since the sender's process started.
   // The hashes of the sender's whole roster, or empty. If they are set, `roster` has only the
   // entries of `parts_sent`.
   PartHashes parts{};

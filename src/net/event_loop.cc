@@ -1,10 +1,12 @@
 #include "net/event_loop.h"
 
 #include <poll.h>
+#include <sys/timex.h>
 #include <uv.h>
 
 #include <algorithm>
 #include <chrono>
+#include <ctime>
 #include <mutex>
 #include <optional>
 #include <thread>
@@ -20,20 +22,26 @@ namespace {
 
 constexpr std::size_t read_buffer_bytes = 64 * 1024;  // The largest UDP datagram fits.
 
-constexpr auto reading_age_max = std::chrono::milliseconds{50};
-
-core::Instant read_instant() {
-  return core::Instant{core::Duration{static_cast<std::int64_t>(uv_hrtime())}};
-}
-
-// The instant comes first, so that its age also shows a stall between the two readings.
+// The instant comes last. Otherwise a stall between the two readings would count twice in node
+// time.
 core::Now read_clocks() {
-  const auto instant = read_instant();
   const auto wall = std::chrono::system_clock::now().time_since_epoch();
-  return {instant,
+  return {read_instant(),
           core::WallTime{std::chrono::duration_cast<std::chrono::milliseconds>(wall).count()}};
 }
 
+}
+
+core::Instant read_instant() {
+  timespec now{};
+  STARLING_ASSERT(clock_gettime(CLOCK_BOOTTIME, &now) == 0);
+  return core::Instant{std::chrono::seconds{now.tv_sec} + core::Duration{now.tv_nsec}};
+}
+
+bool is_wall_clock_synchronised() {
+  timex query{};
+  const int state = adjtimex(&query);
+  return state >= 0 && state != TIME_ERROR;
 }
 
 struct EventLoop::Inside {
@@ -141,9 +149,8 @@ core::Now EventLoop::now() const {
   return *inside_->now;
 }
 
-core::Now EventLoop::recent_now() {
-  const auto known = now();
-  if (read_instant() - known.instant > reading_age_max) inside_->now.reset();
+core::Now EventLoop::fresh_now() {
+  inside_->now.reset();
   return now();
 }
 

@@ -19,6 +19,11 @@
 
 namespace starling::net {
 
+// The monotonic time, including the time that the host has spent suspended.
+core::Instant read_instant();
+// Whether the kernel reports that NTP or the like keeps the wall clock right; false if unknown.
+bool is_wall_clock_synchronised();
+
 class EventLoop {
  public:
   EventLoop();
@@ -33,10 +38,9 @@ class EventLoop {
 
   // Both clocks, read once per turn.
   core::Now now() const;
-  // As now(), but first reads the clocks again if this turn has lasted 50 ms since the last
-  // reading. Otherwise a message that arrives during a stall of the process would seem to come from
-  // the future.
-  core::Now recent_now();
+  // Reads the clocks again, also for the rest of this turn. Otherwise a message that has arrived
+  // during the turn would seem to come from the future.
+  core::Now fresh_now();
 
   // At most one hook. It must not block. If it returns true, it is called again after the AtTurnEnd
   // requests, which then run again, too.

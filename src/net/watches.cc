@@ -40,10 +40,12 @@ Timer::Timer(EventLoop& loop, std::move_only_function<void()> callback)
 }
 
 void Timer::arm(core::Instant at) {
-  // libuv counts whole milliseconds of the same monotonic clock. Rounded up, the timer never fires
-  // early.
-  const auto moment = std::chrono::ceil<std::chrono::milliseconds>(at).time_since_epoch().count();
-  const auto due = static_cast<std::uint64_t>(std::max<std::int64_t>(moment, 0));
+  // libuv counts whole milliseconds of a clock that stops during a suspend. Rounded up, the timer
+  // never fires early.
+  const auto left = at - std::min(at, read_instant());
+  const auto moment =
+      std::chrono::ceil<std::chrono::milliseconds>(left + core::Duration{uv_hrtime()});
+  const auto due = left == core::Duration{} ? 0 : static_cast<std::uint64_t>(moment.count());
   const auto now = uv_now(inside_->handle.loop);
   const auto on_timer = [](uv_timer_t* timer) noexcept {
     static_cast<Inside*>(timer->data)->callback();

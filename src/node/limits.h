@@ -12,20 +12,16 @@ namespace starling::node::limits {
 using namespace std::chrono_literals;
 
 // ---- clock ------------------------------------------------------------------------------------
-// The first write after a start waits this long for a peer that can judge this node's clock.
-inline constexpr auto clock_timeout = 2s;
-// A node whose stamps are ahead of its clock listens to the other members this long before it
-// decides whose clock was wrong. Links are up by then.
-inline constexpr auto clock_vote_timeout = 5s;
-// A node that has heard no member by then continues alone. For this long, it still yields to a
-// member that can judge its clock.
-inline constexpr auto clock_vote_trial = 1min;
-// A node whose common clock is behind the majority follows it within seconds. A minority that is
-// ahead yields only after this timeout, because yielding costs it a new id.
-inline constexpr auto clock_outvoted_timeout = 15s;
-// NTP corrects the clocks of a site one after the other. For this long, members tolerate wall
-// clocks that differ while their stamps agree.
-inline constexpr auto clocks_differ_timeout = 10min;
+// After a start, nothing ages for this long unless a member confirms the clock. Links are up by
+// then.
+inline constexpr auto clock_first_reading_timeout = 2s;
+// A member is apart once its readings have been far off for this long: several round trips.
+inline constexpr auto clock_apart_after = 5s;
+// A member's last reading counts for this long: several idle heartbeats.
+inline constexpr auto clock_reading_counts_for = 1min;
+// A node that goes back to a member's time keeps records up to this much later. Members go on
+// writing while it restarts, and their records do not belong on its rescue list.
+inline constexpr std::uint64_t set_aside_margin_ms = 200;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
 // A lone node that has admitted a host purges nothing until the host arrives, but waits at most

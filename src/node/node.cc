@@ -61,7 +61,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
       local_calls_{shared_, second_holders_, persisted},
-      clock_guard_{shared_, joining_, tracker_},
+      clock_guard_{shared_, joining_},
       conflict_watch_{options.conflict_alarm} {}
 
 void Node::start(core::Now now) {
@@ -72,7 +72,7 @@ void Node::start(core::Now now) {
   members_.start(now.instant, effects);
   perform(std::move(effects));
   joining_.start();
-  clock_guard_.judge_clock();
+  clock_guard_.poll();
 }
 
 void Node::handle(Event event, core::Now now) {
@@ -83,6 +83,11 @@ void Node::handle(Event event, core::Now now) {
 std::optional<Ran> Node::run(LocalCall& call, core::Now now) {
   shared_.set_now(now);
   return local_calls_.run(call);
+}
+
+core::WallTime Node::time(core::Now now) {
+  shared_.set_now(now);
+  return {static_cast<std::int64_t>(clock_.hlc().ms())};
 }
 
 Effects Node::end_turn(core::Now now) {
@@ -118,7 +123,7 @@ Effects Node::end_turn(core::Now now) {
   // After the rumours, because the messages may refer to those writes.
   publications_.end_turn();
   auto effects = out_.take(std::move(first));
-  clock_guard_.fill_lead(effects);
+  clock_guard_.fill_state(effects);
   router_.fill_addresses(effects);
   return effects;
 }
@@ -134,7 +139,6 @@ std::optional<core::Instant> Node::next_deadline() const {
   core::take_earlier(earliest, rumours_.next_deadline());
   core::take_earlier(earliest, key_reports_.next_deadline());
   core::take_earlier(earliest, local_calls_.next_deadline());
-  core::take_earlier(earliest, clock_guard_.next_deadline());
   core::take_earlier(earliest, std::optional{exchange_.next_deadline()});
   return earliest;
 }
@@ -144,7 +148,7 @@ void Node::on(TimePassed&&) {
   // Under load each sync wakes the node. The checks in watch() need not run that often.
   const bool is_for_sync = storage_.outbox.next_deadline().value_or(core::Instant::max()) <= now;
   replica_.on_time();
-  if (!is_for_sync || now >= watched_at_ + watch_pause || clock_.is_unjudged()) watch();
+  if (!is_for_sync || now >= watched_at_ + watch_pause) watch();
   membership::Effects effects;
   members_.on_time(now, effects);
   perform(std::move(effects));
@@ -158,7 +162,7 @@ void Node::on(TimePassed&&) {
 
 void Node::watch() {
   watched_at_ = clock_.instant();
-  clock_guard_.judge_clock();
+  clock_guard_.poll();
   membership::Effects effects;
   neighbours_.poll(effects);
   dial_tests_.poll(effects);
@@ -173,7 +177,7 @@ void Node::on(DatagramReceived&& event) {
   const auto& datagram = event.datagram;
   if (joining_.is_forgotten(datagram.sender)) return;
   shared_.links.on_datagram(datagram.sender, event.from);
-  clock_guard_.on_heard(datagram.sender, datagram.hlc, datagram.lead);
+  clock_guard_.on_heard(datagram.sender, datagram.hlc, datagram.clock);
   sessions_.on_heard(datagram.sender);
   if (std::holds_alternative<membership::Ack>(datagram.membership.question)) {
     paths_.on_answered(datagram.sender);
@@ -302,12 +306,11 @@ void Node::on(LinkMoved&& event) {
 
 void Node::on(FrameReceived&& event) {
   if (joining_.is_forgotten(event.peer)) return;  // Its link is about to end.
-  // Its introduction may contain readings a little ahead of our clock.
+  clock_guard_.on_heard(event.peer, event.frame.hlc, event.frame.clock);
   if (std::holds_alternative<membership::Introduction>(event.frame.body)) {
-    static_cast<void>(clock_.observe(event.frame.hlc));
+    clock_guard_.on_introduced(event.frame.hlc);
   }
   paths_.on_heard_by_link(event.peer);
-  clock_guard_.on_heard(event.peer, event.frame.hlc, event.frame.lead);
   sessions_.on_heard(event.peer);
   members_.on_frame(event.peer, clock_.instant());
   const auto result = std::visit([&](auto& body) { return on_body(event.peer, std::move(body)); },
@@ -318,7 +321,6 @@ void Node::on(FrameReceived&& event) {
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, membership::Introduction&& theirs) {
-  clock_guard_.on_introduced(peer, std::chrono::milliseconds{theirs.uptime_ms});
   membership::Effects effects;
   auto result = joining_.on_introduction(peer, theirs, effects);
   perform(std::move(effects));
@@ -525,16 +527,13 @@ membership::Condition Node::condition() const {
     return peer != nullptr && peer->differs &&
            peer->differs_since.second + differs_for_long <= newest.second;
   });
-  const bool is_clock_off =
-      clock_.off_by_ms() || replica_.writer.refusal() == Refusal::clock_behind;
   const bool is_full = storage_.disk.is_full();
   membership::Condition found = 0;
   for (const auto& [holds, one] :
-       {std::pair{is_clock_off || is_full || replica_.writer.refusal() == Refusal::rules,
-                  flag::refuses_writes},
+       {std::pair{is_full || replica_.writer.refusal() == Refusal::rules, flag::refuses_writes},
         {storage_.disk.is_tight(), flag::disk_tight},
         {is_full, flag::disk_full},
-        {is_clock_off, flag::clock_off},
+        {clock_guard_.is_off(), flag::clock_off},
         {shared_.is_frozen(), flag::frozen},
         {!storage_.stability.is_current(), flag::behind},
         {is_uncompared(), flag::uncompared},

@@ -67,6 +67,8 @@ class Node {
   const std::vector<core::NodeId>& neighbours() const { return neighbours_.linked(); }
   bool is_repairing() const { return sessions_.open() > 0; }
   const replica::DiskWatch& disk() const { return storage_.disk; }
+  // Node time, which stamps and TTLs use: see core/hybrid_clock.h.
+  core::WallTime time(core::Now now);
   bool is_clock_trusted() const { return clock_.is_trusted(); }
   const CoherenceHours& coherence() const { return second_holders_.hours(); }
   bool is_undoing() const { return past_.is_undoing(); }
@@ -149,6 +151,8 @@ class Node {
   void on(LocalAdmin&& event);
   void on(LocalForget&& event) { joining_.on_forget(event); }
   void on(LocalMeet&& event) { joining_.on_meet(event); }
+  void on(LocalFollowClock&& event) { clock_guard_.on_follow(event); }
+  void on(WallClockChecked&& event) { clock_guard_.set_wall_synchronised(event.is_synchronised); }
   void on(Welcomed&& event) { joining_.on_welcomed(std::move(event)); }
   void on(KeyRotated&& event) { joining_.on_key_rotated(std::move(event)); }
 
@@ -213,10 +217,6 @@ class Node {
   }
   core::Result<void> on_body(core::NodeId peer, DialTest&& test) {
     dial_tests_.on_message(peer, test);
-    return {};
-  }
-  core::Result<void> on_body(core::NodeId peer, ClockProbe&& probe) {
-    clock_guard_.on_probe(peer, std::move(probe));
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, Survey&& survey) {

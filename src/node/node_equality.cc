@@ -76,14 +76,11 @@ void Node::add_age(MemberStatus& row, const membership::Member& member, bool tru
 
 Obstacle Node::obstacle_of(const MemberStatus& row) const {
   if (row.state != membership::MemberState::alive) return Obstacle::none;
+  if (row.apart_ms) return Obstacle::other_clock;
   const auto of_repairs = sessions_.obstacle_of(row.id);
   // Rosters and horizons differ for a moment at each change.
   if (row.unproven_for <= limits::equality_counts_for)
     return row.differs ? of_repairs : Obstacle::none;
-  const auto offset =
-      clock_guard_.watch().offset_ms(row.id, clock_.hlc(), clock_.instant()).value_or(0);
-  if (std::cmp_greater(std::max(offset, -offset), options_.clock_ahead_ms_max))
-    return Obstacle::other_clock;
   if (const auto* const peer = heartbeats_.peer(row.id); peer != nullptr && peer->heard) {
     if (peer->heard->roster_hash != storage_.stability.roster_hash()) return Obstacle::other_roster;
     if (peer->heard->horizon != storage_.stability.horizon()) return Obstacle::other_horizon;

@@ -19,10 +19,6 @@ const char* reason_of(Refusal refusal) {
       return "waiting for a first answer of its cluster";
     case Refusal::new_id:
       return "taking a new id, then restarting";
-    case Refusal::clock_behind:
-      return "its clock is behind what it has stamped";
-    case Refusal::clock_off:
-      return "its clock is off its peers";
     case Refusal::disk_full:
       return "its disk is full";
     case Refusal::rules:
@@ -62,6 +58,7 @@ Status Node::status(core::Now now, Members members) {
   status.disk_total_bytes = storage_.disk.total_bytes();
   status.hlc = clock_.hlc();
   status.clock_lead_ms = clock_.lead_ms();
+  status.is_clock_confirmed = clock_.is_confirmed();
   status.cut = index.newest_cut();
   if (exchange_.may_send_roots()) status.root = index.root(index.newest_cut());
   status.live_records = storage_.records.live_records();
@@ -87,7 +84,6 @@ Status Node::status(core::Now now, Members members) {
   status.is_sketch_complete = index.has_sketch();
   status.settling_bytes = index.settling_bytes();
   status.settling_versions = index.settling_changes();
-  status.future_records = replica_.merger.future_records();
   status.pending_calls = storage_.pending_reads().operations() + local_calls_.paused();
   status.sessions_open = sessions_.open();
   status.conflicts_last_hour = conflict_watch_.last_hour();
@@ -190,7 +186,8 @@ MemberStatus Node::status_of(const membership::Member& member) const {
   }
   row.is_udp_blocked = paths_.is_blocked(id);
   row.is_tcp_blocked = paths_.has_only_datagrams(id, now);
-  row.offset_ms = clock_guard_.watch().wall_offset_ms(id, clock_.expiry_now(), now);
+  row.offset_ms = clock_guard_.wall_offset_ms(id);
+  row.apart_ms = clock_guard_.apart_ms(id);
   if (const auto* peer = heartbeats_.peer(id)) {
     row.is_frozen = peer->is_frozen;
     row.equal_at = peer->equal_at;
@@ -349,9 +346,7 @@ PairHindrance Node::hindrance_of(const membership::Member& member) const {
       sessions_.obstacle_of(member.id) == Obstacle::no_room_there) {
     return PairHindrance::no_room;
   }
-  const auto offset =
-      clock_guard_.watch().wall_offset_ms(member.id, clock_.expiry_now(), clock_.instant());
-  const bool is_ahead = offset && std::cmp_greater(-*offset, options_.clock_ahead_ms_max);
+  const bool is_ahead = clock_guard_.apart_ms(member.id).value_or(0) < 0;
   return is_ahead ? PairHindrance::clock : PairHindrance::none;
 }
 

@@ -54,16 +54,13 @@ inline constexpr auto former_writer_silence = 10s;
 inline constexpr std::size_t writer_waits_bytes_max = 1024 * 1024;
 
 // ---- clock ------------------------------------------------------------------------------------
-// How far a peer's clock may be ahead of ours. Hosts with NTP stay within tens of milliseconds.
-// Half a second tolerates a poor clock and limits the damage of a wrong one.
-inline constexpr std::uint64_t clock_ahead_ms_default = 500;
-// The persisted bound above every issued reading. It is renewed when half of it is used, so a
-// restart skips at most a quarter of a second.
-inline constexpr std::uint64_t clock_lease_ms = 250;
-// Records stamped too far ahead wait in memory. Records that do not fit are dropped and return by
-// repair.
-inline constexpr std::size_t future_records_max = 4096;
-inline constexpr std::size_t future_records_bytes_max = 4 * 1024 * 1024;
+// How far the lease is ahead of node time when it is renewed. A restart resumes at the lease, and
+// the members follow. So it is shorter than a restart, or a crash loop would push the cluster
+// ahead.
+inline constexpr std::uint64_t clock_lease_ms = 25;
+// While records have a TTL, even an idle node without peers renews its lease this often. After a
+// power cut, an old date can then revive only the keys that expired within this time.
+inline constexpr std::uint64_t clock_lease_age_ms_max = 60'000;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
 // The horizon step on a nearly full disk, where deleted data must be purged soon. Settling rounds

@@ -1,5 +1,7 @@
 #include "replica/replica.h"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "core/limits.h"
@@ -51,13 +53,14 @@ void Replica::begin_stopping(Outbox::Continuation done) {
   if (!storage.is_renewing()) {
     writer.save_delivered();
     writer.save_heard();
+    writer.request_lease(clock_.hlc());
     storage.set_lifecycle(Lifecycle::stopping);
   }
   leaf_saver_.finish(std::move(done));
 }
 
 void Replica::begin_event() {
-  if (!open_since_ms_) open_since_ms_ = clock_.expiry_now().ms();
+  if (!open_since_ms_) open_since_ms_ = clock_.hlc().ms();
   auto& recorder = storage.records.recorder();
   if (!recorder.is_on()) return;
   recorder.set_now(clock_.hlc(), storage.stability.horizon(), !storage.disk.is_tight());
@@ -77,8 +80,7 @@ Requests Replica::end_turn() {
   }
   storage.limit_cache();
   range_loader.end_turn();
-  in_flight_since_ms_ =
-      std::exchange(open_since_ms_, std::nullopt).value_or(clock_.expiry_now().ms());
+  in_flight_since_ms_ = std::exchange(open_since_ms_, std::nullopt).value_or(clock_.hlc().ms());
   expiry_watch_.end_turn(in_flight_since_ms_);
   purger_.end_turn();
   max_ttl_job_.end_turn();
@@ -91,7 +93,10 @@ Requests Replica::end_turn() {
   writer.end_turn();
   auto batch = storage.records.take_batch(batches_ + 1);
   if (!batch.is_empty()) ++batches_;
-  return storage.outbox.end_turn(std::move(batch), clock_.instant());
+  auto requests = storage.outbox.end_turn(std::move(batch), clock_.instant());
+  // A step that the outbox has just run may wait for a lease, and no event need follow this turn.
+  if (writer.needs_lease()) std::ranges::move(end_turn(), std::back_inserter(requests));
+  return requests;
 }
 
 void Replica::on(Written answer) {
@@ -154,8 +159,7 @@ std::optional<core::Instant> Replica::next_deadline() const {
 bool Replica::must_pause() const {
   const auto bytes_max =
       storage.outbox.is_writing() ? limits::next_batch_bytes_max : limits::turn_bytes_max;
-  return clock_.is_unjudged() || storage.index.is_tight() ||
-         storage.outbox.is_stalled(clock_.instant()) ||
+  return storage.index.is_tight() || storage.outbox.is_stalled(clock_.instant()) ||
          storage.outbox.is_congested(clock_.instant()) ||
          storage.records.batch_bytes() >= bytes_max || storage.is_disk_used_up() ||
          sweeper.is_busy() || storage.max_ttl.lacks_history() ||

@@ -70,8 +70,8 @@ class Replica {
   // returned requests before all other effects of this turn. Returns none while the store is still
   // taking a batch: the changes then join those of the next turn.
   Requests end_turn();
-  // Backpressure: writes must wait, because the disk is behind or has to free space first, because
-  // the index must drop an old cut, or because the clock is unjudged.
+  // Backpressure: writes must wait, because the disk is behind or has to free space first, or
+  // because the index must drop an old cut.
   bool must_pause() const;
 
   // ---- observers --------------------------------------------------------------------------------
@@ -82,7 +82,7 @@ class Replica {
     return expiry_watch_.take_missed() || has_dropped;
   }
   // The changes that the store has just taken were made at this time or later, in milliseconds of
-  // Clock::expiry_now.
+  // Clock::hlc.
   std::uint64_t written_since_ms() const { return in_flight_since_ms_; }
 
   // ---- background jobs --------------------------------------------------------------------------

@@ -6,8 +6,8 @@
 
 namespace starling::stability::limits {
 
-// A database with a max_ttl keeps dead records for max_ttl plus this margin. Clocks may differ by
-// twice clock_ahead_ms_default (replica/limits.h). The margin is not configurable, because all
+// A database with a max_ttl keeps dead records for max_ttl plus this margin. Node times differ by
+// the delay of a message. The margin is not configurable, because all
 // members must purge at the same cut.
 inline constexpr std::uint64_t max_ttl_margin_seconds = 1;
 // Such records leave in steps of about max_ttl. Like a step of the horizon, each one ends open

@@ -87,12 +87,4 @@ inline core::Hlc purge_bound(core::Hlc horizon, core::Hlc completeness) {
   return horizon < completeness ? horizon : completeness;
 }
 
-// The reading up to which the horizon may move. TTLs follow the wall clock, which may be
-// behind the common clock of the stamps (core/common_clock.h). A record that has not expired must
-// not be passed: a node that joins later would never get it.
-inline core::Hlc passable(core::Hlc reached, core::Hlc wall, bool has_expiring) {
-  const bool waits = has_expiring && core::holds(core::Guard::unexpired_stays);
-  return waits && wall < reached ? wall : reached;
-}
-
 }

@@ -23,15 +23,11 @@ class Settling {
   //
   // After a join, `reached` is lower for a while, and the pending reading waits. That reading is at
   // or below the newcomer's `since`, where the horizon might have been when the newcomer joined.
-  //
-  // No reading above `passable` (rules.h) begins to settle: a TTL can be prolonged until its end.
-  core::Hlc on_reached(core::Hlc reached, core::Hlc now, std::uint64_t collection,
-                       core::Hlc passable = {~std::uint64_t{0}}) {
+  core::Hlc on_reached(core::Hlc reached, core::Hlc now, std::uint64_t collection) {
     if (!core::holds(core::Guard::horizon_settles)) return reached;
     if (collection != collection_) *this = Settling{};
     collection_ = collection;
     if (reached >= known_at_) settled_ = pending_;
-    reached = std::min(reached, passable);
     if (settled_ == pending_ && reached > pending_) {
       pending_ = reached;
       known_at_ = now;

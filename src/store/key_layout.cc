@@ -77,6 +77,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "incarnation";
     case ports::Meta::clock_lease:
       return "clock_lease";
+    case ports::Meta::clock_confirmed:
+      return "clock_confirmed";
     case ports::Meta::roster:
       return "roster";
     case ports::Meta::horizon:

@@ -1,9 +1,11 @@
 #include "store/set_aside.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/by_space.h"
 #include "core/limits.h"
+#include "core/little_endian.h"
 #include "core/range.h"
 #include "store/history_row.h"
 #include "types/key_metadata.h"
@@ -34,10 +36,23 @@ class SetAside {
       rest.begin = std::move(part->covered.end);
     }
     if (auto written = write(); !written) return std::unexpected(written.error());
+    if (auto done = set_clock_back(); !done) return std::unexpected(done.error());
     return moved_;
   }
 
  private:
+  core::Result<void> set_clock_back() {
+    const auto stored = store_.read_meta(ports::Meta::acknowledged);
+    if (!stored) return std::unexpected(stored.error());
+    const auto acknowledged = core::from_little_endian(stored->value_or(core::Bytes{}));
+    ports::Batch batch;
+    batch.meta = {
+        {ports::Meta::clock_lease, core::little_endian(bound_.value)},
+        {ports::Meta::clock_confirmed, core::little_endian(bound_.value)},
+        {ports::Meta::acknowledged, core::little_endian(std::min(acknowledged, bound_.value))}};
+    return store_.write_patiently(batch);
+  }
+
   // The records leave without rows, and rows that end far ahead would never grow old.
   core::Result<void> clear_history() {
     const auto ledger = store_.read_meta(ports::Meta::history);

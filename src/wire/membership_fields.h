@@ -99,7 +99,6 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
   pass(FIELD(Seen), ours.seen);
   pass(FIELD(WantsAnswer), ours.wants_answer);
   pass(FIELD(Members), ours.members, AtMost{members_max, "members"});
-  pass(FIELD(Uptime), ours.uptime_ms);
   part_hashes(pass, FIELD(Parts), ours.parts);
   pass(FIELD(PartsSent), ours.parts_sent);
   pass.optional(FIELD(Removals), ours.roster.removals,

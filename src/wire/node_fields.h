@@ -23,8 +23,8 @@ void fields(auto& pass, Is<node::Datagram> auto& datagram, WithSender) {
 void fields(auto& pass, Is<node::Datagram> auto& datagram) {
   pass(FIELD(Incarnation), datagram.incarnation);
   pass(FIELD(Hlc), datagram.hlc);
-  pass(FIELD(Ahead), datagram.lead.ms);
-  pass(FIELD(IsAheadTogether), datagram.lead.is_common);
+  pass(FIELD(ClockLead), datagram.clock.lead_ms);
+  pass(FIELD(IsClockConfirmed), datagram.clock.is_confirmed);
   pass(FIELD(IsUnanswered), datagram.is_unanswered);
   fields(pass, datagram.membership);
   pass.optional(FIELD(Heartbeat), datagram.heartbeat);
@@ -32,8 +32,8 @@ void fields(auto& pass, Is<node::Datagram> auto& datagram) {
 
 void fields(auto& pass, Is<node::Frame> auto& frame) {
   pass(FIELD(Hlc), frame.hlc);
-  pass(FIELD(Ahead), frame.lead.ms);
-  pass(FIELD(IsAheadTogether), frame.lead.is_common);
+  pass(FIELD(ClockLead), frame.clock.lead_ms);
+  pass(FIELD(IsClockConfirmed), frame.clock.is_confirmed);
   pass(FIELD(Body), frame.body);
 }
 
@@ -43,8 +43,8 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(WhyRequest), FIELD(WhyReply), FIELD(Datagram), FIELD(Publication),
               FIELD(PublicationAck), FIELD(HasSubscribers), FIELD(Claims), FIELD(TreeUpdate),
               FIELD(NewHorizon), FIELD(LinkUse), FIELD(Survey), FIELD(SurveyReply),
-              FIELD(RumourEcho), FIELD(Covered), FIELD(ClockProbe), FIELD(DialTest),
-              FIELD(BoundsRequest), FIELD(BoundsReply));
+              FIELD(RumourEcho), FIELD(Covered), FIELD(DialTest), FIELD(BoundsRequest),
+              FIELD(BoundsReply));
 }
 
 void fields(auto& pass, Is<node::LinkUse> auto& use) {
@@ -59,14 +59,6 @@ void fields(auto& pass, Is<node::LinkUse> auto& use) {
 void fields(auto& pass, Is<node::DialTest> auto& test) {
   pass(FIELD(IsAnswer), test.is_answer);
   pass(FIELD(HasPassed), test.has_passed);
-}
-
-void fields(auto& pass, Is<node::ClockProbe> auto& probe) {
-  pass(FIELD(SentAt), probe.sent_at_ms);
-  pass(FIELD(IsAnswer), probe.is_answer);
-  pass(FIELD(WantsWitnesses), probe.wants_witnesses);
-  pass.optional(FIELD(Witnesses), probe.witnesses,
-                AtMost{node::ClockProbe::witnesses_max, "witnesses"});
 }
 
 // ---- key reports --------------------------------------------------------------------------------

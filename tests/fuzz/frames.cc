@@ -22,11 +22,10 @@ constexpr auto frame_kinds = std::to_array<std::string_view>(
      "HeartbeatReply", "Reconcile",   "Diff",           "WhyRequest",    "WhyReply",
      "Datagram",       "Publication", "PublicationAck", "Interest",      "Claims",
      "TreeUpdate",     "NewHorizon",  "LinkUse",        "Survey",        "SurveyReply",
-     "RumourEcho",     "Covered",     "ClockProbe",     "DialTest",      "BoundsRequest",
-     "BoundsReply",    "Probe",       "ProbeReply",     "Descend",       "DescendReply",
-     "Pull",           "PullReply",   "Push",           "PushReply",     "Abort",
-     "Offer",          "OfferReply",  "MoreCells",      "CellsReply",    "Seek",
-     "SeekReply"});
+     "RumourEcho",     "Covered",     "DialTest",       "BoundsRequest", "BoundsReply",
+     "Probe",          "ProbeReply",  "Descend",        "DescendReply",  "Pull",
+     "PullReply",      "Push",        "PushReply",      "Abort",         "Offer",
+     "OfferReply",     "MoreCells",   "CellsReply",     "Seek",          "SeekReply"});
 constexpr auto body_kinds = std::variant_size_v<node::StreamBody>;
 static_assert(frame_kinds.size() == body_kinds + std::variant_size_v<reconcile::Message>);
 

@@ -143,7 +143,7 @@ inline std::vector<NamedDatagram> datagrams() {
                                           .frozen = true,
                                           .catching_up = true,
                                           .keys_hash = 15};
-  heartbeat.lead = {90, true};
+  heartbeat.clock = {90, true};
   heartbeat.is_unanswered = true;
   auto ping = head;
   ping.membership = {membership::Ping{11, {12}}, {update()}};
@@ -174,8 +174,7 @@ inline std::vector<NamedFrame> frames() {
                                                           .roster = roster(),
                                                           .seen = {65},
                                                           .wants_answer = true,
-                                                          .members = {update(), update()},
-                                                          .uptime_ms = 66});
+                                                          .members = {update(), update()}});
   add("gossip/rumours", gossip::Rumours{18, records(), true});
   add("gossip/full_heartbeat", gossip::FullHeartbeat{.heartbeat = {.cut = {1'700'000'001},
                                                                    .root = {5, {6, 7}},
@@ -213,7 +212,6 @@ inline std::vector<NamedFrame> frames() {
           .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90});
   add("node/link_use", node::LinkUse{true, 1, {98}, true, {{102}}});
   add("node/dial_test", node::DialTest{true, true});
-  add("node/clock_probe", node::ClockProbe{99, true, true, {{100}, {101}}});
   add("node/survey",
       node::Survey{{91}, 92, {.cut = {1'700'000'002}, .root = {93, {94, 95}}}, {96}});
   add("node/survey_reply", node::SurveyReply{{97}, 98, {"\x03"}, {"\x04"}});

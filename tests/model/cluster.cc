@@ -111,7 +111,7 @@ int Cluster::host_of(int id) const {
 
 void Cluster::write(Host& host, Action::Kind kind) {
   const int stored = newest(host.held);
-  const bool is_live = stored != no_version && head_of(stored).is_live(hlc_of(host.wall()).ms());
+  const bool is_live = stored != no_version && head_of(stored).is_live(hlc_of(host.clock).ms());
   if ((kind != Action::Kind::write && !is_live) || versions_.size() == versions_max) return;
   Version made{.origin = host.id, .is_tombstone = kind == Action::Kind::erase};
   if (stored != no_version) {
@@ -124,7 +124,7 @@ void Cluster::write(Host& host, Action::Kind kind) {
     }
   }
   if (kind == Action::Kind::expire) {
-    made.expires = static_cast<std::uint8_t>(host.wall() / readings_per_cut + 1);
+    made.expires = static_cast<std::uint8_t>(host.clock / readings_per_cut + 1);
   }
   const auto is_taken = [&](const Version& other) {
     return other.reading == host.clock && other.origin == made.origin;
@@ -292,51 +292,37 @@ bool Cluster::has_acknowledged(Host& host, core::Hlc horizon, core::Hlc since) {
 
 // ---- clocks ------------------------------------------------------------------------------------
 
-// What the members show of their clocks. A host that joins hears all others.
-stability::ClockVerdict Cluster::vote_of(const Host& host, bool is_stamped_ahead) const {
-  constexpr std::int64_t far_ms = 3'600'000;
-  const bool is_joiner = host.membership_history().members().size() == 1;
-  const bool reads_far = host.is_far() && !is_stamped_ahead;
-  std::vector<stability::HeardClock> members;
-  for (const auto& other : hosts_) {
-    const bool is_heard =
-        host.membership_history().contains({other.id}) || (is_joiner && other.belongs_to_cluster);
-    if (&other == &host || !is_heard) continue;
-    members.push_back({.common = (other.is_far() - reads_far) * far_ms,
-                       .wall = other.is_wrong * far_ms,
-                       .has_lead = other.has_lead()});
-  }
-  return stability::vote({.stamped = is_stamped_ahead ? far_ms : 0,
-                          .lead = reads_far ? far_ms : 0,
-                          .is_on_trial = is_joiner,
-                          .was_set_back = true},
-                         members, 500);
-}
-
 void Cluster::set_right(Host& host) {
-  if (!host.is_wrong) return;
-  host.is_wrong = false;
-  if (vote_of(host, true).kind != stability::ClockVerdict::Kind::go_on) set_aside(host);
+  if (std::exchange(host.is_wrong, false)) listen(host);
 }
 
-// Returns whether anything has changed.
-bool Cluster::listen(Host& host) {
-  if (host.is_wrong) return false;
-  switch (vote_of(host, false).kind) {
-    case stability::ClockVerdict::Kind::follow:
+// The host counts as just restarted, which is when it follows most readily. A joiner hears all
+// hosts.
+void Cluster::listen(Host& host) {
+  const auto time = [](bool is_far) { return core::Hlc::from_ms(is_far ? 3'600'000 : 0); };
+  const stability::OwnClock ours{.reading = time(host.is_far()),
+                                 .wall = time(host.is_wrong),
+                                 .confirmed_at = time(host.is_confirmed_far),
+                                 .is_joiner = host.membership_history().members().size() == 1,
+                                 .is_wall_credible = true};
+  for (const auto& other : hosts_) {
+    const bool is_heard = host.membership_history().contains({other.id}) ||
+                          (ours.is_joiner && other.belongs_to_cluster);
+    if (!is_heard || other.is_far() == host.is_far()) continue;
+    if (stability::must_go_back(ours, time(other.is_far()))) return set_aside(host);
+    if (stability::follows(ours, {time(other.is_far()), other.is_confirmed_far})) {
       host.clock += far_ahead;
-      return true;
-    case stability::ClockVerdict::Kind::give_way:
-      set_aside(host);
-      return true;
-    default:
-      return false;
+      host.is_confirmed_far = true;
+      return;
+    }
   }
 }
 
 void Cluster::ahead_together(int without) {
   for (auto& host : hosts_) {
-    if (number_of_host(host) == without || host.is_far()) continue;
+    if (number_of_host(host) == without) continue;
+    host.is_confirmed_far = true;
+    if (host.is_far()) continue;
     host.clock += far_ahead;
     host.is_wrong = true;
   }
@@ -356,14 +342,8 @@ void Cluster::set_aside(Host& host) {
     return kept == no_version ? Reading{0} : versions_[static_cast<std::size_t>(kept)].reading;
   };
   if (reading_of_kept() >= far_ahead && holds(Guard::stamps_ahead)) {
-    const auto reads = [&](bool is_far) {
-      return std::ranges::count_if(hosts_, [&](const Host& other) {
-        return &other != &host && other.is_far() == is_far &&
-               host.membership_history().contains({other.id});
-      });
-    };
-    const bool was_alone = reads(true) < reads(false) || reads(true) == 0;
-    if (!was_alone) break_promise("a write is set aside although most clocks were ahead");
+    if (host.is_confirmed_far)
+      break_promise("a write is set aside although its time was confirmed");
     host.rescued |= bit(kept);
     kept = no_version;
   }
@@ -414,16 +394,7 @@ void Cluster::purge(Host& host) {
 }
 
 void Cluster::move_horizon(Host& host) {
-  const int stored = newest(host.held);
-  const bool has_expiring =
-      stored != no_version && versions_[static_cast<std::size_t>(stored)].expires != 0;
-  // Messages say how far a common clock is ahead of a wall clock.
-  const bool is_any_behind = std::ranges::any_of(hosts_, [&](const Host& other) {
-    return host.membership_history().contains({other.id}) && other.has_lead();
-  });
-  const auto wall = is_any_behind ? static_cast<Reading>(host.clock % far_ahead) : host.clock;
-  const auto next = host.stability.step_below(
-      stability::passable(host.stability.next_horizon(), hlc_of(wall), has_expiring));
+  const auto next = host.stability.step_below(host.stability.next_horizon());
   if (next <= host.stability.horizon()) return;
   if (!host.membership_history().history_id()) {
     auto membership_history = host.membership_history();
@@ -454,22 +425,7 @@ void Cluster::move_horizon(Host& host) {
       }
     }
   }
-  check_expiry(host, next);
   host.stability.set_horizon(next);
-}
-
-void Cluster::check_expiry(const Host& host, core::Hlc horizon) {
-  for (const auto& other : hosts_) {
-    const int stored = newest(other.held);
-    const bool is_member = host.membership_history().contains({other.id});
-    if (!is_member || other.is_wrong || stored == no_version) continue;
-    const auto head = head_of(stored);
-    if (head.expiry_ms == 0 || head.tombstone || !head.is_live(hlc_of(other.wall()).ms())) continue;
-    const auto from = *core::purgeable_from(head);
-    if (from <= horizon && from > host.stability.horizon()) {
-      break_promise("the horizon passes a record that has not expired");
-    }
-  }
 }
 
 // ---- destruction -------------------------------------------------------------------------------

@@ -15,7 +15,7 @@
 
 #include "core/record.h"
 #include "core/stamp.h"
-#include "stability/clock_vote.h"
+#include "stability/clock_rules.h"
 #include "stability/former_position.h"
 #include "stability/history_merge.h"
 #include "stability/stability.h"
@@ -68,8 +68,9 @@ struct Host {
   bool belongs_to_cluster = true;  // Its store belongs to the cluster and counts in the end.
   std::uint8_t unmet = 0;          // Hosts that it is still to meet.
   bool expects_host = false;       // It is alone, and has let another host in.
-  Reading clock = 0;               // The common clock, or what this host takes for it.
+  Reading clock = 0;               // Node time.
   bool is_wrong = false;           // Its wall clock is far ahead, too.
+  bool is_confirmed_far = false;   // A member has agreed with its time, which is far ahead.
   std::uint8_t first_cut = 0;      // After a start, no root of an earlier cut is known.
   Mask held = 0;                   // Versions that it has received; the newest is its record.
   Mask durable = 0;                // The part of `held` that survives power loss.
@@ -87,9 +88,6 @@ struct Host {
   bool is_member() const { return membership_history().contains({id}); }
   bool is_waiting() const { return unmet != 0 || expects_host; }
   bool is_far() const { return clock >= far_ahead; }
-  // The common clock is ahead of the wall clock.
-  bool has_lead() const { return is_far() && !is_wrong; }
-  Reading wall() const { return has_lead() ? static_cast<Reading>(clock - far_ahead) : clock; }
 };
 
 // A message, with the state of its sender at the time of sending.
@@ -147,7 +145,7 @@ struct Action {
     set_right,    // The clock of host a is right again.
     // The clocks of all hosts are far ahead, but for host b (hosts_max: for none).
     ahead_together,
-    listen,     // Host a compares its common clock with those of the others.
+    listen,     // Host a compares its time with those of the others.
     clone,      // Host b starts with a copy of the disk of host a, which is cut off.
     come_back,  // Host a is no longer cut off.
     find_copy,  // Another member notices that host a and a copy of it run.
@@ -240,8 +238,7 @@ class Cluster {
   bool must_wait(Action action) const;
   void set_right(Host& host);
   void ahead_together(int without);
-  stability::ClockVerdict vote_of(const Host& host, bool is_stamped_ahead) const;
-  bool listen(Host& host);
+  void listen(Host& host);
   void set_aside(Host& host);
   // The host refuses what is stamped so far ahead of its own clock.
   static bool is_too_far(const Host& host, Reading reading) {
@@ -250,7 +247,6 @@ class Cluster {
   // The newest cut, by the wall clocks that are right.
   int last_cut() const;
   void move_to_cut(Host& host, int cut);
-  void check_expiry(const Host& host, core::Hlc horizon);
   std::uint8_t number_of_host(const Host& host) const {
     return static_cast<std::uint8_t>(&host - hosts_.data());
   }

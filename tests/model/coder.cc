@@ -71,6 +71,7 @@ class Coder {
     number(host.expects_host);
     number(host.clock);
     number(host.is_wrong);
+    number(host.is_confirmed_far);
     number(host.first_cut);
     number(host.held);
     number(host.durable);

@@ -163,7 +163,7 @@ TEST_CASE(
   stability::Stability stability{us, {}, {}};
   stability.set_membership_history(members);
   const replica::HeardWrites heard{us, stability, {}};
-  replica::Clock clock{500, {}};
+  replica::Clock clock{replica::Persisted{}};
   replica::WriterWaits waits{us, stability, heard, clock};
   const auto due_at = [&](core::Duration time) {
     clock.set_now({core::Instant{time}, {}});

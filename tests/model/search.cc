@@ -99,7 +99,8 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
     if (!bounds.is_durable && host.held != host.durable) add(Kind::sync, a);
     if (cluster.used(Kind::write_ahead) < bounds.clocks_ahead) add(Kind::write_ahead, a);
     if (host.is_wrong) add(Kind::set_right, a);
-    if (cluster.used(Kind::ahead_together) > 0) add(Kind::listen, a);
+    if (cluster.used(Kind::ahead_together) + cluster.used(Kind::write_ahead) > 0)
+      add(Kind::listen, a);
     if (cluster.used(Kind::ahead_together) < bounds.together) add(Kind::ahead_together, 0, a);
     if (cluster.used(Kind::power_loss) < bounds.power_losses) add(Kind::power_loss, a);
     if (cluster.used(Kind::notice_loss) < bounds.losses && host.held != 0)

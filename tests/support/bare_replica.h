@@ -30,7 +30,7 @@ class BareReplica {
  public:
   explicit BareReplica(const ports::StoreView& store, const replica::Persisted& persisted = {},
                        const replica::Options& options = replica_options())
-      : clock{options.clock_ahead_ms_max, persisted.clock_lease},
+      : clock{persisted},
         replica{options,
                 persisted,
                 store,

@@ -6,7 +6,7 @@ NODE_LINES_MAX = 550
 BANS = [  # The files, the text that they must not contain, and the reason.
     (r"src/(replica|node)/", r"\bclass (Replica|Node|Joining);", "a part gets what it needs, never its owner"),
     (r"src/replica/(?!replica\.cc)", r'#include "replica/replica\.h"', "a part gets what it needs, never its owner"),
-    (r"src/node/", r"\breplica_?\.(clock|present|instant|hlc|expiry_now)\b", "ask Shared::clock for the time"),
+    (r"src/node/", r"\breplica_?\.(clock|present|instant|hlc)\b", "ask Shared::clock for the time"),
     (r"src/node/node\.(h|cc)", r"\bSendFrame\b", "Node builds no message: a part does"),
 ]
 INCLUDE = re.compile(r'#include "([^"]+)"')

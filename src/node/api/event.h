@@ -153,6 +153,12 @@ struct LoadMeasured {
   bool has_clients;
 };
 
+// Whether the operating system reports the wall clock as synchronised; false if that is unknown.
+// The daemon delivers this about once a second.
+struct WallClockChecked {
+  bool is_synchronised = false;
+};
+
 // The memory that clients' requests and replies use now, or used a moment ago. Zero: negligible.
 struct ClientsHold {
   std::size_t bytes;
@@ -185,7 +191,8 @@ using Event =
                  LinkDrained, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
                  LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalAwait,
                  LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalMeet,
-                 Welcomed, KeyRotated, LoadMeasured, ClientsHold, RepairNow, AwaitEquality,
-                 Restrict, Combine, Publish, Listen, LocalPast, HistoryRules, ApprovedTtls>;
+                 LocalFollowClock, WallClockChecked, Welcomed, KeyRotated, LoadMeasured,
+                 ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish, Listen,
+                 LocalPast, HistoryRules, ApprovedTtls>;
 
 }

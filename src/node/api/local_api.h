@@ -41,7 +41,7 @@ struct ClientId {
 using replica::Refusal;
 struct Refused {
   Refusal why;
-  // For clock_off: how many milliseconds; for disk_full: how many percent of the disk are used.
+  // For disk_full: how many percent of the disk are used.
   std::uint64_t amount = 0;
   core::Hlc written{};        // For unconfirmed: as in Answer.
   PairHindrance hindrance{};  // For alone and unconfirmed.
@@ -432,6 +432,13 @@ struct LocalForget {
   ReplyTo reply_to;
   std::string member;         // Name, id in hex, or address.
   bool is_expulsion = false;  // Also if the member is alive.
+};
+
+// Adopts the time of a member whose clock is apart. To go back, the node sets aside the records
+// that are stamped later, and restarts under a new id. Answered by AdminResult.
+struct LocalFollowClock {
+  ReplyTo reply_to;
+  std::string member;  // Name, id in hex, or address.
 };
 
 // Connects to the node at `address`, where this node may not have looked for it. If that node has

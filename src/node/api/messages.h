@@ -8,7 +8,6 @@
 #include <variant>
 #include <vector>
 
-#include "core/common_clock.h"
 #include "core/range.h"
 #include "core/stamp.h"
 #include "diff/messages.h"
@@ -20,6 +19,13 @@
 
 namespace starling::node {
 
+// Accompanies the sender's clock reading in every message.
+struct ClockState {
+  std::uint64_t lead_ms = 0;  // How far the reading is ahead of the sender's wall clock.
+  bool is_confirmed = false;  // See stability/clock_rules.h.
+  friend bool operator==(const ClockState&, const ClockState&) = default;
+};
+
 // One datagram: membership updates, and perhaps a heartbeat.
 struct Datagram {
   core::NodeId sender{};
@@ -27,7 +33,7 @@ struct Datagram {
   core::Hlc hlc{};
   membership::Part membership{};
   std::optional<gossip::Heartbeat> heartbeat{};
-  core::ClockLead lead{};  // Of `hlc`. Node::end_turn fills it in.
+  ClockState clock{};  // Node::end_turn fills it in.
   // The receiver has answered none of the sender's last questions by datagram.
   bool is_unanswered = false;
   friend bool operator==(const Datagram&, const Datagram&) = default;
@@ -90,19 +96,6 @@ struct DialTest {
   friend bool operator==(const DialTest&, const DialTest&) = default;
 };
 
-// Measures the receiver's clock by round trip (node/clock/peer_clock.h).
-struct ClockProbe {
-  // Enough to outvote a site, and 512 bytes on a thin link.
-  static constexpr std::size_t witnesses_max = 64;
-
-  std::uint64_t sent_at_ms = 0;  // By the asker's monotonic clock.
-  bool is_answer = false;
-  bool wants_witnesses = false;
-  std::vector<core::NodeId> witnesses{};  // In an answer: members that share the sender's clock.
-
-  friend bool operator==(const ClockProbe&, const ClockProbe&) = default;
-};
-
 // A question to all members (node/inspect/surveys.h).
 struct Survey {
   enum class Topic : std::uint8_t { root, key, metrics };
@@ -151,11 +144,11 @@ using StreamBody =
                  reconcile::Message, diff::Message, WhyRequest, WhyReply, Datagram, Publication,
                  PublicationAck, Interest, membership::Claims, gossip::TreeUpdate,
                  gossip::NewHorizon, LinkUse, Survey, SurveyReply, gossip::RumourEcho,
-                 gossip::Covered, ClockProbe, DialTest, gossip::BoundsRequest, gossip::BoundsReply>;
+                 gossip::Covered, DialTest, gossip::BoundsRequest, gossip::BoundsReply>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;
-  core::ClockLead lead{};  // Of `hlc`. Node::end_turn fills it in.
+  ClockState clock{};  // Node::end_turn fills it in.
   friend bool operator==(const Frame&, const Frame&) = default;
 };
 

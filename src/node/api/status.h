@@ -121,7 +121,8 @@ struct MemberStatus {
   bool is_tcp_blocked = false;              // Its datagrams arrive, but no link comes up.
   std::optional<core::Cut> equal_at{};      // The newest cut up to which both hold the same.
   bool differs = false;                     // Its newest comparable root differed from ours.
-  std::optional<std::int64_t> offset_ms{};  // Its clock minus ours.
+  std::optional<std::int64_t> offset_ms{};  // Its wall clock minus ours.
+  std::optional<std::int64_t> apart_ms{};   // Its node time minus ours, if neither follows.
   core::NodeId inviter{};                   // The member that vouched for it; zero: none.
   core::Bytes key{};  // SHA-256 of its public key; empty while it is not known.
   std::string site{};
@@ -184,8 +185,8 @@ struct Status {
   std::uint64_t disk_free_bytes = 0;
   std::uint64_t disk_total_bytes = 0;  // 0: not measured yet.
   core::Hlc hlc;
-  // How far stamps and cuts are ahead of the wall clock, after all members' clocks ran ahead.
-  std::uint64_t clock_lead_ms = 0;
+  std::uint64_t clock_lead_ms = 0;      // How far node time is ahead of the wall clock.
+  bool is_clock_confirmed = false;      // See stability/clock_rules.h.
   core::Cut cut;                        // Newest applied.
   std::optional<merkle::Summary> root;  // At that cut; none while no root may be sent.
   core::BySpace live_records{};         // Not deleted; expired ones count until they are purged.
@@ -205,7 +206,6 @@ struct Status {
   bool is_sketch_complete = false;  // False: the sketch is being filled.
   std::uint64_t settling_bytes = 0;
   std::uint64_t settling_versions = 0;
-  std::uint64_t future_records = 0;
   std::uint64_t pending_calls = 0;
   std::uint64_t rumour_log_bytes = 0;
   // Age of the oldest write of this process that some member is not known to hold.

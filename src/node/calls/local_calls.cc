@@ -22,7 +22,7 @@ std::optional<Refusal> objection_to(const replica::Clock& clock, core::BytesView
   if (stored.presence == ports::Presence::corrupt && !is_write) return Refusal::corrupt;
   if (!stored.is_enough_for(want)) return Refusal::too_large;
   if (is_write && stored.presence == ports::Presence::found &&
-      !clock.can_stamp_above(stored.record.head)) {
+      clock.is_future(stored.record.head.made().hlc)) {
     return Refusal::record_ahead;
   }
   return std::nullopt;

@@ -67,7 +67,7 @@ void LocalCalls::list_metadata(Scan scan) {
                 [this, entries, scan = std::move(scan)](const ports::Listing& listing) mutable {
                   for (const auto& [key, record, bytes] : listing.records) {
                     const auto type =
-                        types::KeyMetadata::decode(record.value).type_at(clock_.expiry_now().ms());
+                        types::KeyMetadata::decode(record.value).type_at(clock_.hlc().ms());
                     if (type == types::Type::none) continue;
                     scan.found.push_back({core::Bytes{core::base_of_derived(key)}, type});
                   }
@@ -87,7 +87,7 @@ void LocalCalls::list_siblings(Scan scan) {
                 [this, siblings, scan = std::move(scan)](const ports::Listing& listing) mutable {
                   for (const auto& listed : listing.records) {
                     core::Bytes key{core::record_of_sibling(listed.key)};
-                    const bool counts = listed.record.head.is_live(clock_.expiry_now().ms()) &&
+                    const bool counts = listed.record.head.is_live(clock_.hlc().ms()) &&
                                         storage_.conflict_rules().rule_for(key) != nullptr;
                     if (counts) scan.found.push_back({std::move(key)});
                   }
@@ -131,7 +131,7 @@ Scanned LocalCalls::result_of(Scan scan, ports::Listing bases) const {
   std::erase_if(live, [&](const ScannedKey& one) { return one.key >= end; });
   scanned.looked_at = live.size();
   const bool has_others = !live.empty();
-  const auto now_ms = clock_.expiry_now().ms();
+  const auto now_ms = clock_.hlc().ms();
   for (auto& listed : bases.records) {
     if (listed.key >= end) break;
     ++scanned.looked_at;

@@ -1,131 +1,186 @@
 #include "node/clock/clock_guard.h"
 
 #include <algorithm>
-#include <string>
+#include <cstdlib>
+#include <utility>
 #include <variant>
 
+#include "core/hex.h"
 #include "node/limits.h"
 
 namespace starling::node {
+namespace {
 
-void ClockGuard::on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead) {
+using stability::are_near;
+
+std::int64_t difference_ms(core::Hlc one, core::Hlc other) {
+  return static_cast<std::int64_t>(one.ms()) - static_cast<std::int64_t>(other.ms());
+}
+
+bool is_jump(std::int64_t ms) { return std::cmp_greater(ms, core::limits::clock_jump_ms); }
+
+std::string seconds_text(std::int64_t ms) { return std::to_string(std::abs(ms) / 1000) + " s"; }
+
+}
+
+core::Hlc ClockGuard::Heard::reading_at(core::Instant now) const {
+  const auto passed_ms = (now - at) / std::chrono::milliseconds{1};
+  return core::hlc_of({static_cast<std::int64_t>(reading.ms()) + passed_ms});
+}
+
+bool ClockGuard::Heard::is_apart() const {
+  return far_since && at - *far_since >= limits::clock_apart_after;
+}
+
+stability::OwnClock ClockGuard::own_clock() const {
+  const auto set_back_ms = clock_.set_back_ms();
+  const bool was_set_back =
+      set_back_ms > 0 && clock_.lead_ms() - set_back_ms <= core::limits::clock_follow_ms_max;
+  return {.reading = clock_.hlc(),
+          .wall = core::hlc_of(clock_.present().wall),
+          .confirmed_at = clock_.confirmed_at(),
+          .is_confirmed = clock_.is_confirmed(),
+          .is_joiner = joining_.is_joiner(),
+          .is_wall_credible = is_wall_synchronised_ || was_set_back};
+}
+
+void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state) {
   if (!joining_.hears(peer)) return;
-  watch_.on_heard(peer, hlc, lead, clock_.instant());
-  // A reading too far ahead does not advance our clock. The watch decides whose clock is wrong.
-  static_cast<void>(clock_.observe(hlc));
+  const auto now = clock_.instant();
+  const auto ours = own_clock();
+  auto& heard = heard_[peer];
+  if (stability::follows(ours, {reading, state.is_confirmed, peer == shared_.options.inviter})) {
+    follow(peer, reading);
+    heard.far_since.reset();
+  } else if (!heard.far_since || is_jump(std::abs(difference_ms(reading, heard.reading_at(now))))) {
+    heard.far_since = now;
+    clock_.set_disputed(true);
+  }
+  heard.reading = reading;
+  heard.at = now;
+
+  // Nodes that follow each other have the same time, so a reading below ours has been delayed.
+  const auto their_wall = core::Hlc::from_ms(reading.ms() - std::min(reading.ms(), state.lead_ms));
+  const auto least = difference_ms(their_wall, ours.wall);
+  const auto delay = heard.is_apart() ? 0 : difference_ms(std::max(ours.reading, reading), reading);
+  heard.wall_offset_ms = std::clamp<std::int64_t>(0, least, least + delay);
+
+  if (heard.is_apart() && stability::must_go_back(ours, reading)) go_back_to(reading);
 }
 
-void ClockGuard::on_probe(core::NodeId peer, ClockProbe probe) {
-  if (!std::exchange(probe.is_answer, true)) {
-    probe.witnesses.clear();
-    if (probe.wants_witnesses) probe.witnesses = watch_.witnesses(clock_.hlc(), clock_.instant());
-    return out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(probe)}});
+void ClockGuard::on_introduced(core::Hlc reading) {
+  if (are_near(clock_.hlc(), reading)) clock_.follow(reading);
+}
+
+void ClockGuard::follow(core::NodeId peer, core::Hlc reading) {
+  if (const auto ahead_ms = difference_ms(reading, clock_.hlc()); is_jump(ahead_ms)) {
+    shared_.out.at_once(core::Notice{core::Severity::info, "clock",
+                                     "this node follows the clock of " + name_of(peer) + ", " +
+                                         seconds_text(ahead_ms) + " ahead"});
   }
-  std::erase_if(probe.witnesses, [this](core::NodeId id) {
-    return id == shared_.options.id || !joining_.roster().contains(id);
+  clock_.follow(reading);
+  clock_.confirm();
+}
+
+void ClockGuard::go_back_to(core::Hlc reading) {
+  const auto right = std::max(reading, core::hlc_of(clock_.present().wall));
+  joining_.set_clock_back(core::Hlc::from_ms(right.ms() + limits::set_aside_margin_ms));
+}
+
+void ClockGuard::on_follow(const LocalFollowClock& request) {
+  shared_.out.at_once(Reply{request.reply_to.answer, follow_by_command(request.member)});
+}
+
+AdminResult ClockGuard::follow_by_command(const std::string& member) {
+  if (shared_.replica.storage.is_renewing()) return {false, "this node is restarting, try again"};
+  auto named = joining_.roster().called(member);
+  // A joiner hears members that are not in its roster yet.
+  if (const auto id = core::from_hex(member); id && heard_.contains({*id})) named.assign(1, {*id});
+  if (named.empty()) return {false, "no member is called " + member};
+  std::erase_if(named, [this](core::NodeId id) { return !heard_.contains(id); });
+  if (named.empty()) {
+    return {false, "this node has had no message from " + member +
+                       " in the last minute; choose a linked member from starling members"};
+  }
+  if (named.size() > 1) return {false, "several members are called " + member + "; use the id"};
+
+  const auto theirs = heard_.at(named.front()).reading_at(clock_.instant());
+  if (are_near(clock_.hlc(), theirs)) return {true, "this node already has the time of " + member};
+  const auto distance = seconds_text(difference_ms(theirs, clock_.hlc()));
+  if (theirs > clock_.hlc()) {
+    follow(named.front(), theirs);
+    return {true, "this node has moved its time " + distance + " forward, to that of " + member};
+  }
+  const auto wall = core::hlc_of(clock_.present().wall);
+  if (wall > theirs && !are_near(wall, theirs)) {
+    return {false,
+            "this host's date is " + seconds_text(difference_ms(wall, theirs)) + " ahead of " +
+                member +
+                ", and a node's time is never behind its host's; set this host's date first"};
+  }
+  go_back_to(theirs);
+  return {true, "this node moves its time " + distance + " back, to that of " + member +
+                    ", and restarts under a new id; for the writes that it stamped ahead, see "
+                    "starling rescue list"};
+}
+
+void ClockGuard::poll() {
+  const auto now = clock_.instant();
+  heard_.erase_if([&](const auto& one) {
+    return now - one.second.at > limits::clock_reading_counts_for || !joining_.hears(one.first);
   });
-  watch_.on_answer(peer, std::move(probe), clock_.instant());
-  if (clock_.is_unjudged()) judge_clock();
-}
+  const bool awaits_members =
+      joining_.roster().size() > 1 && clock_.uptime() < limits::clock_first_reading_timeout;
+  clock_.set_disputed(awaits_members || std::ranges::any_of(heard_, [&](const auto& one) {
+                        return !are_near(clock_.hlc(), one.second.reading_at(now));
+                      }));
 
-void ClockGuard::on_introduced(core::NodeId peer, core::Duration uptime) {
-  if (joining_.hears(peer)) watch_.on_introduced(peer, uptime > clock_.uptime());
-  judge_clock();
-}
-
-std::optional<core::Instant> ClockGuard::next_deadline() const {
-  const auto judged_at = clock_.started_at() + limits::clock_timeout;
-  if (!clock_.is_unjudged() || clock_.instant() >= judged_at) return std::nullopt;
-  return judged_at;
-}
-
-void ClockGuard::judge_clock() {
-  const auto now = clock_.present();
-  watch_.keep_only([this](core::NodeId peer) { return joining_.hears(peer); });
-  const auto is_linked = [this](core::NodeId peer) { return shared_.links.is_up(peer); };
-  for (auto& [peer, probe] : watch_.take_probes(clock_.hlc(), now.instant, is_linked)) {
-    out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(probe)}});
+  const auto apart = std::ranges::find_if(
+      heard_, [this](const auto& one) { return apart_ms(one.first).has_value(); });
+  if (has_alarm_ == (apart != heard_.end())) return;
+  has_alarm_ = !has_alarm_;
+  if (!has_alarm_) {
+    return shared_.out.at_once(core::Notice{
+        core::Severity::info, "clock", "no member's clock is apart from this node's any more"});
   }
-  const bool follows_soon = settle_common_clock();
-  tracker_.set_lead(std::max(clock_.lead_ms(), watch_.lead_ms_max(now.instant)));
-  const auto before = watch_.off_by_ms();
-  if (!follows_soon) watch_.judge(clock_.hlc(), now);
-  const auto after = watch_.off_by_ms();
-  clock_.set_off_by(after);
-  // A restarted member may have booted with a wrong clock. Its first write waits for a peer that
-  // can judge the clock, but not for long: all others may be away.
-  const bool is_unjudged = !watch_.has_met_peer() && joining_.roster().size() > 1 &&
-                           now.instant < clock_.started_at() + limits::clock_timeout;
-  clock_.set_unjudged(is_unjudged || follows_soon);
-  if (after.has_value() != before.has_value()) {
-    // Not after_written: the node may write nothing now.
-    out_.at_once(core::Notice{
-        after ? core::Severity::alarm : core::Severity::info, "clock",
-        after ? "this node's clock is " + std::to_string(*after) +
-                    " ms off that of its peers: it refuses writes until the clock is right"
-              : "this node's clock agrees with its peers again: writes are accepted"});
-  }
+  const auto ms = *apart_ms(apart->first);
+  shared_.out.at_once(core::Notice{
+      core::Severity::alarm, "clock",
+      "this node's time is " + seconds_text(ms) + (ms < 0 ? " ahead of" : " behind") + " that of " +
+          name_of(apart->first) +
+          ": both accept writes, but their data differs until the wrong date is corrected; see "
+          "starling doctor"});
 }
 
-bool ClockGuard::settle_common_clock() {
-  using Kind = stability::ClockVerdict::Kind;
-  const auto now = clock_.present();
-  const auto verdict =
-      watch_.vote({.common = core::hlc_of(clock_.common()),
-                   .stamped = clock_.hlc(),
-                   .has_others = joining_.roster().size() > 1 || joining_.is_joiner(),
-                   .is_joiner = joining_.is_joiner(),
-                   .lead_ms = static_cast<std::int64_t>(clock_.lead_ms())},
-                  now);
-  const bool goes_on_with_others = verdict.kind == Kind::go_on && watch_.hears_any(now.instant);
-  if (clock_.was_ahead_in_vain(shared_.replica.storage.stability.horizon()) &&
-      !goes_on_with_others && verdict.kind != Kind::soon) {
-    if (!shared_.replica.begin_renewing()) return false;
-    out_.after_synced(RestartProcess{
-        shared_.options.name + " restarts because its clock was ahead and has been set back"});
-    return false;
-  }
-  switch (verdict.kind) {
-    case Kind::agreed:
-    case Kind::unclear:
-      return false;
-    case Kind::soon:
-      return !clock_.are_stamps_far_ahead() && clock_.lead_ms() == 0;
-    case Kind::set_aside:
-      joining_.on_clock_set_back();
-      return false;
-    case Kind::go_on:
-      clock_.move_common_clock(std::max(verdict.by, clock_.set_back_by_ms()));
-      break;
-    case Kind::follow:
-      clock_.move_common_clock(verdict.by);
-      break;
-    case Kind::give_way:
-      clock_.move_common_clock(-verdict.by);
-      break;
-  }
-  out_.at_once(
-      core::Notice{core::Severity::warning, "clock",
-                   verdict.kind == Kind::give_way
-                       ? "most members were not ahead: this node's stamps follow theirs"
-                       : "the clocks of the members were ahead: new writes are stamped " +
-                             std::to_string(clock_.lead_ms()) +
-                             " ms ahead of this node's clock until real time has caught up"});
-  return false;
-}
-
-void ClockGuard::fill_lead(Effects& effects) {
-  const core::ClockLead lead{.ms = clock_.ahead_of_wall_ms(),
-                             .is_common = clock_.lead_ms() > 0 && !joining_.is_joiner() &&
-                                          !watch_.is_on_trial(clock_.instant())};
-  if (lead.ms <= shared_.options.clock_ahead_ms_max) return;
+void ClockGuard::fill_state(Effects& effects) const {
+  const ClockState state{clock_.lead_ms(), clock_.is_confirmed()};
   for (auto& effect : effects) {
     if (auto* const datagram = std::get_if<SendDatagram>(&effect)) {
-      datagram->datagram.lead = lead;
+      datagram->datagram.hlc = clock_.hlc();
+      datagram->datagram.clock = state;
     } else if (auto* const frame = std::get_if<SendFrame>(&effect)) {
-      frame->frame.lead = lead;
+      frame->frame.hlc = clock_.hlc();
+      frame->frame.clock = state;
     }
   }
+}
+
+std::optional<std::int64_t> ClockGuard::apart_ms(core::NodeId peer) const {
+  const auto heard = heard_.find(peer);
+  if (heard == heard_.end() || !heard->second.is_apart()) return std::nullopt;
+  const auto theirs = heard->second.reading_at(clock_.instant());
+  if (are_near(clock_.hlc(), theirs)) return std::nullopt;
+  return difference_ms(theirs, clock_.hlc());
+}
+
+std::optional<std::int64_t> ClockGuard::wall_offset_ms(core::NodeId peer) const {
+  const auto heard = heard_.find(peer);
+  return heard == heard_.end() ? std::nullopt : std::optional{heard->second.wall_offset_ms};
+}
+
+std::string ClockGuard::name_of(core::NodeId peer) const {
+  const auto* const contact = joining_.roster().find(peer);
+  return contact != nullptr && !contact->name.empty() ? contact->name : core::to_text(peer);
 }
 
 }

@@ -1,52 +1,69 @@
 #pragma once
-// Guards the data against a wrong clock. clock_watch.h compares this node's clock with those of the
-// members; this class acts on the result. It lets writes wait or refuses them, moves the common
-// clock, or restarts the node. The time itself belongs to replica/state/clock.h.
+// Applies stability/clock_rules.h to the clock reading in each message: follows the sender, goes
+// back to its time, or reports that the two are apart. It never refuses or delays a write.
+//
+// A reading can be old, because frames wait through a suspend. And a member that has just booted
+// follows this node a moment later. So a member counts as apart only after its readings have been
+// far off, and consistent with each other, for several seconds.
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
-#include "node/clock/clock_watch.h"
+#include "core/id_map.h"
 #include "node/context/shared.h"
-#include "node/horizon/horizon_tracker.h"
 #include "node/roster/joining.h"
+#include "stability/clock_rules.h"
 
 namespace starling::node {
 
 class ClockGuard {
  public:
   // The references outlive this.
-  ClockGuard(Shared& shared, Joining& joining, HorizonTracker& tracker)
-      : shared_{shared},
-        joining_{joining},
-        tracker_{tracker},
-        watch_{shared.options.clock_ahead_ms_max} {}
+  ClockGuard(Shared& shared, Joining& joining) : shared_{shared}, joining_{joining} {}
 
-  // A message of `peer` carried this reading. Only the readings of members count.
-  void on_heard(core::NodeId peer, core::Hlc hlc, const core::ClockLead& lead);
-  // Call it after on_heard() for its frame.
-  void on_probe(core::NodeId peer, ClockProbe probe);
-  // The peer has introduced itself. Its process has run for `uptime`.
-  void on_introduced(core::NodeId peer, core::Duration uptime);
-  // Judges the clock by the readings heard so far. Call it at least once a second, and at
-  // next_deadline().
-  void judge_clock();
-  std::optional<core::Instant> next_deadline() const;
+  // Call it for each message, before its records are merged. Only members count.
+  void on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state);
+  // The sender of an introduction may be no member yet, and its roster may be a little ahead.
+  void on_introduced(core::Hlc reading);
+  void set_wall_synchronised(bool is_synchronised) { is_wall_synchronised_ = is_synchronised; }
+  void on_follow(const LocalFollowClock& request);
+  // Drops old readings, and raises or ends the alarm. Call it about once a second.
+  void poll();
+  // Gives each message of the turn the final reading of the clock, and its state at that reading.
+  void fill_state(Effects& effects) const;
 
-  // If this node's readings are far ahead of its wall clock, says so in each message of the turn.
-  void fill_lead(Effects& effects);
-  const ClockWatch& watch() const { return watch_; }
+  // The peer's node time minus ours; none unless the two are apart.
+  std::optional<std::int64_t> apart_ms(core::NodeId peer) const;
+  // The peer's wall clock minus ours, without the part that delay can explain. None if the peer was
+  // not heard lately.
+  std::optional<std::int64_t> wall_offset_ms(core::NodeId peer) const;
+  // Some member was apart at the last poll(), and none has confirmed this node.
+  bool is_off() const { return has_alarm_ && !clock_.is_confirmed(); }
 
  private:
-  // Returns whether the common clock will soon follow that of the members. Writes wait for that.
-  bool settle_common_clock();
+  struct Heard {
+    core::Hlc reading{};
+    core::Instant at{};
+    std::int64_t wall_offset_ms = 0;
+    std::optional<core::Instant> far_since{};
+
+    core::Hlc reading_at(core::Instant now) const;
+    bool is_apart() const;
+  };
+
+  stability::OwnClock own_clock() const;
+  void follow(core::NodeId peer, core::Hlc reading);
+  void go_back_to(core::Hlc reading);
+  AdminResult follow_by_command(const std::string& member);
+  std::string name_of(core::NodeId peer) const;
 
   Shared& shared_;
   replica::Clock& clock_ = shared_.clock;
-  Outgoing& out_ = shared_.out;
   Joining& joining_;
-  HorizonTracker& tracker_;
-  ClockWatch watch_;
+  core::IdMap<Heard> heard_;
+  bool is_wall_synchronised_ = false;
+  bool has_alarm_ = false;
 };
 
 }

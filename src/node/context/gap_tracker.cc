@@ -8,12 +8,6 @@
 namespace starling::node {
 namespace {
 
-// A record that is a little ahead waits for its time, and does not come here again.
-bool is_far_ahead(core::Hlc made, const replica::Clock& clock) {
-  constexpr std::uint64_t ahead_ms_max = 60'000;
-  return made.ms() > clock.newest_acceptable().ms() + ahead_ms_max;
-}
-
 // The cuts at which a version of this span may be the newest one, if the span has its successor.
 history::Cuts cuts_within(const GapTracker::Span& span) {
   return {core::cut_of({span.after.value + 1}), core::cut_of(span.up_to)};
@@ -59,9 +53,7 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   if (!id) on_repaired(*message.records);
   if (!recorder_.is_on() || id == storage_.options.id || !stability_.frontier_of(id)) return {};
   auto& writer = writer_of(id);
-  auto limit = clock_.newest_acceptable();
-  if (!is_far_ahead(gossip::newest_of(message), clock_))
-    limit = std::max(limit, gossip::newest_of(message));
+  const auto limit = clock_.hlc();
   const auto newest = std::min(gossip::newest_of(message), limit);
   const auto follows = std::min(message.follows, newest);
   // The first message of a process follows its start, not a write. A forwarded message does not
@@ -100,7 +92,7 @@ void GapTracker::on_repaired(std::span<const ports::KeyedRecord> records) {
   if (!recorder_.is_on()) return;
   for (const auto& [key, record] : records) {
     const auto& made = record.head.made();
-    if (core::space_of(key) == core::documents || is_far_ahead(made.hlc, clock_)) continue;
+    if (core::space_of(key) == core::documents || clock_.is_future(made.hlc)) continue;
     on_missed(made, made.hlc);
     if (record.head.is_amended()) on_missed(record.head.stamp, made.hlc);
     for (const auto& seen : record.context) on_missed(seen, made.hlc);

@@ -249,7 +249,7 @@ void KeyChanges::note_end_of_one(const core::Bytes& key, const core::Bytes& reco
     const auto& stored = storage_.records.pinned(write);
     const auto& head = stored.record.head;
     if (stored.presence != ports::Presence::found || head.tombstone) continue;
-    if (head.is_live(clock_.expiry_now().ms())) {
+    if (head.is_live(clock_.hlc().ms())) {
       return changed_.changes.push_back({record, How::written});
     }
     last = std::max(last, {head.expiry_ms, write});

@@ -22,7 +22,7 @@ struct Shared {
   // `store` outlives this.
   Shared(NodeOptions options_, const Persisted& persisted, const ports::StoreView& store)
       : options{std::move(options_)},
-        clock{options.clock_ahead_ms_max, persisted.clock_lease},
+        clock{persisted},
         replica{options,
                 persisted,
                 store,

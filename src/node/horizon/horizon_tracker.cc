@@ -20,7 +20,6 @@ HorizonTracker::HorizonTracker(Shared& shared)
       storage_{shared.replica.storage},
       clock_{shared.clock},
       out_{shared.out},
-      counters_{shared.counters},
       options_{shared.options},
       durable_completeness_{storage_.stability.completeness()},
       durable_acknowledged_{storage_.stability.acknowledged()},
@@ -48,11 +47,8 @@ void HorizonTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& he
                                   std::span<const core::Cut> acknowledgements) {
   auto& stability = storage_.stability;
   if (!stability.membership_history().contains(peer)) return;
-  // A reading in the future is an error of the peer. Such a horizon would drop recent records.
-  if (std::max(heartbeat.horizon, heartbeat.acknowledgement) > clock_.hlc()) {
-    ++counters_.protocol_errors;
-    return;
-  }
+  // The peer's clock is apart from ours. Its horizon would pass records that we have yet to write.
+  if (std::max(heartbeat.horizon, heartbeat.acknowledgement) > clock_.hlc()) return;
   const bool is_of_our_roster = heartbeat.roster_hash == stability.roster_hash();
   if (is_of_our_roster) {
     stability.on_acknowledged(peer, heartbeat.roster_hash, cut_below(heartbeat.acknowledgement));
@@ -83,6 +79,7 @@ bool HorizonTracker::adopt() {
 }
 
 void HorizonTracker::declare_complete(core::Hlc up_to) {
+  up_to = std::min(up_to, clock_.hlc());  // A peer's roster can name a time in the future.
   // These writes may never arrive, and then nothing else notes their gap.
   if (storage_.stability.member_count() > 1) {
     storage_.records.recorder().note_gap(
@@ -102,19 +99,14 @@ void HorizonTracker::end_turn() {
     persist_completeness();
     // Limited by our durable completeness. Otherwise power loss could leave this node behind a
     // horizon that it moved itself.
-    const auto passable = [this](core::Hlc reading) {
-      return storage_.stability.step_below(
-          stability::passable(reading, wall_of_members(), storage_.records.has_expiring()));
-    };
     const auto complete = std::min(storage_.stability.next_horizon(),
                                    storage_.stability.step_below(durable_completeness_));
-    const auto wanted = passable(complete);
     // Settling a reading that purges nothing would delay the next one by a whole round.
     const auto settled =
-        replica_.purger().has_purgeable_at(wanted)
-            ? settling_.on_reached(complete, clock_.hlc(), storage_.stability.collection(), wanted)
+        replica_.purger().has_purgeable_at(complete)
+            ? settling_.on_reached(complete, clock_.hlc(), storage_.stability.collection())
             : core::Hlc{};
-    const auto reached = passable(settled);
+    const auto reached = storage_.stability.step_below(settled);
     const bool may_move = replica_.purger().has_purgeable_at(reached);
     wants_history_id_ = may_move && !storage_.stability.membership_history().history_id();
     if (may_move && !wants_history_id_) raise_horizon(reached);
@@ -130,11 +122,6 @@ bool HorizonTracker::has_use_of_its_own() const {
   // Only what is durable lets the store purge, and lets the next start be current.
   if (durable_completeness_ < storage_.stability.must_be_complete_to()) return true;
   return replica_.purger().has_purgeable_at(core::end_of(storage_.index.newest_cut()));
-}
-
-core::Hlc HorizonTracker::wall_of_members() const {
-  const auto now_ms = clock_.hlc().ms();
-  return core::Hlc::from_ms(now_ms - std::min(now_ms, lead_ms_));
 }
 
 void HorizonTracker::start_from_nothing() {

@@ -49,9 +49,6 @@ class HorizonTracker {
   // known to be corrupt may be missing.
   void declare_complete(core::Hlc up_to);
 
-  // The common clock is `ms` ahead of the wall clock of some member.
-  void set_lead(std::uint64_t ms) { lead_ms_ = ms; }
-
   void end_turn();
 
   // ---- results --------------------------------------------------------------------------------
@@ -77,7 +74,6 @@ class HorizonTracker {
 
  private:
   bool has_use_of_its_own() const;
-  core::Hlc wall_of_members() const;
   // No later cut may be acknowledged.
   core::Cut last_durable_cut() const;
   void persist_completeness();
@@ -89,7 +85,6 @@ class HorizonTracker {
   replica::Storage& storage_;
   replica::Clock& clock_;
   Outgoing& out_;
-  Counters& counters_;
   const NodeOptions& options_;
   core::Hlc durable_completeness_;
   core::Hlc durable_acknowledged_;
@@ -98,7 +93,6 @@ class HorizonTracker {
   bool is_persisting_ = false;
   bool has_found_copy_ = false;
   bool wants_history_id_ = false;
-  std::uint64_t lead_ms_ = 0;
   stability::Settling settling_;
   std::optional<core::Hlc> next_horizon_;  // Written, but not durable yet.
 };

@@ -14,7 +14,7 @@ class DiffHost final : public diff::Host {
   core::NodeId id() const override { return shared_.options.id; }
   core::Instant instant() const override { return shared_.clock.instant(); }
   core::Hlc hlc() const override { return shared_.clock.hlc(); }
-  std::uint64_t expiry_now_ms() const override { return shared_.clock.expiry_now().ms(); }
+  std::uint64_t now_ms() const override { return shared_.clock.hlc().ms(); }
   bool is_ready() const override;
   diff::NodeState state() const override;
   const merkle::Index& index() const override { return storage_.index; }

@@ -281,7 +281,7 @@ void KeyReports::look_up(core::Bytes key, std::move_only_function<void(KeyFindin
             tell(std::move(finding), std::move(done));
           });
         };
-        auto tally = std::make_unique<Tally>(key, finding_of(stored), clock_.expiry_now().ms(),
+        auto tally = std::make_unique<Tally>(key, finding_of(stored), clock_.hlc().ms(),
                                              storage_.stability.horizon());
         const core::Bytes base{core::is_element(key) ? core::key_for_users(key)
                                                      : core::BytesView{key}};

@@ -116,7 +116,6 @@ history::Circumstances Past::circumstances() const {
   history::Circumstances node{.self = shared_.options.id,
                               .ledger = storage_.records.recorder().ledger(),
                               .now = shared_.clock.hlc(),
-                              .lead_ms = shared_.clock.lead_ms(),
                               .rules = storage_.shared_conflict_rules(),
                               .erasures = shared_.erasures};
   for (const auto& one : storage_.stability.membership_history().intervals())

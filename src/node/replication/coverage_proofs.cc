@@ -83,6 +83,7 @@ void CoverageProofs::on_covered(core::NodeId peer, const gossip::Covered& theirs
 
 void CoverageProofs::give_word(core::NodeId peer, Role role, gossip::Covered word) {
   watched_.at({peer, role}).has_given_word = true;
+  shared_.replica.writer.request_lease(core::end_of(word.cut));
   shared_.out.after_synced([this, peer, role, word = std::move(word)]() mutable {
     auto* const watched = find(peer, role, {word.session});
     if (watched == nullptr) return;

@@ -4,13 +4,9 @@
 #include <chrono>
 #include <utility>
 
+#include "gossip/limits.h"
+
 namespace starling::node {
-namespace {
-
-constexpr std::uint64_t full_heartbeat_interval = 10;  // In cuts.
-
-}
-
 HeartbeatExchange::HeartbeatExchange(Shared& shared, Peers peers, Consumers consumers,
                                      core::Prng prng)
     : shared_{shared},
@@ -61,12 +57,12 @@ void HeartbeatExchange::on_request(core::NodeId peer, const gossip::HeartbeatReq
 void HeartbeatExchange::on_reply(core::NodeId peer, const gossip::HeartbeatReply& reply) {
   if (!joining_.hears(peer)) return;
   const auto now = clock_.instant();
-  const auto common_ms = core::hlc_of(clock_.common()).ms();
+  const auto now_ms = clock_.hlc().ms();
   for (const auto& [id, heartbeat] : reply.heard) {
     if (id == shared_.options.id || !joining_.roster().contains(id)) continue;
     // The member was alive at the end of the cut, whoever has heard it.
-    const auto end_ms = std::min(core::end_of(heartbeat.cut).ms(), common_ms);
-    members_.on_heard(id, now - std::chrono::milliseconds{common_ms - end_ms});
+    const auto end_ms = std::min(core::end_of(heartbeat.cut).ms(), now_ms);
+    members_.on_heard(id, now - std::chrono::milliseconds{now_ms - end_ms});
     on_heartbeat(id, heartbeat);
   }
 }
@@ -103,7 +99,7 @@ void HeartbeatExchange::collect_roots() {
 
 // Cuts follow a clock that may step, so this node wakes at least once a second.
 core::Instant HeartbeatExchange::next_deadline() const {
-  const auto into_second = clock_.common().ms % 1000;
+  const auto into_second = static_cast<std::int64_t>(clock_.hlc().ms() % 1000);
   const auto settle = static_cast<std::int64_t>(cut_settle_ms_ % 1000);
   const auto wait = ((settle - into_second) % 1000 + 1000) % 1000;
   return clock_.instant() + std::chrono::milliseconds{wait == 0 ? 1000 : wait};
@@ -162,9 +158,8 @@ void HeartbeatExchange::send_root(core::Cut cut) {
       // No long run ends at an odd cut.
       if (cut.second % 2 != 0 && rumours_.is_saturated(peer)) continue;
       if (cut.second % core::limits::cuts_kept != 0 && sessions_.is_stalled(peer)) continue;
-      ++shared_.counters.heartbeats_sent;
       heartbeat->catching_up = rumours_.is_catching_up_with(peer);
-      router_.send(peer, member->address, {.heartbeat = heartbeat});
+      send_heartbeat(peer, member->address, *heartbeat, false);
     }
   });
 }
@@ -172,10 +167,15 @@ void HeartbeatExchange::send_root(core::Cut cut) {
 // The peer has asked for the root. If it gets none now, it asks again.
 void HeartbeatExchange::send_root_to(core::NodeId peer) {
   when_root_is_durable(sent_cut_, [this, peer](std::optional<gossip::Heartbeat> heartbeat) {
-    if (!heartbeat) return;
-    ++shared_.counters.heartbeats_sent;
-    router_.send(peer, {}, {.heartbeat = heartbeat}, true);
+    if (heartbeat) send_heartbeat(peer, {}, *heartbeat, true);
   });
+}
+
+void HeartbeatExchange::send_heartbeat(core::NodeId peer, const membership::Address& to,
+                                       const gossip::Heartbeat& heartbeat, bool by_link) {
+  ++shared_.counters.heartbeats_sent;
+  shared_.replica.writer.after_leased(
+      heartbeat.cut, [=, this] { router_.send(peer, to, {.heartbeat = heartbeat}, by_link); });
 }
 
 // In a small cluster every node compares its root with those of all others.
@@ -188,7 +188,8 @@ void HeartbeatExchange::ask_for_roots(core::Cut newest) {
       std::ranges::any_of(alive, [this](core::NodeId id) { return !shared_.links.is_up(id); });
   if (is_waiting) relay_.on_someone_waits(clock_.instant());
   ask(relay_.on_cut(newest, alive, clock_.instant()));
-  if (newest.second % full_heartbeat_interval == 0 && tracker_.wants_frontiers()) {
+  // Together with the heartbeats of an idle node, so that one lease covers both.
+  if (newest.second % gossip::limits::idle_heartbeat_cuts == 0 && tracker_.wants_frontiers()) {
     const std::vector<core::NodeId> linked{shared_.links.up().begin(), shared_.links.up().end()};
     if (!linked.empty()) send_full_heartbeat(heartbeats_.pick(linked), cut_reached_by_all(), true);
   }
@@ -262,7 +263,10 @@ void HeartbeatExchange::send_frontiers_to_all() {
 void HeartbeatExchange::send_full(core::NodeId peer, gossip::FullHeartbeat full) {
   full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
   ++shared_.counters.heartbeats_sent;
-  router_.send_frame(peer, std::move(full));
+  const auto cut = full.heartbeat.cut;
+  shared_.replica.writer.after_leased(cut, [this, peer, full = std::move(full)]() mutable {
+    router_.send_frame(peer, std::move(full));
+  });
 }
 
 void HeartbeatExchange::send_horizon() {

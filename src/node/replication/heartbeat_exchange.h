@@ -7,8 +7,9 @@
 //       differs, and no rumours can close the gap ─▶ a repair (Sessions)
 //       made under another roster ─▶ an introduction (Joining)
 //
-// Invariant: a root is sent only when all its records are durable. The purge of deletes rests on
-// that. gossip/heartbeats.h chooses the receivers, and remembers the last result for each peer.
+// Invariant: a root is sent only when all its records are durable, and a durable clock lease covers
+// its cut. The purge of deletes rests on that.
+// gossip/heartbeats.h chooses the receivers, and remembers the last result for each peer.
 
 #include <cstdint>
 #include <functional>
@@ -101,6 +102,8 @@ class HeartbeatExchange {
   void when_root_is_durable(core::Cut cut, OnDurable use);
   void send_root(core::Cut cut);
   void send_root_to(core::NodeId peer);
+  void send_heartbeat(core::NodeId peer, const membership::Address& to,
+                      const gossip::Heartbeat& heartbeat, bool by_link);
   void ask_for_roots(core::Cut newest);
   void ask_for_roots_after_gaps(core::Cut newest);
   void ask(HeartbeatRelay::Requests requests);

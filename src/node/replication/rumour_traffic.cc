@@ -114,9 +114,9 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
     counters_.rumours_refused += count;
     return done(count);
   }
-  const auto common_ms = core::hlc_of(clock_.common()).ms();
+  const auto now_ms = clock_.hlc().ms();
   for (const auto& [key, record] : *rumours.records) {
-    lag_.add(common_ms - std::min(common_ms, record.head.made().hlc.ms()), now);
+    lag_.add(now_ms - std::min(now_ms, record.head.made().hlc.ms()), now);
   }
   if (auto* const chain = chain_of(writer)) {
     chain->on_message(rumours.follows, gossip::newest_of(rumours));

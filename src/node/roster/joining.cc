@@ -234,12 +234,6 @@ bool Joining::is_welcome(core::NodeId peer) const {
   return !start_alone_at_ || !rejoin_.is_searching() || rejoin_.has_found(peer);
 }
 
-std::uint64_t Joining::uptime_ms() const {
-  const auto uptime = clock_.uptime();
-  return static_cast<std::uint64_t>(
-      std::chrono::duration_cast<std::chrono::milliseconds>(uptime).count());
-}
-
 membership::PartSet Joining::parts_to_send(core::NodeId peer) const {
   if (!is_large()) return membership::all_parts;
   const auto theirs = parts_of_peers_.find(peer);
@@ -260,8 +254,7 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
                     .reach = tracker_.reach(),
                     .roster = roster_as_met(parts),
                     .seen = storage_.origins.newest(peer),
-                    .wants_answer = wants_answer,
-                    .uptime_ms = uptime_ms()};
+                    .wants_answer = wants_answer};
   ours.former_id = former_origin_;
   if (is_large()) {
     ours.parts = rosters_.parts();

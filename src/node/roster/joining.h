@@ -68,9 +68,9 @@ class Joining {
   void on_meet(const LocalMeet& request);
   void on_welcomed(Welcomed&& event);
   void on_key_rotated(KeyRotated&& event);
-  // Our clock was far ahead when this node wrote, and is right now. This node takes a new id, and
-  // sets aside the records that it stamped ahead.
-  void on_clock_set_back();
+  // Restarts this node at an earlier time, under a new id. Records that are stamped above `bound`
+  // move to the rescue list.
+  void set_clock_back(core::Hlc bound);
   // An operator has declared this node complete, so it stops waiting for its rejoin addresses.
   void on_adopted(bool is_restored);
   void on_time();
@@ -110,7 +110,6 @@ class Joining {
   using Addresses = Rejoin::Addresses;
 
   stability::Position position() const;
-  std::uint64_t uptime_ms() const;
   // Why this join needs --force; empty: it does not.
   std::string objections_to(const Welcomed& join, const membership::Roster& there) const;
   bool has_past() const { return rosters_.newest().membership_history().has_past(); }
@@ -167,9 +166,7 @@ class Joining {
 
   // Gives the store a new id and requests a restart when that is durable. `rejoin_addresses`: where
   // the node must join again.
-  // If our clock was far ahead and `is_clock_right` now, the next start sets aside what was stamped
-  // ahead.
-  void renew(const std::string& why, Addresses rejoin_addresses, bool is_clock_right = false);
+  void renew(const std::string& why, Addresses rejoin_addresses);
   // Another process has used our id since our store was copied.
   void renew_shared(const std::string& why, Addresses rejoin_addresses);
   Addresses rejoin_addresses_from_here() const;

@@ -46,25 +46,23 @@ Joining::Addresses Joining::rejoin_addresses_from_here() const {
   return rejoin_addresses;
 }
 
-void Joining::on_clock_set_back() {
-  renew("its clock was far ahead when it wrote, and is right now", rejoin_addresses_from_here(),
-        true);
+void Joining::set_clock_back(core::Hlc bound) {
+  if (storage_.is_renewing()) return;
+  renew("its clock was far ahead, and is right now", rejoin_addresses_from_here());
+  if (!core::holds(core::Guard::stamps_ahead)) return;
+  storage_.records.write_meta(ports::Meta::stamped_up_to, core::little_endian(bound.value));
 }
 
-void Joining::renew(const std::string& why, Addresses rejoin_addresses, bool is_clock_right) {
+void Joining::renew(const std::string& why, Addresses rejoin_addresses) {
   if (!replica_.begin_renewing()) return;
   const auto old = options_.id;
   rejoin_addresses.erase(members_.self().address);
-  const bool sets_aside =
-      is_clock_right && clock_.are_stamps_far_ahead() && core::holds(core::Guard::stamps_ahead);
-  const auto bound = sets_aside ? clock_.newest_acceptable() : clock_.lease();
   // The next start makes a new key, from which the id follows.
-  auto facts = facts_of_new_id(known_id(), {}, bound, rejoin_addresses,
+  auto facts = facts_of_new_id(known_id(), {}, clock_.lease(), rejoin_addresses,
                                membership::Roster::of_forgotten(rosters_.newest()));
   // This node may have got a new id before, and not have met the other members since.
   facts.emplace_back(ports::Meta::introducers,
                      rosters_.newest().with(rejoin_.introducers()).encode());
-  if (sets_aside) facts.emplace_back(ports::Meta::stamped_up_to, core::little_endian(bound.value));
   // All entries are in one batch, so that power loss cannot leave a store with half an identity.
   for (auto& [name, value] : facts) storage_.records.write_meta(name, std::move(value));
   std::string text = options_.name + " rejoins under a new id because " + why +
@@ -334,27 +332,23 @@ void Joining::on_meet(const LocalMeet& request) {
   };
   if (peer == links_.up().end()) return wait();
   const auto whom = core::to_text(*peer) + " at " + request.address;
-  if (rosters_.newest().contains(*peer) && !apart_.contains(*peer) &&
-      !clock_.are_stamps_far_ahead()) {
+  if (rosters_.newest().contains(*peer) && !apart_.contains(*peer)) {
     return reply(request.reply_to, true,
                  "this node has a link to " + whom + ", which is a member with it");
   }
-  // Peers ignore an introduction whose horizon lies in the future.
-  if (!has_past() && !clock_.are_stamps_far_ahead() && clock_.lead_ms() == 0) {
+  if (!has_past()) {
     introduce_to(*peer, true);
     return reply(request.reply_to, true, "asked " + whom + " to take this node in");
   }
   // The peer may be joining this roster. Only its introduction tells whether this node must give
   // that up.
-  const bool is_ignored =
-      clock_.are_stamps_far_ahead() || (clock_.lead_ms() > 0 && roster().size() == 1);
-  if (has_past() && !apart_.contains(*peer) && !is_ignored) {
+  if (!apart_.contains(*peer)) {
     wait();
     meeting_->request.peer = *peer;
     return introduce_to(*peer, true);
   }
   reply(request.reply_to, true, "this node restarts under a new id and joins through " + whom);
-  renew("an operator told it to join " + whom, {request.address}, true);
+  renew("an operator told it to join " + whom, {request.address});
 }
 
 }

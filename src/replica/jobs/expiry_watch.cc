@@ -39,7 +39,7 @@ void ExpiryWatch::set_on(bool is_on) {
   listed_late_.clear();
   forgotten_.reset();
   if (!is_on) return;
-  reported_ = core::PurgePoint::end_of(core::Hlc::from_ms(clock_.expiry_now().ms()));
+  reported_ = core::PurgePoint::end_of(core::Hlc::from_ms(clock_.hlc().ms()));
   next_ = core::Hlc{};
 }
 
@@ -77,7 +77,7 @@ std::optional<core::Instant> ExpiryWatch::next_deadline() const {
   }
   if (forgotten_) core::take_earlier(next, std::optional{core::Hlc::from_ms(*forgotten_)});
   if (!next || !storage_.may_list_purgeable()) return std::nullopt;
-  const auto now_ms = clock_.expiry_now().ms();
+  const auto now_ms = clock_.hlc().ms();
   const auto wait_ms = std::min(next->ms() - std::min(next->ms(), now_ms), wait_ms_max);
   return std::max(clock_.instant() + std::chrono::milliseconds{wait_ms}, may_list_at_);
 }

@@ -34,7 +34,7 @@ class ExpiryWatch {
   bool is_behind() const { return is_on() && next_ == core::Hlc{}; }
 
   // The store has taken a change that was made at `since` or later, in milliseconds of
-  // Clock::expiry_now. Reports `before` if it had expired unreported, and `after` if it arrived
+  // Clock::hlc. Reports `before` if it had expired unreported, and `after` if it arrived
   // expired. Requires is_on().
   void on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                   const core::RecordHead& after, std::uint64_t since);

@@ -24,7 +24,6 @@ MaxTtlJob::MaxTtlJob(Storage& storage, Clock& clock, const LocalWriter& writer,
 
 void MaxTtlJob::end_turn() {
   if (max_ttl_.databases().empty() && !max_ttl_.is_stale() && walked_ == core::BySpace{}) return;
-  lead_seconds_ = (clock_.lead_ms() + 999) / 1000;
   bool has_risen = false;
   for (auto& [space, database] : max_ttl_.databases()) {
     const auto bound = bound_now(database);
@@ -90,8 +89,7 @@ void MaxTtlJob::on_documents_listed(const ports::Listing& listing) {
 }
 
 bool MaxTtlJob::may_write() const {
-  return !writer_.refusal({.needs_room = false, .is_of_rules = true}) && !clock_.is_unjudged() &&
-         !storage_.index.is_full();
+  return !writer_.refusal({.needs_room = false, .is_of_rules = true}) && !storage_.index.is_full();
 }
 
 // No listing of aged records runs now, so none is removed by a limit after its confirmation.
@@ -190,7 +188,7 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
   // The node that declared the limit saw an empty database, so nobody meant it for older values.
   const bool is_older = record.head.stamp.hlc < database->schedule.declared(*ttl) &&
                         core::space_of(key) != core::siblings;
-  if (record.head.is_live(clock_.expiry_now().ms()) && (is_older || core::is_element(key))) {
+  if (record.head.is_live(clock_.hlc().ms()) && (is_older || core::is_element(key))) {
     ++set_aside_;
     ++storage_.counters.rescued;
     records.rescue(key, record);
@@ -219,12 +217,10 @@ void MaxTtlJob::end_walk() {
 
 // ---- records that have aged ---------------------------------------------------------------------
 
-// TTLs follow the wall clock, so the lead of the common clock does not count.
 core::Hlc MaxTtlJob::bound_now(const Database& database) const {
   const auto ttl = database.schedule.firm();
   if (!ttl) return {};
-  const auto cut = storage_.index.newest_cut().second;
-  const auto bound = ttl->aged_at(ttl->step_below({cut - std::min(cut, lead_seconds_)}));
+  const auto bound = ttl->aged_at(ttl->step_below(storage_.index.newest_cut()));
   return clock_.is_trusted() ? bound : std::min(bound, database.bound);
 }
 

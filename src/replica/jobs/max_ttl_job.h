@@ -72,7 +72,6 @@ class MaxTtlJob {
   core::BySpace walking_{};
   std::vector<core::Range> to_walk_;
   std::uint64_t set_aside_ = 0;  // Records that the present walk has set aside.
-  std::uint64_t lead_seconds_ = 0;
   // Duties also follow from the roster, so they are checked at each cut. None: at once.
   std::optional<core::Cut> duties_checked_at_;
 };

@@ -89,7 +89,7 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
       return entry.has(part.generation) || entry.hidden_since_ms == 0;
     };
     reading_.add(key, types::Row::of(encoded, record.value, record.head), entry.floors(),
-                 clock_.expiry_now().ms(), lives);
+                 clock_.hlc().ms(), lives);
   }
 
   void end_element() {

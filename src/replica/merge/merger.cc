@@ -154,14 +154,9 @@ Merger::Merged Merger::sift(std::vector<ports::KeyedRecord>& records) {
       merged.incomplete.add(collection_of(record));
       return true;
     }
-    if (clock_.observe_stored(head.made().hlc)) return false;
+    if (clock_.observe(head.made().hlc)) return false;
     ++counters.future_records;
     merged.incomplete.add(collection_of(record));
-    if (!is_ordinary(record)) return true;  // Later, nothing would show that its elements are here.
-    // A node whose clock is further ahead will set its records aside when the clock is right again.
-    // If it does not, repair brings them when their time comes.
-    const auto ahead_ms = head.made().hlc.ms() - clock_.newest_acceptable().ms();
-    if (ahead_ms <= core::limits::clock_wait_ms_max) future_records_.add(std::move(record));
     return true;
   });
   return merged;
@@ -356,7 +351,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
 bool Merger::take_share(Work& work, ports::KeyedRecord&& incoming) {
   auto& [key, record] = incoming;
   // A share that has ended is part of a delete, which a full disk takes, too.
-  const core::RecordHead change{.tombstone = record.head.is_expired(clock_.expiry_now().ms())};
+  const core::RecordHead change{.tombstone = record.head.is_expired(clock_.hlc().ms())};
   if (!storage_.has_room_for(change, record.value.size())) {
     ++work.merged.refused;
     return false;
@@ -395,7 +390,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
        .stability = storage_.stability,
        .has_passed = [&](const auto& head) { return storage_.index.has_passed(key, head); },
        .has_written_stored = is_our_last,
-       .now_ms = clock_.expiry_now().ms(),
+       .now_ms = clock_.hlc().ms(),
        .is_no_conflict = is_no_conflict});
   const auto& winner = wins ? record : stored.record;
   const auto& loser = wins ? stored.record : record;
@@ -414,7 +409,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
     writer_.keep_context(key, stored.record);
   }
   if (journals_loser) {
-    ports::Kept conflict{key, loser, winner, clock_.expiry_now(), loser.value.size()};
+    ports::Kept conflict{key, loser, winner, clock_.hlc(), loser.value.size()};
     if (!is_found) conflict.record.is_bare = true;
     if ((wins ? record.value.size() : stored.value_bytes()) > limits::conflict_winner_bytes_max) {
       conflict.winner.value = {};
@@ -438,7 +433,7 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
   if (stored.presence == ports::Presence::corrupt) storage_.note_corrupt(key, stored.record.head);
   // Under a max_ttl, what had replaced an expired value may have aged before that value does.
   const bool may_have_aged =
-      storage_.max_ttl.find(key) != nullptr && !record.head.is_live(clock_.expiry_now().ms());
+      storage_.max_ttl.find(key) != nullptr && !record.head.is_live(clock_.hlc().ms());
   const bool is_gain = !may_have_aged && was_lost(work, record.head, stored);
   const auto taken_before = work.merged.taken;
   merge_in(work, key, std::move(record));
@@ -522,7 +517,7 @@ void Merger::remove_replaced(const core::Record& record, const std::vector<core:
       ports::Kept conflict{core::Bytes{core::key_for_users(key)},
                            stored.record,
                            {record.head, {}, true},
-                           clock_.expiry_now(),
+                           clock_.hlc(),
                            stored.value_bytes()};
       conflict.record.is_bare = stored.bytes_left_out > 0;
       records.journal(std::move(conflict));
@@ -626,29 +621,15 @@ void Merger::finish(Work work) {
       [done = std::move(work.done), merged = work.merged]() mutable { done(merged); });
 }
 
-// ---- records stamped too far ahead --------------------------------------------------------------
-
 void Merger::on_time() {
-  if (!sliced_.empty()) {
-    auto work = std::move(sliced_.front());
-    sliced_.pop_front();
-    merge_slice(std::move(work));
-  }
-  auto due = future_records_.take_up_to(clock_.newest_acceptable());
-  // The terms under which they arrived are not kept. The rules for rumours are the strictest; a
-  // later session brings again what they refuse.
-  if (!due.empty()) merge(std::move(due), std::nullopt, [](Merged) {});
+  if (sliced_.empty()) return;
+  auto work = std::move(sliced_.front());
+  sliced_.pop_front();
+  merge_slice(std::move(work));
 }
 
 std::optional<core::Instant> Merger::next_deadline() const {
-  if (!sliced_.empty()) return clock_.next_turn();
-  const auto oldest = future_records_.oldest();
-  if (!oldest) return std::nullopt;
-  const auto common_ms = core::hlc_of(clock_.common()).ms();
-  const auto due_ms = oldest->ms() - std::min(oldest->ms(), storage_.options.clock_ahead_ms_max);
-  const auto wait = std::chrono::milliseconds{due_ms > common_ms ? due_ms - common_ms : 0};
-  // At most a minute: the wall clock may step.
-  return clock_.instant() + std::min<core::Duration>(wait, std::chrono::minutes{1});
+  return sliced_.empty() ? std::nullopt : std::optional{clock_.next_turn()};
 }
 
 }

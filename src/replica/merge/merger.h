@@ -14,7 +14,6 @@
 
 #include "core/time.h"
 #include "ports/store.h"
-#include "replica/merge/future_records.h"
 #include "replica/merge/key_filter.h"
 #include "replica/state/clock.h"
 #include "replica/state/range_loader.h"
@@ -40,7 +39,7 @@ class Merger {
 
   struct Merged {
     std::uint64_t taken = 0;  // Won their merge.
-    // Corrupt, too far ahead, without room, not allowed by horizon or roster, or an amendment
+    // Corrupt, in the future, without room, not allowed by horizon or roster, or an amendment
     // without value of a version that is not here.
     std::uint64_t refused = 0;
     KeyFilter incomplete{};  // The keys of which an element was refused.
@@ -59,10 +58,9 @@ class Merger {
     merge(std::move(records), std::nullopt, std::move(done));
   }
 
-  // Merges the next slice of a large batch, and records stamped ahead whose time has come.
+  // Merges the next slice of a large batch.
   void on_time();
   std::optional<core::Instant> next_deadline() const;
-  std::size_t future_records() const { return future_records_.records(); }
   // The number of siblings that merges have made since the start.
   std::uint64_t siblings_made() const { return siblings_made_; }
 
@@ -117,7 +115,6 @@ class Merger {
   Transaction& transaction_;
   Sweeper& sweeper_;
   std::deque<Work> sliced_;  // Large batches, each waiting for a turn of the loop.
-  FutureRecords future_records_;
   std::uint64_t siblings_made_ = 0;
 };
 

@@ -1,45 +1,58 @@
 #include "replica/state/clock.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "core/limits.h"
 #include "replica/limits.h"
+#include "stability/clock_rules.h"
 
 namespace starling::replica {
 
-Clock::Clock(std::uint64_t ahead_ms_max, core::Hlc lease)
-    : ahead_ms_max_{ahead_ms_max}, hybrid_{{ahead_ms_max, limits::clock_lease_ms}, lease} {}
+Clock::Clock(const Persisted& persisted)
+    : hybrid_{std::max({persisted.clock_lease, persisted.horizon, persisted.completeness,
+                        persisted.acknowledged})},
+      lease_{persisted.clock_lease},
+      confirmed_at_{persisted.clock_confirmed} {}
 
 void Clock::set_now(core::Now now) {
-  now_ = now;
-  common_ = common_clock_.read(now);
-  const auto reading = hlc();
-  if (first_reading_) return;
-  first_reading_ = reading;
-  started_at_ = now.instant;
-}
-
-void Clock::move_common_clock(std::int64_t by_ms) {
-  common_clock_.go_on_from({common_.ms + by_ms}, now_);
-  set_now(now_);
-}
-
-bool Clock::observe(core::Hlc theirs) {
-  if (!hybrid_.observe(common_, theirs)) return false;
-  common_clock_.keep_up_with({static_cast<std::int64_t>(theirs.ms())}, now_);
-  return true;
-}
-
-core::Hlc Clock::newest_acceptable() const {
-  return core::Hlc::from_ms(core::hlc_of(common_).ms() + ahead_ms_max_);
+  if (first_reading_ && now.instant == now_.instant && now.wall == now_.wall) return;
+  const auto before = std::exchange(now_, now);
+  const auto jump_ms = hybrid_.advance(now);
+  if (!first_reading_) {
+    first_reading_ = hlc();
+    started_at_ = now.instant;
+    // The two are equal only after going back to a member's time (store/set_aside.h). If the node
+    // were unconfirmed then, it would again follow any member that is still ahead.
+    is_confirmed_ =
+        lease_ != core::Hlc{} && confirmed_at_ == lease_ && stability::are_near(hlc(), lease_);
+    return;
+  }
+  if (jump_ms > core::limits::clock_jump_ms) {
+    is_confirmed_ = false;
+    is_disputed_ = true;
+  }
+  if (now.wall < before.wall)
+    set_back_ms_ += static_cast<std::uint64_t>(before.wall.ms - now.wall.ms);
+  set_back_ms_ = std::min(set_back_ms_, lead_ms());
 }
 
 std::optional<core::Hlc> Clock::issue_above(core::Hlc floor) {
-  const auto issued = hybrid_.issue(common_, floor);
+  const auto issued = hybrid_.issue(floor);
   if (!first_stamp_) first_stamp_ = issued;
   return issued;
 }
 
-bool Clock::are_stamps_far_ahead() const {
-  return stamps_ahead_ms() > core::limits::clock_wait_ms_max;
+bool Clock::renew_lease() {
+  if (hlc() < lease_) return false;
+  const auto end_ms = std::min(hlc().ms() + limits::clock_lease_ms, core::Hlc::ms_max);
+  lease_ = std::max(hlc(), core::Hlc::from_ms(end_ms));
+  return true;
+}
+
+void Clock::confirm() {
+  is_confirmed_ = true;
+  confirmed_at_ = hlc();
 }
 
 }

@@ -8,7 +8,7 @@ namespace starling::replica {
 // All counters start at zero with the process and only grow.
 struct Counters {
   std::uint64_t local_writes = 0;
-  std::uint64_t future_records = 0;  // Records held back because their stamp was too far ahead.
+  std::uint64_t future_records = 0;  // Records declined because their stamp was in the future.
   std::uint64_t same_stamp_conflicts = 0;
   std::uint64_t corrupt_records = 0;
   std::uint64_t scrubbed_records = 0;    // Read and checked by the scrub.

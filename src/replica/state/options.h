@@ -27,7 +27,6 @@ namespace starling::replica {
 struct Options {
   core::NodeId id;             // The origin in all stamps that this node issues.
   core::Bytes cluster_secret;  // The key of digests and of leaf boundaries; never empty.
-  std::uint64_t clock_ahead_ms_max = limits::clock_ahead_ms_default;
   std::size_t cut_sums_bytes_max = limits::cut_sums_bytes_max;
   std::size_t recent_records_bytes = 0;  // Size of the record cache; 0: no cache.
   std::size_t stored_keys_bytes = 0;  // The filter of stored keys may take this much of the cache.
@@ -76,6 +75,7 @@ struct Persisted {
   core::Bytes former_position{};    // See Meta::former_position.
   core::Bytes heard{};              // See Meta::heard.
   core::Bytes ledger{};             // See Meta::history.
+  core::Hlc clock_confirmed{};      // See Clock::confirmed_at.
 
   // Call it for each entry of the key metadata, after `horizon` is set.
   void note_entry(core::BytesView key, core::BytesView value) {

@@ -175,6 +175,7 @@ class RecordTable {
   std::size_t changed_elements() const { return open_.listed_count(); }
   // The size of the open turn's batch.
   std::size_t batch_bytes() const { return batch_.bytes; }
+  bool does_batch_need_sync() const { return !batch_.may_be_lost(); }
 
   // All records that the index has counted, tombstones included.
   std::uint64_t size() const { return index_.newest().count + passed_; }

@@ -12,9 +12,7 @@ enum class Refusal : std::uint8_t {
   loading,            // The index is being filled.
   no_roster,          // New id: no member has answered yet.
   new_id,             // Another node uses the id, or this node has chosen a new one and restarts.
-  clock_behind,       // The wall clock is behind stamps issued before the restart.
-  clock_off,          // The clock differs too much from the median of the peers' clocks.
-  record_ahead,       // The stored record is stamped too far in the future to be overwritten.
+  record_ahead,       // The stored record is stamped in the future: the clock lease was lost.
   corrupt,            // The stored bytes fail their check; a peer's copy will replace them.
   disk_full,          // Too little of the disk is free.
   rules,              // The node violates a specification that says so: see policy/.
@@ -32,8 +30,6 @@ enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };
 // The conditions that can keep a node from accepting changes.
 struct Hindrances {
   Lifecycle lifecycle = Lifecycle::serving;
-  bool is_clock_behind = false;  // See Refusal::clock_behind, and so on.
-  bool is_clock_off = false;
   bool is_disk_full = false;
   bool is_out_of_room = false;  // The disk has refused what the store holds already.
   bool are_rules_broken = false;
@@ -50,8 +46,6 @@ constexpr std::optional<Refusal> refusal_of(const Change& change, const Hindranc
   if (hindrances.lifecycle == Lifecycle::stopping) return Refusal::not_running;
   if (hindrances.lifecycle == Lifecycle::renewing) return Refusal::new_id;
   if (hindrances.lifecycle == Lifecycle::starting) return Refusal::no_roster;
-  if (hindrances.is_clock_behind) return Refusal::clock_behind;
-  if (hindrances.is_clock_off) return Refusal::clock_off;
   if (hindrances.is_disk_full) {
     // A change that frees space is accepted, even against the rules.
     if (change.needs_room || hindrances.is_out_of_room) return Refusal::disk_full;

@@ -54,7 +54,7 @@ void Collection::journal(core::BytesView key, core::Record loser, core::Record w
     winner = {winner.head, {}, true};
   }
   transaction_.journal(
-      {core::Bytes{key}, std::move(loser), std::move(winner), clock_.expiry_now(), bytes});
+      {core::Bytes{key}, std::move(loser), std::move(winner), clock_.hlc(), bytes});
 }
 
 // Bare if its value is not in memory.

@@ -17,7 +17,7 @@ namespace {
 // No write may name a generation that a clock has begun while it was far ahead. Its records are
 // restored under an id from the past.
 core::Stamp restorable(core::Stamp generation, const Clock& clock) {
-  while (generation.hlc > clock.newest_acceptable()) generation.hlc.value /= 2;
+  while (generation.hlc > clock.hlc()) generation.hlc.value /= 2;
   return generation;
 }
 

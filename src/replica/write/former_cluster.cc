@@ -84,7 +84,7 @@ void FormerCluster::on_given_up(core::BytesView key) {
 
 void FormerCluster::on_gained(core::BytesView key, const core::Record& record) {
   if (!former_.may_have_deleted(record.head.stamp) || !has_diverged()) return;
-  const auto now = clock_.expiry_now();
+  const auto now = clock_.hlc();
   if (!record.head.is_live(now.ms()) || core::is_ttl_record(key)) return;
   if (given_up_.erase(merkle::value_hash(key)) > 0) return;
   // The stamp of the delete is gone with its tombstone. It was not later than this.

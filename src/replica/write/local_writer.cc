@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
@@ -35,18 +36,24 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
 
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
   return refusal_of(change, {.lifecycle = storage_.lifecycle(),
-                             .is_clock_behind = clock_.is_behind_stamps(),
-                             .is_clock_off = clock_.off_by_ms().has_value(),
                              .is_disk_full = storage_.disk.is_full(),
                              .is_out_of_room = storage_.disk.is_out_of_room(),
                              .are_rules_broken = is_refused_by_rules_});
 }
 
 std::uint64_t LocalWriter::amount_of(Refusal why) const {
-  if (why == Refusal::clock_behind) return clock_.stamps_ahead_ms();
-  if (why == Refusal::clock_off) return clock_.off_by_ms().value_or(0);
   if (why == Refusal::disk_full) return storage_.disk.used_percent();
   return 0;
+}
+
+std::optional<core::Stamp> LocalWriter::issue_above(core::Hlc floor) {
+  const auto hlc = clock_.issue_above(floor);
+  if (!hlc) return std::nullopt;
+  // A delete below these would count as known to all members, and be purged before it is sent.
+  STARLING_ASSERT(*hlc > stability_.horizon());
+  STARLING_ASSERT(*hlc > stability_.completeness());
+  STARLING_ASSERT(*hlc > stability_.acknowledged());
+  return core::Stamp{*hlc, storage_.options.id};
 }
 
 void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is_write) {
@@ -98,7 +105,7 @@ bool LocalWriter::has_unheard_extension(const core::Bytes& key) const {
   if (!records_.is_pinned(*place)) return false;
   const auto& ttl = records_.pinned(*place);
   const auto& head = ttl.record.head;
-  return ttl.presence == ports::Presence::found && !head.is_expired(clock_.expiry_now().ms()) &&
+  return ttl.presence == ports::Presence::found && !head.is_expired(clock_.hlc().ms()) &&
          !stability_.membership_history().covers(head.stamp.origin, head.stamp.hlc);
 }
 
@@ -151,11 +158,11 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
     records_.journal({core::Bytes{core::key_for_users(key)},
                       std::move(record),
                       {head, {}, true},
-                      clock_.expiry_now(),
+                      clock_.hlc(),
                       bytes});
     return;
   }
-  if (core::is_ttl_record(key) && !head.is_expired(clock_.expiry_now().ms()) &&
+  if (core::is_ttl_record(key) && !head.is_expired(clock_.hlc().ms()) &&
       rescued_ttls_.size() < limits::rescued_ttls_max)
     rescued_ttls_.insert(merkle::value_hash(key));
   ++storage_.counters.rescued;
@@ -291,21 +298,33 @@ std::size_t LocalWriter::take_call_bytes(core::Hlc made) {
 
 void LocalWriter::end_turn() {
   maintain_heard();
-  if (oldest_in_batch_) {
-    renew_lease();
-    note_when_durable({last_stamp_.value + 1});
-  } else if (records_.batch_bytes() > 0 && clock_.has_outgrown_lease()) {
-    renew_lease();
-  }
+  if (oldest_in_batch_) note_when_durable({last_stamp_.value + 1});
+  const bool is_lease_old =
+      records_.has_expiring() &&
+      clock_.hlc().ms() > clock_.lease().ms() + limits::clock_lease_age_ms_max;
+  if (records_.does_batch_need_sync() || needs_lease() || is_lease_old) renew_lease();
   oldest_in_flight_ = std::exchange(oldest_in_batch_, std::nullopt);
 }
 
-// The lease is a bound above all stamps of the turn. It is written in the same batch as the records
-// that need it.
+// The lease is in the same batch as the changes that need it, so none survives power loss without
+// it.
 void LocalWriter::renew_lease() {
-  const auto bound = clock_.lease_to_persist();
-  if (!bound) return;
-  records_.write_meta(ports::Meta::clock_lease, core::little_endian(bound->value));
+  if (!clock_.renew_lease()) return;
+  const auto lease = clock_.lease();
+  records_.write_meta(ports::Meta::clock_lease, core::little_endian(lease.value));
+  records_.write_meta(ports::Meta::clock_confirmed,
+                      core::little_endian(clock_.confirmed_at().value));
+  storage_.outbox.after_next_sync([this, lease] { durable_lease_ = lease; });
+}
+
+void LocalWriter::request_lease(core::Hlc up_to) {
+  lease_requested_ = std::max(lease_requested_, std::min(up_to, clock_.hlc()));
+}
+
+void LocalWriter::after_leased(core::Cut cut, Outbox::Continuation step) {
+  if (core::end_of(cut) <= durable_lease_) return step();
+  request_lease(core::end_of(cut));
+  storage_.outbox.after_synced(std::move(step));
 }
 
 void LocalWriter::note_when_durable(core::Hlc bound) {

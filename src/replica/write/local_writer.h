@@ -34,11 +34,8 @@ class LocalWriter {
   void refuse_by_rules(bool refuses) { is_refused_by_rules_ = refuses; }
   // The number in the error text of a refusal: see node::Refused.
   std::uint64_t amount_of(Refusal why) const;
-  // Returns a new stamp of this node; none if `floor` is too far ahead.
-  std::optional<core::Stamp> issue_above(core::Hlc floor) {
-    const auto hlc = clock_.issue_above(floor);
-    return hlc ? std::optional{core::Stamp{*hlc, storage_.options.id}} : std::nullopt;
-  }
+  // Returns a new stamp of this node; none if `floor` is in the future.
+  std::optional<core::Stamp> issue_above(core::Hlc floor);
   // Stores a record whose newest stamp this node has just issued. `is_write`: the record is no
   // amendment, and replaces all siblings, which must be pinned.
   void store_own(RecordTable::Pin pin, core::Record&& record, bool is_write);
@@ -82,6 +79,12 @@ class LocalWriter {
   // These bytes, if the record that was made at `made` is the first of such a call; otherwise 0.
   // Ask for each stored record, in order.
   std::size_t take_call_bytes(core::Hlc made);
+  // Makes the open batch extend the clock lease to this reading, unless it reaches that far.
+  void request_lease(core::Hlc up_to);
+  bool needs_lease() const { return lease_requested_ > clock_.lease(); }
+  // Runs `step`, immediately if possible, once a durable lease covers this past cut. From then on
+  // the node never stamps a write within the cut, even if it restarts with an old date.
+  void after_leased(core::Cut cut, Outbox::Continuation step);
   // The open batch is about to close. Adds the clock lease to it, if that must be renewed.
   void end_turn();
   // The store has taken the batch that was in flight.
@@ -136,6 +139,8 @@ class LocalWriter {
   std::deque<std::pair<core::Hlc, std::size_t>> calls_;  // Until their batch is written.
   core::Hlc last_stamp_;
   core::Hlc durable_below_;
+  core::Hlc lease_requested_;
+  core::Hlc durable_lease_;
   // The oldest stamp of this node in the open batch, and in the batch that is being written.
   std::optional<core::Hlc> oldest_in_batch_;
   std::optional<core::Hlc> oldest_in_flight_;

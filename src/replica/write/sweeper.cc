@@ -98,9 +98,8 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   auto& collection = transaction.collection(base);
   const auto added_before = collection.entry().stream.added;
   // Amending shares is a write of this node.
-  const bool is_refused =
-      collection.entry().sweep.is_clearing() &&
-      (writer_.refusal({.needs_room = false}) || storage_.index.is_full() || clock_.is_unjudged());
+  const bool is_refused = collection.entry().sweep.is_clearing() &&
+                          (writer_.refusal({.needs_room = false}) || storage_.index.is_full());
   if (is_refused) paused_until_ = clock_.instant() + sweep_pause;
   KeySweep sweep{collection, progress};
   const bool is_done = !is_refused && !transaction.lacks_records() && sweep.step();

@@ -79,7 +79,7 @@ void Transaction::begin(Role role) {
   STARLING_ASSERT(!is_open_);
   is_open_ = true;
   role_ = role;
-  now_ms_ = clock_.expiry_now().ms();
+  now_ms_ = clock_.hlc().ms();
   has_read_unwritten_ = is_too_large_ = false;
   work_ = rows_used_ = listed_ = 0;
   rows_to_clear_ = limits::cleared_at_once_max;
@@ -508,7 +508,7 @@ const core::Record* Transaction::amend(core::BytesView key, std::uint64_t expiry
 void Transaction::write_stamped(core::BytesView key, core::Record record) {
   auto* const slot = pin(key, Want::heads);
   if (slot == nullptr) return;
-  if (!clock_.can_stamp_above(slot->present().record.head)) refuse(Refusal::record_ahead);
+  if (clock_.is_future(slot->present().record.head.made().hlc)) refuse(Refusal::record_ahead);
   change(*slot, How::amended, std::move(record));
 }
 

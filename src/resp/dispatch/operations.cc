@@ -57,14 +57,6 @@ std::string text_of(const node::Refused& refused) {
       return "LOADING starling is waiting for a first answer of its cluster";
     case node::Refusal::new_id:
       return "LOADING starling is taking a new id, then restarting";
-    case node::Refusal::clock_behind:
-      return "ERR clock is " + amount +
-             " ms behind what this node has stamped, writes are refused. If the clock is right "
-             "now, they are accepted again within seconds; if it is wrong, set it right. To set "
-             "aside at once what was stamped ahead, type: starling meet ADDRESS, with a "
-             "member's address";
-    case node::Refusal::clock_off:
-      return "ERR clock is " + amount + " ms off its peers, writes are refused until it is right";
     case node::Refusal::record_ahead:
       return "ERR the stored record is stamped too far in the future to be overwritten";
     case node::Refusal::corrupt:

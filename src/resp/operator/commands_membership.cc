@@ -1,4 +1,4 @@
-// STARLING FORGET, INVITE, JOIN, MEET, SPECIFY, PRECEDENT, REPORT and BACKUP: an operator's
+// STARLING CLOCK, FORGET, INVITE, JOIN, MEET, SPECIFY, PRECEDENT, REPORT and BACKUP: an operator's
 // commands, which reply with a text.
 
 #include <algorithm>
@@ -108,6 +108,17 @@ std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Repl
   return std::make_unique<TextOperation>(
       caller, [member = words[2], is_expulsion](const World& world, node::ReplyTo reply_to) {
         world.submit(node::LocalForget{std::move(reply_to), member, is_expulsion});
+      });
+}
+
+std::unique_ptr<Operation> starling_clock(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  if (!core::equals_ignoring_case(words[2], "follow")) {
+    return refuse(reply, "ERR usage: STARLING CLOCK FOLLOW MEMBER");
+  }
+  return std::make_unique<TextOperation>(
+      caller, [member = words[3]](const World& world, node::ReplyTo reply_to) {
+        world.submit(node::LocalFollowClock{std::move(reply_to), member});
       });
 }
 
@@ -265,6 +276,10 @@ Rows membership_rows() {
        "0.1.0",
        "DRAFT or ADD rule PREFIX p [PREFER member]... [AFTER key] [UNTIL ms], or REVOKE id.",
        starling_precedent},
+      {"starling|clock", 4, flag_admin | flag_operator | flag_loading | flags_steps, no_keys,
+       "starling", "0.4.0",
+       "FOLLOW MEMBER: adopts the time of a member whose clock is apart from this node's.",
+       starling_clock},
       {"starling|forget", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0",
        "NODE [EXPEL]: removes a member from the cluster for good, with EXPEL also if it is alive.",

@@ -46,7 +46,13 @@ TEST_CASE("what was seen of stamps far ahead does not outlive the records that a
   home.put(ports::Meta::tree, "with the newest stamps");
   CHECK_FALSE(recall_identity(home.store)->persisted.tree.empty());
   home.put(ports::Meta::stamped_up_to, core::little_endian(100));
-  CHECK(recall_identity(home.store)->persisted.tree.empty());
+  home.put(ports::Meta::clock_lease, core::little_endian(900));
+  home.put(ports::Meta::acknowledged, core::little_endian(800));
+  const auto recalled = recall_identity(home.store);
+  CHECK(recalled->persisted.tree.empty());
+  CHECK(recalled->persisted.clock_lease == core::Hlc{100});
+  CHECK(recalled->persisted.clock_confirmed == core::Hlc{100});
+  CHECK(recalled->persisted.acknowledged == core::Hlc{100});
 }
 
 TEST_CASE(

@@ -5,102 +5,65 @@
 namespace starling::core::hybrid_clock_test {
 namespace {
 
-constexpr ClockOptions options{.ahead_ms_max = 500, .lease_ms = 250};
-constexpr WallTime noon{1'700'000'000'000};
+using namespace std::chrono_literals;
 
-WallTime after_noon(std::int64_t ms) { return {noon.ms + ms}; }
-Hlc reading_at(WallTime wall) { return Hlc::from_ms(static_cast<std::uint64_t>(wall.ms)); }
+constexpr std::int64_t noon_ms = 1'700'000'000'000;
+
+// Both clocks at `passed` after noon, with a wall clock that is ahead by `error`.
+Now at(Duration passed, Duration error = {}) {
+  return {Instant{passed}, {noon_ms + (passed + error) / 1ms}};
+}
+
+Hlc noon_plus(Duration passed) { return hlc_of(at(passed).wall); }
 
 }
 
-TEST_CASE("readings follow the wall clock and never repeat when it stops or steps back") {
-  HybridClock clock{options, {}};
-  const auto first = clock.issue(noon).value();
-  CHECK(first == reading_at(noon));
-  const auto second = clock.issue(noon).value();
-  const auto third = clock.issue(after_noon(-60'000)).value();
-  CHECK(first < second);
-  CHECK(second < third);
-  CHECK(clock.read(after_noon(-60'000)) == third);
-  CHECK(clock.issue(after_noon(1)).value() == reading_at(after_noon(1)));
-}
-
-TEST_CASE("a reading is issued above its floor, unless the floor is too far ahead") {
-  HybridClock clock{options, {}};
-  const auto edge = reading_at(after_noon(500));
-  CHECK(clock.issue(noon, edge).value() > edge);
-  HybridClock other{options, {}};
-  CHECK_FALSE(other.issue(noon, reading_at(after_noon(501))).has_value());
-  CHECK(other.newest() == Hlc{});
-}
-
-TEST_CASE("a peer moves the clock by at most the receive bound") {
-  HybridClock clock{options, {}};
-  clock.read(noon);
-  CHECK(clock.observe(noon, reading_at(after_noon(500))));
-  CHECK(clock.newest() == reading_at(after_noon(500)));
-  CHECK_FALSE(clock.observe(noon, reading_at(after_noon(501))));
-  CHECK(clock.newest() == reading_at(after_noon(500)));
-}
-
-TEST_CASE("a reading below the clock is never too far ahead, whatever the wall clock says") {
-  HybridClock clock{options, reading_at(after_noon(5000))};
-  CHECK_FALSE(clock.is_too_far_ahead(noon, reading_at(after_noon(4000))));
-  CHECK(clock.is_too_far_ahead(noon, reading_at(after_noon(6000))));
-}
-
-TEST_CASE("the lease is renewed when half of it is used") {
-  HybridClock clock{options, {}};
-  CHECK(clock.lease_to_persist(noon) == reading_at(after_noon(250)));
-  CHECK_FALSE(clock.lease_to_persist(after_noon(124)).has_value());
-  CHECK(clock.lease_to_persist(after_noon(125)) == reading_at(after_noon(375)));
-  CHECK(clock.lease() == reading_at(after_noon(375)));
+TEST_CASE("node time follows the wall clock forward, and reports a jump but not a suspend") {
+  HybridClock clock{{}};
+  clock.advance(at(0s));
+  CHECK(clock.advance(at(48h)) == 0);
+  CHECK(clock.reading() == noon_plus(48h));
+  CHECK(clock.advance(at(49h, 20s)) == 20'000);
+  CHECK(clock.reading() == noon_plus(49h + 20s));
 }
 
 TEST_CASE(
-    "a restarted clock begins one lease ahead of the wall, because its store may be an old copy") {
-  HybridClock clock{options, reading_at(after_noon(-60'000))};
-  CHECK(clock.read(noon) == reading_at(after_noon(250)));
-  CHECK(clock.read(after_noon(1)) == reading_at(after_noon(250)));
-  CHECK(clock.read(after_noon(251)) == reading_at(after_noon(251)));
+    "after a step back of 20 s, node time keeps running and loses its lead within six hours") {
+  HybridClock clock{{}};
+  clock.advance(at(0s, 20s));
+  for (auto passed = 0us; passed <= 1s; passed += 100us) clock.advance(at(passed));
+  CHECK(clock.reading() == noon_plus(20s + 999ms));
+  clock.advance(at(5h));
+  CHECK(clock.reading() == noon_plus(5h + 2s));
+  clock.advance(at(6h));
+  CHECK(clock.reading() == noon_plus(6h));
 }
 
-TEST_CASE("a restarted clock resumes above its lease") {
-  const auto lease = reading_at(after_noon(250));
-  HybridClock clock{options, lease};
-  CHECK(clock.issue(noon).value() > lease);
+TEST_CASE("with a date before 1970, node time runs on from exactly where it resumed") {
+  HybridClock clock{noon_plus(0s)};
+  clock.advance({Instant{7s}, {-5}});
+  CHECK(clock.reading() == noon_plus(0s));
+  CHECK(clock.issue() > noon_plus(0s));
+  clock.advance({Instant{17s}, {9'995}});
+  CHECK(clock.reading() == noon_plus(9'990ms));
 }
 
-TEST_CASE("a wall clock that is behind the lease by more than the bound refuses writes") {
-  const HybridClock clock{options, reading_at(noon)};
-  CHECK_FALSE(clock.must_refuse_writes(after_noon(-750)));
-  CHECK(clock.must_refuse_writes(after_noon(-751)));
+TEST_CASE("a peer's reading moves node time, and a stamp does not") {
+  HybridClock clock{{}};
+  clock.advance(at(0s));
+  const Hlc stamp{noon_plus(1ms).value + 7};
+  CHECK_FALSE(clock.observe(stamp));
+  CHECK_FALSE(clock.issue(stamp));
+  CHECK(clock.reading() == noon_plus(0s));
+  clock.follow(noon_plus(1ms), Instant{});
+  CHECK(clock.observe(stamp));
+  CHECK(clock.issue() == Hlc{stamp.value + 1});
 }
 
-TEST_CASE("dates before 1970 and beyond 48 bits do not break the clock") {
-  HybridClock clock{options, {}};
-  CHECK(clock.read({-5}) == Hlc{});
-  const auto last = clock.read({INT64_MAX});
-  CHECK(last == Hlc::from_ms(Hlc::ms_max));
-  CHECK(clock.lease_to_persist({INT64_MAX}) == last);
-}
-
-TEST_CASE("a clock that was ahead and issued nothing there can start again at the right time") {
-  HybridClock clock{options, {}};
-  clock.issue(noon);
-  clock.lease_to_persist(noon);
-  clock.read(after_noon(60'000));
-  CHECK(clock.must_refuse_writes(noon));
-  CHECK(clock.was_ahead_in_vain(noon));
-  CHECK_FALSE(clock.was_ahead_in_vain(after_noon(60'000)));
-  clock.issue(after_noon(60'000));
-  CHECK(clock.must_refuse_writes(noon));
-  CHECK_FALSE(clock.was_ahead_in_vain(noon));
-}
-
-TEST_CASE("a clock at its largest reading refuses to issue instead of wrapping around") {
-  HybridClock clock{options, Hlc{~std::uint64_t{0}}};
-  CHECK_FALSE(clock.issue(noon).has_value());
+TEST_CASE("the last reading is not followed by the first") {
+  HybridClock clock{{~std::uint64_t{0}}};
+  clock.advance(at(0s));
+  CHECK_FALSE(clock.issue());
 }
 
 }

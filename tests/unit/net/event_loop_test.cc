@@ -114,9 +114,9 @@ TEST_CASE("after a stall, the rest of the turn can have the present time") {
   EventLoop loop;
   loop.post([&] {
     const auto first = loop.now();
-    std::this_thread::sleep_for(60ms);
-    const auto later = loop.recent_now();
-    CHECK(later.instant >= first.instant + 60ms);
+    std::this_thread::sleep_for(1ms);
+    const auto later = loop.fresh_now();
+    CHECK(later.instant >= first.instant + 1ms);
     CHECK(loop.now().instant == later.instant);
   });
   loop.run_turn();

@@ -533,14 +533,12 @@ TEST_CASE("an old copy of a store is recognised by a stamp that the store does n
     CHECK(host.starts_anew[0].reason.contains("older copy"));
   }
   SUBCASE("issued since the start: our own") {
-    host.pass(node::limits::clock_timeout);
     CHECK(answer(host.set("k", "v")) == "OK");
     theirs.seen = host.store.records.at(core::encode_key("k")).head.stamp.hlc;
     hear(host, theirs);
     CHECK(host.starts_anew.empty());
   }
   SUBCASE("above all that was issued since the start, because the clock was set back") {
-    host.pass(node::limits::clock_timeout);
     CHECK(answer(host.set("k", "v")) == "OK");
     theirs.seen = core::Hlc::from_ms(1'800'000'060'000);
     hear(host, theirs);
@@ -552,7 +550,6 @@ TEST_CASE("what members say about this node's address does not prove that its st
   FakeHost host{1, {}, settled_past()};
   host.start();
   host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  host.pass(node::limits::clock_timeout);
   auto theirs = introduction(2, {{1}, {entry(1), entry(2)}}, moved);
   theirs.members = {{{1}, membership::MemberState::alive, 7, "elsewhere:1", "n1", {}}};
   hear(host, theirs);
@@ -594,37 +591,6 @@ TEST_CASE("a node with a past that is told to join another node restarts under a
   }
 }
 
-// ---- a clock that was far ahead -----------------------------------------------------------------
-
-constexpr std::int64_t hour_ms = 3'600'000;
-
-// Host b wrote alone while its clock was an hour ahead, and the clock has been set right since.
-void write_ahead(FakePair& pair) {
-  pair.start();
-  pair.partition();
-  pair.pass(11s);  // Host b forgets the clock of host a.
-  pair.b.now.wall.ms += hour_ms;
-  CHECK(answer(pair.b.set("k", "early")) == "OK");
-  pair.b.now.wall.ms -= hour_ms;
-  pair.pass(1s);
-  CHECK(answer(pair.b.set("k", "late")).starts_with("refused"));
-}
-
-TEST_CASE("a node whose clock was far ahead takes a new id when a member confirms its clock") {
-  FakePair pair;
-  write_ahead(pair);
-  CHECK(pair.b.starts_anew.empty());
-  pair.link();
-  pair.pass(5s);
-  REQUIRE(pair.b.starts_anew.size() == 1);
-  CHECK(pair.b.starts_anew[0].reason.contains("its clock was far ahead"));
-  const auto& meta = pair.b.store.meta;
-  const auto bound = decode_meta_number(meta.at(ports::Meta::stamped_up_to));
-  CHECK(core::Hlc{bound}.ms() < static_cast<std::uint64_t>(pair.b.now.wall.ms) + 1'000);
-  CHECK(decode_meta_number(meta.at(ports::Meta::clock_lease)) == bound);
-  CHECK(decode_meta_number(meta.at(ports::Meta::origin)) != 2);
-}
-
 TEST_CASE("a node whose data directory was copied takes a new id at once, and accepts no write") {
   FakeHost host{1};
   host.start();
@@ -648,31 +614,6 @@ TEST_CASE_FIXTURE(Keyed, "a node whose key is old, as a member knows, takes a ne
   CHECK(host.starts_anew[0].reason.contains("an old disk was put back"));
   CHECK(decode_meta_number(host.store.meta.at(ports::Meta::shared_origin)) == 1);
   CHECK(answer(host.set("k", "w")).starts_with("refused"));
-}
-
-TEST_CASE("a node that is alone and went on above its early stamps joins others under a new id") {
-  FakeHost host{1};
-  host.start();
-  host.now.wall.ms += hour_ms;
-  CHECK(answer(host.set("k", "early")) == "OK");
-  host.now.wall.ms -= hour_ms;
-  host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  host.pass(2s);
-  CHECK(host.starts_anew.empty());
-  host.deliver(LocalMeet{host.make_reply_to(++host.tickets), "host-2:1"});
-  host.deliver(DialAnswered{"host-2:1", {2}});
-  REQUIRE(host.starts_anew.size() == 1);
-  // Whether its stamps are set aside is decided when it hears the others.
-  CHECK_FALSE(host.store.meta.contains(ports::Meta::stamped_up_to));
-}
-
-TEST_CASE("while a member does not know whose clock was wrong, an operator can decide it") {
-  FakePair pair;
-  write_ahead(pair);
-  pair.link();
-  pair.b.deliver(LocalMeet{pair.b.make_reply_to(++pair.b.tickets), "host-1:1"});
-  REQUIRE(pair.b.starts_anew.size() == 1);
-  CHECK(decode_meta_number(pair.b.store.meta.at(ports::Meta::stamped_up_to)) > 0);
 }
 
 }

@@ -412,19 +412,6 @@ TEST_CASE(
   CHECK(answer(host.set("k", "v")) == "OK");
 }
 
-TEST_CASE("a member far behind its own lease refuses writes until it knows whose clock was wrong") {
-  Persisted persisted;
-  persisted.roster =
-      testing::make_roster({{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}}).encode();
-  persisted.clock_lease =
-      core::Hlc::from_ms(static_cast<std::uint64_t>(testing::noon.wall.ms) + 60'000);
-  FakeHost host{1, {}, persisted};
-  host.start();
-  CHECK(answer(host.set("k", "v")) == refused(Refusal::clock_behind));
-  host.pass(node::limits::clock_vote_timeout);
-  CHECK(answer(host.set("k", "v")) == "OK");
-}
-
 constexpr std::uint64_t disk_bytes = 100'000'000;
 
 TEST_CASE("a full disk refuses calls that need space, and accepts reads and deletes") {
@@ -630,44 +617,6 @@ TEST_CASE("a call does not run now if a record is on disk, or if the node accept
   host.deliver(DiskMeasured{disk_bytes / 20, disk_bytes, false});
   CHECK_FALSE(set_now(host, "k", "w"));
   CHECK(answer(host.get("k")) == "v");
-}
-
-TEST_CASE("after a restart, a member's first write waits for a peer that can judge its clock") {
-  Persisted persisted;
-  persisted.roster =
-      testing::make_roster({{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}}).encode();
-  FakeHost host{1, {}, persisted};
-  host.start();
-  CHECK_FALSE(host.set("k", "v"));
-  const auto ticket = host.tickets;
-  const auto hear = [&](core::Duration ahead) {
-    const auto wall = host.now.wall.ms + std::chrono::milliseconds{ahead / 1ms}.count();
-    membership::Introduction theirs{
-        .self = {{2}, membership::MemberState::alive, 1, "host-2:1", "n2", {}},
-        .roster =
-            testing::make_roster({{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}}).contents(),
-        .uptime_ms = 1'000'000};
-    host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-    host.deliver(
-        FrameReceived{{2}, {core::Hlc::from_ms(static_cast<std::uint64_t>(wall)), theirs}});
-  };
-  SUBCASE("the peer confirms it") {
-    hear(0s);
-    CHECK(answer(host.reply_to(ticket)) == "OK");
-  }
-  SUBCASE("the peer has another time") {
-    hear(-45s);
-    CHECK_FALSE(host.reply_to(ticket));  // That may be a delay.
-    const ClockProbe probe{static_cast<std::uint64_t>(host.now.instant.time_since_epoch() / 1ms),
-                           true};
-    host.deliver(FrameReceived{{2}, {core::hlc_of({host.now.wall.ms - 45'000}), probe}});
-    CHECK(answer(host.reply_to(ticket)) == refused(Refusal::clock_off));
-    CHECK(host.has_noticed("clock is 45"));
-  }
-  SUBCASE("no peer is there") {
-    host.pass(node::limits::clock_timeout);
-    CHECK(answer(host.reply_to(ticket)) == "OK");
-  }
 }
 
 }

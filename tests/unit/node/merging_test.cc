@@ -27,7 +27,7 @@ struct Member : FakeHost {
   Member() : FakeHost{1, {}, in_roster()} {
     start();
     deliver(LinkUp{{2}, "host-2:1", "n2"});
-    pass(node::limits::clock_timeout);
+    pass(2s);
   }
   static Persisted in_roster() {
     Persisted persisted;
@@ -38,7 +38,8 @@ struct Member : FakeHost {
 };
 
 void hear(FakeHost& host, ports::KeyedRecord record) {
-  host.deliver(FrameReceived{{2}, {{}, gossip::Rumours{1, {std::move(record)}}}});
+  const auto reading = std::max(core::hlc_of(host.now.wall), record.record.head.made().hlc);
+  host.deliver(FrameReceived{{2}, {reading, gossip::Rumours{1, {std::move(record)}}}});
 }
 
 TEST_CASE("a record from a peer is merged, and a local write is stamped above it") {
@@ -51,27 +52,15 @@ TEST_CASE("a record from a peer is merged, and a local write is stamped above it
         static_cast<std::uint64_t>(host.now.wall.ms + 400));
 }
 
-TEST_CASE("a record stamped too far ahead is held back and does not advance the clock") {
+TEST_CASE("a record that is ahead of its sender's reading is declined, and moves no clock") {
   Member host;
-  hear(host, from_peer(host.now.wall.ms + 6'000, "future"));
-  CHECK(answer(host.get("k")) == "(none)");
-  auto status = host.node.status(host.now);
-  CHECK(status.future_records == 1);
-  CHECK(status.hlc.ms() == static_cast<std::uint64_t>(host.now.wall.ms));
-  host.pass(5'499ms);
-  CHECK(answer(host.get("k")) == "(none)");
-  host.pass(1ms);
-  CHECK(answer(host.get("k")) == "future");
-  CHECK(host.node.status(host.now).future_records == 0);
-}
-
-TEST_CASE("a record from a clock far ahead is not held: it must not win when its time comes") {
-  Member host;
-  hear(host, from_peer(host.now.wall.ms + 60'000, "future"));
+  const auto now = core::hlc_of(host.now.wall);
+  host.deliver(
+      FrameReceived{{2}, {now, gossip::Rumours{1, {from_peer(host.now.wall.ms + 1, "future")}}}});
   const auto status = host.node.status(host.now);
-  CHECK(status.future_records == 0);
+  CHECK(status.hlc == now);
   CHECK(status.counters.future_records == 1);
-  host.pass(61s);
+  host.pass(1s);
   CHECK(answer(host.get("k")) == "(none)");
 }
 
@@ -107,12 +96,12 @@ TEST_CASE("a write is sent to peers only when its writer cannot lose it any more
   CHECK(std::holds_alternative<gossip::Rumours>(pair.a.frames[0].frame.body));
 }
 
-TEST_CASE("the clock lease is renewed when half of it is used, not with every write") {
+TEST_CASE("the clock lease is renewed when it has run out, not with every write") {
   FakeHost host{1};
   host.start();
   host.set("k", "1");
   const auto lease = host.store.meta.at(ports::Meta::clock_lease);
-  host.pass(100ms);
+  host.pass(20ms);
   host.set("k", "2");
   CHECK(host.store.meta.at(ports::Meta::clock_lease) == lease);
   host.pass(100ms);
@@ -165,7 +154,7 @@ TEST_CASE("the same after this node has taken a new id, and only for what it wro
   }
   host.start();
   host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  host.pass(node::limits::clock_timeout);
+  host.pass(2s);
   for (const auto* name : {"before", "since"}) {
     hear(host, {core::encode_key(name), written(1009, 7, "theirs")});
     CHECK(answer(host.get(name)) == "theirs");

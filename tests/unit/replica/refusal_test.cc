@@ -11,10 +11,10 @@ template <typename Visit>
 void for_each_combination(Visit visit) {
   for (const auto lifecycle :
        {Lifecycle::starting, Lifecycle::serving, Lifecycle::renewing, Lifecycle::stopping}) {
-    for (unsigned bits = 0; bits < 128; ++bits) {
+    for (unsigned bits = 0; bits < 32; ++bits) {
       const auto bit = [bits](unsigned place) { return (bits >> place & 1) != 0; };
       visit(Change{.needs_room = bit(0), .is_of_rules = bit(1)},
-            Hindrances{lifecycle, bit(2), bit(3), bit(4), bit(5), bit(6)});
+            Hindrances{lifecycle, bit(2), bit(3), bit(4)});
     }
   }
 }
@@ -25,8 +25,6 @@ TEST_CASE("each hindrance alone refuses a change, with its reason") {
   CHECK(of({.lifecycle = Lifecycle::starting}) == Refusal::no_roster);
   CHECK(of({.lifecycle = Lifecycle::renewing}) == Refusal::new_id);
   CHECK(of({.lifecycle = Lifecycle::stopping}) == Refusal::not_running);
-  CHECK(of({.is_clock_behind = true}) == Refusal::clock_behind);
-  CHECK(of({.is_clock_off = true}) == Refusal::clock_off);
   CHECK(of({.is_disk_full = true}) == Refusal::disk_full);
   CHECK(of({.are_rules_broken = true}) == Refusal::rules);
 }
@@ -34,9 +32,8 @@ TEST_CASE("each hindrance alone refuses a change, with its reason") {
 TEST_CASE("all combinations keep what is promised") {
   for_each_combination([](const Change& change, const Hindrances& hindrances) {
     const auto why = refusal_of(change, hindrances);
-    const bool can_stamp = hindrances.lifecycle == Lifecycle::serving &&
-                           !hindrances.is_clock_behind && !hindrances.is_clock_off;
-    // Whatever else is true: nobody stamps with a wrong clock, or under an id that he gives up.
+    const bool can_stamp = hindrances.lifecycle == Lifecycle::serving;
+    // Whatever else is true: no node stamps under an id that it gives up.
     if (!can_stamp) CHECK(why.has_value());
     // A full disk accepts what frees it, as long as the disk takes anything.
     if (can_stamp && hindrances.is_disk_full && !hindrances.is_out_of_room && !change.needs_room) {

@@ -240,9 +240,6 @@ TEST_CASE("a refusal of the node is an error with its reason") {
   CHECK(refused(node::Refusal::loading) == "-LOADING starling is opening its store\r\n");
   CHECK(refused(node::Refusal::new_id) ==
         "-LOADING starling is taking a new id, then restarting\r\n");
-  server.node.amount = 730;
-  CHECK(refused(node::Refusal::clock_off) ==
-        "-ERR clock is 730 ms off its peers, writes are refused until it is right\r\n");
   CHECK(refused(node::Refusal::not_running) == "-ERR starling is stopping\r\n");
   server.node.refuses.reset();
   CHECK(server.ask("SET k v") == "+OK\r\n");

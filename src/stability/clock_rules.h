@@ -1,0 +1,60 @@
+#pragma once
+// What a node does when a member's node time differs from its own.
+//
+//   the member is            this node
+//   within 10 minutes        follows if it is behind, and is confirmed
+//   further ahead            follows only if it has just started or joins: see follows()
+//   further behind           goes back only on evidence: see must_go_back()
+//
+// Otherwise the two stay apart. Both accept writes, and the one that is behind declines the records
+// of the other. They share no cut, so no horizon moves.
+
+#include <algorithm>
+
+#include "core/guards.h"
+#include "core/limits.h"
+#include "core/stamp.h"
+
+namespace starling::stability {
+
+struct OwnClock {
+  core::Hlc reading;
+  core::Hlc wall;
+  core::Hlc confirmed_at{};  // The reading when a member last agreed with it, in any process.
+  bool is_confirmed = false;
+  bool is_joiner = false;
+  // The wall clock is synchronised, or this process saw the step back that has caused the lead. An
+  // old date at boot is neither.
+  bool is_wall_credible = false;
+};
+
+struct HeardClock {
+  core::Hlc reading;
+  bool is_confirmed = false;
+  bool is_inviter = false;
+};
+
+inline bool are_near(core::Hlc one, core::Hlc other) {
+  return std::max(one, other).ms() - std::min(one, other).ms() <= core::limits::clock_follow_ms_max;
+}
+
+// Whether this node adopts the later of the two times, and counts as confirmed.
+inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
+  if (are_near(ours.reading, theirs.reading)) return true;
+  if (theirs.reading < ours.reading) return false;
+  if (ours.is_joiner && theirs.is_inviter) return true;
+  if (ours.is_confirmed || !core::meets(core::Guard::ahead_alone, theirs.is_confirmed))
+    return false;
+  return ours.is_joiner ||
+         theirs.reading.ms() - ours.reading.ms() <= core::limits::clock_catch_up_ms_max;
+}
+
+// Whether this node was ahead alone, and must set aside what it has stamped in the future. Members
+// may hold its records up to `confirmed_at`, so it never goes back below that.
+inline bool must_go_back(const OwnClock& ours, core::Hlc theirs) {
+  return theirs < ours.reading && !are_near(ours.reading, theirs) && ours.is_wall_credible &&
+         are_near(ours.wall, theirs) &&
+         core::meets(core::Guard::ahead_together, theirs >= ours.confirmed_at);
+}
+
+}
