@@ -33,6 +33,9 @@ struct Heartbeat {
   keysHash @10 :UInt32;
   # Covers the keys of all members, as the sender knows them. If the receiver knows others, the two
   # exchange introductions.
+  unready @11 :Bool;
+  # The sender has not finished its first sync, or knows that it was forgotten. Catching up with it
+  # does not end the first sync of the receiver.
 }
 
 struct Level {

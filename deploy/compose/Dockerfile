@@ -19,7 +19,8 @@ ENV LANG=C.UTF-8
 USER 10001:10001
 VOLUME /var/lib/starling
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=5s --timeout=3s --retries=3 --start-period=30s CMD ["starling", "health"]
+# The start period allows for a long first sync. It ends with the first successful check.
+HEALTHCHECK --interval=5s --timeout=3s --retries=3 --start-period=24h CMD ["starling", "health"]
 ENTRYPOINT ["starlingd"]
 # Last, so that all other steps are cached when the programs change.
 COPY bin/ /usr/bin/

@@ -54,8 +54,8 @@ spec:
             - {name: starling, containerPort: 7380}
             - {name: peers, containerPort: 7381}
             - {name: peers-udp, containerPort: 7381, protocol: UDP}
-          # A node that joins waits for the member that invited it.
-          startupProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 1, failureThreshold: 600}
+          # A node that joins waits for the member that invited it. Its first sync delays only the readiness probe.
+          startupProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 1, failureThreshold: 600}
           readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 5, timeoutSeconds: 3}
           livenessProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 10, timeoutSeconds: 5}
           resources: *small

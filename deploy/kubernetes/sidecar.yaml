@@ -48,8 +48,8 @@ spec:
             - {name: starling, containerPort: 7380}
             - {name: peers, containerPort: 7381}
             - {name: peers-udp, containerPort: 7381, protocol: UDP}
-          # The application starts when this succeeds. A node that joins waits for the member that invited it.
-          startupProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 1, failureThreshold: 600}
+          # The application starts when this succeeds. It never gives up, because a first sync can take hours.
+          startupProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 1, failureThreshold: 2147483647}
           readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 5, timeoutSeconds: 3}
           livenessProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 10, timeoutSeconds: 5}
           resources:

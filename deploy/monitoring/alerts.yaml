@@ -17,6 +17,17 @@ groups:
             On the host, type: systemctl status starlingd; journalctl -u starlingd -n 50
             Worry if the daemon does not run: applications on that host can neither read nor write.
 
+      - alert: NodeNotReady
+        expr: starling_ready == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not been ready for 30 minutes"
+          description: The node is still in its first sync, or the other members have forgotten it.
+          runbook: |
+            To see the reason and the progress, type: starling doctor
+            A first sync over a slow link can take hours. Worry if the number of records does not grow.
+
       - alert: PeerUnreachable
         expr: sum without (state) (starling_members{state=~"dead|left"}) > 0
         for: 5m

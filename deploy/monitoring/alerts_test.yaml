@@ -151,3 +151,14 @@ tests:
         exp_samples:
           - {labels: '{alertname="PopsOverlap"}', value: 1}
           - {labels: '{alertname="PopsRefused"}', value: 1}
+
+  - name: a long first sync
+    interval: 1m
+    input_series:
+      - {series: 'starling_ready{job="starling", instance="a"}', values: '0x40'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 29m}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 31m
+        exp_samples:
+          - {labels: '{alertname="NodeNotReady"}', value: 1}

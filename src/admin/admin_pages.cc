@@ -21,12 +21,12 @@ std::string type_of(std::string_view name) {
   return std::string{kind} + "; charset=utf-8";
 }
 
-// A node without reachable peers is ready, too.
+// A node without reachable peers is ready, too. So is one with a full disk: it still serves reads
+// and deletes, and the disks of all members tend to fill at the same time.
 HttpAnswer readiness(const AdminSources& sources) {
   if (sources.is_draining()) return {.status = 503, .body = "draining\n"};
   const auto status = sources.measure().node;
-  if (!status.is_ready) return {.status = 503, .body = "no member has answered yet\n"};
-  if (status.is_disk_full) return {.status = 503, .body = "the disk is full\n"};
+  if (!status.is_ready()) return {.status = 503, .body = status.why_not_ready() + "\n"};
   return {.body = "ready\n"};
 }
 

@@ -122,8 +122,8 @@ bool AnchorService::is_witness() const {
 void AnchorService::on_time(const policy::Enforcer& enforcer, const node::Status& status) {
   is_disk_tight_ = parts_.node.disk().is_tight();
   follow(enforcer);
-  if (status.is_ready && !(followed_ && is_witness())) expire_leaves();
-  if (!followed_ || !status.is_ready) return;
+  if (status.is_running() && !(followed_ && is_witness())) expire_leaves();
+  if (!followed_ || !status.is_running() || status.first_sync) return;
   find_problem();
   if (is_halted()) {
     metrics_.missed_in_a_row.reset();

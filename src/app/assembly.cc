@@ -596,6 +596,7 @@ void Assembly::Inside::make_node() {
                    settings.resp.answers_alone};
   options.role = settings.peers.role;
   options.release = version;
+  options.serves_while_loading = settings.resp.serve_while_loading || is_backup_reader;
   options.conflict_alarm = settings.conflict_alarm;
   options.sync_delay = settings.sync;
   options.disk = {.full = settings.disk_full_bytes, .tight = settings.disk_tight_bytes};
@@ -777,7 +778,8 @@ core::Result<void> Assembly::Inside::open_clients() {
             rules->vote(std::move(order), answer);
           },
           [this] { return node->has_caught_up() && !secure_peers->credentials().restored_from; },
-          [this] { return reload_users(); }});
+          [this] { return reload_users(); },
+          [this] { return node->is_loading(); }});
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
   if (auto made = open_client_tls(); !made) return made;
   for (const auto& address : settings.resp.listen) {
@@ -1119,19 +1121,26 @@ void Assembly::Inside::housekeep() {
   rules->publish_pops(settings.resp.allow_pops, status, node_now());
   auditor->on_time(measured, loop.now());
   write_audit();
-  if (status.is_ready && !std::exchange(was_ready, true)) {
+  if (status.is_serving() && !std::exchange(was_ready, true)) {
     supervisor.ready();
-    notice({core::Severity::info, "start", "ready to serve clients"});
+    if (status.is_ready()) {
+      notice({core::Severity::info, "start", "ready to serve clients"});
+    } else {
+      notice(
+          {core::Severity::warning, "start", "this node is not ready: " + status.why_not_ready()});
+    }
   }
   const auto equal = std::ranges::count_if(status.members, &node::MemberStatus::is_equal);
   if (!is_backup_reader) anchoring->on_time(rules->enforcer(), status);
   if (node->is_repairing() || anchoring->is_passing()) measure_load();
-  supervisor.status("equal with " + std::to_string(equal) + " of " +
-                    std::to_string(status.members.size() - 1) + " peers");
+  supervisor.status(!status.is_ready() ? status.why_not_ready()
+                                       : "equal with " + std::to_string(equal) + " of " +
+                                             std::to_string(status.members.size() - 1) + " peers");
   if (is_alive()) {
-    was_ready ? supervisor.alive() : supervisor.still_starting("preparing to serve clients");
+    was_ready ? supervisor.alive() : supervisor.still_starting(status.why_not_ready());
   }
-  housekeeping->arm(loop.now().instant + (was_ready ? housekeeping_interval : starting_interval));
+  housekeeping->arm(loop.now().instant +
+                    (status.is_running() ? housekeeping_interval : starting_interval));
 }
 
 void Assembly::Inside::measure_load() {

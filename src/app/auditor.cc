@@ -54,7 +54,7 @@ core::Result<void> Auditor::begin(const ports::Snapshot& store, core::WallTime n
 }
 
 void Auditor::on_time(const views::Measurements& measured, core::Now now) {
-  if (!measured.node.is_ready) return;
+  if (!measured.node.is_serving()) return;
   note_enforcer(now.wall);
   sample(measured, now.wall);
   look_ahead(measured, now);

@@ -82,7 +82,7 @@ core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView
                                     std::uint64_t invitation = 0);
 
 // Turns the store into that of a new member, as node::Welcomed does. The node must not be running.
-// `key`: the hash of the new member's key.
+// The store is empty, so a first sync follows. `key`: the hash of the new member's key.
 core::Result<void> join_as(ports::Store& store, core::BytesView key, const wire::Welcome& welcome,
                            const std::string& address, core::Bytes invitation);
 

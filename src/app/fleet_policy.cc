@@ -209,7 +209,7 @@ void FleetPolicy::on_time(const views::Measurements& measured, core::Now now) {
   const auto& status = measured.node;
   now_ = now;
   self_ = status.id;
-  if (!status.is_ready) return;
+  if (!status.is_running()) return;
   if (!is_reading_ && (status.document_changes != changes_read_ || !after_reading_.empty())) {
     read();
     if (is_reading_) changes_read_ = status.document_changes;
@@ -357,7 +357,7 @@ void FleetPolicy::publish(core::Now now) {
 
 void FleetPolicy::publish_pops(const policy::PopRights& rights, const node::Status& status,
                                core::Now now) {
-  if (!status.is_ready || status.roster_members < 2 || is_still_linking(status)) return;
+  if (!status.is_serving() || status.roster_members < 2 || is_still_linking(status)) return;
   const auto stored = documents_.pops.find(self_);
   if (stored == documents_.pops.end() ? rights.prefixes.empty() : stored->second == rights) return;
   if (published_pops_ == rights && now.instant - pops_published_at_ < state_mended_after) return;

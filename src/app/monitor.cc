@@ -48,7 +48,7 @@ void Monitor::on_time(const views::Measurements& measured, core::Now now) {
     comparison_.reset();
   }
   if (pairs_ && now.instant - *surveyed_at_ > 2 * survey_interval) pairs_.reset();
-  if (!looked_at_ || now.instant - *looked_at_ > attention || !status.is_ready) return;
+  if (!looked_at_ || now.instant - *looked_at_ > attention || !status.is_running()) return;
   if (uses_pairs(status)) survey_pairs(now.instant);
   if (!comparison_ && now.instant >= next_comparison_at_) compare_next(status, now);
   const auto conflicts = status.counters.conflicts;

@@ -259,6 +259,12 @@ constexpr std::array table{
             [](const Written& value, Settings& to) {
               return put_boolean(value, to.resp.insecure_clients);
             }},
+    Setting{"resp", "serve_while_loading", Shape::boolean, "false", "true or false",
+            "Serve clients before the first sync has ended. They may miss keys, and their writes "
+            "can replace values on all nodes",
+            [](const Written& value, Settings& to) {
+              return put_boolean(value, to.resp.serve_while_loading);
+            }},
     Setting{
         "resp", "allow_flush", Shape::boolean, "false", "true or false",
         "Allow FLUSHALL and FLUSHDB, which delete all keys on all nodes. A database with a maximum "

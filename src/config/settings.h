@@ -37,6 +37,7 @@ struct RespOptions {
   std::string key_file;
   identity::Certificate certificate;  // The contents of both files. The key is never printed.
   bool insecure_clients = false;
+  bool serve_while_loading = false;
   bool allow_flush = false;
   policy::PopRights allow_pops{};  // With pop_databases.
   std::vector<std::string> shared_pops{};

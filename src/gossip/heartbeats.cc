@@ -32,7 +32,9 @@ std::vector<core::NodeId> Heartbeats::partners(const Heartbeat& heartbeat,
     const bool is_confirmed = known.has_confirmed && known.confirmed == heartbeat.root;
     const bool has_learnt = !std::exchange(known.must_learn, false);
     const bool is_told = std::exchange(known.told, rest) == rest && has_learnt;
-    if (!is_told || !is_confirmed || tells_unchanged) partners.push_back(id);
+    // A first sync ends only with a recent root.
+    const bool is_awaited = known.heard && known.heard->unready;
+    if (!is_told || !is_confirmed || is_awaited || tells_unchanged) partners.push_back(id);
   }
   return partners;
 }

@@ -50,11 +50,12 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       rumours_{shared_, neighbours_, forwarding_, heartbeats_, second_holders_},
       proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
       joining_{shared_, tracker_, members_, neighbours_, persisted, prng.fork("joining")},
+      readiness_{shared_, persisted},
       sessions_{shared_,     neighbours_, heartbeats_, rumours_,
                 forwarding_, proofs_,     tracker_,    prng.fork("sessions")},
       exchange_{shared_,
                 {members_, neighbours_, heartbeats_, router_, frontier_gossip_},
-                {tracker_, rumours_, sessions_, joining_},
+                {tracker_, rumours_, sessions_, joining_, readiness_},
                 prng.fork("relay")},
       compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
       rescue_{shared_},
@@ -114,6 +115,7 @@ Effects Node::end_turn(core::Now now) {
   exchange_.send_horizon();
   // After the tracker, which may want a history id: joining adds it to the roster.
   joining_.end_turn();
+  readiness_.end_turn();
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
     out_.at_once(std::move(changed));
   }
@@ -237,6 +239,7 @@ void Node::on(LinkUp&& event) {
   shared_.links.on_up(event);
   paths_.on_link_up(event.peer);
   joining_.on_link_up(event);
+  readiness_.on_link_up(event.peer);
 }
 
 void Node::on(PeerRefused&& event) {
@@ -244,6 +247,7 @@ void Node::on(PeerRefused&& event) {
   auto notice = refused_peers_.on_refused(event, name, clock_.instant(), roster().size() == 1);
   if (notice) out_.at_once(*std::move(notice));
   joining_.on_refused(event);
+  readiness_.on_refused(event);
 }
 
 void Node::on(LinkDown&& event) {
@@ -437,7 +441,8 @@ void Node::on(LocalAdmin&& event) {
       break;
     case LocalAdmin::Act::adopt: {
       joining_.on_adopted(event.is_restored);
-      Effect reply = Reply{event.reply_to.answer, Adopted{tracker_.adopt()}};
+      const bool was_loading = readiness_.end_first_sync();
+      Effect reply = Reply{event.reply_to.answer, Adopted{tracker_.adopt() || was_loading}};
       out_.after_synced(std::move(reply));
       return;
     }

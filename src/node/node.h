@@ -45,6 +45,7 @@
 #include "node/replication/rumour_traffic.h"
 #include "node/replication/sessions.h"
 #include "node/roster/joining.h"
+#include "node/roster/readiness_tracker.h"
 
 namespace starling::node {
 
@@ -72,10 +73,13 @@ class Node {
   bool is_clock_trusted() const { return clock_.is_trusted(); }
   const CoherenceHours& coherence() const { return second_holders_.hours(); }
   bool is_undoing() const { return past_.is_undoing(); }
+  // While this is true, the driver refuses its clients' data commands with Refusal::first_sync.
+  // It never turns true within a process, so commands that were admitted need no second check.
+  bool is_loading() const { return readiness_.is_loading(); }
   // See Stability::has_caught_up. Also false while it is forgotten, or looks for its cluster.
   bool has_caught_up() const {
     return storage_.stability.has_caught_up() && joining_.rejoin_addresses().empty() &&
-           !refused_peers_.is_forgotten(clock_.instant());
+           !readiness_.is_forgotten();
   }
   // For a reader of the history that has just taken its own snapshot.
   history::Circumstances circumstances() const { return past_.circumstances(); }
@@ -280,6 +284,7 @@ class Node {
   FrontierGossip frontier_gossip_;
   CoverageProofs proofs_;
   Joining joining_;
+  ReadinessTracker readiness_;
   Sessions sessions_;
   HeartbeatExchange exchange_;
   BoundExchange bounds_{shared_};

@@ -15,6 +15,8 @@ const char* reason_of(Refusal refusal) {
   switch (refusal) {
     case Refusal::loading:
       return "opening its store";
+    case Refusal::first_sync:
+      return "its first sync is running";
     case Refusal::no_roster:
       return "waiting for a first answer of its cluster";
     case Refusal::new_id:
@@ -47,8 +49,9 @@ Status Node::status(core::Now now, Members members) {
   status.id = options_.id;
   status.name = options_.name;
   status.uptime = clock_.uptime();
-  const auto refusal = replica_.writer.refusal();
-  status.is_ready = replica_.has_begun() && storage_.lifecycle() != replica::Lifecycle::stopping;
+  const auto refusal = is_loading() ? Refusal::first_sync : replica_.writer.refusal();
+  status.readiness = readiness_.readiness();
+  status.first_sync = readiness_.progress();
   status.records_loaded = replica_.records_loaded();
   status.is_frozen = shared_.is_frozen();
   if (refusal) status.refuses_writes = reason_of(*refusal);

@@ -406,6 +406,8 @@ const Command* Connection::resolve(const Arguments& arguments, std::string& comp
   } else if (session_.subscriptions > 0 && session_.protocol == Protocol::resp2 &&
              !command->has(flag_listens)) {
     complaint = texts::only_listening(command->name);
+  } else if (!command->has(flag_loading) && service_.world.is_loading()) {
+    complaint = text_of(node::Refused{node::Refusal::first_sync});
   }
   return command;
 }

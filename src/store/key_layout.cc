@@ -129,6 +129,12 @@ core::BytesView name_of(ports::Meta meta) {
       return "dialled";
     case ports::Meta::split_progress:
       return "split_progress";
+    case ports::Meta::first_sync:
+      return "first_sync";
+    case ports::Meta::forgotten_by:
+      return "forgotten_by";
+    case ports::Meta::forgotten_in:
+      return "forgotten_in";
     case ports::Meta::host_expected:
       return "host_expected";
     case ports::Meta::decision:

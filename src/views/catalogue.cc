@@ -182,7 +182,11 @@ constexpr Metric total(std::string_view name, Series series, std::string_view he
 constexpr Metric rows[] = {
     gauge("uptime", Unit::duration, "Time since the start of the process.",
           status<&Status::uptime>),
-    gauge("ready", Unit::flag, "1 when the node serves clients.", status<&Status::is_ready>),
+    gauge("ready", Unit::flag,
+          "1 when the node is ready; 0 while it starts, loads, or knows that it was forgotten.",
+          [](const Measurements& from) { return number(from.node.is_ready()); }),
+    gauge("in_first_sync", Unit::flag, "1 until a node that has joined without keys has caught up.",
+          [](const Measurements& from) { return number(from.node.first_sync.has_value()); }),
     gauge("frozen", Unit::flag, "1 while replication on this node is stopped by freeze.",
           status<&Status::is_frozen>),
     gauge("current", Unit::flag,

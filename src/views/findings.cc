@@ -71,9 +71,13 @@ std::string diff_command(const MemberStatus& member, const Status& status) {
 }
 
 HealthFinding writes(const Status& status) {
-  if (!status.is_ready) {
+  if (status.readiness == node::Readiness::forgotten) {
+    return {"node", Level::failure, status.name + " is not ready: " + status.why_not_ready(),
+            "run starling invite on a member, and starling join --keep-data INVITATION here"};
+  }
+  if (!status.is_ready()) {
     return {"node", Level::failure,
-            status.name + " does not serve clients yet: " + status.refuses_writes,
+            status.name + " does not serve clients yet: " + status.why_not_ready(),
             "wait; starling status shows when it is ready"};
   }
   if (!status.refuses_writes.empty()) {
@@ -398,6 +402,11 @@ HealthFinding horizon(const Measurements& from) {
 }
 
 HealthFinding standing(const Status& status) {
+  if (status.first_sync) {
+    return {"standing", Level::warning, "this node may lack keys until its first sync ends",
+            "keep it connected to a member that is ready; only if all of those are lost: starling "
+            "adopt"};
+  }
   if (status.is_current) return {"standing", Level::ok, "this node holds all that others hold"};
   return {"standing", Level::warning,
           "this node is behind: it sends no old records until it has caught up",

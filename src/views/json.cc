@@ -162,6 +162,7 @@ std::string status_json(const Measurements& from) {
   Json json{{"type", "status"},
             {"id", core::to_text(status.id)},
             {"name", status.name},
+            {"why_not_ready", status.why_not_ready()},
             {"refuses_writes", status.refuses_writes},
             {"hlc", text_of(status.hlc)},
             {"root", Json()},
@@ -171,6 +172,11 @@ std::string status_json(const Measurements& from) {
     const auto& digest = status.root->digest;
     json["root"] = {{"count", status.root->count},
                     {"digest", core::to_hex(digest.high) + core::to_hex(digest.low)}};
+  }
+  if (const auto& sync = status.first_sync) {
+    json["first_sync"] = {{"records", sync->records},
+                          {"expected", sync->expected ? Json(*sync->expected) : Json()},
+                          {"progress", status.first_sync_text()}};
   }
   put_stability(json, status);
   if (from.daemon.is_restored) json["restored"] = {{"advice", restored_advice}};
@@ -201,6 +207,7 @@ std::string members_json(const node::Status& status) {
   return dump({{"type", "members"},
                {"cut", status.cut.second},
                {"clock_lead_ms", status.clock_lead_ms},
+               {"in_first_sync", status.first_sync.has_value()},
                {"members", std::move(members)},
                {"refused_peers", refused_peers_json(status)}});
 }
@@ -220,7 +227,7 @@ std::string check_json(const node::Status& status) {
     }
   }
   Json json{{"type", "check"},
-            {"equal", unequal.empty() && status.root.has_value()},
+            {"equal", unequal.empty() && status.root.has_value() && !status.first_sync},
             {"cut", status.cut.second},
             {"others", others},
             {"frozen", status.is_frozen}};
@@ -235,7 +242,7 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
   };
   const auto caught_up = std::ranges::count_if(status.members, &node::MemberStatus::is_equal);
   const Json checks = {check("store", is_alive, "the store does not answer"),
-                       check("index", status.is_ready, "no member has answered yet"),
+                       check("index", status.is_ready(), status.why_not_ready()),
                        check("writes", status.refuses_writes.empty(), status.refuses_writes),
                        check("repair", !status.is_frozen && !status.is_disk_tight,
                              status.is_frozen ? "frozen" : "the disk is nearly full"),
@@ -245,7 +252,7 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
                              "records need your decision: see starling rescue list"),
                        check("running", !is_draining, "draining")};
   return dump({{"type", "health"},
-               {"ready", status.is_ready && !is_draining},
+               {"ready", status.is_ready() && !is_draining},
                {"checks", checks},
                {"frozen", status.is_frozen},
                {"current", status.is_current},

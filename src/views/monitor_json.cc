@@ -191,10 +191,15 @@ Json conflicts_array(const Sights& sights, const MemberNames& names) {
 std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now) {
   const auto& node = from.node;
   Json json{{"type", "monitor"}, {"time_ms", now.wall.ms}};
-  json["node"] = {{"id", core::to_text(node.id)},   {"name", node.name},
-                  {"version", from.daemon.version}, {"uptime_ms", ms_of(node.uptime)},
-                  {"ready", node.is_ready},         {"frozen", node.is_frozen},
-                  {"current", node.is_current},     {"refuses_writes", node.refuses_writes}};
+  json["node"] = {{"id", core::to_text(node.id)},
+                  {"name", node.name},
+                  {"version", from.daemon.version},
+                  {"uptime_ms", ms_of(node.uptime)},
+                  {"ready", node.is_ready()},
+                  {"why_not_ready", node.why_not_ready()},
+                  {"frozen", node.is_frozen},
+                  {"current", node.is_current},
+                  {"refuses_writes", node.refuses_writes}};
   json["findings"] = findings_array(from, sights, now);
   json["figures"] = gauges(from);
   json["counters"] = counters(from);

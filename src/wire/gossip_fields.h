@@ -20,6 +20,7 @@ void fields(auto& pass, Is<gossip::Heartbeat> auto& heartbeat) {
   pass(FIELD(Frozen), heartbeat.frozen);
   pass(FIELD(CatchingUp), heartbeat.catching_up);
   pass(FIELD(KeysHash), heartbeat.keys_hash);
+  pass(FIELD(Unready), heartbeat.unready);
 }
 
 inline constexpr Blob member_set{core::limits::roster_members_max / 8, "set of members"};

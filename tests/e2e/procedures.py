@@ -45,7 +45,7 @@ def follow(hosts, page, heading, **placeholders):
             case ["systemctl", "stop" | "disable", *_]:
                 node.stop()
             case ["systemctl", "start" | "enable", *_]:
-                node.start().wait_ready()
+                node.start().wait_running()
             case ["starling", "init"]:
                 node.write_config()
             case ["starling", "invite"]:

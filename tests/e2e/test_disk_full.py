@@ -95,7 +95,7 @@ def play(cluster, disk):
     contains(refusal, "ERR disk is ", " % full, writes are refused")
     before = dict(writers[1].acknowledged)
     equal(missing(b, before), [], "what edge-b serves on a full disk")
-    equal(b.http("/readyz")[0], 503, "readiness on a full disk")
+    equal(b.http("/readyz")[0], 200, "readiness on a full disk")
     equal(b.metrics()["starling_disk_full"], 1, "starling_disk_full")
     contains(b.log(), "writes are refused until space is freed; reads and deletes go on")
 

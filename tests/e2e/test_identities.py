@@ -240,7 +240,7 @@ def forgotten(a, b, c):
         wait_until(lambda: any("was forgotten" in peer["reason"] for peer in c.status()["refused_peers"]), 20,
                    "the reason on edge-c")
         c.stop()
-        c.start().wait_ready()
+        c.start().wait_running()
         b.redis("SET", "later", "1")
         wait_until(lambda: any("was forgotten" in peer["reason"] for peer in c.status()["refused_peers"]), 20,
                    "the reason after a restart")

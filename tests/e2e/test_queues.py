@@ -162,7 +162,7 @@ def outages(cluster):
         far.stop()
         wait_until(lambda: office.cli("forget", far.name, "--yes").returncode == 0, 60, "the host is forgotten", 0.5)
         near.stop()
-        far.start(resp__allow_pops=[""]).wait_ready()
+        far.start(resp__allow_pops=[""]).wait_running()
         wait_until(lambda: "has to join its cluster again" in error_of(far.redis, "RPOP", "work"), 60, "the refusal", 0.1)
         far.stop()
     with checks.case("a restored backup does not pop, delivers to no group, and does not call itself equal"):

@@ -76,7 +76,7 @@ def main():
         wait_until(lambda: b.redis("EXISTS", *deleted) == 3, 20, "the keys on edge-b")
         a.stop()
         b.cli("forget", a.name, "--expel", "--yes", check=True)
-        a.start().wait_ready()
+        a.start().wait_running()
         a.cli("forget", b.name, "--expel", "--yes", check=True)
         a.redis("SET", "new", "of the other site")
         b.redis("DEL", *deleted)

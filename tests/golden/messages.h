@@ -142,7 +142,8 @@ inline std::vector<NamedDatagram> datagrams() {
                                           .digest_version = 1,
                                           .frozen = true,
                                           .catching_up = true,
-                                          .keys_hash = 15};
+                                          .keys_hash = 15,
+                                          .unready = true};
   heartbeat.clock = {90, true};
   heartbeat.is_unanswered = true;
   auto ping = head;

@@ -9,13 +9,14 @@ namespace {
 std::optional<std::string> what_differs(const node::Status& one, const node::Status& first,
                                         std::size_t members, const Apart& apart) {
   const auto say = [&](const char* what) { return std::optional{one.name + " " + what}; };
-  if (!one.is_ready || !one.root) return say("has no root yet");
+  if (!one.is_running() || !one.root) return say("has no root yet");
   if (one.roster_hash != first.roster_hash) return say("has another roster");
   if (one.roster_members != members) {
     return std::format("{} knows {} members, not {}", one.name, one.roster_members, members);
   }
   if (one.horizon != first.horizon) return say("has another horizon");
   if (!one.is_current) return say("is behind");
+  if (!one.is_ready()) return one.name + " is not ready: " + one.why_not_ready();
   if (one.cut != first.cut) return say("is at another cut");
   if (one.root != first.root) return say("has another root");
   if (one.future_records > 0) return say("holds records from the future");

@@ -16,7 +16,7 @@ const core::Bytes key = core::encode_key("key");
 node::Status calm(std::string name) {
   node::Status status;
   status.name = std::move(name);
-  status.is_ready = true;
+  status.readiness = node::Readiness::ready;
   status.root = merkle::Summary{};
   status.roster_members = 2;
   node::MemberStatus self;
@@ -40,7 +40,7 @@ TEST_CASE("two hosts with the same state agree") { CHECK_FALSE(what_differs(two(
 TEST_CASE("a difference in any compared property is found") {
   using Change = std::function<void(node::Status&)>;
   const std::pair<const char*, Change> changes[] = {
-      {"b has no root yet", [](auto& status) { status.is_ready = false; }},
+      {"b has no root yet", [](auto& status) { status.readiness = node::Readiness::starting; }},
       {"b has no root yet", [](auto& status) { status.root.reset(); }},
       {"b has another roster", [](auto& status) { status.roster_hash = 1; }},
       {"b knows 3 members, not 2", [](auto& status) { status.roster_members = 3; }},

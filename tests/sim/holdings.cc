@@ -421,6 +421,24 @@ bool Holdings::holds(core::NodeId id, const core::Bytes& key, const Rank& rank) 
          (node.rescued.contains(key) && node.rescued.at(key) >= rank);
 }
 
+Holdings::Versions Holdings::durable_of(core::NodeId id) const {
+  return nodes_.contains(id) ? nodes_.at(id).durable : Versions{};
+}
+
+std::optional<core::Bytes> Holdings::first_lacking(core::NodeId id, const Versions& held,
+                                                   core::NodeId member) const {
+  if (!nodes_.contains(member)) return std::nullopt;
+  const auto& source = nodes_.at(member);
+  for (const auto& [key, version] : held) {
+    const auto now = source.newest.find(key);
+    const bool is_gone = now == source.newest.end() || now->second.rank < version.rank ||
+                         has_purged(member, key, version.rank) ||
+                         is_dead(source.newest, source.horizon, key, now->second);
+    if (!is_gone && !holds(id, key, version.rank)) return key;
+  }
+  return std::nullopt;
+}
+
 bool Holdings::has_purged(core::NodeId id, const core::Bytes& key, const Rank& rank) const {
   if (!nodes_.contains(id)) return false;
   const auto& node = nodes_.at(id);

@@ -75,6 +75,11 @@ class Holdings {
   bool holds(core::NodeId node, const core::Bytes& key, const Rank& rank) const;
   // Its version has also left its tree, so it can send it to no peer.
   bool has_purged(core::NodeId node, const core::Bytes& key, const Rank& rank) const;
+  Versions durable_of(core::NodeId node) const;
+  // A key of which `node` has neither the version that `member` once `held`, nor a later one.
+  // Versions that the member has since purged, swept or dropped do not count.
+  std::optional<core::Bytes> first_lacking(core::NodeId node, const Versions& held,
+                                           core::NodeId member) const;
   bool is_rescued(const core::Bytes& key, const Rank& rank) const;
   // The largest version of each key on any rescue list.
   std::map<core::Bytes, Rank> rescued() const;

@@ -362,6 +362,8 @@ void Host::check_invariants() {
 
 // As a connection does it: the answer of a call that has run waits here.
 void Host::run(node::LocalCall& call) {
+  if (process_->node.is_loading())
+    return call.reply_to.answer(node::Refused{node::Refusal::first_sync});
   if (knobs_.pairs.is_on && call.ack == node::Ack::durable) ask_for_second_host(call);
   call.before_waiting = [](node::LocalCall&, bool) {};
   call.takes_ran = true;

@@ -308,6 +308,8 @@ SceneReport join(const SceneOptions& options) {
   stage.converge("roots are equal after that", 20min);
   stage.time("all are equal and current after",
              all([](Host& host) { return brief_status(host).is_current; }), 10 * 60);
+  stage.time("all are ready after", all([](Host& host) { return brief_status(host).is_ready(); }),
+             10 * 60);
   fleet.run_for(90s);
   stage.add_links();
   return stage.end();

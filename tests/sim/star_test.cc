@@ -100,7 +100,9 @@ TEST_CASE("a new shop gets the old keys from a new office, although another shop
   fleet.invite(3);
   fleet.run_for(30s);
   CHECK(fleet.host(3).status()->live_records[0] == 0);
-  CHECK(fleet.run_until([&] { return fleet.host(3).status()->live_records[0] == 1; }, 3min));
+  CHECK(fleet.host(3).node().is_loading());
+  CHECK(fleet.run_until([&] { return fleet.host(3).status()->is_ready(); }, 3min));
+  CHECK(fleet.host(3).status()->live_records[0] == 1);
 }
 
 TEST_CASE_FIXTURE(Star, "a shop that dies while its office is away is found dead") {

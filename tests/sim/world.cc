@@ -212,6 +212,7 @@ void World::start(std::size_t host) {
     on_renewed(host, former, former_book);
   }
   note_set_aside(host);
+  check_first_sync_at_start(host);
   typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
   clients_.on_host_up(host);
   typed_.on_host_up(host);
@@ -493,7 +494,7 @@ void World::keep_rules() {
                 {Check::corruption, 0, 1, Correction::verify}}};
   for (std::size_t host = 0; host < hosts_.size(); ++host) {
     const auto status = hosts_[host]->status();
-    if (!status || !status->is_ready) continue;
+    if (!status || !status->is_running()) continue;
     const auto submit = [this, host](node::Event event) {
       hosts_[host]->deliver(std::move(event));
     };
@@ -1083,6 +1084,7 @@ void World::on_synced(std::size_t host) {
 
 void World::on_event(std::size_t host, const node::Event& event) {
   trace_.add(host, event, timeline_.time());
+  check_end_of_first_sync(host);
 }
 
 }

@@ -213,6 +213,11 @@ class World final : private Receiver, private Surroundings {
   void forget_retired();
   void look_for_intruder(const std::string& notice);
   void adopt_fullest(int looks = 4);
+
+  // ---- world_first_sync.cc ----------------------------------------------------------------------
+  void begin_first_sync(std::size_t host);
+  void check_first_sync_at_start(std::size_t host);
+  void check_end_of_first_sync(std::size_t host);
   // world_steady.cc
   void run_steady();
   // Runs until `what_lacks` finds nothing. After `limit` the invariant is violated.
@@ -385,6 +390,13 @@ class World final : private Receiver, private Surroundings {
   StampBook stamps_;
   ConflictBook conflicts_;
   JoinBook joins_;
+  struct FirstSync {
+    core::NodeId id;
+    std::map<std::size_t, Holdings::Versions> held_by{};  // For each host that is ready.
+    bool is_adopted = false;
+  };
+  std::map<std::size_t, FirstSync> first_syncs_;  // Those that are running, by host.
+  std::set<core::NodeId> have_synced_;
   PairBook pairs_;
   SiblingBook siblings_;
   Holdings holdings_;

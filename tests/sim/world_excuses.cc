@@ -104,6 +104,7 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
   switch (why) {
     using enum node::Refusal;
     case loading:
+    case first_sync:
     case no_roster:
     case new_id:  // Also while it restarts after a join.
       return Exemption::refused_call;

@@ -25,7 +25,7 @@ constexpr core::Duration meet_again_after = 8s;
 
 bool World::is_ready(std::size_t host) const {
   const auto status = hosts_[host]->status();
-  return status && status->is_ready;
+  return status && status->is_running();
 }
 
 // An invitation must name an address that everybody can dial, in the cluster that is to remain.
@@ -40,7 +40,7 @@ std::optional<std::size_t> World::home() const {
   std::tuple<bool, bool, std::ptrdiff_t, std::size_t> most;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     const auto status = hosts_[i]->status();
-    if (!status || !status->is_ready || expelled_.contains(i) || !can_invite(i)) continue;
+    if (!status || !status->is_running() || expelled_.contains(i) || !can_invite(i)) continue;
     const auto links = std::ranges::count_if(status->members, [](const auto& member) {
       return member.is_linked && member.is_in_roster;
     });
@@ -72,6 +72,7 @@ bool World::invite(std::size_t host) {
   const auto member = home();
   if (!member || !network_.is_path_open(host, *member)) return false;
   hosts_[host]->join(*hosts_[*member]);
+  begin_first_sync(host);
   return true;
 }
 
@@ -297,11 +298,12 @@ void World::adopt_fullest(int looks) {
   const auto count_of = [&](std::size_t host) { return hosts_[host]->status()->live_records; };
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (!is_ready(i)) continue;
-    if (hosts_[i]->status()->is_current) return;
+    if (hosts_[i]->status()->is_current && !at(i).node().is_loading()) return;
     if (!fullest || count_of(i) > count_of(*fullest)) fullest = i;
   }
   if (!fullest) return;
   tell(std::format("host {} is declared complete", *fullest));
+  if (first_syncs_.contains(*fullest)) first_syncs_.at(*fullest).is_adopted = true;
   order(*fullest, node::LocalAdmin::Act::adopt);
 }
 

@@ -61,7 +61,8 @@ def fill(cluster, records, has_clients):
     spent_before = processor_seconds(giver.pid())
     clients = has_clients and OtherClient(giver.redis_port, lambda _, is_over: use(AnyConnection(giver), is_over))
     began = time.monotonic()
-    taker.start().wait_ready().cli("join", giver.invitation(), check=True, timeout=3600)
+    taker.start().wait_ready().cli("redis", "STARLING", "JOIN", giver.invitation(), check=True)
+    wait_until(lambda: taker.name in giver.members(), 60, "the join")
     # A command would count as a client of the taker, which then paces the repair.
     wait_until(lambda: metric(taker, 'exchange_records_total{direction="in"') >= records, 3600, "all records", interval=0.25)
     took = time.monotonic() - began

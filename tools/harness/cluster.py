@@ -176,6 +176,15 @@ class Node:
         wait_until(ready, timeout, lambda: f"{self.name} ready; its log ends with\n{self.log_tail()}")
         return self
 
+    def wait_running(self, timeout=30):
+        """For a node that may not become ready, because it is loading or was forgotten."""
+        def has_roster():
+            with contextlib.suppress(OSError):
+                return self.status()["roster_members"] > 0
+
+        wait_until(has_roster, timeout, lambda: f"an answer of {self.name}; its log ends with\n{self.log_tail()}")
+        return self
+
     def is_ready(self):
         with contextlib.suppress(OSError, http.client.HTTPException):
             return self.http("/readyz")[0] == 200

@@ -182,7 +182,7 @@ def image(contents):
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]},
         "config": {"User": f"{USER}:{USER}", "Env": ["PATH=/usr/bin"], "Entrypoint": ["starlingd"], "Volumes": {"/var/lib/starling": {}},
                    "Healthcheck": {"Test": ["CMD", "starling", "health"], "Interval": 5 * second, "Timeout": 3 * second,
-                                   "StartPeriod": 30 * second}}}))
+                                   "StartPeriod": 24 * 3600 * second}}}))
     put(folder / "manifest.json", json.dumps([{"Config": "config.json", "Layers": ["layer.tar"],
                                                "RepoTags": [f"starling:{contents.version}-{contents.architecture}"]}]))
     return gzip.compress(tar_of(folder), mtime=0)

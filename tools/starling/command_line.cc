@@ -1102,6 +1102,8 @@ class CommandLine {
         "join", join_, "Join the cluster of the node that made an invitation",
         "  starling join s1Jb0…@10.0.0.1:7381\n"
         "If that node cannot be dialled, this waits 45 s for it to dial this host.\n"
+        "A node without keys answers LOADING until it has the cluster's data. This command waits\n"
+        "for that first sync and shows its progress. If you interrupt it, the sync continues.\n"
         "On a host where the package is installed but not configured, this also creates the\n"
         "configuration and starts the service; then it must run as root.\n");
     join->add_option("INVITATION", join_.invitation, "The line that starling invite has printed")

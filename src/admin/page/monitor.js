@@ -363,8 +363,8 @@ function of_this_node(monitor, here) {
   const node = object(monitor.node);
   const rescued = number(object(monitor.figures).rescued_records);
   return [
-    node.ready === false && {level: bad, kind: "not ready", title: `${here} is not ready yet`,
-      more: "It waits for a first answer of its cluster.", commands: [["starling status"]]},
+    node.ready === false && {level: bad, kind: "not ready", title: `${here} is not ready`,
+      more: escaped(text(node.why_not_ready)), commands: [["starling doctor"]]},
     text(node.refuses_writes) && {level: bad, kind: "refuses writes",
       title: `${here} refuses writes: ${escaped(node.refuses_writes)}`, commands: [["starling status"]]},
     node.frozen === true && {level: warning, kind: "frozen",

@@ -44,6 +44,7 @@ struct NodeOptions : replica::Options {
   // own.
   core::Duration first_start_timeout = std::chrono::seconds{10};
   PairOptions pairs{};
+  bool serves_while_loading = false;  // Clients need not wait for the first sync.
 };
 
 // The contents of the store's meta column family, written by the previous run of this node.
@@ -60,6 +61,9 @@ struct Persisted : replica::Persisted {
   core::Bytes dialled{};
   core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
+  bool needs_first_sync = false;  // These three as in ports::Meta.
+  core::NodeId forgotten_by{};
+  std::uint64_t forgotten_in = 0;
   CoherenceHours coherence{};  // From the audit log.
 };
 

@@ -1,6 +1,45 @@
 #include "node/api/status.h"
 
 namespace starling::node {
+namespace {
+
+std::string progress_text(const FirstSyncProgress& progress) {
+  const auto& [records, expected] = progress;
+  if (!expected) return std::to_string(records) + " records, waiting for a member that is ready";
+  if (records == *expected) return std::to_string(records) + " records, verifying";
+  return std::to_string(records) + " of about " + std::to_string(*expected) + " records (" +
+         std::to_string(100 * records / *expected) + " %)";
+}
+
+}
+
+std::string Status::first_sync_text() const {
+  const auto text = progress_text(first_sync.value());
+  if (is_disk_tight) return text + "; this node is short of disk space";
+  for (const auto& member : members) {
+    if (member.is_frozen) return text + "; " + member.name + " is frozen";
+    if (member.obstacle != Obstacle::none)
+      return text + "; no progress with " + member.name + ": " +
+             std::string{text_of(member.obstacle)};
+  }
+  return text;
+}
+
+std::string Status::why_not_ready() const {
+  switch (readiness) {
+    case Readiness::starting:
+      return "no member has answered yet";
+    case Readiness::loading:
+      return "its first sync is running: " + first_sync_text();
+    case Readiness::ready:
+      break;
+    case Readiness::forgotten:
+      return "the other members have forgotten it";
+    case Readiness::stopping:
+      return "it is stopping";
+  }
+  return {};
+}
 
 std::string_view text_of(Obstacle obstacle) {
   switch (obstacle) {

@@ -172,12 +172,28 @@ struct HistoryStatus {
   std::vector<Point> points{};
 };
 
+// See node/roster/readiness_tracker.h.
+enum class Readiness : std::uint8_t {
+  starting,  // No roster is in force yet.
+  loading,   // Clients must wait for the first sync.
+  ready,
+  forgotten,  // Commands work, but the data no longer follows the cluster.
+  stopping,
+};
+
+struct FirstSyncProgress {
+  std::uint64_t records = 0;  // On this node, including tombstones.
+  // An estimate of the total, at least `records`. None: there is no link to a ready member.
+  std::optional<std::uint64_t> expected{};
+};
+
 struct Status {
   core::NodeId id;
   std::string name;
   core::Duration uptime{};
-  bool is_ready = false;             // A roster is in force, and the node is not stopping.
-  std::uint64_t records_loaded = 0;  // Read from the store to fill the index.
+  Readiness readiness = Readiness::starting;
+  std::optional<FirstSyncProgress> first_sync{};  // Until it ends, also if the node serves early.
+  std::uint64_t records_loaded = 0;               // Read from the store to fill the index.
   bool is_frozen = false;
   std::string refuses_writes;  // The reason; empty: writes are accepted.
   bool is_disk_tight = false;  // Repair brings the node only deletes.
@@ -242,6 +258,18 @@ struct Status {
   std::vector<RefusedPeer> refused_peers;
   std::vector<MemberStatus> members;  // This node, then by name: other members, and nodes alive.
   Counters counters;
+
+  bool is_ready() const { return readiness == Readiness::ready; }
+  // A roster is in force, and the node is not stopping.
+  bool is_running() const {
+    return readiness != Readiness::starting && readiness != Readiness::stopping;
+  }
+  // The node answers commands on its data.
+  bool is_serving() const { return is_ready() || readiness == Readiness::forgotten; }
+  // A clause for operators; empty if the node is ready.
+  std::string why_not_ready() const;
+  // "5000 of about 20000 records (25 %)", and what hinders the sync. Requires `first_sync`.
+  std::string first_sync_text() const;
 
   // Converts a wall clock time to the time of stamps and cuts.
   core::WallTime in_stamps(core::WallTime wall) const {

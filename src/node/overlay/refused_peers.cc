@@ -72,9 +72,6 @@ std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,
                                                      const std::string& name, core::Instant now,
                                                      bool is_alone) {
   const bool was_dialled = refused.address.contains(':') && !refused.address.ends_with(']');
-  if (refused.peer && refused.is_by_peer && refused.reason == LinkRefusal::forgotten) {
-    forgotten_until_ = now + remembered_for;
-  }
   if (!peers_.contains(refused.address)) make_room(was_dialled);
   auto& peer = peers_[refused.address];
   const auto reason = text_of(refused, is_alone);

@@ -29,8 +29,6 @@ class RefusedPeers {
   void on_link_up(const membership::Address& address);
   // Returns the nodes that were refused recently.
   std::vector<RefusedPeer> list(core::Instant now) const;
-  // A member has said recently that this node was forgotten.
-  bool is_forgotten(core::Instant now) const { return now < forgotten_until_; }
 
  private:
   struct Entry {
@@ -43,7 +41,6 @@ class RefusedPeers {
   void make_room(bool is_dialled);
 
   std::map<membership::Address, Entry> peers_;
-  core::Instant forgotten_until_{};
   core::Instant next_log_at_{};  // Limits the log lines about incoming connections.
 };
 

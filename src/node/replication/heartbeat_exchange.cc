@@ -19,6 +19,7 @@ HeartbeatExchange::HeartbeatExchange(Shared& shared, Peers peers, Consumers cons
       rumours_{consumers.rumours},
       sessions_{consumers.sessions},
       joining_{consumers.joining},
+      readiness_{consumers.readiness},
       relay_{heartbeats_, shared.links, prng} {}
 
 // ---- messages of peers --------------------------------------------------------------------------
@@ -130,6 +131,7 @@ gossip::Heartbeat HeartbeatExchange::heartbeat_at(core::Cut cut) const {
   heartbeat.acknowledgement = core::end_of(tracker_.acknowledgement());
   heartbeat.digest_version = merkle::digest_version;
   heartbeat.frozen = shared_.is_frozen();
+  heartbeat.unready = !readiness_.is_source();
   heartbeat.catching_up = rumours_.is_catching_up();
   return heartbeat;
 }

@@ -6,6 +6,7 @@
 //       equal: the sender holds these records ─▶ frontiers (HorizonTracker), WAIT (RumourTraffic)
 //       differs, and no rumours can close the gap ─▶ a repair (Sessions)
 //       made under another roster ─▶ an introduction (Joining)
+//       its sender is ready ─▶ a target for the first sync (ReadinessTracker)
 //
 // Invariant: a root is sent only when all its records are durable, and a durable clock lease covers
 // its cut. The purge of deletes rests on that.
@@ -29,6 +30,7 @@
 #include "node/replication/rumour_traffic.h"
 #include "node/replication/sessions.h"
 #include "node/roster/joining.h"
+#include "node/roster/readiness_tracker.h"
 
 namespace starling::node {
 
@@ -48,6 +50,7 @@ class HeartbeatExchange {
     RumourTraffic& rumours;
     Sessions& sessions;
     Joining& joining;
+    ReadinessTracker& readiness;
   };
 
   // All references outlive this.
@@ -126,6 +129,7 @@ class HeartbeatExchange {
   RumourTraffic& rumours_;
   Sessions& sessions_;
   Joining& joining_;
+  ReadinessTracker& readiness_;
   HeartbeatRelay relay_;
   core::Cut sent_cut_;  // The newest cut whose root was sent, or waits for its sync.
   // The time from the end of a cut until it settles. It is longer if a member syncs later.

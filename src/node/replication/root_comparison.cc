@@ -12,6 +12,7 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
                                      std::vector<core::Cut> frontier) {
   // An early heartbeat may have waited since before the member was forgotten.
   if (joining_.is_forgotten(peer)) return heartbeats_.forget(peer);
+  readiness_.on_heartbeat(peer, heartbeat);
   const auto* known = heartbeats_.peer(peer);
   const bool was_equal = known != nullptr && known->equal_at && known->unmatched.empty();
   const auto covered_at = known == nullptr ? core::Cut{} : known->covered_at;

@@ -10,6 +10,7 @@ namespace starling::replica {
 // Why a call is refused. `resp/` has the error text for each reason.
 enum class Refusal : std::uint8_t {
   loading,            // The index is being filled.
+  first_sync,         // The node has joined without keys, and has not caught up yet.
   no_roster,          // New id: no member has answered yet.
   new_id,             // Another node uses the id, or this node has chosen a new one and restarts.
   record_ahead,       // The stored record is stamped in the future: the clock lease was lost.

@@ -132,7 +132,7 @@ enum Flag : std::uint32_t {
   flag_denyoom = 1 << 2,
   flag_fast = 1 << 3,
   flag_admin = 1 << 4,
-  flag_loading = 1 << 5,   // For COMMAND only: works while Redis loads its data.
+  flag_loading = 1 << 5,   // Works during the first sync. Other commands get -LOADING.
   flag_no_auth = 1 << 6,   // Works before AUTH.
   flag_no_multi = 1 << 7,  // Cannot be queued in a transaction.
   // Redis does not know the following flags; COMMAND does not show them.

@@ -37,7 +37,7 @@ inline constexpr unsigned flags_frames = flag_loading | flag_fast | flag_at_once
 inline constexpr unsigned flags_tells = flag_loading | flag_readonly;
 inline constexpr unsigned flags_steps = flag_no_multi;
 inline constexpr unsigned flags_listens = flag_loading | flag_no_multi | flag_listens;
-inline constexpr unsigned flags_publishes = flag_fast | flag_heads;
+inline constexpr unsigned flags_publishes = flag_loading | flag_fast | flag_heads;
 inline constexpr unsigned flags_scripts = flag_script | flag_per_node;
 // Flags of commands on elements and shares.
 inline constexpr unsigned flags_looks = flag_readonly | flag_elements;

@@ -53,6 +53,8 @@ std::string text_of(const node::Refused& refused) {
   switch (refused.why) {
     case node::Refusal::loading:
       return "LOADING starling is opening its store";
+    case node::Refusal::first_sync:
+      return "LOADING starling has not finished its first sync with the cluster";
     case node::Refusal::no_roster:
       return "LOADING starling is waiting for a first answer of its cluster";
     case node::Refusal::new_id:

@@ -150,6 +150,8 @@ struct World {
   std::function<bool()> has_caught_up = [] { return true; };
   // Reads the file of users again, and gives them to RespServer::reload.
   std::function<core::Result<void>()> load_users = [] { return core::Result<void>{}; };
+  // See node::Node::is_loading.
+  std::function<bool()> is_loading = [] { return false; };
 };
 
 // Per row of the command table.

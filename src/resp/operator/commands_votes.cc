@@ -121,7 +121,7 @@ bool is_decision_hash(core::BytesView text, std::size_t digits_min) {
 Rows votes_rows() {
   constexpr auto flags = flag_admin | flag_operator | flags_steps;
   return {
-      {"starling|voters", -2, flags, no_keys, "starling", "0.3.0",
+      {"starling|voters", -2, flags | flag_loading, no_keys, "starling", "0.3.0",
        "Returns the decision in force and the open proposals, as JSON. PLAN: advised voters. HASH: "
        "what that proposal changes.",
        starling_voters},
@@ -132,7 +132,7 @@ Rows votes_rows() {
       {"starling|approve", -3, flags, no_keys, "starling", "0.3.0",
        "HASH [FORCE]: signs a proposal by hand; with FORCE also in place of another one.",
        starling_approve},
-      {"starling|trust", -3, flags, no_keys, "starling", "0.3.0",
+      {"starling|trust", -3, flags | flag_loading, no_keys, "starling", "0.3.0",
        "HASH or NONE, then [FORCE]: makes this node follow that decision and its successors.",
        starling_trust},
   };

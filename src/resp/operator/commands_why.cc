@@ -94,10 +94,12 @@ void starling_arriving(DataCall& call) {
 
 Rows why_rows() {
   return {
-      {"starling|why", -3, flag_readonly | flags_steps, after_subcommand, "starling", "0.1.0",
+      {"starling|why", -3, flag_readonly | flags_steps | flag_loading, after_subcommand, "starling",
+       "0.1.0",
        "Returns what every member holds, which record wins and why, as JSON: key [type element].",
        starling_why},
-      {"starling|survey", 2, flag_readonly | flags_steps, no_keys, "starling", "0.1.0",
+      {"starling|survey", 2, flag_readonly | flags_steps | flag_loading, no_keys, "starling",
+       "0.1.0",
        "Asks every member for its keys, tombstones, conflicts, disk, lag and uptime, as JSON.",
        starling_survey},
       {"starling|arriving", 3, flags_looks, after_subcommand, "starling", "0.2.0",

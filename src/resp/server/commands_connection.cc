@@ -256,7 +256,7 @@ void reset(Caller caller, const Request&, Reply& reply) {
 
 Rows connection_rows() {
   return {
-      {"ping", -1, flags_anytime | flag_listens, no_keys, "connection", "1.0.0",
+      {"ping", -1, flag_fast | flag_listens, no_keys, "connection", "1.0.0",
        "Returns PONG, or its argument.", ping},
       {"echo", 2, flags_anytime, no_keys, "connection", "1.0.0", "Returns its argument.", echo},
       {"hello", -1, flags_greets, no_keys, "connection", "6.0.0",

@@ -127,7 +127,7 @@ Rows server_rows() {
        container_help},
       {"info", -1, flags_tells, no_keys, "server", "1.0.0",
        "Returns information about the server, by section.", info},
-      {"dbsize", 1, flags_reads | flag_loading, no_keys, "server", "1.0.0",
+      {"dbsize", 1, flags_reads, no_keys, "server", "1.0.0",
        "Returns the number of keys of this database.", dbsize},
       {"time", 1, flags_anytime, no_keys, "server", "2.6.0", "Returns the time of this host.",
        time},

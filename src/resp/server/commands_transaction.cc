@@ -259,7 +259,7 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
 Rows transaction_rows() {
   return {
       {"multi", 1, flags_frames, no_keys, "transactions", "1.2.0", "Starts a transaction.", multi},
-      {"exec", 1, flag_at_once, no_keys, "transactions", "1.2.0",
+      {"exec", 1, flag_loading | flag_at_once, no_keys, "transactions", "1.2.0",
        "Runs the queued commands, atomically on this node.", exec},
       {"discard", 1, flags_frames, no_keys, "transactions", "2.0.0", "Discards the transaction.",
        discard},

@@ -91,9 +91,11 @@ void memory(Section section, Service& service, const views::Measurements& from) 
 }
 
 void persistence(Section section, Service&, const views::Measurements& from) {
-  section.add("loading", from.node.is_ready ? 0 : 1);
+  section.add("loading", from.node.is_serving() ? 0 : 1);
   section.add("async_loading", 0);
-  section.add("loading_loaded_keys", from.node.is_ready ? 0 : from.node.records_loaded);
+  const auto loaded =
+      from.node.first_sync ? from.node.first_sync->records : from.node.records_loaded;
+  section.add("loading_loaded_keys", from.node.is_serving() ? 0 : loaded);
   section.add("aof_enabled", 1);
   section.add("unsynced_bytes", from.node.unsynced_bytes);
 }

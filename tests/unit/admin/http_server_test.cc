@@ -54,7 +54,14 @@ TEST_CASE("the probes distinguish alive from ready") {
   CHECK(fixture.get("/livez").first == "200");
   CHECK(fixture.get("/readyz") ==
         std::pair<std::string, std::string>{"503", "no member has answered yet\n"});
-  fixture.status.is_ready = true;
+  fixture.status.readiness = node::Readiness::loading;
+  fixture.status.first_sync = node::FirstSyncProgress{5, 20};
+  CHECK(fixture.get("/readyz").second ==
+        "its first sync is running: 5 of about 20 records (25 %)\n");
+  fixture.status.readiness = node::Readiness::forgotten;
+  CHECK(fixture.get("/readyz").first == "503");
+  fixture.status.is_disk_full = true;
+  fixture.status.readiness = node::Readiness::ready;
   CHECK(fixture.get("/readyz").first == "200");
   fixture.is_draining = true;
   CHECK(fixture.get("/readyz").first == "503");

@@ -25,7 +25,7 @@ struct Watched {
   core::Now now{core::Instant{1h}, {1'800'000'000'000}};
 
   Watched() {
-    measured.node.is_ready = true;
+    measured.node.readiness = node::Readiness::ready;
     measured.node.members.resize(2);
     measured.node.members[0].is_self = true;
     measured.node.members[1].id = {2};

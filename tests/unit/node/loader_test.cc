@@ -26,7 +26,7 @@ TEST_CASE("the index is filled from the store in chunks") {
   }
   host.start();
   const auto status = host.node.status(host.now);
-  CHECK(status.is_ready);
+  CHECK(status.is_ready());
   CHECK(status.records_loaded == 20'000);
   CHECK(status.live_records[0] == 20'000);
   CHECK(status.leaves > 200);

@@ -14,10 +14,30 @@ bool has(const std::string& text, const std::string& line) {
   return text.find(line + "\r\n") != std::string::npos;
 }
 
+TEST_CASE("during the first sync clients can connect, but get no data") {
+  FakeServer server;
+  server.service.world.is_loading = [] { return true; };
+  for (const std::string line :
+       {"GET k", "SET k v NX", "DBSIZE", "SCAN 0", "KEYS *", "RANDOMKEY", "BLPOP k 0",
+        "XREAD BLOCK 0 STREAMS k 0", "EVAL return 0", "WATCH k", "FLUSHALL", "PING"}) {
+    CHECK_MESSAGE(server.ask(line).starts_with("-LOADING "), line);
+  }
+  for (const std::string line :
+       {"HELLO 2", "SELECT 1", "CLIENT SETNAME a", "INFO", "STARLING STATUS", "MULTI"}) {
+    CHECK_MESSAGE(!server.ask(line).starts_with("-"), line);
+  }
+  CHECK(server.ask("SET k v").starts_with("-LOADING "));
+  SUBCASE("EXEC comes during the sync") {}
+  SUBCASE("EXEC comes after it") {
+    server.service.world.is_loading = [] { return false; };
+  }
+  CHECK(server.ask("EXEC").starts_with("-EXECABORT "));
+}
+
 TEST_CASE("INFO contains the fields that clients read") {
   FakeServer server;
   CHECK(has(server.ask("info"), "loading:1"));
-  server.node.status.is_ready = true;
+  server.node.status.readiness = node::Readiness::ready;
   server.node.status.keys[0] = 7;
   server.node.status.expiring_records[0] = 3;
   server.node.status.cached_record_bytes = 345'678;

@@ -36,7 +36,7 @@ Measurements healthy() {
   auto& node = from.node;
   node.id = {1};
   node.name = "edge-a";
-  node.is_ready = true;
+  node.readiness = node::Readiness::ready;
   node.disk_free_bytes = 60;
   node.disk_total_bytes = 100;
   node.conflict_alarm = 100;
@@ -78,8 +78,8 @@ TEST_CASE("nothing is wrong with a healthy node, also with one that is alone") {
 
 TEST_CASE("each fault changes exactly its own lines, and each names what helps") {
   using M = Measurements;
-  CHECK(changed_by([](M& m) { m.node.is_ready = false; }) == "node");
   CHECK(changed_by([](M& m) { m.node.refuses_writes = "its disk is full"; }) == "node");
+  CHECK(changed_by([](M& m) { m.node.readiness = node::Readiness::starting; }) == "node");
   CHECK(changed_by([](M& m) { m.node.members[2].state = MemberState::dead; }) == "member");
   CHECK(changed_by([](M& m) { m.node.members[1].is_tcp_blocked = true; }) == "network");
   CHECK(changed_by([](M& m) { m.node.members[1].differs = true; }) == "data");

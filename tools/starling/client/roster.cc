@@ -105,6 +105,7 @@ Outcome<Roster> parse_roster(const std::string& json) {
     return cannot_parse("the node's list of members");
   }
   Roster roster;
+  roster.is_in_first_sync = is_true(object, "in_first_sync");
   roster.cut = number_in<std::uint64_t>(object, "cut").value_or(0);
   const auto lead_ms = number_in<std::uint64_t>(object, "clock_lead_ms").value_or(0);
   for (const auto& row : object["members"]) {

@@ -46,6 +46,7 @@ struct Member {
 struct Roster {
   std::uint64_t cut = 0;
   std::vector<Member> members;
+  bool is_in_first_sync = false;  // This node.
 
   const Member* self() const;
   const Member* find(std::string_view text) const;

@@ -25,6 +25,13 @@ std::string warning_of(const Json& status) {
            "starling join --keep-data INVITATION here.\n"
            "The new cluster has no voters: see starling voters plan.";
   }
+  if (is_true(status, "in_first_sync")) {
+    return name +
+           " has not finished its first sync. adopt declares that the records it has\n"
+           "so far are all that is left. Applications will miss the other keys, also on hosts "
+           "that\n"
+           "copy from this one. Do this only if every member that was ready is lost for good.";
+  }
   return name + " is behind (complete up to: " + instant_text(text_field(status, "completeness")) +
          "; horizon: " + instant_text(text_field(status, "horizon")) +
          ").\n"
@@ -45,7 +52,8 @@ Outcome<Exit> run(const Adopt& command, Context context) {
   const auto& status = asked->object;
   auto& output = context.output;
   bool was_behind = false;
-  if (!is_true(status, "current") || status.contains("restored")) {
+  if (!is_true(status, "current") || status.contains("restored") ||
+      is_true(status, "in_first_sync")) {
     output.note(warning_of(status));
     const auto meant = agreed(command.has_yes, "That cannot be undone.", "starling adopt");
     if (!meant) return std::unexpected(meant.error());

@@ -115,7 +115,10 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
     const auto roster = ask_roster(asked->client);
     if (!roster) return std::unexpected(roster.error());
     auto verdict = judge(*roster, cut, command.is_whole_roster);
-    if (verdict.members == 1 && seeks_cluster(asked->object)) {
+    if (roster->is_in_first_sync && verdict.is_equal()) {
+      verdict.doubts.push_back(
+          {"the cluster", "this node has not finished its first sync", "starling status"});
+    } else if (verdict.members == 1 && seeks_cluster(asked->object)) {
       verdict.doubts.push_back(
           {"the cluster", "this node has to join it again", "starling doctor"});
       ++verdict.members;

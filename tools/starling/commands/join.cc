@@ -6,6 +6,7 @@
 #include <array>
 #include <chrono>
 #include <thread>
+#include <utility>
 
 #include "tools/starling/client/ask.h"
 #include "tools/starling/client/daemon.h"
@@ -23,6 +24,9 @@ constexpr Milliseconds wait_explained_after{3'000};
 // The node waits 45 s for its inviter, and a large roster needs time on a slow link.
 constexpr Milliseconds welcome_timeout{120'000};
 constexpr Milliseconds try_again_after{100};
+constexpr Milliseconds progress_interval{5'000};
+// A member that is itself behind may need over a minute before it sends old records.
+constexpr std::chrono::minutes stalled_after{3};
 
 // The state of the node as soon as `holds` accepts it. The node may be starting.
 template <typename Holds>
@@ -38,6 +42,33 @@ Outcome<Json> await_status(const Access& access, Milliseconds timeout, const cha
     std::this_thread::sleep_for(try_again_after);
   }
   return trouble(otherwise, "starling status, and the log of starlingd");
+}
+
+// Shows the progress of the first sync until it ends. Returns immediately if clients need not wait.
+Outcome<void> await_first_sync(Context context) {
+  Json status;
+  const auto has_ended = [&](const Json& now) {
+    status = now;
+    return is_true(now, "ready") || !is_true(now, "in_first_sync");
+  };
+  std::uint64_t received = 0;
+  auto received_at = std::chrono::steady_clock::now();
+  while (!await_status(context.access, progress_interval, "", has_ended)) {
+    const auto progress = status.is_null()
+                              ? "the node does not answer"
+                              : escaped(text_field(part(status, "first_sync"), "progress"));
+    const auto now = std::chrono::steady_clock::now();
+    const auto count =
+        status.is_null() ? received : number_field(part(status, "counters"), "exchanged_in");
+    if (std::exchange(received, count) != count) received_at = now;
+    if (now >= received_at + stalled_after) {
+      return trouble("this node has joined, but its first sync makes no progress: " + progress,
+                     "starling doctor; the node keeps trying");
+    }
+    context.output.note("first sync: " + progress);
+    status = {};
+  }
+  return {};
 }
 
 bool has_equal_member(const Access& access, std::uint64_t cut) {
@@ -161,6 +192,7 @@ Outcome<Exit> run(const Join& command, Context context) {
                    "starling voters");
   }
   if (was_member && !context.output.is_json()) {
+    if (auto synced = await_first_sync(context); !synced) return std::unexpected(synced.error());
     context.output.line(escaped(reply->text) + "; nothing has changed");
     context.output.next("starling status");
     return Exit::yes;
@@ -168,12 +200,14 @@ Outcome<Exit> run(const Join& command, Context context) {
   const auto status =
       await_status(context.access, member_timeout, "this node has not become a member within 30 s",
                    [](const Json& now) {
-                     return is_true(now, "ready") && number_field(now, "roster_members") > 1;
+                     return (is_true(now, "ready") || is_true(now, "in_first_sync")) &&
+                            number_field(now, "roster_members") > 1;
                    });
   if (!status) return std::unexpected(status.error());
   const auto others = number_field(*status, "roster_members") - 1;
   // Roots of an earlier cut do not show what was written just before.
   const auto cut = cut_after(milliseconds_of_stamp(text_field(*status, "hlc")).value_or(0));
+  if (auto synced = await_first_sync(context); !synced) return std::unexpected(synced.error());
   const auto after = await_status(context.access, data_timeout, "", [&](const Json&) {
     return has_equal_member(context.access, cut);
   });

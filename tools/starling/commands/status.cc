@@ -59,6 +59,10 @@ std::string horizon_text(const Json& status, const Output& output) {
 }
 
 std::string currency_text(const Json& status, const Output& output) {
+  if (is_true(status, "in_first_sync")) {
+    return output.painted(Paint::bad, "first sync") + ": " +
+           text(part(status, "first_sync"), "progress");
+  }
   if (is_true(status, "current")) return "current: it holds every record below the horizon";
   const auto ms = milliseconds_of_stamp(text(status, "completeness")).value_or(0);
   return output.painted(Paint::bad, "behind") + ", complete up to " +
@@ -113,11 +117,9 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& sta
 std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& output) {
   const auto refusal = text(status, "refuses_writes");
   const bool is_ready = is_true(status, "ready");
-  const auto state = is_ready
-                         ? output.painted(Paint::good, "ready")
-                         : output.painted(Paint::bad, "not ready") + ", " +
-                               plural(number_field(status, "records_loaded"), "record", "records") +
-                               " loaded so far";
+  const auto state =
+      is_ready ? output.painted(Paint::good, "ready")
+               : output.painted(Paint::bad, "not ready") + ": " + text(status, "why_not_ready");
   const auto elements = number_field(status, "elements");
   std::vector<std::vector<std::string>> rows{
       {"node", text(status, "name") + "   id " + text(status, "id")},

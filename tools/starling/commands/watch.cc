@@ -146,7 +146,7 @@ class Watcher {
       is_away_ = true;
       // What is known to be complete needs no node.
       const bool may_run = !waits() || complete_version_ == watched_.version();
-      if (may_run && Clock::now() >= retry_at_) handle_changes();
+      if (!is_first_look_ && may_run && Clock::now() >= retry_at_) handle_changes();
       std::this_thread::sleep_for(retry_least);
     }
   }
@@ -158,6 +158,7 @@ class Watcher {
     if (!events) return events.error();
     auto data = Client::connect(access_);
     if (!data) return data.error();
+    if (auto loaded = wait_while_loading(*data); !loaded) return loaded.error();
     const auto channel = "__keyspace@" + std::to_string(access_.database.value_or(0)) + "__:";
     if (auto done = events->ask({"PSUBSCRIBE", channel + pattern_of_prefix(command_.prefix)});
         !done) {
@@ -214,6 +215,20 @@ class Watcher {
     if (std::exchange(wait_.reason, error) == error) return;
     output_.note("waiting to run the command: " + escaped(error.substr(error.find(' ') + 1)) +
                  " (--no-wait turns this wait off)");
+  }
+
+  // A node in its first sync refuses SCAN. Any other error is left to the commands that follow.
+  Outcome<void> wait_while_loading(Client& data) {
+    for (bool is_first = true;; is_first = false) {
+      if (auto sent = data.send({"SCAN", "0", "COUNT", "1"}); !sent) return sent;
+      const auto reply = data.receive();
+      if (!reply) return std::unexpected(reply.error());
+      if (!reply->text.starts_with("LOADING ")) return {};
+      if (is_first)
+        output_.note("waiting for the node's first sync; starling status shows its progress");
+      has_begun_ = true;
+      std::this_thread::sleep_for(retry_least);
+    }
   }
 
   // Keys, and how often each has got another value or none. Empty: it is time to try a command

@@ -14,6 +14,7 @@
     name: starlingd
     enabled: true
     state: started
+  timeout: 600  # A node in its first sync would block the play. The sync continues.
 
 - name: Ask whether the node is a member of a cluster
   ansible.builtin.command: starling status --json

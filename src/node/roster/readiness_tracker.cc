@@ -1,0 +1,86 @@
+#include "node/roster/readiness_tracker.h"
+
+#include <algorithm>
+
+#include "core/little_endian.h"
+
+namespace starling::node {
+
+ReadinessTracker::ReadinessTracker(Shared& shared, const Persisted& persisted)
+    : shared_{shared},
+      first_sync_{persisted.needs_first_sync ? FirstSync::running : FirstSync::done},
+      forgotten_by_{persisted.forgotten_by},
+      forgotten_in_{persisted.forgotten_in} {}
+
+Readiness ReadinessTracker::readiness() const {
+  if (storage_.lifecycle() == replica::Lifecycle::stopping) return Readiness::stopping;
+  if (!shared_.replica.has_begun()) return Readiness::starting;
+  if (is_loading()) return Readiness::loading;
+  return is_forgotten() ? Readiness::forgotten : Readiness::ready;
+}
+
+void ReadinessTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat) {
+  if (first_sync_ != FirstSync::running) return;
+  if (heartbeat.unready || !storage_.stability.membership_history().contains(peer)) {
+    sources_.erase(peer);
+    return;
+  }
+  // The heartbeat's own cut is too early a target: it lacks the writes of the last seconds.
+  const auto present = core::cut_of(shared_.clock.hlc());
+  if (present <= heartbeat.cut) return;  // Our clock has not followed the peer's yet.
+  auto& source = sources_.try_emplace(peer, present).first->second;
+  source.records = heartbeat.root.count;
+}
+
+void ReadinessTracker::end_turn() {
+  for (const auto& [member, source] : sources_) {
+    if (storage_.stability.frontier_of(member) >= source.target && end_first_sync()) {
+      shared_.out.notice(
+          core::Severity::info, "join",
+          "the first sync is complete: this node has caught up with " + core::to_text(member));
+    }
+  }
+}
+
+bool ReadinessTracker::end_first_sync() {
+  // A node that takes a new id may be about to join another cluster.
+  if (first_sync_ != FirstSync::running || storage_.is_renewing()) return false;
+  first_sync_ = FirstSync::persisting_end;
+  storage_.records.write_meta(ports::Meta::first_sync, core::little_endian(0));
+  // Otherwise a power loss could make a node that has served clients wait for the network again.
+  shared_.out.after_synced([this] {
+    first_sync_ = FirstSync::done;
+    sources_.clear();
+  });
+  return true;
+}
+
+std::optional<FirstSyncProgress> ReadinessTracker::progress() const {
+  if (first_sync_ == FirstSync::done) return std::nullopt;
+  FirstSyncProgress progress{.records = storage_.index.newest().count};
+  for (const auto& [member, source] : sources_) {
+    if (shared_.links.is_up(member))
+      progress.expected = std::max(progress.expected.value_or(progress.records), source.records);
+  }
+  return progress;
+}
+
+void ReadinessTracker::on_refused(const PeerRefused& refused) {
+  const bool is_by_member = refused.peer && refused.is_by_peer;
+  if (is_by_member && refused.reason == LinkRefusal::forgotten && !is_forgotten())
+    set_forgotten_by(refused.peer);
+}
+
+// A link to any other member proves nothing: it may not have heard yet, or be forgotten as well.
+void ReadinessTracker::on_link_up(core::NodeId peer) {
+  if (peer == forgotten_by_) set_forgotten_by({});
+}
+
+void ReadinessTracker::set_forgotten_by(core::NodeId member) {
+  forgotten_by_ = member;
+  forgotten_in_ = storage_.stability.roster_hash();
+  storage_.records.write_meta(ports::Meta::forgotten_by, core::little_endian(member.value));
+  storage_.records.write_meta(ports::Meta::forgotten_in, core::little_endian(forgotten_in_));
+}
+
+}

@@ -1,0 +1,153 @@
+"""A host that joins without keys serves no client until it has the data. A forgotten host is not ready either."""
+import contextlib
+import os
+import pathlib
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(TOP / "tools/harness"))
+
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+
+SETTINGS = 300
+checks = Checks()
+
+
+def check_loading(node):
+    with node.connect() as client:
+        for reply in client.pipeline([("GET", "cfg:0"), ("SET", "cfg:0", "default", "NX"), ("DBSIZE",), ("PING",)]):
+            contains(str(reply), "LOADING")
+    contains(node.redis("INFO").decode(), "\nloading:1")
+    equal((node.http("/readyz")[0], node.http("/livez")[0], node.cli("health").returncode), (503, 200, 1))
+    equal([node.metrics()[f"starling_{name}"] for name in ("ready", "in_first_sync")], [0, 1])
+
+
+@contextlib.contextmanager
+def running(node, *words):
+    """Runs `starling` in the background. Its standard error goes to the file `.log`."""
+    log = node.folder / f"{words[0]}.log"
+    with log.open("w") as errors, subprocess.Popen([node.cluster.binary("starling"), "--addr", node.socket_path, *words],
+                                                   stdout=subprocess.DEVNULL, stderr=errors) as process:
+        process.log = log
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@contextlib.contextmanager
+def steady_writes(node):
+    is_over = threading.Event()
+
+    def write():
+        while not is_over.wait(0.01):
+            node.redis("SET", "busy", os.urandom(8))
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        writer.join()
+
+
+def start_under_systemd(node):
+    """Returns the list that collects the node's notifications."""
+    systemd, told = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), []
+    systemd.bind(str(node.folder / "notify"))
+
+    def listen():
+        while True:
+            told.append(systemd.recv(4096).decode())
+
+    threading.Thread(target=listen, daemon=True).start()
+    os.environ["NOTIFY_SOCKET"] = systemd.getsockname()
+    node.start()
+    del os.environ["NOTIFY_SOCKET"]
+    return told
+
+
+def first_sync(cluster, stack):
+    a, b, c, d = cluster.nodes
+    a.start().wait_ready().redis("MSET", *(word for number in range(SETTINGS) for word in (f"cfg:{number}", "chosen")))
+    a.cli("freeze", check=True)  # The first syncs last until the thaw.
+    with checks.case("a host with an invitation in its settings refuses data commands, and shows its progress"):
+        check_loading(b.start(peers__join=a.invitation()).wait_running())
+        for command in ("export", "backup"):
+            contains(b.cli(command, b.folder / command).stderr, "first sync")
+        wait_until(lambda: f"0 of about {SETTINGS} records" in b.cli("status").stdout, 30, "the progress")
+    with checks.case("watch waits, and a restart does not skip the sync"):
+        runs = b.folder / "runs"
+        watch = stack.enter_context(running(b, "watch", "cfg:", "--initial", "--exec", f'wc -l < "$STARLING_CHANGES" >> {runs}'))
+        wait_until(lambda: "first sync" in watch.log.read_text(), 30, "a note of watch")
+        b.kill()
+        told = start_under_systemd(b)
+        check_loading(b.wait_running())
+    with checks.case("serve_while_loading lets clients in"):
+        equal(d.start(peers__join=a.invitation(), resp__serve_while_loading=True).wait_ready().redis("GET", "cfg:0"), None)
+    with checks.case("join waits and shows its progress; hosts that lack the data do not make each other ready"):
+        join = stack.enter_context(running(c.start().wait_ready(), "join", b.invitation()))
+        wait_until(lambda: f"first sync: 0 of about {SETTINGS}" in join.log.read_text(), 60, join.log.read_text)
+        for node in (b, c):
+            check_loading(node)
+        d.kill()
+    with checks.case("systemd is asked for more time"):
+        contains("\n".join(told[-4:]), "EXTEND_TIMEOUT_USEC=", "WATCHDOG=1", "first sync")
+        assert "READY=1" not in told
+    with checks.case("the sync ends under steady writes, and watch runs its command once, with all keys"), steady_writes(a):
+        a.cli("thaw", check=True)
+        equal(wait_until(lambda: join.poll() is not None and join, 60, "the end of join").returncode, 0)
+        wait_until(lambda: "READY=1" in told, 60, "the notification")
+        equal([len(node.redis("KEYS", "cfg:*")) for node in (b, c)], [SETTINGS] * 2)
+        equal(wait_until(lambda: runs.exists() and runs.read_text().split(), 60, "a run"), [str(SETTINGS)])
+
+
+def afterwards(cluster):
+    a, b, c, d = cluster.nodes
+    with checks.case("a forgotten host is not ready"):
+        a.cli("forget", c.name, "--expel", "--yes", check=True)
+        wait_until(lambda: not c.is_ready(), 60, "edge-c learns that it was forgotten")
+    cluster.stop()
+    with checks.case("it remembers that without the network, and still allows reads, export and backup"):
+        told = start_under_systemd(c)
+        wait_until(lambda: "READY=1" in told, 30, "the end of systemctl start")
+        equal(c.http("/readyz"), (503, "the other members have forgotten it\n"))
+        contains(c.cli("doctor").stdout, "starling join --keep-data INVITATION here")
+        equal(c.redis("GET", "cfg:0"), b"chosen")
+        for command in ("export", "backup"):
+            c.cli(command, c.folder / command, check=True)
+        c.stop()
+    with checks.case("if all ready members are lost, adopt ends the first sync"):
+        check_loading(d.start(resp__serve_while_loading=False).wait_running())
+        equal(d.cli("check", "--within", "1s").returncode, 1)
+        contains(d.cli("doctor").stdout, "starling adopt")
+        d.cli("adopt", "--yes", check=True)
+        assert d.is_ready()
+        d.stop()
+    with checks.case("after its first sync a host starts without the network"):
+        equal(b.start().wait_ready().redis("GET", "cfg:0"), b"chosen")
+    with checks.case("the forgotten host is ready after it has joined again"):
+        c.start().wait_running().cli("join", "--keep-data", a.start().wait_ready().invitation(), check=True)
+        assert c.is_ready()
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        cluster = Cluster(pathlib.Path(folder, "c"), 4)
+        checks.nodes = cluster.nodes
+        try:
+            with contextlib.ExitStack() as stack:
+                first_sync(cluster, stack)
+            afterwards(cluster)
+        finally:
+            cluster.destroy()
+    checks.end()
+
+
+main()

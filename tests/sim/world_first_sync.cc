@@ -1,0 +1,50 @@
+// Checks the first sync. A host that has joined with an empty disk serves clients only when it
+// holds what one ready host held: at the join, or when that host became ready itself. Afterwards
+// it never loads again. what_differs() checks that every first sync ends.
+
+#include <algorithm>
+#include <format>
+#include <ranges>
+
+#include "sim/world.h"
+
+namespace starling::sim {
+
+void World::begin_first_sync(std::size_t host) {
+  auto& sync = first_syncs_[host] = {at(host).id()};
+  for (std::size_t other = 0; other < hosts_.size(); ++other) {
+    if (at(other).has_lived() && !first_syncs_.contains(other))
+      sync.held_by[other] = holdings_.durable_of(book_of(other));
+  }
+}
+
+void World::check_first_sync_at_start(std::size_t host) {
+  const auto id = at(host).id();
+  if (first_syncs_.contains(host) && first_syncs_.at(host).id != id) first_syncs_.erase(host);
+  if (!at(host).node().is_loading()) return;
+  // A disk may have been put back to an image from the time of its first sync.
+  const bool has_images = std::ranges::any_of(plan_.faults, [](const Fault& fault) {
+    return fault.kind == FaultKind::put_back || fault.kind == FaultKind::clone;
+  });
+  if (!first_syncs_.contains(host) && have_synced_.contains(id) && !has_images)
+    add({{"a host loads only once", std::format("host {} loads again", host)}});
+  begin_first_sync(host);
+}
+
+void World::check_end_of_first_sync(std::size_t host) {
+  if (!first_syncs_.contains(host) || at(host).node().is_loading()) return;
+  const auto sync = std::move(first_syncs_.extract(host).mapped());
+  have_synced_.insert(sync.id);
+  for (auto& other : std::views::values(first_syncs_))
+    other.held_by[host] = holdings_.durable_of(book_of(host));
+  if (sync.is_adopted) return;
+  auto detail = std::format("host {} serves clients", host);
+  for (const auto& [member, held] : sync.held_by) {
+    const auto key = holdings_.first_lacking(book_of(host), held, book_of(member));
+    if (!key) return;
+    detail += std::format(", without {} of host {}", text_of_key(*key), member);
+  }
+  add({{"a ready host has the data", detail}});
+}
+
+}

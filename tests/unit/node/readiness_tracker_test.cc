@@ -1,0 +1,119 @@
+#include <doctest/doctest.h>
+
+#include <chrono>
+
+#include "fake_trio.h"
+
+namespace starling::node {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::FakeHost;
+
+Persisted after_empty_join() {
+  Persisted persisted;
+  persisted.needs_first_sync = true;
+  return persisted;
+}
+
+Readiness readiness_of(FakeHost& host) { return host.node.status(host.now).readiness; }
+
+struct NewHost : testing::FakeTrio {
+  NewHost() {
+    start();
+    pass(5s);
+    a.set("setting", "chosen");
+    carry();
+  }
+
+  FakeHost joiner{4, {"host-1:1"}, after_empty_join()};
+};
+
+TEST_CASE_FIXTURE(NewHost, "first sync: it includes a write that is in no root yet") {
+  CHECK(readiness_of(a) == Readiness::ready);
+  CHECK(joiner.node.is_loading());
+  add(joiner);
+  CHECK(readiness_of(joiner) == Readiness::loading);
+  for (int step = 0; step < 120 && joiner.node.is_loading(); ++step) pass(50ms, 50ms);
+  CHECK(readiness_of(joiner) == Readiness::ready);
+  CHECK(testing::answer(joiner.get("setting")) == "chosen");
+  CHECK(decode_meta_number(joiner.store.meta.at(ports::Meta::first_sync)) == 0);
+}
+
+TEST_CASE_FIXTURE(NewHost, "first sync: one ready member is enough, and none is needed later") {
+  send_away(b);
+  send_away(c);
+  add(joiner);
+  pass(6s);
+  send_away(a);
+  pass(20s);
+  CHECK(readiness_of(joiner) == Readiness::ready);
+}
+
+TEST_CASE_FIXTURE(NewHost, "first sync: equal roots of two new hosts prove nothing") {
+  auto options = FakeHost::options_of(5);
+  SUBCASE("both are loading") {}
+  SUBCASE("one serves early") { options.serves_while_loading = true; }
+  FakeHost other{options, after_empty_join()};
+  freeze_all();
+  add(joiner);
+  add(other);
+  pass(15s);
+  CHECK(joiner.node.is_loading());
+  CHECK(other.node.is_loading() == !options.serves_while_loading);
+  CHECK(joiner.node.status(joiner.now).first_sync_text() ==
+        "0 of about 1 records (0 %); n1 is frozen");
+  a.deliver(LocalAdmin{a.make_reply_to(++a.tickets), LocalAdmin::Act::thaw});
+  pass(10s);
+  for (auto* host : {&joiner, &other}) CHECK_FALSE(host->node.status(host->now).first_sync);
+}
+
+TEST_CASE("first sync: no timeout ends it, but adopt does, once that is durable") {
+  FakeHost host{4, {"host-1:1"}, after_empty_join()};
+  host.start();
+  host.pass(1h);
+  CHECK(readiness_of(host) == Readiness::loading);
+  host.answers_syncs = false;
+  host.deliver(LocalAdmin{host.make_reply_to(1), LocalAdmin::Act::adopt});
+  host.pass(1s);
+  CHECK(host.node.is_loading());
+  host.answers_syncs = true;
+  host.deliver(Synced{host.unsynced.at(0).sync});
+  host.pass(1s);
+  CHECK(readiness_of(host) == Readiness::ready);
+}
+
+TEST_CASE("first sync: only a node without keys needs one") {
+  for (const bool has_key : {false, true}) {
+    FakeHost host{1};
+    host.start();
+    host.set("k", "v");
+    if (!has_key) host.del("k");
+    Welcomed welcomed;
+    welcomed.reply_to = host.make_reply_to(++host.tickets);
+    welcomed.id = {9};
+    host.deliver(std::move(welcomed));
+    CHECK(host.store.meta.contains(ports::Meta::first_sync) == !has_key);
+  }
+}
+
+TEST_CASE_FIXTURE(NewHost, "a node is not ready after a member has said that it was forgotten") {
+  send_away(a);
+  c.deliver(PeerRefused{"stranger:1", {}, LinkRefusal::forgotten, true});
+  CHECK(readiness_of(c) == Readiness::ready);
+  c.deliver(PeerRefused{"host-1:1", {1}, LinkRefusal::forgotten, true});
+  partition(b, c);
+  link(b, c);
+  pass(3min, 5s);
+  CHECK(readiness_of(c) == Readiness::forgotten);
+  CHECK_FALSE(c.node.is_loading());
+  SUBCASE("until that member accepts it") { bring_back(a); }
+  SUBCASE("until that member is expelled") {
+    c.deliver(LocalForget{c.make_reply_to(++c.tickets), "n1", true});
+  }
+  pass(1s);
+  CHECK(readiness_of(c) == Readiness::ready);
+}
+
+}
+}
