@@ -36,8 +36,10 @@ Measured staleness_to(const MemberStatus& member, core::WallTime now) {
 }
 
 Measured offset_to(const MemberStatus& member) {
-  if (!member.offset_ms) return {};
-  return {std::max(*member.offset_ms, -*member.offset_ms), "to " + member.name, member.id};
+  // Two nodes can be apart although their wall clocks agree.
+  const auto offset_ms = member.apart_ms ? member.apart_ms : member.offset_ms;
+  if (!offset_ms) return {};
+  return {std::max(*offset_ms, -*offset_ms), "to " + member.name, member.id};
 }
 
 // The worst of all other members.

@@ -138,6 +138,10 @@ Number equal(const Measurements& from) {
 Number not_compared(const Measurements& from) {
   return number(std::ranges::count_if(from.node.members, &node::MemberStatus::is_uncompared));
 }
+Number members_apart(const Measurements& from) {
+  return number(std::ranges::count_if(
+      from.node.members, [](const auto& member) { return member.apart_ms.has_value(); }));
+}
 Number clock_offset_max(const Measurements& from) {
   std::int64_t largest_ms = 0;
   for (const auto& member : from.node.members) {
@@ -317,6 +321,10 @@ constexpr Metric rows[] = {
           "Peers whose data was found equal to this node's within the last minute.", equal),
     gauge("members_not_compared", Unit::count,
           "Peers that are alive, and neither equal nor known to differ.", not_compared),
+    gauge("members_apart", Unit::count,
+          "Peers whose node time stays more than 10 minutes from this node's. Their data cannot "
+          "converge.",
+          members_apart),
     gauge("peers_linked", Unit::count, "Peers with an open connection.", linked),
     gauge("clock_offset_max", Unit::duration,
           "The largest difference between the wall clock of a peer and that of this host.",
@@ -324,6 +332,9 @@ constexpr Metric rows[] = {
     gauge("clock_lead", Unit::duration,
           "How far node time, which stamps and TTLs use, is ahead of this host's wall clock.",
           clock_lead),
+    gauge("clock_confirmed", Unit::flag,
+          "1 when a member has agreed with this node's time since the last start or clock jump.",
+          status<&Status::is_clock_confirmed>),
 
     // The horizon.
     gauge("horizon_age", Unit::duration,

@@ -316,6 +316,14 @@ std::string offset_text(std::int64_t offset_ms) {
 
 HealthFinding clock(const Facts& facts) {
   const auto& status = facts.node;
+  for (const auto& member : status.members) {
+    if (!member.apart_ms) continue;
+    return {"clock", Level::failure,
+            "the time of " + called(member, status) + " is " + offset_text(*member.apart_ms) +
+                " this node's, so their data cannot converge",
+            "run timedatectl status on both hosts, and correct the wrong date; if the nodes stay "
+            "apart: starling clock --help"};
+  }
   const auto judged = judge(Check::clock, facts);
   if (!judged.about) return {"clock", Level::ok, "no other clock to compare with"};
   const auto farthest = std::ranges::find(status.members, judged.about, &MemberStatus::id);

@@ -115,6 +115,7 @@ Json member_json(const node::MemberStatus& member) {
   json["heard_ago_ms"] = member.heard_ago ? Json(ms_of(*member.heard_ago)) : Json();
   json["equal_at"] = member.equal_at ? Json(member.equal_at->second) : Json();
   json["offset_ms"] = member.offset_ms ? Json(*member.offset_ms) : Json();
+  json["clock_apart_ms"] = member.apart_ms ? Json(*member.apart_ms) : Json();
   if (!member.version.release.empty()) json["release"] = member.version.release;
   if (member.version.protocol != 0) json["protocol"] = member.version.protocol;
   return json;

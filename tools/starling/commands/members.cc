@@ -56,6 +56,11 @@ std::string link_of(const Member& member) {
   return "down";
 }
 
+std::string clock_offset_text(std::int64_t ms) {
+  if (std::abs(ms) < 10'000) return std::to_string(ms) + " ms";
+  return (ms < 0 ? "-" : "") + age_text(Milliseconds{std::abs(ms)});
+}
+
 std::vector<std::string> row_of(const Member& member, const Roster& roster) {
   const auto shown = [](const auto& value, auto&& text_of) {
     return value ? text_of(*value) : std::string{"–"};
@@ -81,7 +86,7 @@ std::vector<std::string> row_of(const Member& member, const Roster& roster) {
           ? "equal at " + clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false)
       : member.is_distant && member.state == "alive" ? "as its neighbours"
                                                      : "?",
-      shown(member.offset_ms, [](std::int64_t ms) { return std::to_string(ms) + " ms"; }),
+      shown(member.offset_ms, clock_offset_text),
       member.protection.empty() ? (member.is_linked ? "none" : "–") : escaped(member.protection),
       inviter_of(member, roster)};
 }
