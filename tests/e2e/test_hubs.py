@@ -32,7 +32,10 @@ def main():
         roles = {"east": "hub", "west": "hub"} | {shop.name: "spoke" for shop in shops[1:]}
         wait_until(lambda: {name: one["role"] for name, one in view_of(shops[0]).items()} == roles, 180, "roles", interval=1)
         wait_until(lambda: all(one["linked"] for host in (east, west) for one in host.others()), 60, "links to both offices")
+        shops[0].redis("SET", "cfg:current", 1)
         east.cli("check", "--all", "--within", "60s", check=True)
+        # A spoke gets no roots of another spoke, so a hub must prove that no earlier write is missing.
+        shops[1].cli("redis", "starling", "await", "cfg:", "60000", check=True)
 
         clock.set_ahead(DAY_NS)
         began = time.monotonic()

@@ -1,5 +1,5 @@
 """Two shops reach only the office, and one overwrites keys faster than its line carries the versions. While it writes, the
-other shop stays close, `check`, `diff` and WAIT succeed, and a delete is purged. None of that may overlook a frozen member.
+other shop stays close, `check`, `diff`, WAIT and STARLING AWAIT succeed, and a delete is purged. None of that may overlook a frozen member.
 
     test_steady_writes.py [--keys 20] [--rate 200] [--kbit 64]
 """
@@ -54,6 +54,8 @@ def check_progress(hosts, keys, options):
     for host in hosts:
         print(host.cli("check", "--all", "--within", "100s", check=True).stdout, end="")
     assert holders_of_a_write(north, keys[0], 100) == 2
+    for host in office, south:
+        host.cli("redis", "starling", "await", "sensor:", "60000", check=True)
     timed(south.cli("diff", office.name).returncode == 0, "diff lists keys")
     wait_until(lambda: not any(status(host)["tombstones"] for host in hosts), 300, "the purge", interval=1)
     purged_after = time.monotonic() - deleted_at

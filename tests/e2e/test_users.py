@@ -94,7 +94,7 @@ def whole_table(redis):
             elif operator.command("ACL", "DRYRUN", "mixed", *words) != "OK":
                 stricter.add(words[0])
         equal(({form[0] for form in forms} - denied, stricter - STRICTER), (set(), set()))
-        for text in "zadd w ch incr 0 m", "georadius 1 1 1 1 m store 1 store r", "starling arriving w":
+        for text in "zadd w ch incr 0 m", "georadius 1 1 1 1 m store 1 store r", "starling arriving w", "starling await w 1":
             expect_denied(client, text.split(), 1)
         equal(contents(), before)
     with checks.case("no command reaches a database that the user lacks"), login("elsewhere") as client:

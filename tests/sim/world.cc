@@ -1052,6 +1052,9 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
   stamps_.on_batch(host, hosts_[host]->id(), next_batch_[host]++, changes);
   clients_.history().on_batch(host, changes);
+  // Accidents take records from a disk, or let two hosts write under one id.
+  if (plan_.profile == Profile::ordinary)
+    add(bounds_.on_batch(book_of(host), changes, clients_.history(), holdings_));
   outcome_.stats.purged += changes.removals.size();
   outcome_.stats.horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
       changes.meta, ports::Meta::horizon, &std::pair<ports::Meta, core::Bytes>::first));

@@ -18,6 +18,7 @@
 
 #include "policy/corrector.h"
 #include "sim/agreement.h"
+#include "sim/bound_book.h"
 #include "sim/checkers.h"
 #include "sim/clients.h"
 #include "sim/conflict_book.h"
@@ -400,6 +401,7 @@ class World final : private Receiver, private Surroundings {
   PairBook pairs_;
   SiblingBook siblings_;
   Holdings holdings_;
+  BoundBook bounds_;
   Leaks leaks_;
   Trace trace_;
   Outcome outcome_;

@@ -88,6 +88,23 @@ TEST_CASE_FIXTURE(Release, "a third member proves a release") {
   CHECK(is_complete(c, "version"));
 }
 
+TEST_CASE_FIXTURE(Release, "a proof passes through a member that needs it, too") {
+  FakeHost d{4, {"host-1:1"}};
+  add(d);
+  pass(10s);
+  send_away(c);
+  send_away(d);
+  write("route");
+  write("version");
+  send_away(a);
+  bring_back(c);
+  bring_back(d);
+  part(b, d);
+  pass(25s);
+  REQUIRE(answer(d.get("version")) == "2");
+  CHECK(is_complete(d, "version"));
+}
+
 TEST_CASE_FIXTURE(Release, "two members with the same half of a release wait quietly") {
   send_away(c);
   write_route_without(b);

@@ -125,6 +125,22 @@ TEST_CASE("WAIT waits for the last write of its connection, after that write is 
   CHECK(server.hear() == ":1\r\n" + bulk("1"));
 }
 
+TEST_CASE("STARLING AWAIT waits for a prefix of its database, and a timeout is an error") {
+  FakeServer server;
+  server.ask("SELECT 3");
+  CHECK(server.ask("STARLING AWAIT cfg: 0") == "+OK\r\n");
+  CHECK(server.node.awaits.at(0).keys == core::range_of_prefix("cfg:", 3));
+  CHECK_FALSE(server.node.awaits.at(0).deadline.has_value());
+  server.node.awaited = {node::Awaited::Outcome::timed_out, "office", core::encode_key("cfg:v", 3)};
+  CHECK(server.ask("STARLING AWAIT cfg: 5") ==
+        "-INCOMPLETE this node may lack writes that office made before it changed 'cfg:v'\r\n");
+  CHECK(server.ask("STARLING AWAIT cfg: -1").starts_with("-ERR"));
+  CHECK(server.ask("EVAL redis.call('starling','await','cfg:',5) 0").contains("not allowed"));
+  server.ask("MULTI");
+  CHECK(server.ask("STARLING AWAIT cfg: 5").starts_with("-ERR"));
+  CHECK(server.node.awaits.size() == 2);
+}
+
 TEST_CASE("WAIT without an earlier write waits for nothing, and a timeout of zero is no deadline") {
   FakeServer server;
   server.node.put_user("a", "1");

@@ -198,6 +198,10 @@ void FakeNode::on_event(node::Event event) {
   if (const auto* message = std::get_if<node::Publish>(&event)) published.push_back(*message);
   if (const auto* listen = std::get_if<node::Listen>(&event)) listens = *listen;
   if (const auto* wait = std::get_if<node::LocalWait>(&event)) waits.push_back(*wait);
+  if (const auto* await = std::get_if<node::LocalAwait>(&event)) {
+    awaits.push_back(*await);
+    answers.emplace_back(await->reply_to.answer, awaited);
+  }
   if (const auto* asked = std::get_if<node::LocalWhy>(&event)) {
     if (auto* report = std::get_if<node::WhyReport>(&why)) report->key = asked->key;
     answers.emplace_back(asked->reply_to.answer, why);

@@ -66,6 +66,8 @@ class FakeNode final : public node::RecordAccess {
   diff::Query compared;
   std::string compared_from;
   std::vector<node::LocalWait> waits;
+  std::vector<node::LocalAwait> awaits;
+  node::Awaited awaited;  // The reply to each of them.
   std::vector<node::Publish> published;
   node::Listen listens;
 

@@ -212,9 +212,12 @@ class Watcher {
   }
 
   void note_wait(const std::string& error) {
-    if (std::exchange(wait_.reason, error) == error) return;
-    output_.note("waiting to run the command: " + escaped(error.substr(error.find(' ') + 1)) +
-                 " (--no-wait turns this wait off)");
+    if (wait_.reason == error) return;
+    output_.note("waiting to run the command: " + escaped(error.substr(error.find(' ') + 1)));
+    if (!std::exchange(wait_.reason, error).empty()) return;
+    if (error.starts_with("INCOMPLETE"))
+      output_.note("if no member has these writes, write the keys again on another host");
+    output_.note("--no-wait runs the command without this check");
   }
 
   // A node in its first sync refuses SCAN. Any other error is left to the commands that follow.
