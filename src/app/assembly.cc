@@ -571,7 +571,7 @@ void Assembly::Inside::make_node() {
   node::NodeOptions options;
   options.id = identity.id;
   options.name = settings.name;
-  options.series = merkle::value_hash(settings.name);
+  options.run_seed = prng.fork("runs").next();
   options.address = told.text;
   const auto& [id, key, secret, vouchers, invitation, restored_from] = secure_peers->credentials();
   options.invitation = invitation;

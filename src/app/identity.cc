@@ -117,6 +117,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.delivered = facts.bytes(ports::Meta::delivered);
   persisted.former_position = facts.bytes(ports::Meta::former_position);
   persisted.heard = facts.bytes(ports::Meta::heard);
+  persisted.run_gaps = facts.bytes(ports::Meta::run_gaps);
   persisted.ledger = facts.bytes(ports::Meta::history);
   persisted.tree = facts.bytes(ports::Meta::tree);
   persisted.leaves = facts.take(store.read_leaves());

@@ -64,6 +64,7 @@ enum class Guard : std::uint8_t {
   no_late_rumours,        // No rumour of an element is taken that this node must have had already.
   increment_copies_ttl,   // The first increment of a string or field copies its TTL into a record.
   expire_of_number,       // A new TTL of a string or field that is a number goes there, too.
+  purged_share_ends,      // A reset share is not continued once a peer may have purged it.
   // ---- replacing a collection
   replacement_last,    // The base record of a replacement is made after its elements.
   replacement_no_gap,  // Its rumour is refused if a rumour with its elements may be missing.

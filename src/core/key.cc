@@ -243,6 +243,16 @@ Stamp ElementKey::first_generation() const {
   return take_generation(rest).value_or(Generation{}).id;
 }
 
+NodeId ElementKey::owner() const {
+  STARLING_ASSERT(is_share);
+  return {little_endian_at(suffix, suffix.size() - share_bytes)};
+}
+
+std::uint64_t ElementKey::series() const {
+  STARLING_ASSERT(is_share);
+  return little_endian_at(suffix, suffix.size() - sizeof(std::uint64_t));
+}
+
 Bytes unescape(BytesView escaped) {
   Bytes text;
   for (auto zero = escaped.find('\0'); zero != BytesView::npos; zero = escaped.find('\0')) {

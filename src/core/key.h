@@ -97,6 +97,9 @@ struct ElementKey {
   Generation generation() const;
   // Of a share or TTL record: the generation by which it sorts. Under a field, that of the field.
   Stamp first_generation() const;
+  // Of a share: the node that adds to it, and the number that tells that node's shares apart.
+  NodeId owner() const;
+  std::uint64_t series() const;
 };
 // Requires that is_encoded_key() holds for the key, and that it is in the space `elements`.
 ElementKey split_element(BytesView encoded);

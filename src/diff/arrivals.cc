@@ -33,7 +33,7 @@ bool has_received(core::NodeId node, const Version& now, const Excerpt& awaited)
   const auto share = share_of(awaited.key, awaited.record);
   const auto held_share = share_of(awaited.key, held);
   if (share && held_share && held.head.stamp == head.stamp) {
-    return held_share->added_at >= share->added_at && held_share->taken_at >= share->taken_at;
+    return held_share->added.includes(share->added) && held_share->taken.includes(share->taken);
   }
   // A later write of the node itself is no sign that anything has arrived.
   return held.head == head || held.head.made().origin != node || now.heard >= head.made().hlc ||

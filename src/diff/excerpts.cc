@@ -83,9 +83,9 @@ Excerpt excerpt_of(core::Bytes key, core::Record record, std::size_t kept_bytes)
     const auto name = long_name.substr(0, core::limits::short_name_bytes_max + 1);
     bytes = payload.size();
     if (element.is_share) {
-      const auto share = types::Share::decode(payload).value_or(types::Share{});
+      const auto share = types::Share::decode(payload);
       replace_value(
-          types::share_value(name, {share.sum, share.added_at, share.taken, share.taken_at}));
+          types::share_value(name, share ? types::Share{share->added, share->taken}.encode() : ""));
     } else if (!stays_whole(payload, kept_bytes + 1 + field_hash_bytes)) {
       replace_value(types::element_value(generation, name,
                                          core::Bytes{payload.substr(0, kept_bytes)} + '#' +
@@ -106,7 +106,7 @@ std::uint64_t hash_of_field(core::BytesView payload, std::uint32_t bytes) {
 
 std::optional<types::Share> share_of(core::BytesView key, const core::Record& record) {
   if (!core::is_share(key)) return std::nullopt;
-  return types::Share::decode(types::split_value(core::split_element(key), record.value).payload);
+  return types::share_in(core::split_element(key), record);
 }
 
 std::size_t size_of(const Excerpt& excerpt) {

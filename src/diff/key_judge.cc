@@ -22,7 +22,8 @@ const Excerpt* KeyJudge::merge(const Excerpt* a, const Excerpt* b, Excerpt& join
   if (a == b) return a;
   if (a != nullptr && b != nullptr && a->record.head.stamp == b->record.head.stamp) {
     if (share_of(a->key, a->record) && share_of(b->key, b->record)) {
-      joined = {a->key, types::join_shares(core::split_element(a->key), a->record, b->record)};
+      joined = {a->key,
+                types::join_shares(core::split_element(a->key), a->record, b->record).record};
       return &joined;
     }
   } else {

@@ -36,8 +36,8 @@ inline constexpr std::size_t chunk_read_bytes_max = 8 * 1024 * 1024;  // Read fr
 inline constexpr std::size_t cells_max = 2048;
 // Calls of clients on these keys wait until all of them are read.
 inline constexpr std::size_t looked_keys_max = 512;
-// The longest context, and a share with a shortened name.
-inline constexpr std::size_t looked_record_bytes_max = 8 * 1024;
+// The longest context, and a share with the most runs and a shortened name.
+inline constexpr std::size_t looked_record_bytes_max = 24 * 1024;
 // A conflict rule combines no larger values (views/combine.h).
 inline constexpr std::size_t ruled_value_bytes_max = 256 * 1024;
 

@@ -35,7 +35,7 @@ auto events_of(const Item& item, const Selection& selection) {
   }
   for (const auto& place : item.shares) {
     for (const auto& one : place.versions) {
-      if (one.has_value() && share_in(place, one).added_at == one.head.made().hlc)
+      if (one.has_value() && share_in(place, one).added.last() == one.head.made().hlc)
         add(one.head.made(), Change::Kind::incremented, one);
     }
   }

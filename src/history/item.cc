@@ -24,7 +24,7 @@ std::optional<core::Record> joined_share(const Place& place, const Moment& momen
   for (const auto& one : place.versions) {
     if (&one != last && one.head.stamp == last->head.stamp && one.has_value() && moment.has(one) &&
         core::holds(core::Guard::past_shares_joined)) {
-      joined = types::join_shares(core::split_element(place.key), joined, one);
+      joined = types::join_shares(core::split_element(place.key), joined, one).record;
     }
   }
   return joined;
@@ -77,8 +77,8 @@ ItemReading read_string(const Item& item, const Moment& moment, const Circumstan
   std::optional<types::Decimal> gain;
   for (const auto& place : item.shares) {
     const auto record = joined_share(place, moment);
-    const auto share = record ? types::Share::decode(record->value) : std::nullopt;
-    if (!share || !share->has_gain()) continue;
+    const auto share = record ? types::gain_of(record->value) : std::nullopt;
+    if (!share) continue;
     const auto generation = core::split_element(place.key).generation();
     const auto end_ms =
         types::earlier_end(item.end_of(generation.id, moment), generation.deadline_ms);
@@ -86,7 +86,7 @@ ItemReading read_string(const Item& item, const Moment& moment, const Circumstan
     if (!found.value) found.value = {"0", 0, end_ms};
     found.value->expiry_ms = types::later_end(found.value->expiry_ms, end_ms);
     found.newest = std::max(found.newest, {share->added_at, record->head.stamp.origin});
-    gain = gain.value_or(types::Decimal{}) + share->gain();
+    gain = gain.value_or(types::Decimal{}) + share->amount.decimal;
   }
   if (auto sum = gain ? types::sum_of(found.value->text, *gain) : std::nullopt)
     found.value->text = *std::move(sum);
@@ -240,8 +240,7 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
 }
 
 types::Share share_in(const Place& place, const Version& version) {
-  const auto payload = types::split_value(core::split_element(place.key), version.value).payload;
-  return types::Share::decode(payload).value_or(types::Share{});
+  return types::share_in(core::split_element(place.key), version).value_or(types::Share{});
 }
 
 std::optional<Value> preview_of(const std::optional<Value>& value) {

@@ -132,7 +132,7 @@ struct Activity {
 struct Take {
   core::Bytes key;
   core::Stamp stamp;
-  types::Share::Earlier up_to;
+  types::Tally up_to;
 };
 
 // The write that restores one string or element.

@@ -236,15 +236,16 @@ void Scanner::thin_out(Place& place) const {
       std::ranges::any_of(versions, [](const Version& one) { return core::is_ruled(one); });
   const auto class_of = [&](const Version& one) {
     const auto& made = one.head.made();
-    return std::tuple{made.hlc > core::end_of(selection.since),
-                      made.hlc > core::end_of(selection.until),
-                      selection.has(made),
-                      selection.has(one.head.stamp),
-                      is_ttl && one.head.tombstone,
-                      is_ttl && one.head.kind != core::ChangeKind::write,
-                      is_ruled ? one.head.stamp.origin : core::NodeId{},
-                      is_share ? one.head.stamp : core::Stamp{},
-                      is_share && one.has_value() ? share_in(place, one).taken_at : core::Hlc{}};
+    return std::tuple{
+        made.hlc > core::end_of(selection.since),
+        made.hlc > core::end_of(selection.until),
+        selection.has(made),
+        selection.has(one.head.stamp),
+        is_ttl && one.head.tombstone,
+        is_ttl && one.head.kind != core::ChangeKind::write,
+        is_ruled ? one.head.stamp.origin : core::NodeId{},
+        is_share ? one.head.stamp : core::Stamp{},
+        is_share && one.has_value() ? share_in(place, one).taken.last() : core::Hlc{}};
   };
   // An undo does not look below the last write that stays.
   const bool has_writes = !is_share && !is_ttl && !is_ruled;

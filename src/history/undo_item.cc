@@ -11,12 +11,9 @@
 namespace starling::history {
 namespace {
 
-using Sum = types::Share::Earlier;
+using types::Tally;
 
 constexpr core::Hlc ever = core::end_of(Ledger::never);
-
-Sum later(const Sum& a, const Sum& b) { return b.added_at > a.added_at ? b : a; }
-Sum taken_of(const types::Share& share) { return {share.taken, share.taken_at}; }
 
 // Under load, versions between two young ones may have left no row. One of them may be that of
 // `cut`.
@@ -39,18 +36,14 @@ bool has_kept_cut(const Cuts& cuts, const Ledger& ledger) {
   return false;
 }
 
-// A sum of increments, both as a decimal and as a score. The type of the item decides which is
-// meant.
-struct Amount {
-  types::Decimal decimal{};
-  double score = 0;
+// The increments that an undo has collected from the shares of one item.
+struct Increments {
+  types::Amount amount{};
   bool has_any = false;
 
-  void add(const Sum& from, const Sum& to) {
-    if (to.added_at <= from.added_at) return;
-    const types::Share between{.sum = to.sum, .taken = from.sum};
-    decimal = decimal + between.gain();
-    score += between.gain_of_score();
+  void add(const Tally& from, const Tally& to) {
+    if (from.includes(to)) return;
+    amount = amount + difference(join(from, to), from);
     has_any = true;
   }
 
@@ -58,22 +51,30 @@ struct Amount {
     if (!has_any) return;
     if (!value) value = Value{type == types::Type::zset ? "" : "0"};
     if (type == types::Type::zset) {
-      value->score += score;
-    } else if (auto sum = types::sum_of(value->text, decimal)) {
+      value->score += amount.score;
+    } else if (auto sum = types::sum_of(value->text, amount.decimal)) {
       value->text = *std::move(sum);
     }
   }
 };
 
-// The versions of one share, from its first increment until it begins again.
+// The versions of one share. It has at least one, and all have the same stamp.
 struct ShareVersions {
   const Place& place;
-  std::span<const Version> versions;
-  std::optional<core::Stamp> begun_again{};
+  std::span<const Version> versions = place.versions;
 
   const core::Stamp& stamp() const { return versions.front().head.stamp; }
   bool is_present() const {
     return std::ranges::contains(versions, Version::Source::present, &Version::source);
+  }
+
+  // The first increment, and the first known one after each reset.
+  std::vector<core::Stamp> beginnings() const {
+    std::vector found{stamp()};
+    for (const auto& [before, one] : versions | std::views::pairwise) {
+      if (before.head.is_reset() && !one.head.is_reset()) found.push_back(one.head.made());
+    }
+    return found;
   }
 
   types::Share joined(core::Hlc up_to) const {
@@ -85,12 +86,12 @@ struct ShareVersions {
     return share;
   }
 
-  // The last sum that is known to have been reached by then.
-  Sum sum_at(core::Hlc at) const {
-    Sum found;
+  // The increments that are known to have been made by then.
+  Tally sum_at(core::Hlc at) const {
+    Tally found;
     for (const auto& one : versions) {
       const auto share = one.has_value() ? share_in(place, one) : types::Share{};
-      if (share.added_at <= at) found = later(found, {share.sum, share.added_at});
+      if (share.added.last() <= at) found = join(found, share.added);
     }
     return found;
   }
@@ -107,10 +108,9 @@ struct ShareVersions {
     return !may_skip_versions(next[-1], *next, cut, ledger);
   }
 
-  // The change that has taken the whole sum; none: there is a gain. A call that replaces a number
-  // and increments it leaves no version in between.
+  // The change that has taken the whole sum; none: there is a gain.
   std::optional<core::Stamp> closed_by() const {
-    if (versions.back().has_value() && joined(ever).has_gain()) return begun_again;
+    if (versions.back().has_value() && joined(ever).has_gain()) return std::nullopt;
     return versions.back().head.made();
   }
 };
@@ -137,14 +137,7 @@ class ItemPlanner {
     reset_ = write_ ? write_->head.stamp : cleared;
     start_ = std::max({terms.since(), reset_.hlc, cleared.hlc});
     for (const auto& place : item.shares) {
-      const auto is_same = [](const Version& a, const Version& b) {
-        return a.head.stamp == b.head.stamp;
-      };
-      for (const auto run : place.versions | std::views::chunk_by(is_same)) {
-        if (run.begin() != place.versions.begin())
-          shares_.back().begun_again = run.front().head.stamp;
-        shares_.push_back({place, run});
-      }
+      if (!place.versions.empty()) shares_.push_back({place});
     }
   }
 
@@ -237,8 +230,9 @@ class ItemPlanner {
     if (first || (write_ && write_->head.stamp.hlc > terms_.since() && !write_->head.tombstone))
       writes.push_back(start_);
     for (const auto& share : shares_) {
-      if (share.stamp().hlc > start_ && !selection_.has(share.stamp()))
-        writes.push_back(share.stamp().hlc);
+      for (const auto& begun : share.beginnings()) {
+        if (begun.hlc > start_ && !selection_.has(begun)) writes.push_back(begun.hlc);
+      }
     }
     std::ranges::sort(writes);
     lifetime_->replay(std::move(commands), node_, [&](const TtlCommand& command) {
@@ -347,7 +341,6 @@ class ItemPlanner {
 
   // A write that stays has replaced all increments of the share.
   bool is_replaced(const ShareVersions& share) {
-    if (share.begun_again && share.begun_again->hlc <= start_) return true;
     const auto closer = share.closed_by();
     if (!closer || (closer->hlc > start_ && selection_.has(*closer))) return false;
     // That write is still on its way.
@@ -357,21 +350,23 @@ class ItemPlanner {
   }
 
   // The sum that the last staying write has replaced. If another member has joined that take with a
-  // concurrent increment, it arrives under the stamp of the increment.
-  Sum replaced_sum(const ShareVersions& share) const {
-    auto replaced = taken_of(share.joined(start_));
+  // concurrent increment, it arrives under the stamp of the increment. So it does if the owner
+  // of the share has made that write, and has incremented within the same second.
+  Tally replaced_sum(const ShareVersions& share) const {
+    auto replaced = share.joined(start_).taken;
     auto known = replaced;
     for (const auto& one : share.versions | std::views::filter(&Version::has_value)) {
       const auto version = share_in(share.place, one);
-      if (version.taken_at <= known.added_at) continue;
-      known = taken_of(version);
+      if (known.includes(version.taken)) continue;
+      known = join(known, version.taken);
       const auto made = one.head.made().hlc;
-      if (made != version.added_at || version.taken_at > reset_.hlc) continue;
+      if (made != version.added.last() || version.taken.last() > reset_.hlc) continue;
       const auto may_have_taken = [&](const Version& write) {
         return write.head.stamp > reset_ &&
                (was_thinned(made) || core::cut_of(write.head.stamp.hlc) <= core::cut_of(made));
       };
-      if (!item_.value.last(may_have_taken) && !string_.value.last(may_have_taken))
+      if (reset_.origin == share.stamp().origin ||
+          (!item_.value.last(may_have_taken) && !string_.value.last(may_have_taken)))
         replaced = known;
     }
     return replaced;
@@ -399,9 +394,9 @@ class ItemPlanner {
     // Only an undo, or a concurrent write, leaves older increments alive. A second undo keeps them.
     const bool was_left = is_live && write_ != nullptr &&
                           reset_.hlc > std::max(core::end_of(selection_.until), expired_at());
-    const auto from = later(replaced_sum(share), was_left ? Sum{} : share.sum_at(expired_at()));
+    const auto from = join(replaced_sum(share), was_left ? Tally{} : share.sum_at(expired_at()));
     plan_.is_unknown |=
-        share.place.is_abridged && share.stamp().hlc < expired_at() && expired_at() < all.added_at;
+        share.place.is_abridged && share.stamp().hlc < expired_at() && expired_at() < all.last();
 
     auto before = from;  // The selected increments lie between these two.
     auto behind = from;
@@ -409,20 +404,20 @@ class ItemPlanner {
       const auto until = core::end_of(selection_.until);
       plan_.is_unknown |= !share.is_known_at(selection_.since, node_.ledger) ||
                           !share.is_known_at(selection_.until, node_.ledger);
-      before = later(from, share.sum_at(terms_.since()));
-      behind = later(from, share.sum_at(until));
+      before = join(from, share.sum_at(terms_.since()));
+      behind = join(from, share.sum_at(until));
       plan_.has_increments |= before != behind;
     }
-    const auto up_to = is_live ? later(behind, taken_of(last)) : all;
+    const auto up_to = is_live ? join(behind, last.taken) : all;
     taken_.add(from, before);
     taken_.add(behind, up_to);
     left_.add(up_to, all);
-    if (const auto stays = all != behind ? all : before; stays != from) {
-      plan_.newest = std::max(plan_.newest, {stays.added_at, share.stamp().origin});
+    if (const auto& stays = all != behind ? all : before; stays != from) {
+      plan_.newest = std::max(plan_.newest, {stays.last(), share.stamp().origin});
       last_end_ms_ = types::later_end(last_end_ms_, own_end_ms);
     }
 
-    if (has_gain && up_to.added_at > last.taken_at &&
+    if (has_gain && !last.taken.includes(up_to) &&
         (is_live || core::holds(core::Guard::undo_takes_ended))) {
       plan_.restore.takes.push_back({share.place.key, share.stamp(), up_to});
     }
@@ -516,8 +511,8 @@ class ItemPlanner {
   std::vector<ShareVersions> shares_;
   std::optional<Lifetime> lifetime_;  // None: the TTLs are right as they are.
   std::uint64_t last_end_ms_ = 1;     // Of the parts that stay.
-  Amount taken_;                      // Increments that stay, but whose shares do not.
-  Amount left_;
+  Increments taken_;                  // Increments that stay, but whose shares do not.
+  Increments left_;
   ItemPlan plan_;
 };
 

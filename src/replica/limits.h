@@ -9,6 +9,15 @@ namespace starling::replica::limits {
 
 using namespace std::chrono_literals;
 
+// ---- runs -------------------------------------------------------------------------------------
+// A node wakes for each cut, once a second. After a longer pause than this, that timer is more
+// than a second overdue, and the node may have been resumed from a snapshot.
+inline constexpr std::chrono::milliseconds resume_after = 2s;
+// Nearly three years of nightly restarts, in 16 kB.
+inline constexpr std::size_t run_gaps_max = 1000;
+// One rollback can affect millions of counters. A process logs the first ones, and counts the rest.
+inline constexpr std::uint64_t rollbacks_logged_max = 100;
+
 // ---- elements ---------------------------------------------------------------------------------
 // A SET or DEL itself amends the shares among this many records. A sweep amends the rest.
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;

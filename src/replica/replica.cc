@@ -60,6 +60,7 @@ void Replica::begin_stopping(Outbox::Continuation done) {
 }
 
 void Replica::begin_event() {
+  writer.begin_event();
   if (!open_since_ms_) open_since_ms_ = clock_.hlc().ms();
   auto& recorder = storage.records.recorder();
   if (!recorder.is_on()) return;

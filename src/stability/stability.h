@@ -108,6 +108,12 @@ class Stability {
   bool has_caught_up() const {
     return std::max(completeness_, covered_one_) >= must_be_complete_to();
   }
+  // Whether this process has covered some member, by a repair or by equal roots, at a later cut.
+  bool has_covered_one_after(core::Hlc reading) const { return covered_one_ > reading; }
+  // No member's horizon is above this reading, provided that all members use the same step.
+  core::Hlc highest_possible_horizon() const {
+    return std::max(horizon_, step_below(std::max(completeness_, acknowledged_)));
+  }
   // This node and every current member hold all records stamped up to this reading.
   core::Hlc known_to_all() const;
   // See Position::reach in history_merge.h. `told` is the largest completeness that was ever sent,

@@ -121,6 +121,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "max_ttl";
     case ports::Meta::delivered:
       return "delivered";
+    case ports::Meta::run_gaps:
+      return "run_gaps";
     case ports::Meta::split_call:
       return "split_call";
     case ports::Meta::role:

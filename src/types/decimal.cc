@@ -10,7 +10,6 @@ namespace {
 using Bits = Decimal::Bits;
 
 constexpr int places = 17;
-constexpr std::uint64_t units_of_one = 100'000'000'000'000'000;
 constexpr Bits largest = ~Bits{0} >> 1;
 constexpr std::size_t number_bytes_max = 5 * 1024;  // As in Redis.
 

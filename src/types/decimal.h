@@ -12,6 +12,7 @@ namespace starling::types {
 class Decimal {
  public:
   using Bits = unsigned __int128;  // Two's complement, in units of 1e-17.
+  static constexpr std::uint64_t units_of_one = 100'000'000'000'000'000;
 
   constexpr Decimal() = default;
   static constexpr Decimal from_bits(Bits bits) { return Decimal{bits}; }

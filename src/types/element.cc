@@ -5,6 +5,7 @@
 #include <bit>
 #include <charconv>
 #include <cmath>
+#include <utility>
 
 #include "core/assert.h"
 #include "core/limits.h"
@@ -86,10 +87,10 @@ core::Bytes element_value(const core::Generation& generation, core::BytesView na
   return core::concatenate(value, payload);
 }
 
-core::Bytes share_value(core::BytesView name, const Share& share) {
+core::Bytes share_value(core::BytesView name, core::Bytes payload) {
   core::Bytes value;
   append_long_name(value, name);
-  return value.empty() ? share.encode() : value + share.encode();
+  return value.empty() ? std::move(payload) : value + payload;
 }
 
 core::Bytes encode_score(double score) {
@@ -147,8 +148,11 @@ bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
   if (key.is_share) {
     const auto share = Share::decode(payload);
     if (!share) return false;
+    // The next increment must come after all others.
+    if (std::max(share->added.last(), share->added.runs.back().id.began) > head.made().hlc)
+      return false;
     auto expected = head;
-    share->describe(expected, generation);
+    describe_share(expected, payload, generation);
     return head == expected;
   }
   if (key.kind != Kind::field && head.expiry_ms != generation.deadline_ms) return false;
@@ -159,16 +163,27 @@ bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
   return key.kind == Kind::field || payload.empty();
 }
 
-core::Record join_shares(const core::ElementKey& key, const core::Record& a,
-                         const core::Record& b) {
-  STARLING_ASSERT(a.head.stamp == b.head.stamp);
-  const auto [long_name, payload, generation] = split_value(key, a.value);
-  const auto share =
-      join(*Share::decode(payload), *Share::decode(split_value(key, b.value).payload));
-  core::Record joined{a.head, share_value(long_name, share)};
-  joined.head.amended = std::max(a.head.amended, b.head.amended);
-  share.describe(joined.head, generation);
-  joined.head.value_hash = merkle::value_hash(joined.value);
+std::optional<Share> share_in(const core::ElementKey& key, const core::Record& record) {
+  return Share::decode(split_value(key, record.value).payload);
+}
+
+void set_share(const core::ElementKey& key, core::Record& record, const Share& share) {
+  auto payload = share.encode();
+  describe_share(record.head, payload, key.generation());
+  record.value = share_value(split_value(key, record.value).long_name, std::move(payload));
+  record.head.value_hash = merkle::value_hash(record.value);
+}
+
+JoinedShares join_shares(const core::ElementKey& key, const core::Record& ours,
+                         const core::Record& theirs) {
+  STARLING_ASSERT(ours.head.stamp == theirs.head.stamp);
+  const auto a = share_in(key, ours);
+  const auto b = share_in(key, theirs);
+  if (!a || !b) return {a ? ours : theirs};
+  const auto share = join(*a, *b);
+  JoinedShares joined{theirs, share.added != a->added, have_diverged(a->added, b->added)};
+  joined.record.head.amended = std::max(ours.head.amended, theirs.head.amended);
+  set_share(key, joined.record, share);
   return joined;
 }
 
@@ -193,10 +208,10 @@ void Reading::add(const core::ElementKey& key, const Row& row, const Floors& flo
 bool Reading::add_part(const core::ElementKey& key, const Row& row, std::uint64_t now_ms,
                        Admit admit) {
   const auto value = split_value(key, row.value);
-  const auto share = key.is_share ? Share::decode(value.payload) : std::nullopt;
-  if (key.is_share && (!share || !share->has_gain())) return false;
+  const auto share = key.is_share ? gain_of(value.payload) : std::nullopt;
+  if (key.is_share && !share) return false;
   Part part{.generation = value.generation, .is_share = key.is_share};
-  if (key.kind == Kind::number) part.gain = share->gain();
+  if (key.kind == Kind::number) part.gain = share->amount.decimal;
   if (key.kind == Kind::field) {
     if (!share) of_value_ = {row.stamp, own_expiry(row.expiry_ms, value.generation)};
     part.field_generation = share ? key.first_generation() : row.stamp;
@@ -222,10 +237,10 @@ bool Reading::add_part(const core::ElementKey& key, const Row& row, std::uint64_
   if (!share) payload = value.payload;
   if (key.kind == Kind::scored) {
     // Adding to zero also turns -0 into 0.
-    const auto sum = score + (share ? share->gain_of_score() : decode_score(value.payload));
+    const auto sum = score + (share ? share->amount.score : decode_score(value.payload));
     if (!std::isnan(sum)) score = sum;
   } else if (share) {
-    gain = gain.value_or(Decimal{}) + share->gain();
+    gain = gain.value_or(Decimal{}) + share->amount.decimal;
   }
   return true;
 }

@@ -39,7 +39,7 @@ core::Bytes element_key(core::BytesView base, core::Kind kind, core::BytesView n
 core::Range range_of_element(core::BytesView element);
 core::Bytes element_value(const core::Generation& generation, core::BytesView name,
                           core::BytesView payload);
-core::Bytes share_value(core::BytesView name, const Share& share);
+core::Bytes share_value(core::BytesView name, core::Bytes payload);
 
 core::Bytes encode_score(double score);
 // Requires that is_well_formed() holds for the record.
@@ -61,8 +61,19 @@ core::Bytes name_of(const core::ElementKey& key, core::BytesView value);
 bool is_possible_at(core::BytesView key, core::ChangeKind kind);
 // Whether a node can have written this element, share or TTL record. It must not be bare.
 bool is_well_formed(const core::ElementKey& key, const core::Record& record);
-// Merges two well-formed versions of a share that have the same stamp.
-core::Record join_shares(const core::ElementKey& key, const core::Record& a, const core::Record& b);
+// None if the record's value is malformed or was left out.
+std::optional<Share> share_in(const core::ElementKey& key, const core::Record& record);
+// Replaces the share in a record, and updates the kind, expiry and value hash. The stamps stay.
+void set_share(const core::ElementKey& key, core::Record& record, const Share& share);
+
+struct JoinedShares {
+  core::Record record;
+  bool has_new_increments = false;  // `theirs` has increments that `ours` lacks.
+  bool has_diverged = false;        // See have_diverged().
+};
+// Merges two versions of a share that have the same stamp.
+JoinedShares join_shares(const core::ElementKey& key, const core::Record& ours,
+                         const core::Record& theirs);
 
 // ---- an element with its shares -----------------------------------------------------------------
 // A record other than a tombstone, or a derived entry. It refers to bytes of its owner.

@@ -19,7 +19,8 @@ constexpr std::array all_types{Type::string, Type::hash, Type::set,
 // `journaled_for`, 8 for the number of writers, and 32 that tell which numbers are not zero. Then
 // come these numbers, the generations, the writers, and `counted_to`. A generation is a mask of 2
 // bytes and its numbers; an empty mask ends the list. With the last flag, a second mask and the
-// numbers of lists and streams stand before the generations.
+// numbers of lists and streams stand before the generations. A key with shares has `own_series`
+// before the writers.
 constexpr std::size_t numbers_max = 32;
 constexpr std::size_t sequence_numbers_max = 16;
 constexpr int sequence_bit = 16;
@@ -411,13 +412,14 @@ void KeyMetadata::begin_count() {
     }
     for (const auto& one : counts.generations) end = put_generation(end, one);
     end = std::fill_n(end, mask_bytes, '\0');
+    if (has_shares) end = core::put_little_endian(end, own_series);
     for (const auto& [hlc, origin] : writers) {
       end = core::put_little_endian(core::put_little_endian(end, hlc.value), origin.value);
     }
     core::put_little_endian(begin, fixed);
     return static_cast<std::size_t>(std::ranges::copy(sweep.counted_to, end).out - begin);
   };
-  const auto bytes_max = 8 * (1 + numbers_max + sequence_numbers_max + 2 * writers.size()) +
+  const auto bytes_max = 8 * (2 + numbers_max + sequence_numbers_max + 2 * writers.size()) +
                          2 * mask_bytes +
                          counts.generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
                          sweep.counted_to.size();
@@ -477,6 +479,7 @@ KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
     for (; mask != 0; mask &= mask - 1) numbers[std::countr_zero(mask)] = take();
     entry.counts.generations.push_back(generation_of(numbers));
   }
+  if (entry.has_shares) entry.own_series = take();
   entry.writers.resize(fixed >> 24 & 0xFF);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};
   if (!bytes.empty()) entry.sweep.counted_to = bytes;

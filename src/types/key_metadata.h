@@ -112,6 +112,8 @@ struct KeyMetadata {
   StreamState stream{};
   core::Context writers{};    // The newest element of each of the last writers.
   std::uint64_t changes = 0;  // For WATCH.
+  // The series of this node's share of the counter that was counted last; 0: there was none.
+  std::uint64_t own_series = 0;
 
   // ---- what is stored, but not counted
   std::uint64_t dead_weight = 0;      // About what it adds to a walk.

@@ -1,107 +1,356 @@
+// The encoded form of a share:
+//
+//   summary   flags, the newest run, then `heard` and `sent` if they are set
+//             if there is a tail: the number of older runs, their total and gain with the base,
+//             and the amount taken from the newest run
+//   tail      `added` without its newest run; the number of runs in `taken`, then `taken`
+//
+// Numbers are varints, and each clock reading is relative to the one before it. An entry of `taken`
+// that equals one in the tail of `added` is only an index. A run typically takes 12 bytes.
+
 #include "types/share.h"
 
+#include <algorithm>
 #include <array>
 #include <bit>
-#include <tuple>
+#include <span>
 #include <utility>
 
-#include "core/little_endian.h"
+#include "core/assert.h"
 
 namespace starling::types {
 namespace {
 
-constexpr std::size_t sum_bytes = 24;  // With its reading.
+using Wide = Decimal::Bits;
+using SignedWide = __int128;
 
-double score_of(Decimal sum) {
-  return std::bit_cast<double>(static_cast<std::uint64_t>(sum.bits()));
+// Maps 0, -1, 1, -2, ... to 0, 1, 2, 3, ...
+Wide zigzag(SignedWide number) {
+  return static_cast<Wide>(number) << 1 ^ static_cast<Wide>(number >> 127);
 }
+Wide unzigzag(Wide number) { return number >> 1 ^ -(number & 1); }
 
-char* put_sum(char* out, Decimal sum, core::Hlc at) {
-  out = core::put_little_endian(out, static_cast<std::uint64_t>(sum.bits()));
-  out = core::put_little_endian(out, static_cast<std::uint64_t>(sum.bits() >> 64));
-  return core::put_little_endian(out, at.value);
-}
+// Upper bounds, for buffers. A summary is smaller than six runs.
+constexpr std::size_t run_bytes_max = 72;
+constexpr std::size_t summary_bytes_max = 6 * run_bytes_max;
 
-}
+class ShareWriter {
+ public:
+  ShareWriter(char* out, core::Hlc reference) : out_{out}, previous_{reference} {}
 
-double Share::gain_of_score() const { return score_of(sum) - score_of(taken); }
+  char* end() const { return out_; }
 
-void Share::add_to_score(double amount) {
-  sum = Decimal::from_bits(std::bit_cast<std::uint64_t>(score_of(sum) + amount));
-}
-
-void Share::take_up_to(const Earlier& earlier) {
-  if (earlier.added_at <= taken_at) return;
-  taken = earlier.sum;
-  taken_at = earlier.added_at;
-}
-
-void Share::note_heard(core::FunctionRef<bool(core::Hlc)> is_heard) {
-  const Earlier last{sum, added_at};
-  if (is_heard(added_at)) {
-    heard = last;
-    sent = {};
-  } else if (sent == Earlier{}) {
-    sent = last;
-  } else if (is_heard(sent.added_at)) {
-    heard = std::exchange(sent, last);
+  void number(Wide value) {
+    for (; value >= 0x80; value >>= 7) *out_++ = static_cast<char>(value | 0x80);
+    *out_++ = static_cast<char>(value);
   }
-}
 
-// The sum, then `taken`, `heard` and `sent` as far as they are set. If one of the last two is, a
-// byte at the end has a bit for each of the three.
-core::Bytes Share::encode() const {
-  std::array<char, 4 * sum_bytes + 1> out;
-  char* end = put_sum(out.data(), sum, added_at);
-  int mask = 0;
-  int bit = 1;
-  for (const auto& part : {Earlier{taken, taken_at}, heard, sent}) {
-    if (part.added_at != core::Hlc{}) {
-      end = put_sum(end, part.sum, part.added_at);
-      mask |= bit;
+  void reading(core::Hlc hlc) {
+    const auto later_ms = SignedWide{hlc.ms()} - std::exchange(previous_, hlc).ms();
+    number(zigzag(later_ms) << 1 | (hlc.logical() != 0));
+    if (hlc.logical() != 0) number(hlc.logical());
+  }
+
+  void amount(const Amount& value) {
+    const auto [units, score] = value.bits();
+    const auto whole = static_cast<SignedWide>(units) / Decimal::units_of_one;
+    const auto fraction = static_cast<SignedWide>(units) - whole * Decimal::units_of_one;
+    number(zigzag(whole) << 2 | (fraction != 0 ? 1U : 0U) | (score != 0 ? 2U : 0U));
+    if (fraction != 0) number(zigzag(fraction));
+    if (score != 0) number(std::byteswap(score));  // The low bytes of a round score are zero.
+  }
+
+  void total(const Total& value) {
+    number(value.count);
+    if (value.count == 0) return;
+    reading(value.last);
+    amount(value.sum);
+  }
+
+  void run(const Run& value) {
+    total(value.total);
+    if (value.total.count == 0) return;
+    reading(value.id.began);
+    *out_++ = static_cast<char>(value.id.nonce);
+    *out_++ = static_cast<char>(value.id.nonce >> 8);
+  }
+
+ private:
+  char* out_;
+  core::Hlc previous_;
+};
+
+// The counterpart of ShareWriter. Past the end it reads zeros, and is_valid() turns false.
+class ShareReader {
+ public:
+  ShareReader(core::BytesView bytes, core::Hlc reference) : rest_{bytes}, previous_{reference} {}
+
+  bool is_valid() const { return is_valid_; }
+  core::BytesView rest() const { return rest_; }
+
+  std::uint64_t number(std::uint64_t max = UINT64_MAX) {
+    const auto value = varint<std::uint64_t>();
+    is_valid_ &= value <= max;
+    return is_valid_ ? value : 0;
+  }
+
+  core::Hlc reading() {
+    const auto head = number();
+    const auto ms = previous_.ms() + static_cast<std::uint64_t>(unzigzag(head >> 1));
+    const auto logical = (head & 1) != 0 ? number(UINT16_MAX) : 0;
+    return previous_ = {core::Hlc::from_ms(ms).value | logical};
+  }
+
+  Amount amount() {
+    const auto head = varint<Wide>();
+    const auto fraction = (head & 1) != 0 ? unzigzag(number()) : 0;
+    const auto score = (head & 2) != 0 ? std::byteswap(number()) : 0;
+    return {Decimal::from_bits(unzigzag(head >> 2) * Decimal::units_of_one + fraction),
+            std::bit_cast<double>(score)};
+  }
+
+  Total total() {
+    const auto count = number();
+    return count == 0 ? Total{} : Total{count, reading(), amount()};
+  }
+
+  Run run() {
+    const auto counted = total();
+    if (counted.count == 0) return {};
+    const auto began = reading();
+    const auto low = byte();
+    return {{began, static_cast<std::uint16_t>(low | byte() << 8)}, counted};
+  }
+
+ private:
+  unsigned byte() {
+    is_valid_ &= !rest_.empty();
+    if (rest_.empty()) return 0;
+    const auto first = static_cast<unsigned char>(rest_.front());
+    rest_.remove_prefix(1);
+    return first;
+  }
+
+  template <typename Number>
+  Number varint() {
+    Number value = 0;
+    for (std::size_t shift = 0; shift < 8 * sizeof value; shift += 7) {
+      const auto next = byte();
+      value |= Number{next & 0x7F} << shift;
+      if (next < 0x80) return value;
     }
-    bit *= 2;
+    is_valid_ = false;
+    return 0;
   }
-  if (mask > 1) *end++ = static_cast<char>(mask);
-  return {out.data(), end};
+
+  core::BytesView rest_;
+  core::Hlc previous_;
+  bool is_valid_ = true;
+};
+
+struct ShareSummary {
+  enum Flag : unsigned { with_gain = 1, with_heard = 2, with_tail = 4, all_flags = 7 };
+
+  bool has_gain = false;
+  Run newest{};
+  Total heard{};
+  Total sent{};
+  std::size_t older_runs = 0;
+  Total older{};  // These two include the base.
+  Amount older_gain{};
+  Amount taken_of_newest{};
+  core::BytesView tail{};  // Empty if there is only the newest run, and nothing is taken.
+
+  static ShareSummary of(const Share& share, core::BytesView tail);
+  static std::optional<ShareSummary> decode(core::BytesView payload);
+  core::Bytes encode() const;
+  void note_heard(IsHeard is_heard);
+
+  friend bool operator==(const ShareSummary&, const ShareSummary&) = default;
+};
+
+ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
+  const auto& [added, taken, heard, sent] = share;
+  const auto& newest = added.runs.back();
+  const Tally older{added.base, {added.runs.begin(), added.runs.end() - 1}};
+  const bool is_newest_taken = !taken.runs.empty() && taken.runs.back().id == newest.id;
+  return {.has_gain = share.has_gain(),
+          .newest = newest,
+          .heard = heard,
+          .sent = sent,
+          .older_runs = older.runs.size(),
+          .older = older.total(),
+          .older_gain = difference(older, taken),
+          .taken_of_newest = is_newest_taken ? taken.runs.back().total.sum : Amount{},
+          .tail = tail};
+}
+
+[[gnu::flatten]] std::optional<ShareSummary> ShareSummary::decode(core::BytesView payload) {
+  ShareReader in{payload, {}};
+  const auto flags = in.number(all_flags);
+  ShareSummary summary{.has_gain = (flags & with_gain) != 0, .newest = in.run()};
+  if ((flags & with_heard) != 0) {
+    summary.heard = in.total();
+    summary.sent = in.total();
+  }
+  if ((flags & with_tail) != 0) {
+    summary.older_runs = in.number(Tally::runs_max - 1);
+    summary.older = in.total();
+    summary.older_gain = in.amount();
+    summary.taken_of_newest = in.amount();
+  }
+  summary.tail = in.rest();
+  if (!in.is_valid() || summary.tail.empty() == ((flags & with_tail) != 0)) return std::nullopt;
+  return summary;
+}
+
+[[gnu::flatten]] core::Bytes ShareSummary::encode() const {
+  std::array<char, summary_bytes_max> buffer;
+  ShareWriter out{buffer.data(), {}};
+  const bool has_heard = heard.count > 0 || sent.count > 0;
+  out.number((has_gain ? with_gain : 0U) | (has_heard ? with_heard : 0U) |
+             (tail.empty() ? 0U : with_tail));
+  out.run(newest);
+  if (has_heard) {
+    out.total(heard);
+    out.total(sent);
+  }
+  if (!tail.empty()) {
+    out.number(older_runs);
+    out.total(older);
+    out.amount(older_gain);
+    out.amount(taken_of_newest);
+  }
+  return core::concatenate(core::BytesView{buffer.data(), out.end()}, tail);
+}
+
+// Runs before an increment. Under steady increments the latest one is never heard yet, so `sent`
+// holds an earlier total until that is.
+void ShareSummary::note_heard(IsHeard is_heard) {
+  auto all = older;
+  all += newest.total;
+  if (is_heard(all.last)) {
+    heard = std::max(heard, all);
+  } else if (sent == Total{} || is_heard(sent.last)) {
+    heard = std::max(heard, sent);
+    sent = std::max(sent, all);
+  }
+  if (sent <= heard) sent = {};
+}
+
+core::Bytes encode_tail(const Share& share) {
+  const auto& [added, taken, heard, sent] = share;
+  const auto older = std::span{added.runs}.first(added.runs.size() - 1);
+  if (older.empty() && added.base == Run{} && taken == Tally{}) return {};
+  core::Bytes tail((older.size() + taken.runs.size() + 3) * run_bytes_max, '\0');
+  ShareWriter out{tail.data(), added.runs.back().id.began};
+  out.run(added.base);
+  for (const auto& run : older) out.run(run);
+  // Index 0: the entry follows. 1: it is the base of `added`. From 2: it is one of `older`.
+  const auto write_taken = [&](const Run& run) {
+    const auto same = std::ranges::lower_bound(older, run);
+    if (run == added.base) return out.number(1);
+    if (same != older.end() && *same == run)
+      return out.number(2 + static_cast<std::size_t>(same - older.begin()));
+    out.number(0);
+    out.run(run);
+  };
+  out.number(taken.runs.size());
+  write_taken(taken.base);
+  std::ranges::for_each(taken.runs, write_taken);
+  tail.resize(static_cast<std::size_t>(out.end() - tail.data()));
+  return tail;
+}
+
+// Fills `taken`, and `added` without its newest run. Returns false for malformed bytes.
+bool decode_tail(const ShareSummary& summary, Tally& added, Tally& taken) {
+  if (summary.tail.empty()) return true;
+  ShareReader in{summary.tail, summary.newest.id.began};
+  added.base = in.run();
+  added.runs.reserve(summary.older_runs + 1);
+  while (added.runs.size() < summary.older_runs) added.runs.push_back(in.run());
+  const auto read_taken = [&] {
+    const auto index = in.number(1 + added.runs.size());
+    return index == 0 ? in.run() : index == 1 ? added.base : added.runs[index - 2];
+  };
+  taken.runs.resize(in.number(Tally::runs_max));
+  taken.base = read_taken();
+  std::ranges::generate(taken.runs, read_taken);
+  return in.is_valid() && in.rest().empty();
+}
+
+bool has_ascending_runs(const Tally& tally) {
+  auto previous = tally.base.id;
+  const auto ascends = [&](const Run& run) { return std::exchange(previous, run.id) < run.id; };
+  return std::ranges::all_of(tally.runs, ascends);
+}
+
+// The newest run may also be one that this node has forgotten. A score that is fully taken begins
+// at zero again, because the taken sum would leave rounding errors.
+bool continues_newest_run(const ShareSummary& summary, const Increment& increment) {
+  const auto& id = summary.newest.id;
+  return id.nonce == increment.run.nonce && id.began >= increment.run.began &&
+         (summary.has_gain || increment.kind != core::Kind::scored);
+}
+
+}
+
+core::Bytes Share::encode() const {
+  STARLING_ASSERT(!added.runs.empty());
+  return ShareSummary::of(*this, encode_tail(*this)).encode();
 }
 
 std::optional<Share> Share::decode(core::BytesView payload) {
-  const bool has_mask = payload.size() % sum_bytes == 1;
-  const unsigned mask =
-      has_mask ? static_cast<unsigned char>(payload.back()) : payload.size() > sum_bytes;
-  if (mask > 7 || payload.size() != (1 + std::popcount(mask)) * sum_bytes + (mask > 1))
-    return std::nullopt;
-  const auto next = [&](bool is_there) -> Earlier {
-    if (!is_there) return {};
-    const auto part = std::exchange(payload, payload.substr(sum_bytes));
-    const auto bits =
-        Decimal::Bits{core::little_endian_at(part, 8)} << 64 | core::little_endian_at(part);
-    return {Decimal::from_bits(bits), {core::little_endian_at(part, 16)}};
-  };
-  const auto added = next(true);
-  const auto replaced = next((mask & 1) != 0);
-  return Share{added.sum,         added.added_at,        replaced.sum,
-               replaced.added_at, next((mask & 2) != 0), next((mask & 4) != 0)};
+  const auto summary = ShareSummary::decode(payload);
+  if (!summary) return std::nullopt;
+  Share share{.heard = summary->heard, .sent = summary->sent};
+  if (!decode_tail(*summary, share.added, share.taken)) return std::nullopt;
+  share.added.runs.push_back(summary->newest);
+  const bool is_consistent = has_ascending_runs(share.added) && has_ascending_runs(share.taken) &&
+                             share.added.includes(share.taken) &&
+                             ShareSummary::of(share, summary->tail) == summary;
+  return is_consistent ? std::optional{std::move(share)} : std::nullopt;
 }
 
-// The numbers decide only between two copies of a store that have issued the same reading.
-Share join(Share a, const Share& b) {
-  const auto own_parts = [](const Share& one) {
-    return std::tuple{one.added_at,         one.sum.bits(),    one.heard.added_at,
-                      one.heard.sum.bits(), one.sent.added_at, one.sent.sum.bits()};
-  };
-  if (own_parts(b) > own_parts(a)) {
-    a.heard = b.heard;
-    a.sent = b.sent;
-    a.sum = b.sum;
-    a.added_at = b.added_at;
-  }
-  if (std::pair{b.taken_at, b.taken.bits()} > std::pair{a.taken_at, a.taken.bits()}) {
-    a.taken = b.taken;
-    a.taken_at = b.taken_at;
-  }
-  return a;
+Share join(const Share& a, const Share& b) {
+  const auto heard = std::max(a.heard, b.heard);
+  const auto sent = std::max(a.sent, b.sent);
+  return {join(a.added, b.added), join(a.taken, b.taken), heard, sent > heard ? sent : Total{}};
+}
+
+void describe_share(core::RecordHead& head, core::BytesView payload,
+                    const core::Generation& generation) {
+  const bool has_gain = (ShareReader{payload, {}}.number() & ShareSummary::with_gain) != 0;
+  head.kind = has_gain ? core::ChangeKind::increment : core::ChangeKind::reset;
+  head.expiry_ms = has_gain ? generation.deadline_ms : 0;
+}
+
+std::optional<Gain> gain_of(core::BytesView payload) {
+  const auto summary = ShareSummary::decode(payload);
+  if (!summary || !summary->has_gain) return std::nullopt;
+  const auto& newest = summary->newest.total;
+  return Gain{summary->older_gain + (newest.sum - summary->taken_of_newest),
+              std::max(summary->older.last, newest.last)};
+}
+
+core::Bytes incremented(core::BytesView payload, const Increment& increment,
+                        std::optional<IsHeard> is_heard) {
+  STARLING_ASSERT(increment.runs_kept > 0);
+  const Run first{{increment.at, increment.run.nonce}, {1, increment.at, increment.amount}};
+  auto summary = ShareSummary::decode(payload);
+  if (!summary) return ShareSummary{.has_gain = true, .newest = first}.encode();
+  if (is_heard) summary->note_heard(*is_heard);
+  const bool continues = continues_newest_run(*summary, increment);
+  if (continues) summary->newest.total += first.total;
+  summary->has_gain = true;
+  if (continues && summary->older_runs < increment.runs_kept) return summary->encode();
+
+  Share share{.heard = summary->heard, .sent = summary->sent};
+  decode_tail(*summary, share.added, share.taken);  // It was checked before it was stored.
+  share.added.runs.push_back(summary->newest);
+  if (!continues) share.added.runs.push_back(first);
+  share.added.fold(increment.runs_kept);
+  return share.encode();
 }
 
 }

@@ -4,6 +4,9 @@
 // through Causal Stability", 2017; the horizon provides the stability.
 //
 // The stamp of the record is that of the first increment. Every later change amends it.
+//
+// An encoded share begins with a summary. Reads and most increments decode only that part, however
+// many runs the share has.
 
 #include <cstdint>
 #include <optional>
@@ -11,53 +14,62 @@
 #include "core/function_ref.h"
 #include "core/key.h"
 #include "core/record.h"
-#include "types/decimal.h"
+#include "types/tally.h"
 
 namespace starling::types {
 
 struct Share {
-  // Each part has a reading, and the later one wins. For a score, the sums hold the
-  // bits of a double.
-  Decimal sum{};  // All increments so far. Only the node that owns the share changes it.
-  core::Hlc added_at{};
-  Decimal taken{};  // The sum as a replacement has seen it, and its `added_at`.
-  core::Hlc taken_at{};
-  // Earlier values of `sum` and `added_at`, which change with these. All members had got `heard`.
-  // So a node that is forgotten later knows which increments to rescue. `sent` is the next one.
-  struct Earlier {
-    Decimal sum{};
-    core::Hlc added_at{};
-    friend bool operator==(const Earlier&, const Earlier&) = default;
-  };
-  Earlier heard{};
-  Earlier sent{};
+  Tally added{};  // All increments so far. Only the node that owns the share adds to it.
+  Tally taken{};  // The part of `added` that replacements have seen.
+  // Earlier totals of `added`. All members have received `heard`, so a node that is forgotten later
+  // knows which increments to rescue. `sent` is the next candidate: larger, or zero.
+  Total heard{};
+  Total sent{};
 
-  bool has_gain() const { return added_at > taken_at; }
-  Decimal gain() const { return sum - taken; }
-  double gain_of_score() const;
-  void add_to_score(double amount);
-  void take_all() {
-    taken = sum;
-    taken_at = added_at;
-  }
-  // Leaves only the gain that came after this state.
-  void take_up_to(const Earlier& earlier);
-  // Call it before an increment. `is_heard`: all members have got the version of that reading.
-  void note_heard(core::FunctionRef<bool(core::Hlc)> is_heard);
-  // Sets the kind and the expiry of the record that holds this share.
-  void describe(core::RecordHead& head, const core::Generation& generation) const {
-    head.kind = has_gain() ? core::ChangeKind::increment : core::ChangeKind::reset;
-    head.expiry_ms = head.is_reset() ? 0 : generation.deadline_ms;
-  }
+  // A share with a single increment.
+  static Share of(Amount amount, core::Hlc at) { return {{.runs = {{{at}, {1, at, amount}}}}}; }
 
+  bool has_gain() const { return added != taken; }
+  Amount gain() const { return difference(added, taken); }
+  void take_all() { taken = added; }
+  // Takes the increments that `seen` includes, too.
+  void take_up_to(const Tally& seen) { taken = join(taken, meet(added, seen)); }
+
+  // Requires at least one run in `added`.
   core::Bytes encode() const;
-  // None for bytes that encode() cannot have made.
+  // None for bytes that are malformed, or whose summary contradicts their runs.
   static std::optional<Share> decode(core::BytesView payload);
 
   friend bool operator==(const Share&, const Share&) = default;
 };
 
 // Merges two versions of one share. Commutative, associative, idempotent.
-Share join(Share a, const Share& b);
+Share join(const Share& a, const Share& b);
+
+// Sets the kind and the expiry of the record that holds this encoded share.
+void describe_share(core::RecordHead& head, core::BytesView payload,
+                    const core::Generation& generation);
+
+// What a reader needs to know of a share.
+struct Gain {
+  Amount amount;
+  core::Hlc added_at;  // The reading of the latest increment.
+};
+// None if the encoded share is fully taken, or malformed. Allocates nothing.
+std::optional<Gain> gain_of(core::BytesView payload);
+
+struct Increment {
+  core::Kind kind;  // Of the number: `number`, `field` or `scored`.
+  Amount amount;
+  core::Hlc at;           // Later than all increments of the share.
+  RunId run;              // The current run of the node.
+  std::size_t runs_kept;  // Older runs are folded. At least 1.
+};
+// Whether all other members have received this node's write with that reading.
+using IsHeard = core::FunctionRef<bool(core::Hlc)>;
+// Returns the encoded share after the increment. An empty `payload` begins a share. `is_heard` is
+// none if the node has no other members.
+core::Bytes incremented(core::BytesView payload, const Increment& increment,
+                        std::optional<IsHeard> is_heard);
 
 }

@@ -34,7 +34,9 @@ bool precedes(const Total& a, const Total& b) {
 }
 
 Total& Total::operator+=(const Total& other) {
-  return *this = {count + other.count, std::max(last, other.last), sum + other.sum};
+  // A forged count must not wrap around to zero, which means "no increments".
+  return *this = {count + std::min(other.count, UINT64_MAX - count), std::max(last, other.last),
+                  sum + other.sum};
 }
 
 Total Tally::total() const {

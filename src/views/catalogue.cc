@@ -352,6 +352,10 @@ constexpr Metric rows[] = {
           "Records below the horizon that this node lacked and got from a peer, although both were "
           "current: one of them has lost data.",
           counter<&Counters::lost_below_horizon>),
+    total("counter_rollbacks",
+          "Received counter updates which show that a node has run on an old copy of its data, "
+          "such as a snapshot. Increments may be missing.",
+          counter<&Counters::counter_rollbacks>),
 
     // Writes, and their way to the peers.
     total("local_writes", "Writes accepted from clients.", counter<&Counters::local_writes>),

@@ -455,6 +455,12 @@ HealthFinding integrity(const Measurements& from) {
                 " missing here and came back from peers",
             "check the disk: smartctl -a; was an old copy of data_dir put back?"};
   }
+  if (counters.counter_rollbacks > 0) {
+    return {"integrity", Level::warning,
+            plural(counters.counter_rollbacks, "counter update shows", "counter updates show") +
+                " that a node has run on an old copy of its data; increments may be missing",
+            "compare the counters that the log names with your own records"};
+  }
   if (from.daemon.files_in_quarantine > 0) {
     return {"integrity", Level::warning,
             plural(from.daemon.files_in_quarantine, "damaged file of the store was",

@@ -80,8 +80,8 @@ core::Bytes readable_value(core::BytesView key, const core::Record& record) {
                ? types::score_text(types::decode_score(payload))
                : payload_text(types::type_of(element.kind), types::name_of(element, {}), payload);
   }
-  const auto share = *types::Share::decode(payload);
-  return is_scored ? types::score_text(share.gain_of_score()) : share.gain().text();
+  const auto gain = types::Share::decode(payload)->gain();
+  return is_scored ? types::score_text(gain.score) : gain.decimal.text();
 }
 
 Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_t bytes,

@@ -28,6 +28,23 @@ void round_trip(std::string_view what, core::BytesView bytes, auto decode, auto 
   expect(second && encode(*second) == encoded, "a decoded value survives a round trip", what);
 }
 
+// Whatever share a peer has sent, this node must be able to read, increment, reset and join it.
+void check_share(core::BytesView bytes) {
+  const auto gain = types::gain_of(bytes);
+  auto share = types::Share::decode(bytes);
+  if (!share) return;
+  expect(share->has_gain() ? gain && gain->amount.decimal == share->gain().decimal : !gain,
+         "the summary of a share agrees with its runs");
+  const core::Hlc last{UINT64_MAX};
+  if (share->added.runs.back().id.began == last) return;
+  const auto next = types::Share::decode(
+      types::incremented(bytes, {core::Kind::number, {}, last, {last}, 1}, std::nullopt));
+  expect(next.has_value(), "an incremented share is well-formed");
+  share->take_all();
+  const auto joined = join(*share, *next);
+  expect(types::Share::decode(joined.encode()) == joined, "a joined share is well-formed");
+}
+
 void decode_as_everything(core::BytesView text) {
   // Without a terminator or spare capacity, so that ASan sees a read of the next byte.
   const std::vector<char> exact(text.begin(), text.end());
@@ -47,6 +64,7 @@ void decode_as_everything(core::BytesView text) {
       merkle::encode_saved);
   round_trip("roster", bytes, membership::Roster::decode, by_itself);
   round_trip("share", bytes, types::Share::decode, by_itself);
+  check_share(bytes);
   round_trip("key metadata", bytes,
              always([](auto from) { return types::KeyMetadata::decode(from); }), by_itself);
   round_trip("counts", bytes, always(core::decode_by_space), core::encode_by_space);

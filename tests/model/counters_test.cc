@@ -1,6 +1,7 @@
 // One counter on three hosts, with the real tallies of src/types. Hosts restart, reset the counter
 // and purge dead shares, and host 0 returns to snapshots. In the end the counter must be the sum of
 // the increments that any store still knows, less those that a reset had seen.
+// The last tests use real replicas.
 
 #include <doctest/doctest.h>
 
@@ -12,7 +13,9 @@
 #include <vector>
 
 #include "core/prng.h"
+#include "model/one_key_host.h"
 #include "model/walks.h"
+#include "support/guards.h"
 #include "types/tally.h"
 
 namespace starling::model::counters_test {
@@ -272,6 +275,55 @@ TEST_CASE("counters: the limits after a rollback") {
     CHECK(outcome_of("+1 [++1] D+") == "reported");
     CHECK(outcome_of("+1 [++1] D++++") == "silent");
   }
+}
+
+TEST_CASE("counters: a replica that resumes from a snapshot of its memory loses no increment") {
+  using namespace std::chrono_literals;
+  auto now = testing::noon_now;
+  one_key::Host original{0, now, 0};
+  one_key::Host snapshot{0, now, 0};  // Replicas are deterministic, so equal calls make a copy.
+  one_key::Host peer{1, now, 0};
+  const auto add = [](one_key::Host& host, std::int64_t amount) {
+    return host.call([&](auto& key, auto&) { key.add(types::Decimal::from_integer(amount)); });
+  };
+  std::string expected = "101";
+  SUBCASE("taken before the share began") {}
+  SUBCASE("taken afterwards") {
+    REQUIRE((add(original, 10) == add(snapshot, 10)));
+    expected = "111";
+  }
+  now = testing::after(now, 1s);
+  peer.take(add(original, 100), false);
+  now = testing::after(now, 3s);
+  peer.take(add(snapshot, 1), false);
+  snapshot.take(peer.tree(), true);
+  for (auto* host : {&snapshot, &peer}) {
+    host->call([&](auto& key, auto&) { CHECK(key.gain().value().text() == expected); });
+  }
+  CHECK(snapshot.replica().storage.counters.counter_rollbacks == (expected == "111" ? 1 : 0));
+}
+
+TEST_CASE("counters: a peer that has purged a reset share takes the rumour of the next increment") {
+  const auto is_taken_without = [](core::Guard rule) {
+    auto now = testing::noon_now;
+    one_key::Host writer{0, now, 0};
+    one_key::Host peer{1, now, 0};
+    const auto add = [](auto& key, auto&) { key.add_to_score("m", 1); };
+    peer.take(writer.call(add), false);
+    writer.take(peer.call([](auto& key, auto&) { key.put(types::Type::zset, {.name = "m"}); }),
+                false);
+    now = testing::after(now, std::chrono::minutes{1});
+    const auto horizon = core::hlc_of(now.wall);
+    now = testing::after(now, std::chrono::minutes{1});
+    for (auto* host : {&writer, &peer}) host->on_complete(horizon);
+    peer.move_horizon(horizon);
+    core::left_out = rule;
+    const auto rumours = writer.call(add);
+    core::left_out = core::Guard::none;
+    return peer.take(rumours, false);
+  };
+  CHECK(is_taken_without(core::Guard::none));
+  CHECK_FALSE(is_taken_without(core::Guard::purged_share_ends));
 }
 
 }

@@ -36,6 +36,8 @@ const std::set<Guard> not_told{
     Guard::share_per_generation, Guard::expire_all, Guard::delete_leaves_ttl, Guard::ended_stay,
     Guard::late_writes_journaled, Guard::no_late_rumours, Guard::increment_copies_ttl,
     Guard::expire_of_number,
+    // counters_test.cc has this.
+    Guard::purged_share_ends,
     // coverage_test.cc and thinning_test.cc have these.
     Guard::successor_has_value, Guard::successor_before_base, Guard::held_after_successors,
     Guard::cover_without_refusal, Guard::cover_first_cut, Guard::cover_after_removal,

@@ -27,7 +27,8 @@ Commands bits_of(core::BytesView key, const core::Record& record) {
   if (!core::is_element(key) || record.value.empty()) return 0;
   const auto split = core::split_element(key);
   const auto payload = types::split_value(split, record.value).payload;
-  return split.is_share ? bits_of(types::Share::decode(payload)->sum.text()) : bits_of(payload);
+  return split.is_share ? bits_of(types::Share::decode(payload)->added.total().sum.decimal.text())
+                        : bits_of(payload);
 }
 
 View view_of(Item item, Collection& key, Transaction& transaction) {

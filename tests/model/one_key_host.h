@@ -29,12 +29,12 @@ class Host {
   void move_horizon(core::Hlc horizon, std::size_t turns = SIZE_MAX);
   void restart();
   history::Page read_past(const history::Query& query);
+  replica::Replica& replica();
 
   static inline const core::Bytes key = core::encode_key("k");
   testing::FakeStore store;
 
  private:
-  replica::Replica& replica();
   void settle(std::size_t turns = SIZE_MAX);
   void perform(replica::Request& request);
 

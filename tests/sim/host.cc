@@ -92,7 +92,7 @@ void Host::start() {
   id_ = identity.id;
   node_options.id = id_;
   node_options.name = "n" + std::to_string(options_.index);
-  node_options.series = merkle::value_hash(node_options.name);
+  node_options.run_seed = prng_.fork("runs" + std::to_string(lives_)).next();
   node_options.address = address();
   node_options.site = options_.site;
   node_options.pairs.answers_alone = knobs_.pairs.answers_alone;

@@ -123,10 +123,10 @@ TEST_CASE("the judge of an undo accepts one sum: that of the increments which ar
   const auto key = core::encode_key("typed-0-0");
   const auto share_of = [&](core::NodeId member, std::int64_t sum, core::Cut cut) {
     const core::Stamp first{core::end_of({1}), member};
-    const types::Share share{types::Decimal::from_integer(sum), core::end_of(cut)};
+    const auto share = types::Share::of({types::Decimal::from_integer(sum)}, core::end_of(cut));
     return Version{core::encode_share(core::encode_element(key, core::Kind::number, {}),
                                       {{first.hlc, {}}}, member, 0),
-                   {{.stamp = first, .amended = {share.added_at, member}}, share.encode()}};
+                   {{.stamp = first, .amended = {core::end_of(cut), member}}, share.encode()}};
   };
   const std::array all{share_of({1}, 1, {2}), share_of({1}, 1 + 2, {4}),
                        share_of({1}, 1 + 2 + 4, {6}), share_of({2}, 8, {4})};

@@ -25,8 +25,7 @@ core::Bytes place_of(const Command& command) {
 }
 
 types::Share share_in(core::BytesView key, const core::Record& record) {
-  const auto payload = types::split_value(core::split_element(key), record.value).payload;
-  return types::Share::decode(payload).value_or(types::Share{});
+  return types::share_in(core::split_element(key), record).value_or(types::Share{});
 }
 
 // A host that has stored `change` has no more need of `record`.
@@ -39,17 +38,19 @@ bool supersedes(const testing::Write& change, core::BytesView place, const core:
   if (!core::is_share(place) || head.stamp != record.head.stamp) return head >= record.head;
   const auto ours = share_in(place, change.after);
   const auto theirs = share_in(place, record);
-  return ours.added_at >= theirs.added_at && ours.taken_at >= theirs.taken_at;
+  return ours.added.includes(theirs.added) && ours.taken.includes(theirs.taken);
 }
 
 Writes increments_in(core::BytesView key, const core::Record& record) {
-  const auto share = share_in(key, record);
-  if (core::split_element(key).kind == core::Kind::scored) {
-    return static_cast<Writes>(types::Share{.sum = share.sum}.gain_of_score());
-  }
-  return static_cast<Writes>(share.sum.bits() / types::Decimal::from_integer(1).bits());
+  return writes_in(share_in(key, record).added);
 }
 
+}
+
+Writes writes_in(const types::Tally& tally) {
+  const auto [decimal, score] = tally.total().sum;
+  return static_cast<Writes>(decimal.bits() / types::Decimal::units_of_one) +
+         static_cast<Writes>(score);
 }
 
 bool is_typed(core::BytesView key) {

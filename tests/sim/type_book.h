@@ -34,6 +34,8 @@ bool is_typed(core::BytesView key);
 Contents without_typed_keys(Contents contents);
 
 using Writes = std::uint64_t;  // A set of the writes of one key: the sum of their amounts.
+// The increments that a tally has added up.
+Writes writes_in(const types::Tally& tally);
 inline constexpr std::size_t writes_of_key_max = 48;  // A score holds their sum exactly.
 
 // The key itself if `type` is string, else one of its elements.

@@ -44,7 +44,7 @@ struct Story {
     if (command.act == Act::add) {
       made.key = core::encode_share(made.key, {stamp_of(1)}, made.record.head.stamp.origin, ms);
       const auto sum = types::Decimal::from_integer(static_cast<std::int64_t>(command.amount));
-      made.record.value = types::Share{sum, {ms}}.encode();
+      made.record.value = types::Share::of({sum}, {ms}).encode();
     }
     if (command.act == Act::expire) {
       made.key = command.item == field ? core::encode_field_ttl(field_key, stamp_of(ms))

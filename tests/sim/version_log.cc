@@ -15,12 +15,6 @@ bool continues_generation(const Version& one, const Version& ttl) {
           one.generation == core::split_element(ttl.place).first_generation());
 }
 
-Writes amount_in_sum(core::Kind kind, types::Decimal sum) {
-  if (kind == core::Kind::scored)
-    return static_cast<Writes>(types::Share{.sum = sum}.gain_of_score());
-  return static_cast<Writes>(sum.bits() / types::Decimal::from_integer(1).bits());
-}
-
 }
 
 Writes amount_of(core::BytesView key, types::Type type, core::BytesView text, double score) {
@@ -45,9 +39,9 @@ Version::Version(core::BytesView key, const core::Record& record)
   generation = parts.generation.id;
   if (split.is_share) {
     const auto share = types::Share::decode(parts.payload).value();
-    amount = amount_in_sum(split.kind, share.sum);
-    taken = amount_in_sum(split.kind, share.taken);
-    added_at = share.added_at;
+    amount = writes_in(share.added);
+    taken = writes_in(share.taken);
+    added_at = share.added.last();
   } else {
     amount = amount_of(key, types::type_of(split.kind), parts.payload,
                        split.kind == core::Kind::scored ? types::decode_score(parts.payload) : 0);

@@ -287,6 +287,9 @@ void World::check_counters(std::size_t host) {
                    Exemption::stamp_of_copies));
   report("no record below the horizon is lost", counters.lost_below_horizon, "gained records",
          excuse_for_gain(counters.lost_below_horizon));
+  if (std::ranges::none_of(plan_.faults, &Fault::is_accident))
+    report("no warning without a cause", counters.counter_rollbacks,
+           "reported rollbacks of counters", {});
   const auto refused = std::exchange(refused_invitees_[host], 0);
   const auto early = std::exchange(early_heartbeats_[host], 0);
   const auto errors = counters.protocol_errors - std::min(refused, counters.protocol_errors);

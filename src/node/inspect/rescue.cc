@@ -17,8 +17,13 @@ constexpr std::size_t applied_deletes_max = 64 * 1024;  // 5 MiB.
 
 core::Range range_of_key(const core::Bytes& key) { return {key, key + '\0'}; }
 
-types::Share share_of_record(const core::ElementKey& key, const core::Record& record) {
-  return *types::Share::decode(types::split_value(key, record.value).payload);
+// The version of a rescued share that the cluster has; empty if it has none.
+types::Share present_share(replica::Transaction& transaction, const ports::Kept& listed) {
+  const auto* const present = transaction.hold(listed.key, ports::Want::values);
+  if (present == nullptr || present->presence != ports::Presence::found ||
+      present->record.head.stamp != listed.record.head.stamp)
+    return {};
+  return types::share_in(core::split_element(listed.key), present->record).value_or(types::Share{});
 }
 
 // The increments that the rescued share has replaced, and that the cluster still counts. Often they
@@ -27,18 +32,11 @@ std::optional<history::Take> unheard_take(replica::Transaction& transaction,
                                           const ports::Kept& listed) {
   if (!core::is_share(listed.key)) return std::nullopt;
   const auto key = core::split_element(listed.key);
-  const auto& stamp = listed.record.head.stamp;
-  const auto* const present = transaction.hold(listed.key, ports::Want::values);
-  if (present == nullptr || present->presence != ports::Presence::found ||
-      present->record.head.stamp != stamp || !types::is_well_formed(key, listed.record))
-    return std::nullopt;
-  const auto rescued = share_of_record(key, listed.record);
-  const auto known = share_of_record(key, present->record);
-  const auto up_to = rescued.taken_at < known.added_at
-                         ? types::Share::Earlier{rescued.taken, rescued.taken_at}
-                         : types::Share::Earlier{known.sum, known.added_at};
-  if (up_to.added_at <= known.taken_at) return std::nullopt;
-  return history::Take{listed.key, stamp, up_to};
+  if (!types::is_well_formed(key, listed.record)) return std::nullopt;
+  const auto known = present_share(transaction, listed);
+  auto up_to = meet(types::share_in(key, listed.record)->taken, known.added);
+  if (known.taken.includes(up_to)) return std::nullopt;
+  return history::Take{listed.key, listed.record.head.stamp, std::move(up_to)};
 }
 
 }
@@ -202,22 +200,16 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
   const auto key = core::split_element(listed.key);
   auto record = listed.record;
   if (!types::is_well_formed(key, record)) return record;
-  auto share = share_of_record(key, record);
-  if (replica_.writer.former_deliveries().has_witness(
-          {share.heard.added_at, record.head.stamp.origin},
-          storage_.stability.membership_history())) {
-    share.take_up_to(share.heard);
+  auto share = *types::share_in(key, record);
+  share.take_up_to(present_share(replica_.transaction, listed).added);
+  // The cluster may have reset and purged increments that all members had received.
+  if (share.heard.count > share.taken.total().count &&
+      replica_.writer.former_deliveries().has_witness({share.heard.last, key.owner()},
+                                                      storage_.stability.membership_history())) {
+    const auto all = share.added.total();
+    share = types::Share::of(all.sum - share.heard.sum, all.last);
   }
-  const auto* const present = replica_.transaction.hold(listed.key, ports::Want::values);
-  if (present != nullptr && present->presence == ports::Presence::found &&
-      present->record.head.stamp == record.head.stamp) {
-    const auto known = share_of_record(key, present->record);
-    share.take_up_to(known.added_at < share.added_at
-                         ? types::Share::Earlier{known.sum, known.added_at}
-                         : types::Share::Earlier{share.sum, share.added_at});
-  }
-  share.describe(record.head, key.generation());
-  record.value = types::share_value(types::split_value(key, record.value).long_name, share);
+  types::set_share(key, record, share);
   return record;
 }
 
@@ -225,15 +217,14 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
 RescueOutcome Rescue::judge(const RescueEntry& entry) {
   const auto& rescued = *entry.rescued;
   auto& collection = replica_.transaction.collection(core::key_for_users(entry.key));
-  // A share that has begun anew does not include these increments.
-  const bool is_other_share =
-      core::is_share(entry.key) && entry.present && entry.present->stamp != rescued.stamp;
   // Applying an entry of a stream writes a new marker.
   if (entry.present && !entry.present->tombstone && !rescued.tombstone &&
       entry.key == types::element_key(core::key_for_users(entry.key),
                                       types::kind_of(types::Type::stream), types::stream_marker))
     return RescueOutcome::waits;
-  bool is_newer_here = entry.present && *entry.present > rescued && !is_other_share;
+  // A later version of a share replaces only the increments that it includes.
+  const bool has_uncounted = entry.share && !entry.share->head.is_reset();
+  bool is_newer_here = entry.present && *entry.present > rescued && !has_uncounted;
   if (core::is_ttl_record(entry.key)) {
     // The members may have removed that TTL, and have purged the removal.
     is_newer_here |= !rescued.tombstone && !entry.present && collection.has_data_under(entry.key);

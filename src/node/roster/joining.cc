@@ -39,7 +39,6 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
       tracker_{tracker},
       members_{members},
       neighbours_{neighbours},
-      lease_at_start_{persisted.clock_lease},
       former_origin_{persisted.former_origin},
       shared_origin_{persisted.shared_since.origin},
       rosters_{shared, tracker, members, neighbours, persisted, [this] { on_committed(); }},
@@ -275,14 +274,10 @@ bool Joining::may_ask_again(core::NodeId peer) const {
   return asked == asked_.end() || clock_.instant() >= asked->second + pause;
 }
 
-// `seen` is our newest stamp that the peer knows. All stamps that a node sends are below its
-// persisted lease. So if `seen` is at or above the lease at our start, and this process did not
-// issue it, the store is an older copy. If the clock was set back, too, this process may have begun
-// below `seen`, but it has issued nothing above its present lease.
+// `seen` is our newest stamp that the peer knows. A stamp leaves its node only when it is durable.
+// So if this store has never issued it, the store is an older copy.
 bool Joining::has_gone_back_in_time(core::Hlc seen) const {
-  if (seen == core::Hlc{} || seen < lease_at_start_) return false;
-  const auto first = clock_.first_stamp();
-  return !first || seen < *first || seen >= clock_.lease();
+  return seen != core::Hlc{} && !replica_.writer.runs().may_have_issued(seen);
 }
 
 bool Joining::has_all_parts(core::NodeId peer, const Introduction& theirs) {

@@ -184,7 +184,6 @@ class Joining {
   HorizonTracker& tracker_;
   membership::Membership& members_;
   Neighbours& neighbours_;
-  const core::Hlc lease_at_start_;
   const core::NodeId former_origin_;
   const core::NodeId shared_origin_;  // See Persisted::shared_since.
   RosterStore rosters_;

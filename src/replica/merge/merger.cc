@@ -121,6 +121,22 @@ bool have_equal_payloads(const core::ElementKey& key, const core::Record& a,
          types::split_value(key, a.value).payload == types::split_value(key, b.value).payload;
 }
 
+// Joins two versions of a share, and warns if they show that its owner has run on an old store.
+core::Record join_share(Storage& storage, const core::ElementKey& key, const core::Record& ours,
+                        const core::Record& theirs) {
+  auto joined = types::join_shares(key, ours, theirs);
+  const bool is_own = key.owner() == storage.options.id;
+  const bool shows_rollback = joined.has_diverged || (is_own && joined.has_new_increments);
+  if (shows_rollback && ++storage.counters.counter_rollbacks <= limits::rollbacks_logged_max) {
+    storage.notice(
+        core::Severity::warning, "counter",
+        "increments of key " + core::decode_key(key.base).value_or("") +
+            " may be missing: " + (is_own ? "this node" : "node " + core::to_text(key.owner())) +
+            " has run on an old copy of its data, such as a snapshot");
+  }
+  return std::move(joined.record);
+}
+
 }
 
 void Merger::merge(std::vector<ports::KeyedRecord> records,
@@ -286,13 +302,13 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   const bool is_older = is_found && split.is_share && record.head < ours.head &&
                         record.head.made() != ours.head.made();
   const auto older = is_older ? std::optional{record} : std::nullopt;
-  if (is_found && split.is_share && ours.head.stamp == record.head.stamp) {
-    record = types::join_shares(split, ours, record);
+  const bool is_joined = is_found && split.is_share && ours.head.stamp == record.head.stamp;
+  if (is_joined) {
+    record = join_share(storage_, split, ours, record);
   } else if (record.is_bare && amends(record.head, *stored)) {
     record.value = ours.value;
     record.is_bare = false;
   }
-  const bool is_joined = is_found && split.is_share && ours.head.stamp == record.head.stamp;
   const bool wins = !is_found || (is_joined ? record.head != ours.head : record.head > ours.head);
   const bool is_no_conflict =
       split.is_ttl ||

@@ -39,9 +39,7 @@ struct Options {
   DiskWatch::Bounds disk;
   // The scrub reads and checks the whole store once per period; zero: never.
   core::Duration scrub_period = std::chrono::days{7};
-  // The lasting series of this node's shares (types/README.md): a hash of the host's name, so that
-  // copies of a disk on other hosts do not continue the same sums.
-  std::uint64_t series = 0;
+  std::uint64_t run_seed = 0;  // Random for each process: see Runs.
   history::Options history{};
 
   // How much later our writes reach peers than with the default `sync_delay`.
@@ -74,6 +72,7 @@ struct Persisted {
   core::Bytes delivered{};          // See Meta::delivered.
   core::Bytes former_position{};    // See Meta::former_position.
   core::Bytes heard{};              // See Meta::heard.
+  core::Bytes run_gaps{};           // See Meta::run_gaps.
   core::Bytes ledger{};             // See Meta::history.
   core::Hlc clock_confirmed{};      // See Clock::confirmed_at.
 

@@ -388,6 +388,8 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
   entry_.counts.newest_element = std::max(entry_.counts.newest_element, reading.written);
   entry_.counts.newest_share = std::max(entry_.counts.newest_share, reading.newest_share);
   if (reading.written.origin) entry_.note_writer(reading.written);
+  if (key.kind == Kind::number && key.owner() == storage_.options.id)
+    entry_.own_series = key.series();
   if (!reading.is_live) {
     entry_.dead_weight += reading.weight;
     return entry_.note_hidden(reading.expiry_ms, now_ms_);
@@ -506,12 +508,12 @@ void Collection::note_share(const core::ElementKey& key) {
   }
 }
 
-void Collection::write_share(core::BytesView key, core::BytesView long_name,
-                             const types::Share& share, const core::Stamp& since,
-                             const core::Stamp& now) {
+void Collection::write_share(core::BytesView key, core::BytesView long_name, core::Bytes payload,
+                             const core::Stamp& since, const core::Stamp& now) {
   const auto generation = core::split_element(key, key_.size()).generation();
-  core::Record record{{.stamp = since}, types::share_value(long_name, share)};
-  share.describe(record.head, generation);
+  core::Record record{{.stamp = since}};
+  types::describe_share(record.head, payload, generation);
+  record.value = types::share_value(long_name, std::move(payload));
   if (now != since) record.head.amended = now;
   transaction_.write_stamped(key, std::move(record));
 }
@@ -531,9 +533,11 @@ void Collection::take_shares(const core::Range& range, core::Hlc begun_up_to) {
     if (stored == nullptr || stored->presence != ports::Presence::found) continue;
     const auto head = stored->record.head;
     const auto value = types::split_value(core::split_element(key), stored->record.value);
-    auto share = types::Share::decode(value.payload).value_or(types::Share{});
-    share.take_all();
-    write_share(key, value.long_name, share, head.stamp, transaction_.stamp_above(head.made().hlc));
+    auto share = types::Share::decode(value.payload);
+    if (!share) continue;
+    share->take_all();
+    write_share(key, value.long_name, share->encode(), head.stamp,
+                transaction_.stamp_above(head.made().hlc));
   }
 }
 
@@ -555,9 +559,9 @@ void Collection::take(const history::Take& planned) {
   const auto head = stored->record.head;
   const auto value = types::split_value(core::split_element(planned.key), stored->record.value);
   auto share = types::Share::decode(value.payload);
-  if (!share || head.stamp != planned.stamp || share->taken_at >= planned.up_to.added_at) return;
+  if (!share || head.stamp != planned.stamp || share->taken.includes(planned.up_to)) return;
   share->take_up_to(planned.up_to);
-  write_share(planned.key, value.long_name, *share, head.stamp,
+  write_share(planned.key, value.long_name, share->encode(), head.stamp,
               transaction_.stamp_above(head.made().hlc));
 }
 
@@ -602,15 +606,18 @@ core::Stamp Collection::new_stamp(const core::Generation& generation) {
   return transaction_.stamp_above(std::max(stamps_above(), generation.id.hlc));
 }
 
-// The name contains `now`, which is from new_stamp(). So the store need not be asked for it. It
-// must not: the next run would have another name.
+// The key depends on a stamp of this attempt, so the store need not be asked for it. It must not:
+// the next attempt would have another key. Returns false if this attempt will be dropped.
+bool Collection::pin_unused(core::BytesView key) {
+  return !transaction_.lacks_records() &&
+         transaction_.pin(key, ports::Want::values, Transaction::Known::absent) != nullptr;
+}
+
+// The name contains `now`, which is from new_stamp().
 void Collection::put_new(Type type, const Element& element, const core::Generation& generation,
                          const core::Stamp& now) {
   const auto key = types::element_key(key_, types::kind_of(type), element.name);
-  if (transaction_.lacks_records() ||
-      transaction_.pin(key, ports::Want::values, Transaction::Known::absent) == nullptr) {
-    return;
-  }
+  if (!pin_unused(key)) return;
   change_element(key, no_generation, [&](const Reading&) {
     entry_.has_elements = true;
     transaction_.write_stamped(key, {{.stamp = now, .expiry_ms = generation.deadline_ms},
@@ -630,8 +637,44 @@ bool Collection::erase(Type type, core::BytesView name) {
   return true;
 }
 
-void Collection::add_to_share(Type type, core::BytesView name,
-                              core::FunctionRef<void(types::Share&)> add) {
+// A reset share is continued, too, unless a peer may have purged it. That peer would refuse the
+// rumours of further increments, because the share's stamp lies below its horizon.
+bool Collection::can_continue(const Row& share) const {
+  if (entry_.floors().ends(true, share.stamp)) return false;
+  if (!share.is_reset || !core::holds(core::Guard::purged_share_ends)) return true;
+  const auto key = core::split_element(share.key, key_.size());
+  const auto reset = types::Share::decode(types::split_value(key, share.value).payload);
+  return reset && reset->added.last() > storage_.stability.highest_possible_horizon();
+}
+
+// Finds the share that this node continues in a generation. `key` names it with the series from the
+// key metadata, and receives its real key. Null: there is none, or a record is not in memory.
+const ports::ReadResult* Collection::hold_own_share(core::Bytes& key,
+                                                    const core::Generation& generation) {
+  // Writing over a corrupt share would replace the good copies of peers.
+  const auto hold = [this](core::BytesView place) {
+    const auto* const stored = transaction_.hold(place, ports::Want::values);
+    return stored != nullptr && stored->presence == ports::Presence::found ? stored : nullptr;
+  };
+  if (!entry_.has_shares) return nullptr;
+  if (core::split_element(key, key_.size()).kind == Kind::number) {
+    if (entry_.own_series == 0) return nullptr;
+    const auto* const stored = hold(key);
+    if (stored != nullptr && can_continue(Row::of(key, stored->record.value, stored->record.head)))
+      return stored;
+    // The series may be that of another generation.
+    if (transaction_.lacks_records() || !entry_.has(generation)) return nullptr;
+  }
+  const ports::ReadResult* stored = nullptr;
+  const auto own = core::range_beginning(key.substr(0, key.size() - sizeof entry_.own_series));
+  transaction_.each(own, Direction::forwards, 0, [&](const Row& row) {
+    if (can_continue(row)) stored = hold(key = row.key);
+    return stored == nullptr;
+  });
+  return stored;
+}
+
+void Collection::add_to_share(Type type, core::BytesView name, types::Amount amount) {
   const auto generation = generation_to_write(type);
   auto begin = types::element_key(key_, types::kind_of(type), name);
   if (!core::holds(core::Guard::share_per_generation) && entry_.is_empty()) {
@@ -639,43 +682,33 @@ void Collection::add_to_share(Type type, core::BytesView name,
   }
   entry_.has_element_shares |= type != Type::string;
   if (type == Type::hash) begin = field_generation_to_write(begin);
-  // A new sum in the place of a corrupt share would replace the good copies of peers.
-  core::Bytes key;
-  const ports::ReadResult* stored = nullptr;
-  for (auto series = writer_.series();; ++series) {
-    key = core::encode_share(begin, generation, storage_.options.id, series);
-    stored = transaction_.hold(key, ports::Want::values);
-    if (stored == nullptr) return;
-    if (stored->presence != ports::Presence::corrupt) break;
+  const auto self = storage_.options.id;
+  auto key = core::encode_share(begin, generation, self, entry_.own_series);
+  const auto* const stored = hold_own_share(key, generation);
+  const auto first = core::split_element(key, key_.size()).first_generation().hlc;
+  const auto made = stored != nullptr ? stored->record.head.made().hlc : core::Hlc{};
+  const auto now =
+      transaction_.stamp_above(std::max({stamps_above(), made, generation.id.hlc, first}));
+  if (stored == nullptr) {
+    // The series is random, so the new share never meets one that this node has purged or
+    // forgotten.
+    key = core::encode_share(begin, generation, self, writer_.runs().random_at(now.hlc));
+    if (!pin_unused(key)) return;
   }
   const auto split = core::split_element(key, key_.size());
-  const auto first = split.first_generation().hlc;
   change_element(split.element, first, [&](const Reading&) {
-    const auto head = stored->record.head;
-    const auto now = transaction_.stamp_above(
-        std::max({stamps_above(), head.made().hlc, generation.id.hlc, first}));
-    // A share that counts nothing any more begins again.
-    const bool goes_on = stored->presence == ports::Presence::found && head.is_live(now_ms_) &&
-                         !is_covered(split, head);
-    auto share =
-        goes_on ? *types::Share::decode(types::split_value(split, stored->record.value).payload)
-                : types::Share{};
-    if (goes_on && storage_.stability.member_count() > 1) {
-      share.note_heard([&](core::Hlc at) { return writer_.is_delivered(at); });
-    }
-    add(share);
-    share.added_at = now.hlc;
+    const auto before = stored != nullptr ? types::split_value(split, stored->record.value).payload
+                                          : core::BytesView{};
     note_share(split);
-    write_share(key, name, share, goes_on ? head.stamp : now, now);
+    write_share(key, name, writer_.increment(before, split.kind, amount, now.hlc),
+                stored != nullptr ? stored->record.head.stamp : now, now);
   });
 }
 
-void Collection::add(types::Decimal amount) {
-  add_to_share(Type::string, {}, [&](types::Share& share) { share.sum = share.sum + amount; });
-}
+void Collection::add(types::Decimal amount) { add_to_share(Type::string, {}, {amount}); }
 
 void Collection::add_to_field(core::BytesView name, types::Decimal amount) {
-  add_to_share(Type::hash, name, [&](types::Share& share) { share.sum = share.sum + amount; });
+  add_to_share(Type::hash, name, {amount});
 }
 
 double Collection::add_to_score(core::BytesView name, double amount) {
@@ -688,7 +721,7 @@ double Collection::add_to_score(core::BytesView name, double amount) {
     return wanted;
   }
   const auto add = [&](double one) {
-    add_to_share(Type::zset, name, [&](types::Share& share) { share.add_to_score(one); });
+    add_to_share(Type::zset, name, {.score = one});
     return score_now();
   };
   // Sums of doubles depend on their order. The second step mostly gives what one server would have.

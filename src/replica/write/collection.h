@@ -242,18 +242,20 @@ class Collection {
 
   core::Hlc stamps_above() const;
   core::Stamp new_stamp(const core::Generation& generation);
+  bool pin_unused(core::BytesView key);
   void put_new(types::Type type, const Element& element, const core::Generation& generation,
                const core::Stamp& now);
   bool write_element(core::BytesView element, core::Record record, core::Hlc generation);
   void note_share(const core::ElementKey& key);
-  void write_share(core::BytesView key, core::BytesView long_name, const types::Share& share,
+  void write_share(core::BytesView key, core::BytesView long_name, core::Bytes payload,
                    const core::Stamp& since, const core::Stamp& now);
   void take_shares(const core::Range& range, core::Hlc begun_up_to = {~std::uint64_t{0}});
   void take_shares_of(core::BytesView element);
   void take(const history::Take& planned);
   void write_beside_increments(const core::Record& base);
-  void add_to_share(types::Type type, core::BytesView name,
-                    core::FunctionRef<void(types::Share&)> add);
+  bool can_continue(const types::Row& share) const;
+  const ports::ReadResult* hold_own_share(core::Bytes& key, const core::Generation& generation);
+  void add_to_share(types::Type type, core::BytesView name, types::Amount amount);
   core::Range range_of_shares() const;
   bool has_many_shares();
 

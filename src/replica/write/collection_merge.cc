@@ -72,10 +72,8 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
   const auto& stamp = dead.head.stamp;
   const auto split = core::split_element(key);
   if (split.is_share || ender != key_) {
-    const auto share = split.is_share
-                           ? types::Share::decode(types::split_value(split, dead.value).payload)
-                           : std::nullopt;
-    const auto written = share ? share->added_at : stamp.hlc;
+    const auto share = split.is_share ? types::share_in(split, dead) : std::nullopt;
+    const auto written = share ? share->added.last() : stamp.hlc;
     auto ttl = record_at(ender);
     // The members may have prolonged a TTL that has ended on a node which was away.
     const bool is_unheard =

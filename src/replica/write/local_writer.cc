@@ -30,6 +30,8 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
       clock_{clock},
       shared_since_{persisted.shared_since},
       former_deliveries_{Deliveries::decode(persisted.delivered)},
+      runs_{storage.options.id, storage.options.run_seed, persisted.clock_lease,
+            persisted.run_gaps},
       former_cluster_{storage, clock, persisted},
       heard_{storage.options.id, storage.stability, persisted.heard, persisted.clock_lease},
       durable_below_{persisted.clock_lease} {}
@@ -53,6 +55,7 @@ std::optional<core::Stamp> LocalWriter::issue_above(core::Hlc floor) {
   STARLING_ASSERT(*hlc > stability_.horizon());
   STARLING_ASSERT(*hlc > stability_.completeness());
   STARLING_ASSERT(*hlc > stability_.acknowledged());
+  runs_.on_issued(*hlc);
   return core::Stamp{*hlc, storage_.options.id};
 }
 
@@ -80,10 +83,15 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
   records_.write_local(pin, std::move(record));
 }
 
-std::uint64_t LocalWriter::series() {
+core::Bytes LocalWriter::increment(core::BytesView share, core::Kind kind, types::Amount amount,
+                                   core::Hlc at) {
   has_incremented_ = true;
-  is_confirmed_ |= core::end_of(stability_.acknowledgement()) >= clock_.first_reading();
-  return storage_.options.series + (is_confirmed_ ? 0 : clock_.first_reading().value);
+  types::Increment increment{kind, amount, at, runs_.current(), types::Tally::runs_kept};
+  if (stability_.member_count() <= 1) return types::incremented(share, increment, std::nullopt);
+  if (!stability_.has_covered_one_after(increment.run.began))
+    increment.runs_kept = types::Tally::runs_kept_offline;
+  const auto is_heard = [this](core::Hlc write) { return is_delivered(write); };
+  return types::incremented(share, increment, is_heard);
 }
 
 std::optional<core::Bytes> LocalWriter::ttl_place_of(const core::Bytes& key) const {
@@ -285,6 +293,7 @@ void LocalWriter::save_delivered() {
 
 bool LocalWriter::is_delivered(core::Hlc write) const {
   return write <= stability_.acknowledged() ||
+         former_deliveries_.contains({write, storage_.options.id}) ||
          (clock_.first_reading() <= write && write <= delivered_);
 }
 
@@ -314,6 +323,8 @@ void LocalWriter::renew_lease() {
   records_.write_meta(ports::Meta::clock_lease, core::little_endian(lease.value));
   records_.write_meta(ports::Meta::clock_confirmed,
                       core::little_endian(clock_.confirmed_at().value));
+  if (auto gaps = runs_.take_unsaved())
+    records_.write_meta(ports::Meta::run_gaps, *std::move(gaps));
   storage_.outbox.after_next_sync([this, lease] { durable_lease_ = lease; });
 }
 

@@ -18,6 +18,7 @@
 #include "replica/state/deliveries.h"
 #include "replica/state/heard_writes.h"
 #include "replica/state/refusal.h"
+#include "replica/state/runs.h"
 #include "replica/state/storage.h"
 #include "replica/write/former_cluster.h"
 
@@ -39,8 +40,14 @@ class LocalWriter {
   // Stores a record whose newest stamp this node has just issued. `is_write`: the record is no
   // amendment, and replaces all siblings, which must be pinned.
   void store_own(RecordTable::Pin pin, core::Record&& record, bool is_write);
-  // The series in which this node's shares count now (types/README.md).
-  std::uint64_t series();
+  // Returns this node's encoded share after an increment in the current run, at the reading `at`.
+  // An empty `share` begins a new one.
+  core::Bytes increment(core::BytesView share, core::Kind kind, types::Amount amount, core::Hlc at);
+  // Call it before each event, so that no command runs in the run of a snapshot.
+  void begin_event() {
+    if (runs_.is_interrupted_at(clock_.present())) runs_.begin(clock_.hlc());
+  }
+  const Runs& runs() const { return runs_; }
   // This node is behind, and no current member holds this record. Removes the record from the
   // store, or moves it to the rescue list. Does nothing if the record has changed or `horizon` is
   // no longer in force. Requires that the key is pinned, and so is its ttl_place_of().
@@ -121,10 +128,10 @@ class LocalWriter {
   const stability::Stability& stability_ = storage_.stability;
   const core::Stamp shared_since_;  // See Persisted.
   const Deliveries former_deliveries_;
+  Runs runs_;
   core::Hlc delivered_;
   bool has_incremented_ = false;
   bool is_refused_by_rules_ = false;
-  bool is_confirmed_ = false;  // This node has held all that the members held when it started.
 
   std::vector<const core::Record*> seen_;  // A buffer of store_own(), kept to save allocations.
   FormerCluster former_cluster_;

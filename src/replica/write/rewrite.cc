@@ -35,24 +35,24 @@ Rewritten add_gain(Collection& collection, const core::ElementKey& key, core::By
   if (kind == core::Kind::number) {
     const auto text =
         string == nullptr ? std::nullopt : std::optional{core::BytesView{string->value}};
-    if (!can_add(text, share.gain())) return Rewritten::no_number;
-    collection.add(share.gain());
+    if (!can_add(text, share.gain().decimal)) return Rewritten::no_number;
+    collection.add(share.gain().decimal);
     return Rewritten::done;
   }
   const auto present = collection.find(types::type_of(kind), name);
   if (kind == core::Kind::scored) {
-    const auto gain = share.gain_of_score();
+    const auto gain = share.gain().score;
     const auto sum = gain + (present ? present->score : 0);
     if (sum != sum) return Rewritten::no_number;  // NaN.
     collection.add_to_score(name, gain);
     return Rewritten::done;
   }
   const bool is_new = !present;
-  if (!can_add(is_new ? std::nullopt : std::optional{present->value}, share.gain())) {
+  if (!can_add(is_new ? std::nullopt : std::optional{present->value}, share.gain().decimal)) {
     return Rewritten::no_number;
   }
   const auto expiry_ms = collection.field_expiry_of(key);
-  collection.add_to_field(name, share.gain());
+  collection.add_to_field(name, share.gain().decimal);
   if (is_new && expiry_ms != 0) collection.amend_field(name, expiry_ms);
   return Rewritten::done;
 }

@@ -122,8 +122,8 @@ TEST_CASE("a rescued share adds only what the present version of it lacks, and o
   add(100);
   auto [key, rescued] = *host.store.records.lower_bound(core::begin_of_elements(base));
   auto share = types::Share::decode(rescued.value).value();
-  rescued.head.amended = {{share.added_at.value + 1}, rescued.head.stamp.origin};
-  share = {.sum = number(105), .added_at = rescued.head.amended.hlc};
+  rescued.head.amended = {{share.added.last().value + 1}, rescued.head.stamp.origin};
+  share.added.runs.back().total += {1, rescued.head.amended.hlc, {number(5)}};
   rescued.value = share.encode();
   host.store.rescued.emplace(key, rescued);
 

@@ -380,7 +380,7 @@ TEST_CASE("a call that expires a hash does not count its fields beside a counter
   const auto five = types::Decimal::from_integer(5);
   current.merge_element(
       core::encode_share(types::element_key(the_key, core::Kind::number, {}), of_string, {2}, 0),
-      types::share_value({}, {.sum = five, .added_at = {1004}}), {1004}, terms);
+      types::Share::of({five}, {1004}).encode(), {1004}, terms);
   current.replica.on_time();  // A key with two types is counted again.
   current.turn();
 

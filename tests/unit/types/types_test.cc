@@ -1,4 +1,4 @@
-// Numbers, shares, keys of elements, generations and key metadata, each by itself. How they
+// Numbers, keys of elements, generations and key metadata, each by itself. How they
 // work together between hosts is in tests/model/one_key_test.cc.
 
 #include <doctest/doctest.h>
@@ -32,19 +32,6 @@ core::Bytes reread(core::BytesView text) {
   return number ? number->text() : "none";
 }
 
-// Few readings and sums, so that ties are common.
-Share some_share(core::Prng& prng) {
-  const auto sum = [&] {
-    return Decimal::from_integer(static_cast<std::int64_t>(prng.below(3)) - 1);
-  };
-  const auto reading = [&] { return Hlc{1 + prng.below(3)}; };
-  Share share{sum(), reading()};
-  if (prng.chance(1, 2)) share = {sum(), reading(), sum(), reading()};
-  if (prng.chance(1, 2)) share.heard = {sum(), reading()};
-  if (prng.chance(1, 2)) share.sent = {sum(), reading()};
-  return share;
-}
-
 }
 
 TEST_CASE("a decimal reads the numbers of Redis, and prints them without an exponent") {
@@ -73,29 +60,6 @@ TEST_CASE("decimals hold every integer of 64 bits, add exactly, and tell of an o
   const auto large = *Decimal::parse("1e21");
   CHECK_FALSE(large.checked_sum(large).has_value());
   CHECK((large + large) - large == large);
-}
-
-TEST_CASE("the join of shares is commutative, associative and idempotent, and survives encoding") {
-  core::Prng prng{1};
-  for (int i = 0; i < 2'000; ++i) {
-    const auto a = some_share(prng);
-    const auto b = some_share(prng);
-    const auto c = some_share(prng);
-    REQUIRE(join(a, b) == join(b, a));
-    REQUIRE(join(join(a, b), c) == join(a, join(b, c)));
-    REQUIRE(join(a, a) == a);
-    REQUIRE(Share::decode(a.encode()) == a);
-    REQUIRE_FALSE(Share::decode(a.encode() + 'x').has_value());
-  }
-}
-
-TEST_CASE("a replacement takes the increments that it has seen, and no later one") {
-  Share seen{Decimal::from_integer(5), Hlc{1}};
-  const Share later{Decimal::from_integer(7), Hlc{2}};
-  seen.take_all();
-  CHECK_FALSE(seen.has_gain());
-  CHECK(join(seen, later).gain() == Decimal::from_integer(2));
-  CHECK(join(seen, later).has_gain());
 }
 
 TEST_CASE("keys of elements sort by base record, kind and name, and shares follow their element") {
@@ -147,19 +111,6 @@ TEST_CASE("ranks are in the order of their scores") {
   for (const auto score : scores) CHECK(score_of_rank(rank_of_score(score)) == score);
   CHECK(rank_of_score(-0.0) == rank_of_score(0.0));
   CHECK(rank_of_score(Limits::infinity()) < ~std::uint64_t{0});
-}
-
-TEST_CASE("a share remembers what the members have heard, also if its increments never pause") {
-  Share share{Decimal::from_integer(1), Hlc{1}};
-  for (std::uint64_t now = 2; now <= 100; ++now) {
-    const auto delivered = std::min<std::uint64_t>(now - std::min<std::uint64_t>(now, 5), 80);
-    share.note_heard([&](Hlc reading) { return reading.value <= delivered; });
-    share.sum = share.sum + Decimal::from_integer(1);
-    share.added_at = {now};
-  }
-  share.take_up_to(share.heard);
-  CHECK(std::stoi(share.gain().text()) >= 20);
-  CHECK(std::stoi(share.gain().text()) <= 25);
 }
 
 TEST_CASE("of two generations that end together, a write takes the one that can last longer") {

@@ -102,6 +102,7 @@ TEST_CASE("each fault changes exactly its own lines, and each names what helps")
   CHECK(changed_by([](M& m) { m.node.conflicts_last_hour = 100; }) == "conflicts");
   CHECK(changed_by([](M& m) { m.node.counters.corrupt_records = 1; }) == "integrity");
   CHECK(changed_by([](M& m) { m.node.counters.lost_below_horizon = 1; }) == "integrity");
+  CHECK(changed_by([](M& m) { m.node.counters.counter_rollbacks = 1; }) == "integrity");
   CHECK(changed_by([](M& m) { m.daemon.files_in_quarantine = 1; }) == "integrity");
   CHECK(changed_by([](M& m) { m.node.counters.same_stamp_conflicts = 1; }) == "identity");
   CHECK(changed_by([](M& m) { m.node.former_origin = {9}; }) == "identity");

@@ -1,0 +1,64 @@
+#pragma once
+// The runs of this node. A run begins when the process starts, and when it resumes after a suspend
+// or from a snapshot of its memory. At each of these moments the store may be an old copy.
+//
+//   ──[ stamps of run 1 ]── gap ──[ stamps of run 2 ]── gap ──[ stamps of this run ]── unused ──▶
+//
+// Counters keep runs apart (types/tally.h). The gaps reveal a rollback: if a peer holds a stamp of
+// this node from a gap, then another copy of the store has issued it.
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/stamp.h"
+#include "core/time.h"
+#include "types/tally.h"
+
+namespace starling::replica {
+
+class Runs {
+ public:
+  // `seed` is random for each process. `lease` is the stored bound above all earlier stamps.
+  // `saved` comes from take_unsaved(); it is ignored if it belongs to another node id.
+  Runs(core::NodeId id, std::uint64_t seed, core::Hlc lease, core::BytesView saved);
+
+  // Call it before each event. Returns whether this is the first one, or the first after a resume.
+  // A long stall or a step of the wall clock also counts as a resume, which is harmless.
+  bool is_interrupted_at(core::Now now);
+  // Begins a run. Requires that all later stamps lie at or above `reading`.
+  void begin(core::Hlc reading);
+  const types::RunId& current() const { return current_; }
+  // A random number for this reading. A generator would repeat itself after a memory snapshot.
+  std::uint64_t random_at(core::Hlc reading) const;
+
+  // Call it for each stamp that this node issues.
+  void on_issued(core::Hlc stamp) {
+    if (is_gap_open()) gaps_.back().end = stamp;
+    unused_from_ = {stamp.value + 1};
+  }
+  // False if this store has certainly never issued the stamp.
+  bool may_have_issued(core::Hlc stamp) const;
+  // The gaps, once for each run. Store them with the next lease, which would hide the newest gap.
+  std::optional<core::Bytes> take_unsaved();
+
+ private:
+  struct Gap {
+    core::Hlc begin;
+    core::Hlc end;  // Exclusive.
+  };
+
+  // No stamp was issued after the newest gap.
+  bool is_gap_open() const { return !gaps_.empty() && gaps_.back().end == unused_from_; }
+
+  core::NodeId id_;
+  std::uint64_t seed_;
+  std::optional<core::Now> last_event_;
+  types::RunId current_;
+  std::vector<Gap> gaps_;  // Oldest first; at most limits::run_gaps_max.
+  core::Hlc unused_from_;
+  bool is_saved_ = true;
+};
+
+}
