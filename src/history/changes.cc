@@ -69,7 +69,7 @@ void list_item(const Item& string, Item item, const Selection& selection, const 
   std::ranges::for_each(item.shares, drop_short_lived);
   std::ranges::for_each(item.ttls, drop_short_lived);
   const auto value_at = [&](core::Hlc at) {
-    return preview_of(read_item(string, item, Moment::at(at, node), node).value);
+    return preview_of(read_item(string, item, Moment::at(at), node).value);
   };
   auto left = limits::changes_max;
   const auto erased = erased_at(node.erasures, string.value.key);

@@ -61,9 +61,9 @@ std::optional<core::Record> string_at(const Item& item, const Moment& moment,
   if (const auto* const rule = node.rules ? node.rules->rule_for(item.value.key) : nullptr) {
     const auto writes = core::survivors(last_writes(item, moment));
     if (writes.size() > 1 || (writes.size() == 1 && writes[0] != base && !item.siblings.empty()))
-      return node.rules->read(*rule, writes, moment.wall_ms);
+      return node.rules->read(*rule, writes, moment.time_ms);
   }
-  if (base == nullptr || !base->has_value() || base->head.is_expired(moment.wall_ms))
+  if (base == nullptr || !base->has_value() || base->head.is_expired(moment.time_ms))
     return std::nullopt;
   return *base;
 }
@@ -82,7 +82,7 @@ ItemReading read_string(const Item& item, const Moment& moment, const Circumstan
     const auto generation = core::split_element(place.key).generation();
     const auto end_ms =
         types::earlier_end(item.end_of(generation.id, moment), generation.deadline_ms);
-    if (types::is_over(end_ms, moment.wall_ms)) continue;
+    if (types::is_over(end_ms, moment.time_ms)) continue;
     if (!found.value) found.value = {"0", 0, end_ms};
     found.value->expiry_ms = types::later_end(found.value->expiry_ms, end_ms);
     found.newest = std::max(found.newest, {share->added_at, record->head.stamp.origin});
@@ -115,7 +115,7 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
   const auto admit = [&](const types::Part& part) {
     const auto end_ms =
         types::earlier_end(string.end_of(part.generation.id, moment), part.generation.deadline_ms);
-    if (types::is_over(types::earlier_end(end_ms, part.end_ms), moment.wall_ms)) return false;
+    if (types::is_over(types::earlier_end(end_ms, part.end_ms), moment.time_ms)) return false;
     found.first_end_ms = types::earlier_end(found.first_end_ms, end_ms);
     found.last_end_ms = types::later_end(found.last_end_ms, end_ms);
     return true;
@@ -123,7 +123,7 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
   const types::Floors floors{stamp_of(string.value.at(moment))};
   types::Reading reading;
   for (const auto& row : rows)
-    reading.add(core::split_element(row.key), row, floors, moment.wall_ms, admit);
+    reading.add(core::split_element(row.key), row, floors, moment.time_ms, admit);
   if (!reading.is_live) return {};
 
   found.newest = reading.newest;
@@ -231,7 +231,7 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
                      std::ranges::any_of(item.value.versions, is_known_amended) ||
                      std::ranges::any_of(item.siblings, is_lost);
   if (version != nullptr && version->head.stamp == last_write &&
-      version->head.is_live(moment.wall_ms)) {
+      version->head.is_live(moment.time_ms)) {
     found.is_unknown |= version->has_lost_value();
     found.has_expired_since =
         version->source == Version::Source::successor && version->head.is_expired(node.now.ms());

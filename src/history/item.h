@@ -28,9 +28,9 @@ struct Version : core::Record {
 // A time at which versions are read.
 struct Moment {
   std::optional<core::Hlc> up_to;  // None: the present records.
-  std::uint64_t wall_ms;           // Expiries are compared with this.
+  std::uint64_t time_ms;           // Expiries are compared with this.
 
-  static Moment at(core::Hlc up_to, const Circumstances&) { return {up_to, up_to.ms()}; }
+  static Moment at(core::Hlc up_to) { return {up_to, up_to.ms()}; }
   static Moment present(const Circumstances& node) { return {std::nullopt, node.now.ms()}; }
   bool has(const Version& version) const {
     return up_to ? version.head.made().hlc <= *up_to : version.source == Version::Source::present;

@@ -170,8 +170,7 @@ class PageReader {
                   .is_last = part.is_last};
     const auto add = [&](const Item& item) {
       if (found.type != types::Type::none && item.type() != found.type) return;
-      auto reading =
-          read_item(part.string, item, Moment::at(terms_.since(), terms_.node), terms_.node);
+      auto reading = read_item(part.string, item, Moment::at(terms_.since()), terms_.node);
       if (reading.is_unknown) return void(++found.not_kept);
       if (reading.has_expired_since) return void(++found.expired_since);
       if (!reading.value) return;

@@ -182,15 +182,15 @@ class ItemPlanner {
   }
 
   void replay_ttls() {
-    const auto first = read_item(string_, item_, Moment::at(start_, node_), node_).value;
+    const auto first = read_item(string_, item_, Moment::at(start_), node_).value;
     lifetime_ = {first ? first->expiry_ms : 0};
     // A field that was written into an ended generation is not read, but has its own TTL.
     const auto* const hidden =
-        first || write_ == nullptr ? nullptr : item_.value.at(Moment::at(start_, node_));
+        first || write_ == nullptr ? nullptr : item_.value.at(Moment::at(start_));
     if (hidden != nullptr && hidden->head.stamp.hlc == start_ && hidden->head.is_live(start_.ms()))
       lifetime_ = {hidden->head.expiry_ms};
     // A concurrent write with the same clock reading is read at the start, too.
-    if (write_ != nullptr && stamp_of(item_.value.at(Moment::at(start_, node_))) > reset_)
+    if (write_ != nullptr && stamp_of(item_.value.at(Moment::at(start_))) > reset_)
       lifetime_ = {write_->has_value() ? write_->head.expiry_ms : 0};
     std::vector<TtlCommand> commands;
     const Version* before = nullptr;
@@ -245,8 +245,8 @@ class ItemPlanner {
   // The generation had ended at the start. Only selected TTLs, from a host that had not heard of
   // that, have followed.
   bool is_revived(const Item& owner, const core::Stamp& generation) const {
-    const auto then = Moment::at(start_, node_);
-    if (!types::is_over(owner.end_of(generation, then), then.wall_ms)) return false;
+    const auto then = Moment::at(start_);
+    if (!types::is_over(owner.end_of(generation, then), then.time_ms)) return false;
     const auto place =
         std::ranges::lower_bound(owner.ttls, owner.ttl_key(generation), {}, &Place::key);
     return place != owner.ttls.end() && terms_.staying(*place) == owner.ttl_of(generation, then);
@@ -254,11 +254,11 @@ class ItemPlanner {
 
   // The generation of `owner` has ended, and would have without the selected changes.
   bool has_ended_anyway(const Item& owner, const core::Stamp& generation, bool is_replayed) const {
-    const auto then = Moment::at(start_, node_);
-    const Moment last{ever, now_.wall_ms};
+    const auto then = Moment::at(start_);
+    const Moment last{ever, now_.time_ms};
     if (is_revived(owner, generation)) return true;
-    if (!types::is_over(owner.end_of(generation, last), now_.wall_ms)) return false;
-    if (!is_replayed || types::is_over(owner.end_of(generation, then), then.wall_ms)) return true;
+    if (!types::is_over(owner.end_of(generation, last), now_.time_ms)) return false;
+    if (!is_replayed || types::is_over(owner.end_of(generation, then), then.time_ms)) return true;
     // The replay decides on the generation of a value, whose TTL a later value may have taken over.
     // It cannot if that value has expired and left no row.
     const auto is_its_value = [&](const Version& one) { return one.head.stamp == generation; };
@@ -272,11 +272,11 @@ class ItemPlanner {
   bool was_cut_short(const ShareVersions& share) const {
     if (!lifetime_) return false;
     const auto key = core::split_element(share.place.key);
-    const Moment last{ever, now_.wall_ms};
+    const Moment last{ever, now_.time_ms};
     auto ended_by = share.closed_by();
     if (!ended_by && !item_.is_string()) {
       const auto* const ttl = string_.ttl_of(key.generation().id, last);
-      if (ttl != nullptr && ttl->head.is_expired(now_.wall_ms)) ended_by = ttl->head.stamp;
+      if (ttl != nullptr && ttl->head.is_expired(now_.time_ms)) ended_by = ttl->head.stamp;
     }
     return ended_by && ended_by->hlc > start_ && selection_.has(*ended_by) &&
            !is_revived(item_, key.first_generation()) &&
@@ -292,7 +292,7 @@ class ItemPlanner {
   std::optional<Value> staying_value() {
     if (write_ == nullptr || !write_->has_value()) return std::nullopt;
     const auto& head = write_->head;
-    if (head.stamp.hlc < expired_at() || head.is_expired(lifetime_ ? start_.ms() : now_.wall_ms))
+    if (head.stamp.hlc < expired_at() || head.is_expired(lifetime_ ? start_.ms() : now_.time_ms))
       return std::nullopt;
     core::BytesView payload = write_->value;
     if (!item_.is_string()) {
@@ -300,9 +300,8 @@ class ItemPlanner {
       // Its writer had not heard of the selected TTL that has ended its generation.
       const bool is_unaware =
           collection_ &&
-          selection_.has(
-              stamp_of(string_.ttl_of(split.generation.id, Moment::at(start_, node_)))) &&
-          selection_.has(stamp_of(string_.ttl_of(split.generation.id, {ever, now_.wall_ms})));
+          selection_.has(stamp_of(string_.ttl_of(split.generation.id, Moment::at(start_)))) &&
+          selection_.has(stamp_of(string_.ttl_of(split.generation.id, {ever, now_.time_ms})));
       if (!is_unaware && has_ended_anyway(string_, split.generation.id, collection_.has_value()))
         return std::nullopt;
       payload = split.payload;
@@ -332,7 +331,7 @@ class ItemPlanner {
     };
     plan_.must_stay = !shares_.empty() || has_staying_change(item_.value) ||
                       std::ranges::any_of(item_.siblings, has_staying_change);
-    auto then = read_item(string_, item_, {terms_.since(), now_.wall_ms}, node_);
+    auto then = read_item(string_, item_, {terms_.since(), now_.time_ms}, node_);
     lifetime_.reset();
     plan_.is_unknown |= then.is_unknown;
     plan_.newest = then.newest;
@@ -382,7 +381,7 @@ class ItemPlanner {
     const auto end_ms = types::earlier_end(own_end_ms, string_.end_of(key.generation().id, now_));
     const auto last = share.joined(ever);
     const bool has_gain = share.is_present() && last.has_gain();
-    const bool is_live = has_gain && !types::is_over(end_ms, now_.wall_ms);
+    const bool is_live = has_gain && !types::is_over(end_ms, now_.time_ms);
     const auto all = share.sum_at(ever);
     if ((has_own_ttl() && has_ended_anyway(item_, own, lifetime_.has_value()) &&
          !was_cut_short(share)) ||
@@ -451,7 +450,7 @@ class ItemPlanner {
   // Whether a version that stays, and is larger than `write_`, may be missing.
   bool lacks_versions() const {
     if (string_.is_damaged || item_.is_damaged ||
-        (write_ && write_->has_lost_value() && write_->head.is_live(now_.wall_ms)))
+        (write_ && write_->has_lost_value() && write_->head.is_live(now_.time_ms)))
       return true;
     if (terms_.is_incomplete && (!shares_.empty() || !plan_.wanted)) return true;
     const auto stays = [this](const core::Stamp& write) {

@@ -14,14 +14,14 @@ namespace {
 // thinned out all elements, or if a concurrent delete had emptied a generation that goes on.
 std::uint64_t first_end_of(const Item& string, const UndoTerms& terms, const KeySurvey& survey) {
   if (survey.then.elements > 0) return survey.then.last_end_ms;
-  const auto since = Moment::at(terms.since(), terms.node);
+  const auto since = Moment::at(terms.since());
   const auto is_creation = [&](const Version& one) {
     return !since.has(one) && one.head.tombstone && one.head.kind == core::ChangeKind::creation;
   };
   std::uint64_t end_ms = 0;
   for (const auto& place : string.ttls) {
     const auto* const ttl = place.at(since);
-    if (ttl != nullptr && ttl->head.is_live(since.wall_ms) &&
+    if (ttl != nullptr && ttl->head.is_live(since.time_ms) &&
         ttl->head.stamp > stamp_of(string.value.at(since)) &&
         !core::split_element(place.key).first_generation().origin && !place.last(is_creation))
       end_ms = std::max(end_ms, ttl->head.expiry_ms);
@@ -126,7 +126,7 @@ class KeyPlanner {
     const auto& ttls = part_.string.ttls;
     const auto place = std::ranges::find(ttls, part_.string.ttl_key(generation.id), &Place::key);
     const auto* const ttl = place == ttls.end() ? nullptr : terms_.staying(*place);
-    return ttl != nullptr && ttl->head.is_expired(Moment::present(terms_.node).wall_ms);
+    return ttl != nullptr && ttl->head.is_expired(Moment::present(terms_.node).time_ms);
   }
 
   void add_elements() {
@@ -211,8 +211,7 @@ class KeyPlanner {
 
 void survey_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) {
   const auto add = [&](const Item& item) {
-    survey.then.add(
-        item, read_item(part.string, item, Moment::at(terms.since(), terms.node), terms.node));
+    survey.then.add(item, read_item(part.string, item, Moment::at(terms.since()), terms.node));
     survey.now.add(item, read_item(part.string, item, Moment::present(terms.node), terms.node));
     survey.newest = std::max(survey.newest, item.newest);
     // A row that cannot be read may be that of a selected change.
