@@ -22,7 +22,7 @@ inline core::Record make_value(std::uint64_t ms, core::BytesView value,
 }
 
 inline core::Record make_tombstone(std::uint64_t ms) {
-  return {{{core::Hlc::from_ms(ms), core::NodeId{7}}, 0, true, 0}, {}, false};
+  return {{{core::Hlc::from_ms(ms), core::NodeId{7}}, 0, true}, {}, false};
 }
 
 // `record` with another TTL, amended at `ms`.

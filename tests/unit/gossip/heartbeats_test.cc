@@ -14,7 +14,7 @@ struct Fixture {
   Heartbeats heartbeats{core::Prng{1}};
 
   Fixture() {
-    index.load({core::encode_key("k"), {{core::Hlc::from_ms(500), {1}}, 7, false, 0}});
+    index.load({core::encode_key("k"), {{core::Hlc::from_ms(500), {1}}, 7}});
     index.finish_loading();
     index.advance(core::Hlc::from_ms(101'500));
   }
