@@ -28,6 +28,7 @@ walk       chaos      30  random faults on 12 nodes, in compose
 clients    daemons    10  libraries, job queues and servers that use Redis; the schemas of Kubernetes
 valkey     daemons     5  the test suite of Valkey
 crash      daemons    10  200 kills under load
+counters   daemons    10  1,000 restarts of a host that increments a counter while a member is away
 streams    daemons     3  100,000 entries through a partition, kills and a replaced disk
 diff       daemons     3  starling diff against what clients read, after 100,000 random commands
 upgrade    daemons     4  upgrades nine hosts to the next protocol version under load
@@ -81,6 +82,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;
     valkey) echo "tools/dev test valkey" ;;
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
+    counters) echo "tools/dev test e2e counters --restarts 1000" ;;
     streams) echo "tools/dev test e2e streams --entries 100000" ;;
     diff) echo "tools/dev test e2e diff --commands 100000 --seed $seed" ;;
     upgrade) echo "tools/dev test e2e upgrade --under-load" ;;
