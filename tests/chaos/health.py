@@ -180,6 +180,8 @@ def check_nodes(report):
         report.figures["purged"] += sum(max(0, b.purged - a.purged) for a, b in zip(seen, seen[1:]))
         if any(sample.conflicts for sample in seen):
             report.add("conflict", f"{node} counted {max(s.conflicts for s in seen)} pairs of values under one stamp")
+        if any(sample.rollbacks for sample in seen) and not any(event.fault in RESCUING_FAULTS for event in history.events_of("begin")):
+            report.add("rollback", f"{node} warned of {max(s.rollbacks for s in seen)} counter updates")
         if any(sample.corrupt for sample in seen) and not history.evidence.get("corrupt_sst"):
             report.add("rotten", f"{node} counted {max(s.corrupt for s in seen)} corrupt records")
 

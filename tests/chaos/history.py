@@ -153,6 +153,7 @@ class Sample:
     sessions_open: int = 0
     sessions_total: int = 0  # Repaired and failed.
     conflicts: int = 0  # Two values with one stamp.
+    rollbacks: int = 0  # Warnings that a counter has met an old copy of a store.
     corrupt: int = 0
     refuses: str = ""
     late: float = 0.0

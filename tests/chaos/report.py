@@ -20,6 +20,7 @@ MEANING = {
     "set aside": "a node has put writes on its rescue list without a reason", "ceiling": "an exemption covers more than it may",
     "slower": "calls cost more in the end than at first", "garbage": "records pile up, or outlive their keys",
     "order": "items of a list or entries of a stream are in a wrong order",
+    "rollback": "a node reported the rollback of a counter without an accident",
 }
 COLUMNS = ("keys", "acknowledged", "definite", "reads", "violations")
 EXIT_CODES = {"passed": 0, "violated": 1, "unknown": 2}

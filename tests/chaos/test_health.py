@@ -130,6 +130,10 @@ class Nodes(Case):
         self.h.edits.append(lambda history: history.samples.append(Sample(1.0, "a", True, conflicts=1)))
         self.finds("conflict")
 
+    def test_rollback_without_a_cause(self):
+        self.h.edits.append(lambda history: history.samples.append(Sample(1.0, "a", True, rollbacks=1)))
+        self.finds("rollback")
+
     def test_rotten(self):
         self.h.edits.append(lambda history: history.samples.append(Sample(1.0, "a", True, corrupt=1)))
         self.finds("rotten")

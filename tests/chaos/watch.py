@@ -98,6 +98,7 @@ def sample_of(at, node, status, late):
                   keys=status["keys"], rss=status["resident_bytes"], sessions_open=status["sessions_open"],
                   sessions_total=counters["sessions_repaired"] + counters["sessions_failed"],
                   conflicts=counters["same_stamp_conflicts"], corrupt=counters["corrupt_records"],
+                  rollbacks=counters["counter_rollbacks"],
                   refuses=status["refuses_writes"], late=round(late, 3), id=status["id"], purged=counters["purged"],
                   horizon=int(status["horizon"].partition("+")[0]) / 1000,
                   lead=max(0.0, int(status["hlc"].partition("+")[0]) / 1000 - time.time()))
