@@ -1,8 +1,9 @@
 // The encoded form of a share:
 //
-//   summary   flags, the newest run, then `heard` and `sent` if they are set
+//   summary   flags and the newest run
 //             if there is a tail: the number of older runs, their total and gain with the base,
 //             and the amount taken from the newest run
+//             `heard` and `sent`, if either is set
 //   tail      `added` without its newest run; the number of runs in `taken`, then `taken`
 //
 // Numbers are varints, and each clock reading is relative to the one before it. An entry of `taken`
@@ -40,18 +41,19 @@ class ShareWriter {
 
   char* end() const { return out_; }
 
-  void number(Wide value) {
+  void number(auto value) {
     for (; value >= 0x80; value >>= 7) *out_++ = static_cast<char>(value | 0x80);
     *out_++ = static_cast<char>(value);
   }
 
   void reading(core::Hlc hlc) {
     const auto later_ms = SignedWide{hlc.ms()} - std::exchange(previous_, hlc).ms();
-    number(zigzag(later_ms) << 1 | (hlc.logical() != 0));
+    number(static_cast<std::uint64_t>(zigzag(later_ms)) << 1 | (hlc.logical() != 0));
     if (hlc.logical() != 0) number(hlc.logical());
   }
 
   void amount(const Amount& value) {
+    if (value == Amount{}) return number(0);  // Saves the division.
     const auto [units, score] = value.bits();
     const auto whole = static_cast<SignedWide>(units) / Decimal::units_of_one;
     const auto fraction = static_cast<SignedWide>(units) - whole * Decimal::units_of_one;
@@ -83,10 +85,11 @@ class ShareWriter {
 // The counterpart of ShareWriter. Past the end it reads zeros, and is_valid() turns false.
 class ShareReader {
  public:
-  ShareReader(core::BytesView bytes, core::Hlc reference) : rest_{bytes}, previous_{reference} {}
+  ShareReader(core::BytesView bytes, core::Hlc reference)
+      : next_{bytes.begin()}, end_{bytes.end()}, previous_{reference} {}
 
   bool is_valid() const { return is_valid_; }
-  core::BytesView rest() const { return rest_; }
+  core::BytesView rest() const { return {next_, end_}; }
 
   std::uint64_t number(std::uint64_t max = UINT64_MAX) {
     const auto value = varint<std::uint64_t>();
@@ -124,17 +127,18 @@ class ShareReader {
 
  private:
   unsigned byte() {
-    is_valid_ &= !rest_.empty();
-    if (rest_.empty()) return 0;
-    const auto first = static_cast<unsigned char>(rest_.front());
-    rest_.remove_prefix(1);
-    return first;
+    if (next_ != end_) [[likely]]
+      return static_cast<unsigned char>(*next_++);
+    is_valid_ = false;
+    return 0;
   }
 
   template <typename Number>
   Number varint() {
-    Number value = 0;
-    for (std::size_t shift = 0; shift < 8 * sizeof value; shift += 7) {
+    const auto first = byte();
+    if (first < 0x80) return first;
+    Number value = first & 0x7F;
+    for (std::size_t shift = 7; shift < 8 * sizeof value; shift += 7) {
       const auto next = byte();
       value |= Number{next & 0x7F} << shift;
       if (next < 0x80) return value;
@@ -143,7 +147,8 @@ class ShareReader {
     return 0;
   }
 
-  core::BytesView rest_;
+  const char* next_;
+  const char* end_;
   core::Hlc previous_;
   bool is_valid_ = true;
 };
@@ -153,12 +158,12 @@ struct ShareSummary {
 
   bool has_gain = false;
   Run newest{};
-  Total heard{};
-  Total sent{};
   std::size_t older_runs = 0;
   Total older{};  // These two include the base.
   Amount older_gain{};
   Amount taken_of_newest{};
+  Total heard{};
+  Total sent{};
   core::BytesView tail{};  // Empty if there is only the newest run, and nothing is taken.
 
   static ShareSummary of(const Share& share, core::BytesView tail);
@@ -176,31 +181,30 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
   const bool is_newest_taken = !taken.runs.empty() && taken.runs.back().id == newest.id;
   return {.has_gain = share.has_gain(),
           .newest = newest,
-          .heard = heard,
-          .sent = sent,
           .older_runs = older.runs.size(),
           .older = older.total(),
           .older_gain = difference(older, taken),
           .taken_of_newest = is_newest_taken ? taken.runs.back().total.sum : Amount{},
+          .heard = heard,
+          .sent = sent,
           .tail = tail};
 }
 
 [[gnu::flatten]] std::optional<ShareSummary> ShareSummary::decode(core::BytesView payload) {
   ShareReader in{payload, {}};
   const auto flags = in.number(all_flags);
-  ShareSummary summary{.has_gain = (flags & with_gain) != 0, .newest = in.run()};
-  if ((flags & with_heard) != 0) {
-    summary.heard = in.total();
-    summary.sent = in.total();
-  }
-  if ((flags & with_tail) != 0) {
-    summary.older_runs = in.number(Tally::runs_max - 1);
-    summary.older = in.total();
-    summary.older_gain = in.amount();
-    summary.taken_of_newest = in.amount();
-  }
-  summary.tail = in.rest();
-  if (!in.is_valid() || summary.tail.empty() == ((flags & with_tail) != 0)) return std::nullopt;
+  const bool has_tail = (flags & with_tail) != 0;
+  const bool has_heard = (flags & with_heard) != 0;
+  const ShareSummary summary{.has_gain = (flags & with_gain) != 0,
+                             .newest = in.run(),
+                             .older_runs = has_tail ? in.number(Tally::runs_max - 1) : 0,
+                             .older = has_tail ? in.total() : Total{},
+                             .older_gain = has_tail ? in.amount() : Amount{},
+                             .taken_of_newest = has_tail ? in.amount() : Amount{},
+                             .heard = has_heard ? in.total() : Total{},
+                             .sent = has_heard ? in.total() : Total{},
+                             .tail = in.rest()};
+  if (!in.is_valid() || summary.tail.empty() == has_tail) return std::nullopt;
   return summary;
 }
 
@@ -211,15 +215,15 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
   out.number((has_gain ? with_gain : 0U) | (has_heard ? with_heard : 0U) |
              (tail.empty() ? 0U : with_tail));
   out.run(newest);
-  if (has_heard) {
-    out.total(heard);
-    out.total(sent);
-  }
   if (!tail.empty()) {
     out.number(older_runs);
     out.total(older);
     out.amount(older_gain);
     out.amount(taken_of_newest);
+  }
+  if (has_heard) {
+    out.total(heard);
+    out.total(sent);
   }
   return core::concatenate(core::BytesView{buffer.data(), out.end()}, tail);
 }
@@ -238,7 +242,7 @@ void ShareSummary::note_heard(IsHeard is_heard) {
   if (sent <= heard) sent = {};
 }
 
-core::Bytes encode_tail(const Share& share) {
+[[gnu::flatten]] core::Bytes encode_tail(const Share& share) {
   const auto& [added, taken, heard, sent] = share;
   const auto older = std::span{added.runs}.first(added.runs.size() - 1);
   if (older.empty() && added.base == Run{} && taken == Tally{}) return {};
@@ -263,7 +267,7 @@ core::Bytes encode_tail(const Share& share) {
 }
 
 // Fills `taken`, and `added` without its newest run. Returns false for malformed bytes.
-bool decode_tail(const ShareSummary& summary, Tally& added, Tally& taken) {
+[[gnu::flatten]] bool decode_tail(const ShareSummary& summary, Tally& added, Tally& taken) {
   if (summary.tail.empty()) return true;
   ShareReader in{summary.tail, summary.newest.id.began};
   added.base = in.run();
@@ -325,12 +329,17 @@ void describe_share(core::RecordHead& head, core::BytesView payload,
   head.expiry_ms = has_gain ? generation.deadline_ms : 0;
 }
 
-std::optional<Gain> gain_of(core::BytesView payload) {
-  const auto summary = ShareSummary::decode(payload);
-  if (!summary || !summary->has_gain) return std::nullopt;
-  const auto& newest = summary->newest.total;
-  return Gain{summary->older_gain + (newest.sum - summary->taken_of_newest),
-              std::max(summary->older.last, newest.last)};
+// Every read of a counter comes here, so it stops after the fields that it needs.
+[[gnu::flatten]] std::optional<Gain> gain_of(core::BytesView payload) {
+  ShareReader in{payload, {}};
+  const auto flags = in.number();
+  if ((flags & ShareSummary::with_gain) == 0) return std::nullopt;
+  const auto newest = in.run().total;
+  if ((flags & ShareSummary::with_tail) == 0) return Gain{newest.sum, newest.last};
+  in.number();
+  const auto older = in.total();
+  const auto older_gain = in.amount();
+  return Gain{older_gain + (newest.sum - in.amount()), std::max(older.last, newest.last)};
 }
 
 core::Bytes incremented(core::BytesView payload, const Increment& increment,

@@ -55,7 +55,7 @@ struct Gain {
   Amount amount;
   core::Hlc added_at;  // The reading of the latest increment.
 };
-// None if the encoded share is fully taken, or malformed. Allocates nothing.
+// None if the encoded share is fully taken, or empty. It neither allocates nor validates.
 std::optional<Gain> gain_of(core::BytesView payload);
 
 struct Increment {

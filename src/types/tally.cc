@@ -43,7 +43,13 @@ Total Tally::total() const {
   return runs.empty() ? base.total : total_up_to(*this, runs.back().id);
 }
 
-bool Tally::includes(const Tally& other) const { return join(*this, other) == *this; }
+bool Tally::includes(const Tally& other) const {
+  const auto is_included = [this](const Run& run) {
+    const bool is_dropped = runs.size() == runs_max && run.id < runs.front().id;
+    return is_dropped || run.total <= total_of_run(*this, run.id);
+  };
+  return other.base <= base && std::ranges::all_of(runs_above(other, base.id), is_included);
+}
 
 void Tally::fold(std::size_t kept) {
   if (runs.size() <= kept) return;

@@ -34,8 +34,8 @@ TEST_CASE("a share with a base and two runs, partly taken") {
               .heard = run(1, 1).total},
              "\x07"                          // Flags.
              "\x03\x34\x18\x0A\xAA\xBB"      // The newest run.
-             "\x01\x1E\x08\x00"              // Heard and sent.
-             "\x01\x03\x14\x18\x00\x08"      // The summary of the tail.
+             "\x01\x03\x0A\x18\x00\x08"      // The summary of the tail.
+             "\x01\x12\x08\x00"              // Heard and sent.
              "\x01\x1E\x08\x02\xAA\xBB"      // The base.
              "\x02\x18\x10\x06\xAA\xBB"      // The older run.
              "\x02\x01\x02\x00"              // Taken: these two,

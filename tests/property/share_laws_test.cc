@@ -60,6 +60,7 @@ TEST_CASE("the join of shares is commutative, associative and idempotent") {
       REQUIRE(join(a, b) == join(b, a));
       REQUIRE(join(join(a, b), c) == join(a, join(b, c)));
       REQUIRE(join(a, a) == a);
+      REQUIRE(a.added.includes(b.added) == (join(a, b).added == a.added));
       const auto common = meet(a.added, b.added);
       REQUIRE((a.added.includes(common) && b.added.includes(common)));
       REQUIRE(meet(a.added, join(a, b).added) == a.added);

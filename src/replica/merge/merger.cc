@@ -121,20 +121,14 @@ bool have_equal_payloads(const core::ElementKey& key, const core::Record& a,
          types::split_value(key, a.value).payload == types::split_value(key, b.value).payload;
 }
 
-// Joins two versions of a share, and warns if they show that its owner has run on an old store.
-core::Record join_share(Storage& storage, const core::ElementKey& key, const core::Record& ours,
-                        const core::Record& theirs) {
-  auto joined = types::join_shares(key, ours, theirs);
-  const bool is_own = key.owner() == storage.options.id;
-  const bool shows_rollback = joined.has_diverged || (is_own && joined.has_new_increments);
-  if (shows_rollback && ++storage.counters.counter_rollbacks <= limits::rollbacks_logged_max) {
-    storage.notice(
-        core::Severity::warning, "counter",
-        "increments of key " + core::decode_key(key.base).value_or("") +
-            " may be missing: " + (is_own ? "this node" : "node " + core::to_text(key.owner())) +
-            " has run on an old copy of its data, such as a snapshot");
-  }
-  return std::move(joined.record);
+void report_rollback(Storage& storage, const core::ElementKey& share) {
+  if (++storage.counters.counter_rollbacks > limits::rollbacks_logged_max) return;
+  const auto owner =
+      share.owner() == storage.options.id ? "this node" : "node " + core::to_text(share.owner());
+  storage.notice(core::Severity::warning, "counter",
+                 "increments of key " + core::decode_key(share.base).value_or("") +
+                     " may be missing: " + owner +
+                     " has run on an old copy of its data, such as a snapshot");
 }
 
 }
@@ -303,8 +297,12 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
                         record.head.made() != ours.head.made();
   const auto older = is_older ? std::optional{record} : std::nullopt;
   const bool is_joined = is_found && split.is_share && ours.head.stamp == record.head.stamp;
+  bool shows_rollback = false;
   if (is_joined) {
-    record = join_share(storage_, split, ours, record);
+    auto joined = types::join_shares(split, ours, record);
+    shows_rollback =
+        joined.has_diverged || (joined.has_new_increments && split.owner() == storage_.options.id);
+    record = std::move(joined.record);
   } else if (record.is_bare && amends(record.head, *stored)) {
     record.value = ours.value;
     record.is_bare = false;
@@ -322,6 +320,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
     ++work.merged.refused;
     return transaction.drop();
   }
+  if (shows_rollback) report_rollback(storage_, split);
   if (older) storage_.records.merge_in(key, *older);
   const bool is_stored = split.is_share ? wins && take_share(work, std::move(incoming))
                                         : take_record(work, std::move(incoming), is_no_conflict);
