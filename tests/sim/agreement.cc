@@ -19,7 +19,6 @@ std::optional<std::string> what_differs(const node::Status& one, const node::Sta
   if (!one.is_ready()) return one.name + " is not ready: " + one.why_not_ready();
   if (one.cut != first.cut) return say("is at another cut");
   if (one.root != first.root) return say("has another root");
-  if (one.future_records > 0) return say("holds records from the future");
   for (const auto& member : one.members) {
     const bool is_seen =
         member.state == membership::MemberState::alive &&

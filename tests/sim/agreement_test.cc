@@ -48,7 +48,6 @@ TEST_CASE("a difference in any compared property is found") {
       {"b is behind", [](auto& status) { status.is_current = false; }},
       {"b is at another cut", [](auto& status) { status.cut = {1}; }},
       {"b has another root", [](auto& status) { status.root->count = 1; }},
-      {"b holds records from the future", [](auto& status) { status.future_records = 1; }},
       {"b does not see other", [](auto& status) { status.members.back().is_linked = false; }},
       {"b does not see other",
        [](auto& status) { status.members.back().state = membership::MemberState::dead; }},

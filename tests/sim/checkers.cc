@@ -158,6 +158,18 @@ Violations check_counts(const node::Status& status, const Contents& contents) {
   return violations;
 }
 
+Violations check_shares(const Contents& contents) {
+  constexpr std::size_t shares_max = 2;
+  constexpr auto series_bytes = sizeof(std::uint64_t);
+  std::map<core::Bytes, std::size_t> shares;
+  for (const auto& [key, record] : contents) {
+    if (!core::is_share(key) || record.head.is_reset()) continue;
+    if (++shares[key.substr(0, key.size() - series_bytes)] <= shares_max) continue;
+    return {{"shares are bounded", text_of(key) + " is the third one of its node"}};
+  }
+  return {};
+}
+
 Violations check_answers(const History& history) {
   Violations violations;
   for (const auto& write : history.writes()) {

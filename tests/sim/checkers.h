@@ -32,6 +32,8 @@ Violations check_promises(const History& history, const Contents& contents, core
 Violations check_purged(std::size_t host, const Contents& contents, core::Hlc horizon);
 // The host reports as many live records of each key space as it holds.
 Violations check_counts(const node::Status& status, const Contents& contents);
+// Restarts add no records to a counter: a node has at most two live shares in a generation.
+Violations check_shares(const Contents& contents);
 
 // Every call of a client got a reply.
 Violations check_answers(const History& history);

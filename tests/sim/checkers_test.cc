@@ -65,6 +65,18 @@ std::vector<std::string> broken(const Violations& violations) {
 }
 using Names = std::vector<std::string>;
 
+TEST_CASE("a third share of one node in one counter is found") {
+  const auto counter = core::encode_element(key, core::Kind::number, {});
+  Contents contents;
+  for (const std::uint64_t series : {1, 2}) {
+    for (const auto node : {node_a, node_b})
+      contents[core::encode_share(counter, {}, node, series)];
+  }
+  CHECK(check_shares(contents).empty());
+  contents[core::encode_share(counter, {}, node_a, 3)];
+  CHECK(check_shares(contents).size() == 1);
+}
+
 TEST_CASE("a correct history breaks no promise") {
   Story story;
   story.put(at(1));

@@ -33,7 +33,7 @@ void Clients::act_later(std::size_t client) {
 
 void Clients::act(std::size_t client) {
   if (is_stopped_) return;
-  if (!up_[clients_[client].host]) return act_later(client);
+  if (!up_[clients_[client].host] || timeline_.time() < rests_until_) return act_later(client);
   const auto dice = prng_.below(100);
   if (prng_.chance(knobs_.erases_per_100, 100)) return erase(client);
   if (dice < 62) return set(client, 1);

@@ -31,6 +31,7 @@ class Clients {
 
   void start();
   void stop() { is_stopped_ = true; }
+  void rest_until(core::Instant time) { rests_until_ = time; }
   // The clients of this host make no further calls until it restarts.
   void stop_on(std::size_t host) { up_[host] = false; }
   // A single read that belongs to no client.
@@ -108,6 +109,7 @@ class Clients {
   std::uint64_t tickets_ = 0;
   std::uint64_t acknowledged_ = 0;
   std::uint64_t refused_ = 0;
+  core::Instant rests_until_;
   bool is_stopped_ = false;
 };
 

@@ -30,13 +30,7 @@ void ConflictBook::on_new_disk(std::size_t host, const Contents& contents) {
 
 void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::Hlc now,
                             core::Hlc horizon) {
-  // The clock of the node may be ahead of that of its host.
-  auto& newest_here = clocks_[host];
-  newest_here = std::max(newest_here, now);
-  for (const auto& change : testing::writes_of(batch)) {
-    newest_here = std::max(newest_here, change.after.head.made().hlc);
-  }
-  const auto soon_ms = newest_here.ms() + 1000;
+  const auto soon_ms = now.ms() + 1000;
   for (const auto& [key, head] : batch.removals) {
     if (core::is_element(key)) swept_[{key, host}].insert(head.stamp);
   }

@@ -16,7 +16,7 @@ namespace starling::sim {
 
 class ConflictBook {
  public:
-  // `now`: by the clock of the host.
+  // `now`: the node time of the host.
   void on_batch(std::size_t host, const ports::Batch& batch, core::Hlc now, core::Hlc horizon = {});
 
   // A power loss may have brought older records back.
@@ -47,7 +47,6 @@ class ConflictBook {
   std::map<std::pair<core::Bytes, std::size_t>, core::Record> elements_;  // Likewise.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> floors_;     // The highest so far.
   std::map<Write, core::Stamp> expected_;                                 // Loser to winner.
-  std::map<std::size_t, core::Hlc> clocks_;                               // By host.
   std::set<Write> journaled_;
   std::set<Write> deletes_;
   std::set<Write> on_new_disks_;

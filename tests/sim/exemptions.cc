@@ -87,10 +87,9 @@ constexpr Terms all_terms[] = {
      "members of a replaced set that a host drops or sets aside while it is behind"},
     {Exemption::extended_ttl, "extended_ttl", all_profiles, "Extended TTL", 0.05, Basis::removals,
      "elements that return to a node which removed them as expired while it was behind"},
-    {Exemption::expired_by_wrong_clock, "expired_by_wrong_clock", all_profiles, "Early expiry",
-     0.05, Basis::removals, "purged values whose expiry a clock had passed before it was set back"},
-    {Exemption::early_heartbeat, "early_heartbeat", all_profiles, "KI-97", 3, Basis::hosts,
-     "protocol errors of a process, up to the number of heartbeats that were ahead of its clock"},
+    {Exemption::expired_by_wrong_clock, "expired_by_wrong_clock", accident_and_overlapping,
+     "Early expiry", 0.05, Basis::removals,
+     "typed values whose expiry a node had passed before it went back in time"},
     {Exemption::forgotten_inviter, "forgotten_inviter", accident_and_overlapping, "Lost inviter", 2,
      Basis::hosts, "protocol errors for links to a host whose inviter was forgotten"},
     {Exemption::unheard_expulsion, "unheard_expulsion", accident_and_overlapping, "Expulsion delay",
@@ -120,9 +119,6 @@ constexpr Terms all_terms[] = {
      Basis::past_keys,
      "keys of which a host has taken an older record than it had purged, or one of an ended "
      "generation"},
-    {Exemption::ttl_by_lead, "ttl_by_lead", all_profiles, "Revised past", 0.3, Basis::past_keys,
-     "keys with a TTL that has ended by the stamp of the cut, but not by that stamp minus the "
-     "lead"},
     {Exemption::undo_not_kept, "undo_not_kept", all_profiles, "Bounded history", 25,
      Basis::undone_keys, "keys of an undo for which the node says so"},
     {Exemption::undo_of_expired, "undo_of_expired", all_profiles, "Expired past", 3,

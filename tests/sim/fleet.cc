@@ -125,7 +125,7 @@ void Fleet::on_restart_process(std::size_t host, const std::string& reason) {
 void Fleet::call(std::size_t host, const core::Bytes& key,
                  std::function<void(node::RecordAccess&)> body) {
   node::LocalCall call;
-  call.is_write = true;
+  call.is_write = call.may_run_again = true;
   call.keys = {key};
   call.reply_to.answer = [this, host](const node::LocalReply& reply) {
     if (std::holds_alternative<node::Refused>(reply))
@@ -215,7 +215,7 @@ std::size_t Fleet::count_equal() {
 
 std::vector<std::string> Fleet::audit() {
   auto broken = broken_;
-  const auto now_ms = core::hlc_of(hosts_[0]->wall()).ms();
+  const auto now_ms = hosts_[0]->node_time().ms();
   for (const auto host : audited_) {
     if (!hosts_[host]->is_up()) continue;
     std::map<core::Bytes, core::RecordHead> held;

@@ -54,6 +54,9 @@ class Fleet final : private Receiver, private Surroundings {
   void erase(std::size_t host, std::size_t key);
   void write_large(std::size_t host, std::size_t key, std::size_t bytes);
   void write_document(std::size_t host, const std::string& name, const core::Bytes& value);
+  // Any other call. A refusal counts as a broken promise.
+  void call(std::size_t host, const core::Bytes& key,
+            std::function<void(node::RecordAccess&)> body);
   // Of the database that these keys are in.
   void set_max_ttl(std::size_t host, std::uint64_t seconds);
   // The answers to the event, if it has an asker from reply_to(), are added to `replies`.
@@ -144,8 +147,6 @@ class Fleet final : private Receiver, private Surroundings {
 
   void on_down(std::size_t host, bool is_noticed);
   void report_up(std::size_t host, std::size_t peer, bool continues);
-  void call(std::size_t host, const core::Bytes& key,
-            std::function<void(node::RecordAccess&)> body);
   void note_claims(const membership::Claims& claims);
   Write* write_of(const core::Record& record);
 

@@ -31,8 +31,7 @@ Plan busy(std::uint64_t seed) {
   return plan;
 }
 
-// A host loses power repeatedly. Its clock is set back a little, and forward again the next time:
-// peers would notice a larger error.
+// A host loses power repeatedly. Its clock is set back a little, and forward again the next time.
 Plan with_power_losses(std::uint64_t seed) {
   auto plan = busy(seed);
   auto step_ms = -300;
@@ -267,35 +266,11 @@ TEST_CASE("if a joiner ignores that its history has diverged, a promise is broke
 
 constexpr std::int64_t hour_ms = 3'600'000;
 
-// Three clocks are enough to outvote the last member.
-Plan with_three_expelled(std::uint64_t seed) {
-  auto plan = quiet_but(seed, {});
-  plan.hosts = 4;
-  for (const std::size_t host : {1, 2, 3})
-    plan.faults.push_back({FaultKind::expel, 8s, 8s, {host}, 8'000});
-  return plan;
-}
-TEST_CASE("if the clocks of forgotten members count, a promise is broken") {
-  CHECK(found_without(core::Guard::forgotten_unheard, with_three_expelled, 1) != "");
-}
-
-Plan with_all_ahead(std::uint64_t seed) {
-  return quiet_but(seed, {{FaultKind::clocks_ahead, 8s, 12s, {0, 1, 2}, hour_ms}});
-}
-TEST_CASE("if members that were ahead together set their records aside, a promise is broken") {
-  CHECK(found_without(core::Guard::ahead_together, with_all_ahead, 1) != "");
-}
-TEST_CASE("if TTLs follow the common clock, a promise is broken") {
-  CHECK(found_without(core::Guard::unexpired_stays, with_all_ahead, 1) != "");
-}
-
+// clocks_test.cc has the other guards of clocks.
 Plan with_one_ahead(std::uint64_t seed) {
   return quiet_but(seed, {{FaultKind::clocks_ahead, 8s, 8s, {2}, hour_ms}});
 }
-TEST_CASE("if a member that was ahead alone goes on from its stamps, a promise is broken") {
-  CHECK(found_without(core::Guard::ahead_alone, with_one_ahead, 1) != "");
-}
-TEST_CASE("if it keeps the records with these stamps, a promise is broken") {
+TEST_CASE("if a host that was ahead alone keeps its future records, a promise is broken") {
   CHECK(found_without(core::Guard::stamps_ahead, with_one_ahead, 1) != "");
 }
 

@@ -23,9 +23,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// The wall clock at the start of the timeline: some day at noon.
-constexpr std::int64_t wall_begin_ms = 1'700'000'000'000;
-
 // Of the disk of the store: below so much free space it is full. A few values of the largest size.
 constexpr std::uint64_t disk_needs_bytes = 100'000;
 constexpr std::uint64_t ballast_bytes = disk_needs_bytes / 4;
@@ -70,10 +67,37 @@ Host::Host(HostOptions options, const Knobs& knobs, Timeline& timeline, Surround
   slow_down(false);
 }
 
+core::WallTime Host::true_date() const {
+  return {wall_begin_ms + knobs_.history.later_ms + instant().time_since_epoch() / 1ms};
+}
+
 core::WallTime Host::wall() const {
-  const auto passed = timeline_.time().time_since_epoch();
-  return {wall_begin_ms + std::chrono::duration_cast<std::chrono::milliseconds>(passed).count() +
-          skew_ms_ + knobs_.history.later_ms};
+  const auto drift_ms = (instant() - drifts_since_) / 1ms * drift_ppm_ / 1'000'000;
+  return {std::max<std::int64_t>(0, true_date().ms + skew_ms_ + drift_ms)};
+}
+
+core::Hlc Host::node_time() { return core::hlc_of(is_up() ? process_->node.time(now()) : wall()); }
+
+void Host::step_clock(std::int64_t ms) {
+  skew_ms_ += ms;
+  report_wall_clock();
+}
+
+void Host::set_drift(std::int64_t ppm) {
+  drift_ppm_ = ppm;
+  drifts_since_ = instant();
+  report_wall_clock();
+}
+
+void Host::report_wall_clock() {
+  deliver(node::WallClockChecked{drift_ppm_ == 0 && std::abs(skew_ms_) < 1'000});
+}
+
+void Host::skip(core::Duration time) {
+  skipped_ += time;
+  if (!is_up()) return;
+  process_->timer_at.reset();
+  deliver(node::TimePassed{});
 }
 
 // ---- life ---------------------------------------------------------------------------------------
@@ -112,7 +136,7 @@ void Host::start() {
   process_ = std::make_unique<Process>(disk_, node_options, identity.persisted, run(),
                                        prng_.fork("node" + std::to_string(lives_)));
   process_->node.start(now());
-  arrange_turn();
+  report_wall_clock();
   if (room_) {
     ++measurings_;
     measure_disk();
@@ -204,7 +228,7 @@ void Host::calm_down() {
   knobs_.misses_per_1000 = 0;
   knobs_.refusals_per_1000 = 0;
   knobs_.work_spread = std::min<core::Duration>(knobs_.work_spread, 10ms);
-  skew_ms_ = 0;
+  step_clock(-skew_ms_);
   slow_down(false);
 }
 
@@ -409,7 +433,7 @@ void Host::arm_timer() {
   if (std::exchange(process_->timer_at, deadline) == deadline) return;
   const auto timer = ++process_->timer;
   if (!deadline) return;
-  timeline_.at(*deadline, [this, life = lives_, timer] {
+  timeline_.at(*deadline - skipped_, [this, life = lives_, timer] {
     if (!is_up() || life != lives_ || timer != process_->timer) return;
     process_->timer_at.reset();
     deliver(node::TimePassed{});

@@ -118,7 +118,11 @@ class Host {
   // Without an address it tells only its port.
   void set_connected(bool is_connected) { is_connected_ = is_connected; }
   void pause(core::Duration how_long);
-  void step_clock(std::int64_t ms) { skew_ms_ += ms; }
+  void step_clock(std::int64_t ms);
+  // The wall clock gains this much from now on. The error of an earlier drift is corrected.
+  void set_drift(std::int64_t ppm);
+  // This much time passes at once, as in a suspend.
+  void skip(core::Duration time);
   void slow_down(bool slow);
   void calm_down();  // Ends cache misses, refused batches and the clock offset.
   // The store's disk has room for so many bytes from now on; none: for all.
@@ -186,7 +190,10 @@ class Host {
   // By the key that users know: what is on the rescue list, and siblings that were set aside.
   std::set<std::pair<core::Bytes, core::Stamp>> set_aside();
   bool rot(core::BytesView key) { return disk_.corrupt(key); }
+  core::WallTime true_date() const;
   core::WallTime wall() const;
+  // The clock of stamps and TTLs. While the host is down, this is its wall clock.
+  core::Hlc node_time();
 
  private:
   struct Process {
@@ -207,7 +214,11 @@ class Host {
     core::Instant asleep_until;
   };
 
-  core::Now now() const { return {timeline_.time(), wall()}; }
+  // Like CLOCK_BOOTTIME, it counts suspends.
+  core::Instant instant() const { return timeline_.time() + skipped_; }
+  core::Now now() const { return {instant(), wall()}; }
+  // Tells the node whether NTP has synchronised the wall clock. That is so unless a fault lasts.
+  void report_wall_clock();
   void close_channel(core::NodeId peer);
   void arrange_turn();
   void take_turn();
@@ -271,6 +282,9 @@ class Host {
   store::Disk disk_;
   VersionLog versions_;
   std::int64_t skew_ms_;
+  core::Duration skipped_{};
+  std::int64_t drift_ppm_ = 0;
+  core::Instant drifts_since_;
   bool is_slow_ = false;
   std::uint64_t lives_ = 0;  // Number of starts.
   membership::Address place_;

@@ -103,8 +103,8 @@ struct Reader {
   }
 };
 
-KeyView view_of_parts(std::vector<Part> parts, std::uint64_t wall_ms) {
-  std::erase_if(parts, [&](const Part& part) { return part.end_ms() <= wall_ms; });
+KeyView view_of_parts(std::vector<Part> parts, std::uint64_t now_ms) {
+  std::erase_if(parts, [&](const Part& part) { return part.end_ms() <= now_ms; });
   if (parts.empty()) return {};
   KeyView view{.type = std::ranges::max(parts, {}, &Part::last).item.type, .end_ms = 0};
   for (const auto& part : parts) {
@@ -122,12 +122,12 @@ KeyView view_of_parts(std::vector<Part> parts, std::uint64_t wall_ms) {
 
 // The rule of conflict_rules() takes the oldest of the writes that no other one has replaced.
 KeyView view_under_rule(const std::vector<const Version*>& versions, Counts counts,
-                        std::uint64_t wall_ms, const std::set<core::Stamp>& forgotten) {
+                        std::uint64_t now_ms, const std::set<core::Stamp>& forgotten) {
   std::vector<const core::Record*> later;
   KeyView view;
   for (const auto* one : versions | std::views::reverse) {
     if (!counts(*one)) continue;
-    if (core::survives(*one, later) && one->head.is_live(wall_ms) &&
+    if (core::survives(*one, later) && one->head.is_live(now_ms) &&
         !forgotten.contains(one->head.made())) {
       view = {Type::string,
               {{{}, one->amount}},
@@ -265,11 +265,11 @@ class UndoJudge {
 
 }
 
-KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t wall_ms,
+KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms,
                 const std::set<core::Stamp>& forgotten) {
   const auto counts = [&](const Version& one) { return one.head.made().hlc <= up_to; };
   if (!places.empty() && is_ruled(core::Bytes{key}))
-    return view_under_rule(places.at(key), counts, wall_ms, forgotten);
+    return view_under_rule(places.at(key), counts, now_ms, forgotten);
   const Reader reader{key, places, counts};
   auto parts = reader.writes(forgotten);
   for (const auto& [place, versions] : places) {
@@ -285,7 +285,7 @@ KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std:
     if (const auto gain = sum->amount & ~taken; gain != 0)
       parts.push_back(reader.increments(*last, gain, sum->added_at));
   }
-  return view_of_parts(std::move(parts), wall_ms);
+  return view_of_parts(std::move(parts), now_ms);
 }
 
 void add_answer(KeyView& view, const history::PastKey& answer) {

@@ -11,15 +11,15 @@
 namespace starling::sim {
 
 // The writes and amendments in `forgotten` count as deletes.
-KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t wall_ms,
+KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms,
                 const std::set<core::Stamp>& forgotten = {});
 // Adds one part of the node's answer.
 void add_answer(KeyView& view, const history::PastKey& answer);
 
 struct UndoOrder {
   history::Selection selection;
-  std::uint64_t since_ms;  // By the clock of TTLs,
-  std::uint64_t now_ms;    // like this.
+  std::uint64_t since_ms;
+  std::uint64_t now_ms;
 
   bool selects(const core::Stamp& change) const;
   bool selects(const Version& version) const;

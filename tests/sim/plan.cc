@@ -228,6 +228,48 @@ bool is_resolved_on_contact(FaultKind kind) {
 
 std::size_t add_spare(Plan& plan) { return plan.hosts + plan.spares++; }
 
+// A night, a weekend, or a holiday of up to four weeks.
+core::Duration draw_absence(core::Prng& prng) {
+  if (prng.chance(2, 3)) return between(prng, 8h, 14h);
+  return prng.chance(1, 2) ? between(prng, 36h, 62h) : between(prng, 7 * 24h, 28 * 24h);
+}
+
+// A host without a real-time clock boots with the date of its shutdown, of its image, or in 1970.
+// Often its router needs longer to boot, and NTP answers later still.
+void add_old_date(core::Prng& prng, std::size_t host, const Fault& night, core::Duration longest,
+                  Plan& plan) {
+  const std::int64_t lags_ms[] = {night.skips / 1ms, night.skips / 1ms,
+                                  between(prng, 30 * 24h, 365 * 24h) / 1ms, wall_begin_ms};
+  const auto boot = night.ends_at() - 1ms;
+  const auto until_ntp = between(prng, 1s, longest);
+  if (prng.chance(2, 3))
+    plan.faults.push_back({FaultKind::isolation, boot, between(prng, 1s, until_ntp), {host}});
+  plan.faults.push_back(
+      {FaultKind::old_date, boot, until_ntp, {host}, -lags_ms[prng.below(std::size(lags_ms))]});
+}
+
+// Divides the run into two to five days.
+void add_nights(core::Prng& prng, Plan& plan) {
+  const auto nights_max = std::clamp<std::uint64_t>(plan.trouble / 10s, 1, 4);
+  const auto nights = static_cast<std::int64_t>(1 + prng.below(nights_max));
+  const auto day = plan.trouble / (nights + 1);
+  for (std::int64_t i = 1; i <= nights; ++i) {
+    const auto count = prng.chance(1, 2) ? plan.hosts : 1 + prng.below(plan.hosts);
+    const Fault night{.kind = FaultKind::night,
+                      .from = day * i,
+                      .lasts = between(prng, 1s, day / 4),
+                      .hosts = some_hosts(prng, plan.hosts, count),
+                      .skips = draw_absence(prng)};
+    plan.faults.push_back(night);
+    if (prng.chance(1, 3))
+      plan.faults.push_back({FaultKind::idle, night.from - day * 2 / 3, day * 2 / 3,
+                             some_hosts(prng, plan.hosts, plan.hosts)});
+    for (const auto host : night.hosts) {
+      if (prng.chance(1, 3)) add_old_date(prng, host, night, day * 3 / 4, plan);
+    }
+  }
+}
+
 void add_ordinary_faults(core::Prng& prng, Plan& plan) {
   const auto add = [&](FaultKind kind, std::size_t host) -> Fault& {
     const auto from = between(prng, 4s, plan.trouble / 2);
@@ -240,16 +282,25 @@ void add_ordinary_faults(core::Prng& prng, Plan& plan) {
     const auto fault = make_fault(prng, plan);
     if (!fault.is_accident()) plan.faults.push_back(fault);
   }
-  if (prng.chance(1, 6)) add(FaultKind::join, add_spare(plan));
+  if (prng.chance(1, 4)) add(FaultKind::join, add_spare(plan));
   if (prng.chance(1, 8)) add(FaultKind::leave, add_spare(plan));
   if (prng.chance(1, 12)) {
     auto& behind = add(FaultKind::clock_step, prng.below(plan.hosts));
     behind.step_ms = -(std::int64_t{60'000} << prng.below(20));  // From a minute to a year.
   }
-  if (prng.chance(1, 12)) {
+  if (prng.chance(1, 6)) {
     auto& ahead = add(FaultKind::clocks_ahead, prng.below(plan.hosts));
-    ahead.step_ms = ordinary_lead_ms_max >> prng.below(5);
+    ahead.step_ms = ordinary_lead_ms_max >> prng.below(7);
   }
+  if (prng.chance(1, 5)) {
+    auto& suspend = add(FaultKind::suspend, prng.below(plan.hosts));
+    if (prng.chance(1, 2)) suspend.skips = between(prng, 1min, 14h);
+  }
+  if (prng.chance(1, 6)) {
+    auto& drift = add(FaultKind::drift, prng.below(plan.hosts));
+    drift.drift_ppm = prng.chance(1, 2) ? 50 : -50;
+  }
+  if (prng.chance(1, 2)) add_nights(prng, plan);
 }
 
 FaultKind draw_accident(core::Prng& prng) {
@@ -545,6 +596,16 @@ const char* name_of(FaultKind kind) {
       return "a standing queue";
     case FaultKind::full_disks:
       return "full disks";
+    case FaultKind::idle:
+      return "idle clients";
+    case FaultKind::night:
+      return "a night";
+    case FaultKind::old_date:
+      return "an old date";
+    case FaultKind::suspend:
+      return "a suspend";
+    case FaultKind::drift:
+      return "drift";
   }
   return "?";
 }
@@ -674,6 +735,8 @@ std::string Plan::text() const {
     text += std::format("  {:5.1f} s: {} of", ms_of(fault.from) / 1000, name_of(fault.kind));
     for (const auto host : fault.hosts) text += std::format(" {}", host);
     if (fault.step_ms != 0) text += std::format(" by {:+} ms", fault.step_ms);
+    if (fault.drift_ppm != 0) text += std::format(" by {:+} ppm", fault.drift_ppm);
+    if (fault.skips != 0s) text += std::format(", skipping {} min", fault.skips / 1min);
     text += std::format(", for {:.1f} s{}\n", ms_of(fault.lasts) / 1000,
                         fault.swap    ? ", then at each other's addresses"
                         : fault.moves ? ", then at other addresses"

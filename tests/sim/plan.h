@@ -52,6 +52,12 @@ enum class FaultKind {
   thin_links,       // What `hosts` send and receive passes at 100 kbit/s.
   standing_queue,   // Another program fills the line of `hosts`: packets wait 2 s, one way.
   full_disks,       // The disks of all hosts have hardly any room left.
+  // ---- the days of a small fleet, only in plans with a profile ----------------------------------
+  idle,      // No client makes a call, so the horizon passes the last write.
+  night,     // `hosts` are switched off, and hours or weeks pass.
+  old_date,  // The host boots with an old date. NTP corrects it when the fault ends.
+  suspend,   // The host sleeps for the first half of the fault, and wakes without a network.
+  drift,     // The clock gains or loses time. NTP corrects it when the fault ends.
   // ---- acts that make two sites, which are joined again after the fault ------------------------
   mutual_forget,  // `hosts` and the others are cut off from each other, and forget each other.
   copied_image,   // The first of `hosts` runs apart on a copy of host 0, and invites the second.
@@ -68,11 +74,13 @@ struct Fault {
   core::Duration from;  // Time since the start of the run.
   core::Duration lasts;
   std::vector<std::size_t> hosts;
-  // For clock_step and expel: the size of the jump. For a crash: how far the clock is set back at
-  // the restart.
+  // For clock_step, old_date and expel: the size of the jump. For a crash: how far the clock is set
+  // back at the restart.
   std::int64_t step_ms = 0;
-  bool moves = false;  // The hosts return at other addresses.
-  bool swap = false;   // These are the former addresses of each other.
+  bool moves = false;      // The hosts return at other addresses.
+  bool swap = false;       // These are the former addresses of each other.
+  core::Duration skips{};  // For night and suspend: time that passes without being simulated.
+  std::int64_t drift_ppm = 0;
 
   // Whether the fault model calls it an accident. Otherwise it is an ordinary fault.
   bool is_accident() const;
@@ -150,6 +158,9 @@ struct SteadyWrites {
   std::optional<std::size_t> narrow{};    // This host has 100 kbit/s until the writes end.
   std::optional<std::size_t> deprived{};  // For a while one record reaches this host only damaged.
 };
+
+// The date at the start of the timeline.
+inline constexpr std::int64_t wall_begin_ms = 1'700'000'000'000;
 
 // Larger clusters run only as scenes.
 inline constexpr std::size_t plan_hosts_max = 200;

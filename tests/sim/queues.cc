@@ -118,7 +118,6 @@ class QueueRun {
     if (prng_.chance(1, 8)) fleet_.run_for(80s);  // Time to purge.
   }
 
-  // The clocks stay so close that no node refuses writes.
   void change_some_host() {
     const auto host = prng_.below(fleet_.size());
     const auto offset_ms = static_cast<std::int64_t>(prng_.below(401)) - 200;

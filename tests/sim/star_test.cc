@@ -195,43 +195,7 @@ TEST_CASE("a standing queue is taken for no clock offset, also after a restart")
     CHECK(mesh.fleet.audit().empty());
     mesh.fleet.host(0).step_clock(5'000);
     mesh.fleet.run_for(10s);
-    CHECK(mesh.fleet.host(0).status()->refuses_writes == "its clock is off its peers");
-  }
-}
-
-TEST_CASE_FIXTURE(Star, "the members behind a single link outvote a clock") {
-  constexpr std::int64_t day_ms = 86'400'000;
-  const auto refuses = [](Host& host) { return !host.status()->refuses_writes.empty(); };
-  SUBCASE("that was ahead during an outage") {
-    fleet.split(11);
-    fleet.run_for(20s);
-    fleet.host(11).step_clock(day_ms);
-    fleet.write(11, 1);
-    fleet.run_for(6s);
-    fleet.host(11).step_clock(-day_ms);
-    fleet.run_for(90s);
-    REQUIRE(fleet.host(11).status()->clock_lead_ms > 0);
-    fleet.split(0);
-    CHECK(fleet.run_until([&] { return fleet.host(11).status()->clock_lead_ms == 0; }, 1min));
-    CHECK(fleet.host(0).status()->clock_lead_ms == 0);
-  }
-  SUBCASE("that is a little ahead, although its writes pull the stamps of the others") {
-    fleet.host(11).step_clock(3'000);
-    for (int step = 0; step < 40; ++step) {
-      fleet.write(11, 1);
-      fleet.run_for(2s);
-      if (step > 10) CHECK(refuses(fleet.host(11)));
-    }
-    CHECK(fleet.count(refuses) == 1);
-  }
-  SUBCASE("that is ahead now, and only that host refuses writes") {
-    for (const std::size_t host : {11U, 0U}) {
-      Star star;
-      star.fleet.host(host).step_clock(day_ms);
-      star.fleet.run_for(30s);
-      CHECK(refuses(star.fleet.host(host)));
-      CHECK(star.fleet.count(refuses) == 1);
-    }
+    CHECK(mesh.view(1, 0).offset_ms.value() > 2'000);
   }
 }
 

@@ -85,7 +85,7 @@ KeyView view_after(const Command& command, const CommandResult& result);
 
 class TypeBook {
  public:
-  // No member, disk or clock will change. Then each read is judged whose host has all commands.
+  // No id or disk will change. Then each read is judged whose host has all commands.
   void expect_no_accidents() { has_accidents_ = false; }
 
   // ---- clients: each host has one call at a time ------------------------------------------------
@@ -100,7 +100,7 @@ class TypeBook {
   void on_start(std::size_t host, const Contents& contents);
   // The host may take these records, and replace them before it stores them.
   void on_received(std::size_t host, std::span<const ports::KeyedRecord> records);
-  // `batch` is the number that store::Disk gives it. `now`: by the clock of the host.
+  // `batch` is the number that store::Disk gives it. `now`: the node time of the host.
   void on_batch(std::size_t host, std::uint64_t batch, const ports::Batch& changes, core::Hlc now);
   // The host has put this record on its rescue list.
   void on_set_aside(std::size_t host, const core::Bytes& place, const core::Record& record);

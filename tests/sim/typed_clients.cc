@@ -84,7 +84,7 @@ void TypedClients::act_later(std::size_t host) {
 
 void TypedClients::act(std::size_t host) {
   if (is_stopped_) return;
-  if (!up_.contains(host)) return act_later(host);
+  if (!up_.contains(host) || timeline_.time() < rests_until_) return act_later(host);
   std::vector<Order> orders;
   const auto slot = prng_.below(slots_.size());
   add_orders(orders, slot);

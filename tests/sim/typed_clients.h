@@ -30,6 +30,7 @@ class TypedClients {
 
   void start();
   void stop() { is_stopped_ = true; }
+  void rest_until(core::Instant time) { rests_until_ = time; }
   // Reads all keys. The answer appears in snapshots().
   void read_all(std::size_t host);
 
@@ -82,6 +83,7 @@ class TypedClients {
   std::map<std::size_t, Snapshot> snapshots_;
   std::uint64_t refused_ = 0;
   Violations violations_;
+  core::Instant rests_until_;
   bool is_stopped_ = false;
 };
 

@@ -41,7 +41,7 @@ std::string Outcome::text() const {
       "  {} writes acknowledged, {} calls refused; {} records\n"
       "  equal {:.1f} s after healing; {} sessions repaired {} records, {} failed; {} by rumour\n"
       "  {} conflicts; {} commands on typed keys, {} elements\n"
-      "  {} crashes, {} records held for their time, {} rotten found; {} roots checked\n"
+      "  {} crashes, {} records declined as too early, {} rotten found; {} roots checked\n"
       "  {} moves of a horizon, {} records purged, {} corrections\n"
       "  {} datagrams, {} frames; trace {}\n",
       stats.acknowledged, stats.refused, stats.records, seconds_of(stats.equal_after),
@@ -113,11 +113,12 @@ Outcome World::run() {
   clients_.start();
   if (plan_.steady) clients_.keep_writing(*plan_.steady);
   if (plan_.steady && plan_.steady->narrow) network_.narrow(*plan_.steady->narrow);
-  if (!may_change_ids() && !has_wrong_clocks()) typed_.book().expect_no_accidents();
+  if (!may_change_ids()) typed_.book().expect_no_accidents();
   typed_.start();
   look_at_directories();
   keep_rules();
   if (plan_.changes_keys) timeline_.after(keys_last, [this] { change_keys(); });
+  if (plan_.profile == Profile::ordinary) store_setting();
   if (plan_.profile != Profile::ordinary) follow_advice();
   if (plan_.knobs.history.is_on) plan_looks_at_past();
   for (const auto& fault : plan_.faults) {
@@ -141,6 +142,7 @@ Outcome World::run() {
   TypedSnapshots early;  // More TTLs run now than in the end.
   if (are_equal) {
     ask_for_past(past_.below(hosts_.size()));
+    if (!may_change_ids()) add(check_shares(contents_of(0)));
     early = read_typed_keys();
     check_quiet();
     check_comparison();
@@ -236,12 +238,19 @@ void World::note_set_aside(std::size_t host) {
   }
 }
 
+void World::stop(std::size_t host) {
+  if (!hosts_[host]->is_up()) return;
+  stopping_.insert(host);
+  order(host, node::LocalAdmin::Act::stop);
+}
+
 void World::take_down(std::size_t host, FaultKind how) {
   if (!hosts_[host]->is_up()) return;
   ++outcome_.stats.crashes;
   stopping_.erase(host);
   doomed_.erase(host);
   if (!is_audited_) check_counters(host);
+  check_node_time(host);
   roster_members_[host].clear();
   const auto status = hosts_[host]->status();
   for (const auto& member : status->members) {
@@ -314,9 +323,18 @@ void World::begin(const Fault& fault) {
       for (const auto each : fault.hosts) take_down(each, FaultKind::power_loss);
       return;
     case FaultKind::stop:
-      if (!hosts_[host]->is_up()) return;
-      stopping_.insert(host);
-      return order(host, node::LocalAdmin::Act::stop);
+      return stop(host);
+    case FaultKind::idle:
+      clients_.rest_until(began_ + fault.ends_at());
+      return typed_.rest_until(began_ + fault.ends_at());
+    case FaultKind::night:
+      return begin_night(fault);
+    case FaultKind::old_date:
+      return boot_with_old_date(fault);
+    case FaultKind::suspend:
+      return begin_suspend(fault);
+    case FaultKind::drift:
+      return hosts_[host]->set_drift(fault.drift_ppm);
     case FaultKind::pause:
       return hosts_[host]->pause(fault.lasts);
     case FaultKind::clock_step:
@@ -352,6 +370,7 @@ void World::end(const Fault& fault) {
     case FaultKind::isolation:
     case FaultKind::one_way:
     case FaultKind::detour:
+    case FaultKind::suspend:
       return partition(fault, false);
     case FaultKind::no_datagrams:
       for (const auto each : fault.hosts) network_.unmute(each);
@@ -377,6 +396,7 @@ void World::end(const Fault& fault) {
     case FaultKind::away:
     case FaultKind::power_loss:
     case FaultKind::blackout:
+    case FaultKind::night:
       for (const auto each : fault.hosts) {
         doomed_.erase(each);
         step_clock(each, fault.step_ms);
@@ -385,7 +405,11 @@ void World::end(const Fault& fault) {
       }
       return ask_for_past(host);  // Before an interrupted sweep has ended.
     case FaultKind::clock_step:
+    case FaultKind::old_date:
       return step_clock(host, -fault.step_ms);
+    case FaultKind::drift:
+      hosts_[host]->set_drift(0);
+      return note_wall_lead(host);
     case FaultKind::slow_disk:
       return hosts_[host]->slow_down(false);
     case FaultKind::freeze:
@@ -396,8 +420,12 @@ void World::end(const Fault& fault) {
 }
 
 void World::step_clock(std::size_t host, std::int64_t ms) {
-  if (ms < 0) newest_wall_ = std::max(newest_wall_, core::hlc_of(hosts_[host]->wall()));
   hosts_[host]->step_clock(ms);
+  note_wall_lead(host);
+}
+
+void World::note_wall_lead(std::size_t host) {
+  wall_lead_ms_max_ = std::max(wall_lead_ms_max_, at(host).wall().ms - at(host).true_date().ms);
 }
 
 // The last clock is set right when the fault ends, the others up to 5 s apart before that.
@@ -625,11 +653,7 @@ Contents World::contents_of(std::size_t host) {
 Stored World::stored_on(std::size_t host) {
   auto everything = hosts_[host]->everything();
   Stored stored;
-  // TTLs follow the clock of the node, which peers and earlier clock steps have moved ahead.
-  constexpr std::uint64_t lead_ms_max = 10'000;
-  auto newest = newest_wall_;
-  for (const auto& each : hosts_) newest = std::max(newest, core::hlc_of(each->wall()));
-  stored.now_ms = newest.ms() + lead_ms_max;
+  stored.now_ms = latest_time_.ms();
   for (auto& listed : everything.records) {
     if (is_typed(listed.key))
       stored.records.emplace(std::move(listed.key), std::move(listed.record));
@@ -694,7 +718,6 @@ void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& byt
   auto datagram = at(to).unpack(bytes);
   if (!datagram) return add(check_wire("a datagram", datagram.error().detail));
   if (!*datagram) return;
-  note_heartbeat(to, (*datagram)->heartbeat);
   at(to).deliver(node::DatagramReceived{at(from).place(), **std::move(datagram)});
 }
 
@@ -710,11 +733,6 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
     typed_.book().on_received(to, *rumours->records);
     for (const auto& one : *rumours->records) rumoured_[to].push_back(one.record.head.made());
   }
-  std::visit(
-      [&](const auto& body) {
-        if constexpr (requires { body.heartbeat; }) note_heartbeat(to, body.heartbeat);
-      },
-      frame->body);
   const auto sender = linked_as(to, from);
   if (sender) at(to).deliver(node::FrameReceived{sender, std::move(*frame)});
 }
@@ -1030,6 +1048,8 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   if (plan_.knobs.pairs.is_on) pairs_.on_batch(host, at(host).batches_written() + 1, everything);
   leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
   if (is_thief(host)) return;
+  const auto now = hosts_[host]->node_time();
+  latest_time_ = std::max(latest_time_, now);
   siblings_.on_batch(host, everything);
   for (const auto& change : everything.records.writes()) {
     if (core::space_of(change.key) == core::siblings)
@@ -1048,7 +1068,7 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   if (std::ranges::contains(changes.meta | std::views::keys, ports::Meta::former_position)) {
     excuse_purged(book_of(host));
   }
-  typed_.book().on_batch(host, next_batch_[host], changes, core::hlc_of(hosts_[host]->wall()));
+  typed_.book().on_batch(host, next_batch_[host], changes, now);
   typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
   stamps_.on_batch(host, hosts_[host]->id(), next_batch_[host]++, changes);
   clients_.history().on_batch(host, changes);
@@ -1058,8 +1078,7 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   outcome_.stats.purged += changes.removals.size();
   outcome_.stats.horizon_moves += static_cast<std::uint64_t>(std::ranges::count(
       changes.meta, ports::Meta::horizon, &std::pair<ports::Meta, core::Bytes>::first));
-  conflicts_.on_batch(host, without_ruled_keys(std::move(changes)),
-                      core::hlc_of(hosts_[host]->wall()), horizon);
+  conflicts_.on_batch(host, without_ruled_keys(std::move(changes)), now, horizon);
 }
 
 void World::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) {

@@ -139,6 +139,7 @@ class World final : private Receiver, private Surroundings {
   void partition(const Fault& fault, bool apart);
   void set_ahead(const Fault& fault);
   void step_clock(std::size_t host, std::int64_t ms);
+  void note_wall_lead(std::size_t host);
   // world_acts.cc
   void begin_act(const Fault& fault);
   void end_act(const Fault& fault);
@@ -159,6 +160,14 @@ class World final : private Receiver, private Surroundings {
   void retire(core::NodeId id) { retired_.insert(id); }
   void settle_twins();
   void forget_past(std::size_t host);
+  // world_days.cc
+  void begin_night(const Fault& fault);
+  void begin_suspend(const Fault& fault);
+  void skip(core::Duration time);
+  void boot_with_old_date(const Fault& fault);
+  void store_setting();
+  void start_application(std::size_t host);
+  void store_default(std::size_t host);
   // world_excuses.cc
   // A write that its host has lost when an old disk was put back.
   struct Orphan {
@@ -172,13 +181,11 @@ class World final : private Receiver, private Surroundings {
   void excuse_forgotten_writes(core::NodeId id);
   void excuse_purged(core::NodeId book);
   Excuse excuse_for_repair() const;
-  bool has_wrong_clocks() const;
   bool may_change_ids() const;
   Excuse excuse_for_refusal(std::size_t host, node::Refusal why) const;
   Excuse excuse_for_gain(std::uint64_t records) const;
   bool is_forked(const core::Stamp& stamp) const;
   void note_fork(std::size_t host);
-  void note_heartbeat(std::size_t host, const std::optional<gossip::Heartbeat>& heartbeat);
   bool is_outside(const core::Stamp& stamp) const;
   Excuse excuse_in_hindsight(const Violation& violation);
   // world_attackers.cc
@@ -193,7 +200,6 @@ class World final : private Receiver, private Surroundings {
   void note_who_knows();
   void check_link_to_outsider(std::size_t host, std::size_t peer);
   void check_verdict_on_copies(std::size_t host, std::size_t peer, node::Verdict verdict);
-  void check_outsiders_unheard();
   void check_still_forgotten(std::size_t host, const membership::Roster& before);
   // world_operator.cc
   bool is_ready(std::size_t host) const;
@@ -205,6 +211,7 @@ class World final : private Receiver, private Surroundings {
   void follow_advice();
   void join_again(std::size_t host, std::size_t through);
   void meet_apart();
+  void unite_clocks();
   std::set<std::size_t> stranded_hosts(std::size_t through);
   void invite_missing();
   bool is_distant_member(std::size_t host, std::size_t through);
@@ -257,6 +264,8 @@ class World final : private Receiver, private Surroundings {
   void make_room();
   void start(std::size_t host);
   void note_set_aside(std::size_t host);
+  // Begins a graceful stop.
+  void stop(std::size_t host);
   void take_down(std::size_t host, FaultKind how);
   bool rot(std::size_t host);
   // Begins an accident again shortly, because its host was not in a state to suffer it.
@@ -292,6 +301,7 @@ class World final : private Receiver, private Surroundings {
   void log_records(std::size_t host, const ports::Batch& changes);
   void run_calm();
   void check_counters(std::size_t host);
+  void check_node_time(std::size_t host);
   void check_writes();
   void count();
   void audit();
@@ -353,12 +363,12 @@ class World final : private Receiver, private Surroundings {
   };
   std::map<const Fault*, Image> images_;  // By the fault that will restore it.
   std::set<std::size_t> twins_;           // Hosts that run under the id of another host.
-  core::Hlc newest_wall_;  // The largest reading of a clock that was ahead, when it was set right.
+  core::Hlc latest_time_;  // The largest node time at which any host has written a batch.
+  std::int64_t wall_lead_ms_max_ = plan_.knobs.skew_ms;  // Of any host so far, over true time.
   std::set<core::NodeId> copied_;  // Ids under which two hosts have run at once.
   // Ids that were used with a second disk, and their newest stamp that both disks have.
   std::map<core::NodeId, core::Hlc> forked_;
   std::vector<Orphan> orphans_;
-  std::map<std::size_t, std::uint64_t> early_heartbeats_;  // By host, since its start.
   std::map<std::size_t, std::uint64_t> refused_invitees_;  // Likewise.
   bool has_repaired_values_ = false;                // Other records than tombstones of elements.
   stability::MembershipHistory last_history_;       // At the end of the run.

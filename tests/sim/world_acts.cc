@@ -49,6 +49,7 @@ void World::begin_act(const Fault& fault) {
     case FaultKind::join:
     case FaultKind::leave:
       ++members_;
+      start_application(host);
       return start(host);
     default:
       return;

@@ -49,7 +49,6 @@ void World::begin_attack(const Fault& fault) {
 
 void World::end_attack(const Fault& fault) {
   if (fault.kind == FaultKind::stranger) return;
-  if (fault.kind == FaultKind::expel) check_outsiders_unheard();
   const auto outsider = fault.hosts.back();
   for (const auto& each : outsiders_) {
     if (each.host == outsider && is_thief(outsider)) holdings_.on_impersonated(each.id, true);
@@ -174,22 +173,6 @@ void World::check_verdict_on_copies(std::size_t host, std::size_t peer, node::Ve
   }
   if (verdict.reason == node::LinkRefusal::copied && !copied_.contains(at(peer).id())) {
     add({{"a restart is no copy", std::format("but host {} refuses host {}", host, peer)}});
-  }
-}
-
-// Only in plans without other faults, which could make a member refuse writes, too. Those
-// refusals count as Exemption::refused_call.
-void World::check_outsiders_unheard() {
-  const auto is_expulsion = [](const Fault& fault) { return fault.kind == FaultKind::expel; };
-  if (!std::ranges::all_of(plan_.faults, is_expulsion)) return;
-  for (const auto& host : hosts_) {
-    if (expelled_.contains(host->index()) || !is_ready(host->index())) continue;
-    const auto is_forgotten = [&](std::size_t outsider) {
-      return host->roster().membership_history().is_forgotten(hosts_[outsider]->id());
-    };
-    const auto reason = host->status()->refuses_writes;
-    if (reason.empty() || !std::ranges::all_of(expelled_, is_forgotten)) continue;
-    add({{"forgotten members stop no writes", std::format("host {}: {}", host->index(), reason)}});
   }
 }
 

@@ -15,7 +15,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // Longest time until all hosts are equal. It covers the after-effects of faults: blocked links,
-// records held back because of a clock 8 s ahead, backoffs of 15 s.
+// and backoffs of 15 s.
 constexpr core::Duration equal_within = 30s + gossip::limits::catch_up_max;
 // Overlapping accidents have no time limit. The operator tries this many more times.
 constexpr int recoveries_max = 8;
@@ -63,7 +63,7 @@ bool World::is_equal_soon() {
 core::Hlc World::purgeable_until() {
   const auto wait = acknowledged_within + std::chrono::seconds{plan_.knobs.horizon_step_seconds};
   const auto waited = std::chrono::duration_cast<std::chrono::milliseconds>(wait).count();
-  return core::Hlc::from_ms(static_cast<std::uint64_t>(hosts_[0]->wall().ms - waited));
+  return core::Hlc::from_ms(hosts_[0]->node_time().ms() - static_cast<std::uint64_t>(waited));
 }
 
 bool World::becomes_equal() {
@@ -104,12 +104,12 @@ void World::tell_differences() {
                              member.is_linked ? "+" : "-");
     }
     tell(std::format(
-        "{}: cut {}, horizon {}, {} up to {}, root {} of {}, roster {} of {:x}, held {}, "
+        "{}: cut {}, horizon {}, {} up to {}, root {} of {}, roster {} of {:x}, lead {} ms, "
         "settling {}, {} sessions, {} calls waiting;{}",
         status.name, status.cut.second, status.horizon.ms(),
         status.is_current ? "current" : "behind", status.completeness.ms(),
         status.root ? "told" : "untold", status.root ? status.root->count : 0,
-        status.roster_members, status.roster_hash, status.future_records, status.settling_versions,
+        status.roster_members, status.roster_hash, status.clock_lead_ms, status.settling_versions,
         status.sessions_open, status.pending_calls, members));
   }
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
@@ -144,15 +144,21 @@ void World::look_at_roots() {
   }
 }
 
-// After clocks were ahead, stamps stay ahead. The horizon follows them, and TTLs do not.
 void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
-  const auto is_live_for = [&](const auto& each) {
-    return purged.is_live(core::hlc_of(each->wall()).ms());
-  };
-  if (!std::ranges::all_of(hosts_, is_live_for)) return;
+  if (!purged.is_live(hosts_[host]->node_time().ms())) return;
   add({{"no record is purged before its end",
-        std::format("but {} on host {}", stamp_text(purged.stamp), host),
-        excuse_if(!purged.is_live(newest_wall_.ms()), Exemption::expired_by_wrong_clock)}});
+        std::format("but {} on host {}", stamp_text(purged.stamp), host)}});
+}
+
+// Nodes that follow each other must not push each other ahead. Only restarts may add their leases.
+void World::check_node_time(std::size_t host) {
+  constexpr std::int64_t leases_ms = 200;
+  const auto lead_ms =
+      static_cast<std::int64_t>(at(host).node_time().ms()) - at(host).true_date().ms;
+  if (lead_ms <= wall_lead_ms_max_ + leases_ms) return;
+  add({{"only a wall clock creates a lead",
+        std::format("host {} is {} ms ahead, and no clock was more than {} ms", host, lead_ms,
+                    wall_lead_ms_max_)}});
 }
 
 void World::check_quiet() {
@@ -291,11 +297,9 @@ void World::check_counters(std::size_t host) {
     report("no warning without a cause", counters.counter_rollbacks,
            "reported rollbacks of counters", {});
   const auto refused = std::exchange(refused_invitees_[host], 0);
-  const auto early = std::exchange(early_heartbeats_[host], 0);
   const auto errors = counters.protocol_errors - std::min(refused, counters.protocol_errors);
   report("protocol", refused, "refused invitees", Exemption::forgotten_inviter);
-  report("protocol", errors, "met messages that made no sense",
-         excuse_if(errors <= early, Exemption::early_heartbeat));
+  report("protocol", errors, "met messages that made no sense", {});
 }
 
 void World::check_writes() {
@@ -329,6 +333,7 @@ void World::audit() {
   for (auto& host : hosts_) {
     set_aside.merge(host->set_aside());
     if (host->is_up()) check_counters(host->index());
+    check_node_time(host->index());
   }
   add_in_hindsight(siblings_.check(contents_of(0), set_aside));
   if (!set_aside.empty() && plan_.profile == Profile::ordinary) {

@@ -69,12 +69,6 @@ void World::note_fork(std::size_t host) {
   since = std::min(since, newest);
 }
 
-void World::note_heartbeat(std::size_t host, const std::optional<gossip::Heartbeat>& heartbeat) {
-  if (!heartbeat) return;
-  const auto newest = std::max(heartbeat->horizon, heartbeat->acknowledgement);
-  if (newest > core::hlc_of(at(host).wall())) ++early_heartbeats_[host];
-}
-
 // In a plan without faults.
 Excuse World::excuse_for_repair() const {
   const bool has_collections = plan_.knobs.typed_think_time != core::Duration{};
@@ -83,17 +77,15 @@ Excuse World::excuse_for_repair() const {
   return excuse_if(plan_.changes_keys, Exemption::repair_after_new_key);
 }
 
-bool World::has_wrong_clocks() const {
-  return std::ranges::any_of(plan_.faults, [](const Fault& fault) { return fault.step_ms != 0; });
-}
-
 bool World::may_change_ids() const {
-  if (plan_.profile == Profile::ordinary) return false;
-  return has_wrong_clocks() || std::ranges::any_of(plan_.faults, is_act, &Fault::kind) ||
-         std::ranges::any_of(plan_.faults, is_attack, &Fault::kind);
+  return plan_.profile != Profile::ordinary &&
+         std::ranges::any_of(plan_.faults, [](const Fault& fault) {
+           return is_act(fault.kind) || is_attack(fault.kind) ||
+                  (fault.kind == FaultKind::clocks_ahead && fault.is_accident());
+         });
 }
 
-// No fault of the network is a reason.
+// No fault of the network or of a clock is a reason.
 Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
   const auto has = [this](FaultKind kind) {
     return std::ranges::contains(plan_.faults, kind, &Fault::kind);
@@ -110,10 +102,6 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
       return Exemption::refused_call;
     case not_running:
       return refused_if(stopping_.contains(host));
-    case clock_off:
-    case clock_behind:
-    case record_ahead:
-      return refused_if(has_wrong_clocks());
     case corrupt:
       return refused_if(!rotten_.empty());
     case disk_full:

@@ -58,6 +58,23 @@ void World::recover() {
   meet_apart();
   invite_missing();
   adopt_fullest();
+  unite_clocks();
+}
+
+// All dates are right, but some nodes are still apart. Moving forward sets no write aside, so the
+// operator runs `starling clock follow` on the hosts that are behind.
+void World::unite_clocks() {
+  timeline_.after(looks_every, [this] { unite_clocks(); });
+  for (const auto& host : hosts_) {
+    const auto status = host->status();
+    if (!status) continue;
+    for (const auto& member : status->members) {
+      if (member.apart_ms.value_or(0) <= 0) continue;
+      tell(std::format("host {} is told to follow the clock of {}", host->index(), member.name));
+      host->deliver(
+          node::LocalFollowClock{host->reply_to(operator_id, ++orders_), core::to_text(member.id)});
+    }
+  }
 }
 
 // ---- joining ------------------------------------------------------------------------------------

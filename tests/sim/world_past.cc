@@ -56,13 +56,13 @@ std::optional<CutAnswer> read_cut(const ports::Snapshot& store, Query query,
   return answer;
 }
 
-std::map<core::Bytes, KeyView> views_in(const ports::Listing& held, std::uint64_t wall_ms) {
+std::map<core::Bytes, KeyView> views_in(const ports::Listing& held, std::uint64_t now_ms) {
   VersionLog log;
   log.begin_again(0, {}, held);
   const auto versions = log.received();
   std::map<core::Bytes, KeyView> views;
   for (const auto& [key, places] : versions.keys)
-    views.emplace(key, view_at(key, places, all_versions, wall_ms));
+    views.emplace(key, view_at(key, places, all_versions, now_ms));
   return views;
 }
 
@@ -139,12 +139,6 @@ bool lacks_increment(const Places& received) {
   });
 }
 
-bool ends_within_lead(const Places& places, core::Hlc cut, std::uint64_t lead_ms) {
-  return has_version(places, [&](const Version& one) {
-    return one.head.is_expired(cut.ms()) && !one.head.is_expired(cut.ms() - lead_ms);
-  });
-}
-
 // A delete that stays follows a write of the same member in the same second.
 bool has_brief_write(const Places& places, const UndoOrder& order) {
   return has_version(places, [&](const Version& erase) {
@@ -171,7 +165,7 @@ void World::plan_looks_at_past() {
     timeline_.at(some_time(), [this] { ask_for_past(past_.below(hosts_.size())); });
   for (std::size_t points = 0; points < plan_.knobs.history.points; ++points) {
     timeline_.at(some_time(), [this] {
-      points_.push_back({core::cut_of(core::hlc_of(hosts_[0]->wall())).second + past_.below(3)});
+      points_.push_back({core::cut_of(hosts_[0]->node_time()).second + past_.below(3)});
       for (auto& host : hosts_) host->deliver(node::HistoryRules{points_, {}});
     });
   }
@@ -237,15 +231,15 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
   outcome_.tally.add(Basis::past_keys, answer->views.size());
   const auto& log = hosts_[host]->versions();
   const auto expired = log.expired();
-  const auto wall_ms = up_to.ms() - node.lead_ms;
+  const auto now_ms = up_to.ms();
   for (const auto& [key, view] : answer->views) {
     const auto& places = versions.of(key);
-    const auto wanted = view_at(key, places, up_to, wall_ms);
+    const auto wanted = view_at(key, places, up_to, now_ms);
     if (view == wanted) continue;
     // A number whose value has no past is left out with its increments.
     const auto follows_from = [&](const Places& known) {
-      const auto left = view_at(key, known, up_to, wall_ms, expired);
-      const auto whole = view_at(key, known, up_to, wall_ms);
+      const auto left = view_at(key, known, up_to, now_ms, expired);
+      const auto whole = view_at(key, known, up_to, now_ms);
       // An expired field has a row if it was removed with its generation.
       const bool has_some =
           view.values != whole.values && std::ranges::includes(whole.values, view.values) &&
@@ -257,14 +251,13 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
     const auto excuse = [&]() -> Excuse {
       if (answer->not_kept.contains(key)) return Exemption::past_not_kept;
       if (follows_from(places)) return Exemption::expired_past;
-      if (ends_within_lead(places, up_to, node.lead_ms)) return Exemption::ttl_by_lead;
       if (may_change_ids() && log.has_returned(key)) return Exemption::past_of_returned;
       const auto is_left_out = [&](const Version& one) {
         const auto is_writer = [&](const auto& each) {
           return each->id() == one.head.stamp.origin;
         };
         return std::ranges::none_of(hosts_, is_writer) &&
-               view == view_at(key, places, up_to, wall_ms, {one.head.made()}) &&
+               view == view_at(key, places, up_to, now_ms, {one.head.made()}) &&
                std::ranges::any_of(hosts_[host]->journal().records, [&](const auto& lost) {
                  return lost.record.head.stamp == one.head.stamp;
                });
@@ -392,7 +385,7 @@ void World::begin_undo(Undo& undo) {
   for (const auto& key : typed_.book().keys() | std::views::filter(is_plain_counter)) {
     timeline_.after(1ms * past_.below(20), [=, this] { count_meanwhile(first == 0 ? 1 : 0, key); });
   }
-  if (plan_.is_calm || has_wrong_clocks() || !past_.chance(1, 6)) return;
+  if (plan_.is_calm || !past_.chance(1, 6)) return;
   timeline_.run_until(timeline_.time() + 1ms * past_.below(20));
   ++outcome_.stats.undos_interrupted;
   take_down(first, FaultKind::power_loss);
@@ -442,10 +435,9 @@ void World::check_undo() {
 void World::judge_undo(const Undo& undo, const ports::Listing& held_before,
                        const ports::Listing& held_after, bool is_repeated) {
   const auto first = undo.hosts.front();
-  const auto& node = past_of_.at(first).first;
   const auto& selection = undo.query.selection;
-  const UndoOrder order{selection, core::end_of(selection.since).ms() - node.lead_ms,
-                        core::hlc_of(hosts_[first]->wall()).ms()};
+  const UndoOrder order{selection, core::end_of(selection.since).ms(),
+                        hosts_[first]->node_time().ms()};
   auto before = views_in(held_before, order.now_ms);
   auto after = views_in(held_after, order.now_ms);
   for (const auto key : undo.made.keys | std::views::keys) after.try_emplace(core::Bytes{key});
@@ -461,9 +453,7 @@ void World::judge_undo(const Undo& undo, const ports::Listing& held_before,
       outcome_.tally.add(Basis::undone_keys, view != before[key]);
     }
     if (fault.empty()) continue;
-    auto excuse = excuse_for_undo(undo, key, order);
-    if (!excuse && !is_repeated)
-      excuse = excuse_if(ends_within_lead(places, node.now, node.lead_ms), Exemption::ttl_by_lead);
+    const auto excuse = excuse_for_undo(undo, key, order);
     add({{is_repeated ? "a second undo changes nothing" : "an undo follows its rule",
           std::format("{} was {}, and is {}: {}", text_of_key(key), view_text(key, before[key]),
                       view_text(key, view), fault),
@@ -512,9 +502,6 @@ Excuse World::excuse_for_undo(const Undo& undo, const core::Bytes& key, const Un
         has_version(places, is_from_outside))
       return Exemption::write_before_link;
     if (may_change_ids() && undo.logs[host].has_returned(key)) return Exemption::past_of_returned;
-    if (ends_within_lead(places, core::end_of(order.selection.since),
-                         past_of_.at(host).first.lead_ms))
-      return Exemption::ttl_by_lead;
   }
   return excuse_if(has_brief_write(places, order), Exemption::undo_of_brief_write);
 }

@@ -196,7 +196,7 @@ void World::run_steady() {
     clients_.erase(plan_.steady->writer, deleted_key);
     timeline_.run_until(began + 1s);
     const auto cut = core::cut_of(statuses().front().hlc);
-    const auto deleted = std::min(core::end_of(cut), core::hlc_of(hosts_[0]->wall()));
+    const auto deleted = core::end_of(cut);
     goes_on = await(
         "check succeeds", proven_within + 4 * longest_sending_,
         [&] {

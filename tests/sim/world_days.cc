@@ -1,0 +1,87 @@
+// The days of a small fleet: hosts are switched off at night, boot with an old date, or sleep. The
+// application on a new host stores defaults for the settings that it does not find.
+
+#include <algorithm>
+#include <chrono>
+#include <format>
+
+#include "core/key.h"
+#include "sim/world.h"
+
+namespace starling::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr core::Duration application_retries_after = 200ms;
+const core::Bytes setting_key = core::encode_key("setting");
+
+}
+
+// The hosts that stay on are suspended for the skipped hours, because simulating these would take
+// too long.
+void World::begin_night(const Fault& fault) {
+  for (const auto host : fault.hosts)
+    prng_.chance(1, 2) ? stop(host) : take_down(host, FaultKind::power_loss);
+  timeline_.after(fault.lasts / 2, [this, &fault] {
+    for (const auto host : fault.hosts) take_down(host, FaultKind::power_loss);
+    skip(fault.skips);
+  });
+}
+
+void World::begin_suspend(const Fault& fault) {
+  partition(fault, true);
+  at(fault.hosts.front()).pause(fault.lasts / 2);
+  timeline_.after(fault.lasts / 4, [this, &fault] { skip(fault.skips); });
+}
+
+void World::skip(core::Duration time) {
+  if (time == 0s) return;
+  tell(std::format("{:.0f} s pass", seconds_of(time)));
+  for (std::size_t host = 0; host < links_.size(); ++host) {
+    at(host).skip(time);
+    note_wall_lead(host);
+  }
+}
+
+void World::boot_with_old_date(const Fault& fault) {
+  const auto host = fault.hosts.front();
+  take_down(host, FaultKind::power_loss);
+  step_clock(host, fault.step_ms);
+  start(host);
+}
+
+// The operator stores the setting as soon as the cluster exists.
+void World::store_setting() {
+  if (const auto host = home()) {
+    clients_.put(*host, setting_key);
+  } else {
+    timeline_.after(application_retries_after, [this] { store_setting(); });
+  }
+}
+
+// Runs the application of a new host, provided that every member has the setting by now.
+void World::start_application(std::size_t host) {
+  const auto lacks_setting = [this](const auto& member) {
+    return member->index() < plan_.hosts && !contents_of(member->index()).contains(setting_key);
+  };
+  if (std::ranges::none_of(hosts_, lacks_setting)) store_default(host);
+}
+
+// Repeats the lookup for the rest of the faults, so it also follows each restart.
+void World::store_default(std::size_t host) {
+  if (timeline_.time() >= began_ + plan_.trouble) return;
+  timeline_.after(application_retries_after, [this, host] { store_default(host); });
+  node::LocalCall call;
+  call.reply_to = at(host).reply_to(operator_id, ++orders_);
+  call.keys = {setting_key};
+  call.body = [this, host](node::RecordAccess& records) -> core::Bytes {
+    if (records.get(setting_key) != nullptr) return {};
+    add({{"a new host finds the settings", std::format("but host {} stores a default", host)}});
+    timeline_.after(0s, [this, host] { clients_.put(host, setting_key); });
+    return {};
+  };
+  at(host).deliver(std::move(call));
+}
+
+}
