@@ -32,7 +32,7 @@ node::Status calm(std::string name) {
 std::vector<HostState> two() { return {{calm("a"), {}}, {calm("b"), {}}}; }
 
 core::Record record_at(std::uint64_t ms, bool is_tombstone) {
-  return {{{core::Hlc::from_ms(ms), {1}}, 0, is_tombstone, 0}, {}, false};
+  return {{{core::Hlc::from_ms(ms), {1}}, 0, is_tombstone}, {}, false};
 }
 
 TEST_CASE("two hosts with the same state agree") { CHECK_FALSE(what_differs(two(), 2)); }

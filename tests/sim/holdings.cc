@@ -142,7 +142,7 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
 bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const {
   if (with_siblings_.contains(removal.key)) return true;
   const auto& ours = nodes_.at(id);
-  const bool has_ttl = types::has_ttl(core::space_of(removal.key), removal.before);
+  const bool has_ttl = removal.before.expiry_ms != 0;
   const auto base = has_ttl ? core::key_for_users(removal.key) : core::BytesView{removal.key};
   return std::ranges::any_of(nodes_, [&](const auto& entry) {
     const auto& [other, theirs] = entry;
