@@ -90,8 +90,8 @@ struct LastPublication {
   number @1 :UInt64;
 }
 
-struct Bound {
-  # A node holds all writes of `origin` up to the reading `hlc`, or their successors.
+struct Stamp {
+  # As a bound: a node holds all writes of `origin` up to the reading `hlc`, or their successors.
   origin @0 :UInt64;
   hlc @1 :UInt64;
 }
@@ -99,12 +99,12 @@ struct Bound {
 struct BoundsRequest {
   # The sender's bounds for writers of which it has later records. The receiver keeps the newest
   # request of each link, and sends one BoundsReply as soon as it has a higher bound for any of them.
-  bounds @0 :List(Bound);
+  bounds @0 :List(Stamp);
   # At most 128.
 }
 
 struct BoundsReply {
-  bounds @0 :List(Bound);
+  bounds @0 :List(Stamp);
   # At most 128. The records on which they rest are durable at the sender.
   cut @1 :UInt64;
   # Contains these records, and has not ended yet. The receiver takes the bounds over when its

@@ -408,18 +408,6 @@ void Node::on(Restrict&& event) {
   sessions_.slow_down(event.slows_repair);
 }
 
-void Node::on(LocalAwait&& event) {
-  const auto& [client, answer] = event.reply_to;
-  if (replica_.prefix_waits.is_full())
-    return out_.at_once(Reply{answer, Awaited{Awaited::Outcome::too_many_waits}});
-  auto done = [this, answer](std::optional<replica::PrefixWaits::Timeout> timeout) {
-    if (!timeout) return out_.at_once(Reply{answer, Awaited{}});
-    const auto writer = timeout->writer ? name_of(timeout->writer) : "";
-    out_.at_once(Reply{answer, Awaited{Awaited::Outcome::timed_out, writer, timeout->key}});
-  };
-  replica_.prefix_waits.add({client.value, std::move(event.keys), event.deadline, std::move(done)});
-}
-
 void Node::on(LocalCancel&& event) {
   local_calls_.on_cancel(event.client);
   compares_.on_client_gone(event.client);

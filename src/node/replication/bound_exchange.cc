@@ -16,6 +16,20 @@ constexpr std::uint64_t gap_cuts_if_linked = 10;
 
 }
 
+void BoundExchange::on_await(LocalAwait call) {
+  auto& waits = shared_.replica.prefix_waits;
+  const auto& [client, on_answer] = call.reply_to;
+  if (waits.is_full())
+    return shared_.out.at_once(Reply{on_answer, Awaited{Awaited::Outcome::too_many_waits}});
+  auto done = [this, on_answer](std::optional<replica::PrefixWaits::Timeout> timeout) {
+    Awaited result;
+    if (timeout) result = {.outcome = Awaited::Outcome::timed_out, .key = timeout->key};
+    if (timeout && timeout->writer) result.writer = name_of_(timeout->writer);
+    shared_.out.at_once(Reply{on_answer, std::move(result)});
+  };
+  waits.add({client.value, std::move(call.keys), call.deadline, std::move(done)});
+}
+
 void BoundExchange::on_request(core::NodeId peer, gossip::BoundsRequest request) {
   auto& link = links_[peer];
   link.wanted = std::move(request.bounds);

@@ -1,6 +1,6 @@
 #pragma once
 // Gets the bounds of writers (replica/state/heard_writes.h) from peers. So a gap closes although
-// its writer is off, forgotten, or several links away.
+// its writer is off, forgotten, or several links away. Also answers the clients that wait for that.
 //
 //   a gap lasts ──BoundsRequest──▶ peer keeps it until it has a higher bound, and has synced
 //   bounds rise ◀── this node covers the peer at the cut of the reply ◀──BoundsReply──┘
@@ -8,7 +8,10 @@
 // A request is not repeated, so a gap that nobody can close causes no traffic. A peer with the same
 // gap asks its own peers. Nodes ask without a waiting client, which may come when they are offline.
 
+#include <functional>
 #include <map>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "gossip/messages.h"
@@ -18,9 +21,12 @@ namespace starling::node {
 
 class BoundExchange {
  public:
-  // `shared` outlives this.
-  explicit BoundExchange(Shared& shared) : shared_{shared} {}
+  using NameOf = std::function<std::string(core::NodeId)>;
 
+  // `shared` outlives this.
+  BoundExchange(Shared& shared, NameOf name_of) : shared_{shared}, name_of_{std::move(name_of)} {}
+
+  void on_await(LocalAwait call);
   void on_request(core::NodeId peer, gossip::BoundsRequest request);
   void on_reply(core::NodeId peer, gossip::BoundsReply reply);
   // The last request or reply to this peer may not have arrived.
@@ -44,6 +50,7 @@ class BoundExchange {
   void send(core::NodeId peer, StreamBody body);
 
   Shared& shared_;
+  NameOf name_of_;
   replica::HeardWrites& heard_ = shared_.replica.writer.heard();
   const stability::Stability& stability_ = shared_.replica.storage.stability;
   std::map<core::NodeId, Link> links_;
