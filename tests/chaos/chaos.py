@@ -20,8 +20,13 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 import checker  # noqa: E402
 import history as histories  # noqa: E402
+import month.days  # noqa: E402
+import month.report  # noqa: E402
+import month.rules  # noqa: E402
+import month.trace  # noqa: E402
 import plans  # noqa: E402
 import report as reports  # noqa: E402
+from cluster import HarnessError  # noqa: E402
 from field import NODES_MAX, FieldError  # noqa: E402
 from run import NotAvailable, Run  # noqa: E402
 
@@ -46,6 +51,8 @@ def parse():
     options = parser.parse_args()
     if options.nodes is not None and not 3 <= options.nodes <= NODES_MAX:
         parser.error(f"--nodes must be 3 to {NODES_MAX}")
+    if options.plan == plans.MONTH.name and (options.minutes or options.nodes or options.rate or options.sanitized or options.field == "compose"):
+        parser.error("the plan month has a fixed fleet and calendar, and runs in namespaces without sanitizers: tools/dev chaos month [--seed S]")
     return options
 
 
@@ -59,9 +66,13 @@ def show_list(is_json):
     return 0
 
 
-def show(report, is_json):
-    print(json.dumps(reports.as_json(report)) if is_json else reports.as_text(report), flush=True)
+def show(report, is_json, formats=reports):
+    print(json.dumps(formats.as_json(report)) if is_json else formats.as_text(report), flush=True)
     return reports.EXIT_CODES[report.verdict]
+
+
+def judge_month(trace, is_json):
+    return show(month.rules.check(trace), is_json, month.report)
 
 
 def make_folder(name):
@@ -77,6 +88,8 @@ def main():
     options = parse()
     if options.list:
         return show_list(options.json)
+    if options.check and options.check.name == month.days.TRACE_FILE:
+        return judge_month(month.trace.Trace.load(options.check), options.json)
     if options.check:
         return show(checker.check(histories.load(options.check)), options.json)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))  # So that the nodes are stopped too.
@@ -94,12 +107,14 @@ def main():
     if not options.quiet:
         print(f"chaos: {plan.name} ({plan.about}), seed {options.seed}, {options.nodes} nodes, {options.field}", file=sys.stderr)
     try:
+        if plan is plans.MONTH:
+            return judge_month(month.days.run(options.seed, options.folder, options.quiet), options.json)
         return show(Run(plan, options).go(), options.json)
     except NotAvailable as reason:
         print(json.dumps({"verdict": "not available", "plan": plan.name, "why": str(reason)}) if options.json
               else f"{plan.name}: not available: {reason}")
         return 2
-    except FieldError as error:
+    except (FieldError, HarnessError) as error:
         print(f"chaos: {error}\n{plan.name}, seed {options.seed}: UNKNOWN, the nodes could not be run", file=sys.stderr)
         return 2
 

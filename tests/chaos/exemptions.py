@@ -10,7 +10,7 @@ import math
 class Exemption:
     name: str
     share: float  # The ceiling, as a share of all `unit` of the run.
-    unit: str  # writes, reads, operations or heals
+    unit: str  # writes, reads, operations, heals or outages
     cites: str  # The name of a limit in guarantees.md, or a number in known-issues.md, such as "KI-7".
     grows_with_load: bool = False  # A busy machine causes it, so only timed runs apply the ceiling.
 
@@ -33,3 +33,10 @@ OWN_FAULT = Exemption("own fault", 0.9, "operations", "Refused writes", grows_wi
 LATE_REPAIR = Exemption("late repair", 0.2, "heals", "KI-56")
 
 ALL = [value for value in list(globals().values()) if isinstance(value, Exemption)]
+
+# The plan "month" has rules of its own, which excuse only these.
+CLOSE_WRITES = Exemption("clock order", 0.002, "writes", "Clock order")
+OLD_DATE_WRITE = Exemption("old date: write", 0.01, "writes", "Clock order")
+OLD_DATE_TTL = Exemption("old date: TTL", 0.02, "writes", "Old date")
+APART = Exemption("clocks apart", 0.001, "outages", "Clocks apart")
+OF_MONTH = [CLOSE_WRITES, OLD_DATE_WRITE, OLD_DATE_TTL, APART]

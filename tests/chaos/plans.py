@@ -62,6 +62,8 @@ class Plan:
     @property
     def expected_seconds(self):
         """An estimate for one round in containers, with the start, the heals and the end."""
+        if self is MONTH:
+            return 300
         if self.application_minutes:
             return round(60 * self.application_minutes + 150)
         return round(15 + 3 * self.nodes + self.warm + sum(step.seconds + 90 * step.must_progress + 3 + self.nodes for step in self.steps))
@@ -74,6 +76,9 @@ SHORT = (
     step(fault("storm", 1.0), seconds=1),
     step(fault("wipe"), seconds=1),
 )
+
+# It has a calendar instead of steps: see month/README.md.
+MONTH = Plan("month", "30 shortened days of an office and its shops behind NAT: nightly power cuts, old dates, no operator", (), (38, 45, 55), nodes=7)
 
 PLANS = (
     Plan("short", "seven kinds of faults in a minute; part of tools/dev test", SHORT, (1, 15, 21, 22, 25, 39, 55), is_timed=False),
@@ -128,6 +133,7 @@ PLANS = (
          (step(fault("isolate"), seconds=12), step(fault("kill", spared=1), seconds=6),
           step(HALVES, fault("kill", spared=1), seconds=10), step(fault("one_way"), seconds=10)),
          nodes=3, application_minutes=10),
+    MONTH,
     Plan("walk", "faults of networks, processes and members in random order, on 12 nodes; set the duration with --minutes",
          (step(HALVES, seconds=12), step(fault("isolate"), seconds=12), step(fault("one_way"), seconds=12),
           step(fault("bridge"), seconds=12), step(fault("ring"), seconds=12), step(fault("flap"), seconds=20),

@@ -19,6 +19,8 @@ MEANING = {
     "interleaved": "two scripts ran on the same state", "sanitizer": "a sanitizer has reported an error",
     "set aside": "a node has put writes on its rescue list without a reason", "ceiling": "an exemption covers more than it may",
     "slower": "calls cost more in the end than at first", "garbage": "records pile up, or outlive their keys",
+    "new id": "a node has changed its id without an accident", "false alarm": "a warning without a cause",
+    "silent": "a warning that was due did not come",
     "order": "items of a list or entries of a stream are in a wrong order",
     "rollback": "a node reported the rollback of a counter without an accident",
 }

@@ -153,7 +153,7 @@ class Destroyed(Case):
 class Exemptions(Case):
     def test_each_cites_a_limit_or_a_known_issue(self):
         manual = pathlib.Path(__file__).resolve().parents[2] / "deploy/manual"
-        for one in exemptions.ALL:
+        for one in exemptions.ALL + exemptions.OF_MONTH:
             page, entry = ("known-issues.md", f"| {one.cites} |") if one.is_bug else ("guarantees.md", f"- **{one.cites}.**")
             self.assertTrue(entry in (manual / page).read_text(), f"{one.name}: {page} has no '{one.cites}'")
 

@@ -23,6 +23,7 @@ stars      computing  15  fresh simulations of two offices and their shops, 12 t
 fuzz       computing  70  every fuzzer, under ASan and UBSan
 chaos      chaos      60  every chaos plan, in compose
 apps       chaos      10  six applications with TTLs, through partitions and kills
+month      chaos      15  three months of an office and its shops, with nightly power cuts and old dates
 tsan       chaos      10  daemons under TSan, with faults and typed load
 walk       chaos      30  random faults on 12 nodes, in compose
 clients    daemons    10  libraries, job queues and servers that use Redis; the schemas of Kubernetes
@@ -76,8 +77,9 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
     stars) echo "tools/dev sim --star --seed ${seed}50000 --nodes 12-60 --minutes $2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
-    chaos) tools/dev chaos --list | awk '$1 != "walk" && $1 != "apps" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
+    chaos) tools/dev chaos --list | awk '$1 != "walk" && $1 != "apps" && $1 != "month" { print $1 }' | shuffled | sed "s|.*|tools/dev chaos & --seed $seed|" ;;
     tsan) for plan in kill short; do echo "tools/dev --preset tsan chaos $plan --seed $seed --minutes $(each "$2" 2)"; done ;;
+    month) for run in 0 1 2; do echo "tools/dev chaos month --seed $((seed + run))"; done ;;
     apps | walk) echo "tools/dev chaos $1 --seed $seed --minutes $2" ;;
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;
     valkey) echo "tools/dev test valkey" ;;

@@ -191,7 +191,7 @@ field_of_chaos() {
   case " $* " in
     *" --list "* | *" --help "* | *" -h "* | *" --check"*) ;;
     *" --field compose "* | *" --field=compose "*) echo compose ;;
-    *" --field"*) echo namespaces ;;
+    *" --field"* | *" month "*) echo namespaces ;; # That plan needs routers.
     *) if [ "$chosen" = release ] && [ -z "$(why_no_compose)" ]; then echo compose; else echo namespaces; fi ;;
   esac
 }

@@ -1,0 +1,1 @@
+"""The plan `month`: thirty days of an office and its shops. See README.md."""

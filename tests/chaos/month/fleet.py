@@ -1,0 +1,195 @@
+"""The hosts of the month, with their power, routers and clocks, and the passing of time."""
+import collections
+import contextlib
+import json
+import re
+import signal
+import time
+from datetime import datetime
+
+from field import TIMEOUT
+from month.trace import DAY, Condition, Failure, Notice
+from resp import Connection
+from shifted_clock import SECOND_NS, Clock
+
+# Time advances by one tick whenever all daemons have answered, so a busy machine slows it down instead of causing timeouts.
+TICK = 0.1  # Seconds; well below the daemon's shortest timeout.
+TICK_PAUSE = 0.004  # Real seconds, for the kernel and the daemons' worker threads.
+WAIT_MAX = 600
+CATCH_UP_MAX = 7 * DAY  # A node follows a member's clock this far.
+LOG_FIELD = re.compile(r'(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))')
+
+
+class Aborted(Exception):
+    """The run cannot continue. Its trace has the reason."""
+
+
+class Machine:
+    """One host. `node` is its network_hosts.Host."""
+
+    def __init__(self, node, timeline, trace):
+        self.node, self.name, self.timeline, self.trace = node, node.name, timeline, trace
+        self.clock = Clock(node.folder)
+        node.wrapper = timeline.wrapper(self.clock)
+        (node.folder / "log").touch()
+        self.log = open(node.folder / "log", errors="replace")
+        self.connection = None  # Only while the daemon answers.
+        self.is_online = True
+        self.conditions = {}
+        self.audited_at = None  # The daemon must remember at least this time across a restart.
+        self.stopped_at = 0.0
+        self.behind = 0.0  # How far the daemon's time can be behind the true time.
+
+    def note(self, kind, holds):
+        """Begins or ends a Condition."""
+        if holds and kind not in self.conditions:
+            self.conditions[kind] = self.trace.add(Condition(self.timeline.now(), self.name, kind))
+        elif not holds and kind in self.conditions:
+            self.conditions.pop(kind).until = self.timeline.now()
+
+    def boot(self, clock_error=0.0):
+        """Starts the daemon without waiting for it. The wall clock is `clock_error` seconds ahead."""
+        self.clock.set_synchronised(False)
+        self.clock.set_ahead(round(clock_error * SECOND_NS))
+        if self.audited_at is not None:  # A new host gets the time from its inviter.
+            self.behind = min(max(-clock_error, 0), self.timeline.now() - self.audited_at)
+        self.note("apart", self.behind > CATCH_UP_MAX)
+        self.node.start(wait=False)
+
+    def connect(self):
+        """Whether the daemon accepts clients."""
+        if not self.connection:
+            with contextlib.suppress(FileNotFoundError, ConnectionRefusedError):
+                self.connection = Connection(self.node.settings["resp.socket"], TIMEOUT)
+                self.note("away", not self.is_online)
+        return self.connection is not None
+
+    def get_time_from_ntp(self):
+        self.clock.set_ahead(0)
+        self.clock.set_synchronised(True)
+        self.behind = 0.0
+        self.note("apart", False)
+
+    def set_online(self, is_online):
+        """Switches a shop's router on or off. Packets are dropped silently."""
+        if is_online != self.is_online:
+            self.node.router.iptables(f"{'-D' if is_online else '-I'} FORWARD -j DROP")
+        self.is_online = is_online
+        self.note("away", not (is_online and self.connection))
+
+    def power_off(self, how):
+        self._disconnect()
+        self.node.stop(how)
+        self.read_log()
+
+    def suspend(self):
+        self._disconnect()
+        self.node.process.send_signal(signal.SIGSTOP)
+
+    def resume(self):
+        stopping = 5  # Seconds for which the daemon may have run after the signal. Its monotonic clock must not go back.
+        self.clock.add_suspend(round((self.timeline.now() - self.stopped_at - stopping) * SECOND_NS))
+        self.node.process.send_signal(signal.SIGCONT)
+        self.connect()
+
+    def _disconnect(self):
+        self.connection.close()
+        self.connection, self.stopped_at = None, self.timeline.now()
+        self.note("away", True)
+
+    def ask(self, *words):
+        """The reply to a subcommand of STARLING."""
+        return json.loads(self.connection.command("STARLING", *words))
+
+    def cli(self, *words):
+        """The objects that `starling --json` prints."""
+        return [json.loads(line) for line in self.node.cli(*words, "--json").stdout.splitlines()]
+
+    def read_log(self):
+        for line in self.log.readlines():
+            fields = {name: quoted or plain for name, quoted, plain in LOG_FIELD.findall(line)}
+            if fields.get("level") == "info":
+                continue
+            at = self.timeline.now()
+            if "repeated" in fields:  # A summary is written some time after the last repetition.
+                at -= (datetime.fromisoformat(fields["ts"]) - datetime.fromisoformat(fields["last"])).total_seconds()
+            self.trace.add(Notice(at, self.name, "log", fields.get("topic", ""), fields.get("msg", line)))
+
+    def run_doctor(self):
+        for finding in self.cli("doctor", "--config", self.node.config_path)[0]["findings"]:
+            if finding["level"] != "ok":
+                self.trace.add(Notice(self.timeline.now(), self.name, "doctor", finding["topic"], finding["text"]))
+
+
+class Fleet:
+    def __init__(self, site, timeline, trace):
+        self.site, self.timeline, self.trace = site, timeline, trace
+        self.machines = []
+        self.ahead = 0.0  # How far any daemon's time can be ahead of the true time.
+        self.circumstances = collections.Counter()
+
+    def add(self, name, is_behind_nat):
+        node = self.site.host(name, 11 + len(self.machines), is_behind_nat)
+        self.machines.append(Machine(node, self.timeline, self.trace))
+        return self.machines[-1]
+
+    def running(self):
+        return [machine for machine in self.machines if machine.connection]
+
+    def fail(self, rule, text):
+        self.trace.add(Failure(self.timeline.now(), rule, text))
+
+    def abort(self, rule, text):
+        self.fail(rule, text)
+        raise Aborted
+
+    def pass_time(self, seconds):
+        until = self.timeline.now() + seconds
+        while self.timeline.now() < until:
+            self._tick()
+        for machine in self.machines:
+            machine.read_log()
+
+    def _tick(self):
+        self.timeline.skip(TICK)
+        try:
+            for machine in self.running():
+                machine.connection.send([("SELECT", 0)])  # Unlike PING, it works during a first sync.
+            for machine in self.running():
+                machine.connection.receive()
+        except OSError as error:
+            self.abort("died", f"{machine.name} does not answer ({error}): {machine.node.log_tail(3)}")
+        time.sleep(TICK_PAUSE)
+
+    def wait_for(self, condition, rule, what, interval=1.0):
+        """Passes time until the condition holds. A timeout violates `rule`, and ends the run."""
+        until = self.timeline.now() + WAIT_MAX
+        while not condition():
+            if self.timeline.now() > until:
+                self.abort(rule, f"not within {WAIT_MAX} s: {what}")
+            self.pass_time(interval)
+
+    def wait_for_start(self, machine, is_first=False):
+        """Waits in real time, because a start needs the processor. A first start is over when the socket is open."""
+        until = time.monotonic() + TIMEOUT
+        while not (machine.connect() and (is_first or machine.ask("STATUS")["ready"])):
+            if machine.node.process.poll() is not None or time.monotonic() > until:
+                self.abort("refused", f"{machine.name} does not start: {machine.node.log_tail(3)}")
+            time.sleep(0.01)
+
+    def wait_until_equal(self, machines):
+        """Waits for one root, at cuts that include every write so far."""
+        newest = max(milliseconds(machine.ask("STATUS")["hlc"]) for machine in machines) // 1000
+
+        def are_equal():
+            states = [machine.ask("STATUS") for machine in machines]
+            return all(state["root"] and state["root"] == states[0]["root"] and state["cut"] > newest for state in states)
+
+        self.wait_for(are_equal, "unequal", f"equal roots on {', '.join(machine.name for machine in machines)}")
+        if any(machine.behind == 0 for machine in machines):
+            for machine in machines:
+                machine.behind = 0.0
+
+
+def milliseconds(stamp):
+    return int(stamp.partition("+")[0])
