@@ -27,10 +27,16 @@ bool only_looks(const policy::VoteOrder& order) {
   return order.act == policy::VoteOrder::Act::show || order.act == policy::VoteOrder::Act::plan;
 }
 
+// The audit log uses the host's date, not node time.
+core::WallTime audit_date(const node::Status& status, core::Now now) {
+  return {now.wall.ms - static_cast<std::int64_t>(status.clock_lead_ms)};
+}
+
 }
 
 struct Votes::Run {
   core::Now now;
+  core::WallTime date;
   std::optional<Order> order{};
   node::AdminResult result{};
   core::Result<policy::DocumentChanges> records{};
@@ -68,8 +74,8 @@ void Votes::note_attendance(const node::Status& status, core::Now now) {
   minute_ends_at_ = now.instant + minute;
   attendance_.note(status);
   if (++minutes_noted_ % minutes_per_attendance_entry != 0) return;
-  audit_.add(
-      {policy::AuditKind::attendance, now.wall, "", std::exchange(attendance_, {}).encode()});
+  audit_.add({policy::AuditKind::attendance, audit_date(status, now), "",
+              std::exchange(attendance_, {}).encode()});
 }
 
 void Votes::carry_out(policy::VoteOrder order, Answered answered) {
@@ -87,7 +93,8 @@ void Votes::start_run() {
     voting_ = policy::Voting{cluster};
   auto around = callbacks_.circumstances();
   around.attendance = attendance_;
-  auto run = std::make_shared<Run>(around.now);  // Filled by the worker, read by the loop.
+  // Filled by the worker, read by the loop.
+  auto run = std::make_shared<Run>(around.now, audit_date(around.status, around.now));
   if (!orders_.empty()) {
     run->order = std::move(orders_.front());
     orders_.pop_front();
@@ -115,7 +122,7 @@ void Votes::end_run(Run& run) {
     auto text = "this node follows " + (followed_ ? followed_->title() : "no decision");
     const bool undoes = before && followed_ && before->basis == followed_->basis;
     if (undoes) text += ", which undoes " + before->title();
-    audit_.add({policy::AuditKind::event, run.now.wall, "decision", text});
+    audit_.add({policy::AuditKind::event, run.date, "decision", text});
     callbacks_.notice({undoes ? core::Severity::warning : core::Severity::info, "voters", text});
     callbacks_.on_followed();
   }

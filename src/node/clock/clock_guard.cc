@@ -1,7 +1,7 @@
 #include "node/clock/clock_guard.h"
 
 #include <algorithm>
-#include <cstdlib>
+#include <chrono>
 #include <utility>
 #include <variant>
 
@@ -17,9 +17,11 @@ std::int64_t difference_ms(core::Hlc one, core::Hlc other) {
   return static_cast<std::int64_t>(one.ms()) - static_cast<std::int64_t>(other.ms());
 }
 
+std::int64_t magnitude(std::int64_t ms) { return std::max(ms, -ms); }
+
 bool is_jump(std::int64_t ms) { return std::cmp_greater(ms, core::limits::clock_jump_ms); }
 
-std::string seconds_text(std::int64_t ms) { return std::to_string(std::abs(ms) / 1000) + " s"; }
+std::string seconds_text(std::int64_t ms) { return std::to_string(magnitude(ms) / 1000) + " s"; }
 
 }
 
@@ -52,7 +54,8 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
   if (stability::follows(ours, {reading, state.is_confirmed, peer == shared_.options.inviter})) {
     follow(peer, reading);
     heard.far_since.reset();
-  } else if (!heard.far_since || is_jump(std::abs(difference_ms(reading, heard.reading_at(now))))) {
+  } else if (!heard.far_since ||
+             is_jump(magnitude(difference_ms(reading, heard.reading_at(now))))) {
     heard.far_since = now;
     clock_.set_disputed(true);
   }

@@ -143,7 +143,7 @@ TEST_CASE("a key that ends before the store has it is told of all the same") {
   CHECK(events_of(host, "key") == std::vector{How::created, How::expired});
 }
 
-TEST_CASE("a key that ends before its stamp, because clocks were set back, is told at its end") {
+TEST_CASE("an expiry is reported on time after the wall clock was set back") {
   Host host;
   listen(host);
   host.now.wall.ms += 100'000;
@@ -159,14 +159,22 @@ TEST_CASE("a key that ends before its stamp, because clocks were set back, is to
   CHECK(events_of(host, "key").size() == 2);
 }
 
-TEST_CASE("listeners hear that there were too many such ends") {
+TEST_CASE("listeners hear that too many keys have ended before their stamps") {
   Host host;
   listen(host);
-  host.now.wall.ms += 100'000;
-  host.set("ahead", "value");
-  host.now.wall.ms -= 100'000;
-  host.pass(1s);
-  for (int i = 0; i < 5'000; ++i) set_for(host, "key " + std::to_string(i), 5'000);
+  host.takes_batches = false;
+  host.set("stalled", "value");
+  host.pass(1ms);
+  const auto end_ms = core::hlc_of(host.now.wall).ms() + 5;
+  host.pass(10ms);
+  for (int i = 0; i < 5'000; ++i) {
+    const auto key = core::encode_key(std::to_string(i));
+    host.call({key}, true, [=](RecordAccess& records) {
+      records.put(key, "v", end_ms);
+      return core::Bytes{};
+    });
+  }
+  take_stalled(host);
   const auto has_more = [&] { return std::ranges::any_of(host.changed, &KeysChanged::has_more); };
   CHECK_FALSE(has_more());
   host.pass(6s);

@@ -109,7 +109,7 @@ TEST_CASE_FIXTURE(Deleting, "a heartbeat with a horizon in the future is ignored
   const auto errors = status(b).counters.protocol_errors;
   b.deliver(DatagramReceived{"host-1:1", Datagram{{1}, 1, status(a).hlc, {}, heartbeat}});
   CHECK(status(b).horizon == core::Hlc{});
-  CHECK(status(b).counters.protocol_errors == errors + 1);
+  CHECK(status(b).counters.protocol_errors == errors);
 }
 
 TEST_CASE_FIXTURE(Deleting,

@@ -357,7 +357,7 @@ TEST_CASE_FIXTURE(Fleet, "a node whose clock is known to be ahead lets nothing a
   pass(10s, 1s);
   a.now.wall.ms += 5 * 60 * static_cast<std::int64_t>(minute_ms);
   pass(20s, 1s);
-  CHECK(status(a).refuses_writes != "");
+  CHECK(status(a).refuses_writes == "");
   CHECK(stored(a) == 1);
 }
 

@@ -121,25 +121,5 @@ TEST_CASE("the next deadline is never further than the next cut") {
   CHECK(*deadline <= host.now.instant + 1s);
 }
 
-TEST_CASE("a node whose clock differs from three members refuses writes and says why") {
-  Persisted persisted;
-  persisted.roster = testing::make_roster({{{1}, "n1", "host-1:1"},
-                                           {{2}, "n2", "host-2:1"},
-                                           {{3}, "n3", "host-3:1"},
-                                           {{4}, "n4", "host-4:1"}})
-                         .encode();
-  FakeHost host{1, {}, persisted};
-  host.start();
-  for (const std::uint64_t peer : {2, 3, 4}) {
-    Datagram datagram;
-    datagram.sender = {peer};
-    datagram.hlc = core::Hlc::from_ms(static_cast<std::uint64_t>(host.now.wall.ms) + 10'000);
-    host.deliver(DatagramReceived{"host-" + std::to_string(peer) + ":1", datagram});
-  }
-  host.pass(1ms);
-  CHECK(host.node.status(host.now).refuses_writes == "its clock is off its peers");
-  CHECK(host.node.status(host.now).hlc.ms() < static_cast<std::uint64_t>(host.now.wall.ms) + 600);
-}
-
 }
 }

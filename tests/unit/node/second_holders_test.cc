@@ -31,7 +31,7 @@ TEST_CASE("a write that the second host does not sync stays, and later ones are 
   CHECK(is_refused(pair.a.set("k", "w", Ack::two_hosts), Refusal::alone));
   CHECK(answer(pair.a.get("k")) == "v");
 
-  pair.b.pass(1s);  // It would refuse writes that are stamped ahead of its clock.
+  pair.b.pass(1s);
   pair.b.answers_syncs = true;
   pair.b.deliver(Synced{pair.b.unsynced.front().sync});
   pair.pass(1s);
@@ -56,7 +56,7 @@ TEST_CASE("a member that has refused a write is asked for its root over the link
   testing::FakePair pair;
   pair.start();
   pair.pass(2s);
-  pair.a.pass(1s);  // The write is stamped ahead of the other clock.
+  pair.a.now.wall.ms += 3'600'000;  // The other host declines what is stamped so far ahead.
   pair.a.set("k", "v", Ack::two_hosts);
   pair.carry();
   pair.a.pass(1s);
