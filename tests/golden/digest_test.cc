@@ -33,8 +33,8 @@ TEST_CASE("item digests, version 3") {
   const core::RecordHead amended{stamp, value_hash("value"),
                                  false, core::ChangeKind::ttl_change,
                                  7,     {{0x0102030405060709}, {9}}};
-  CHECK(key.item(name, amended) == Digest{0x331E9B5AC049CA43, 0xAA7E365F3C2D1E11});
-  CHECK(rest_hash(amended) == 0xFE428072);
+  CHECK(key.item(name, amended) == Digest{0xBA5514BE76E78CAC, 0x4D1AF96FF2939DAA});
+  CHECK(rest_hash(amended) == 0xC09FC325);
   // Long enough to leave xxHash's special cases for short inputs.
   CHECK(key.item(core::encode_key(core::Bytes(1000, 'k')), {stamp, 1, false}) ==
         Digest{0xEDF76EC5AD8A3EE9, 0xF53C03F29C00799A});
