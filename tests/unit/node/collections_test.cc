@@ -453,7 +453,7 @@ TEST_CASE("DEL takes more shares than one call may change, and none that arrive 
   });
   // The answer has waited for all of it.
   CHECK(std::ranges::count_if(hosts.a.store.records, [](const auto& entry) {
-          return core::is_element(entry.first) && entry.second.head.expiry_ms == 0;
+          return core::is_element(entry.first) && !entry.second.head.is_reset();
         }) == 1);
   hosts.link();
   hosts.pass(60s, 50ms);
