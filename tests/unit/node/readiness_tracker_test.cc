@@ -55,6 +55,7 @@ TEST_CASE_FIXTURE(NewHost, "first sync: equal roots of two new hosts prove nothi
   SUBCASE("both are loading") {}
   SUBCASE("one serves early") { options.serves_while_loading = true; }
   FakeHost other{options, after_empty_join()};
+  pass(1s);  // All three members have the key.
   freeze_all();
   add(joiner);
   add(other);
