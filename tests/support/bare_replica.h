@@ -29,7 +29,8 @@ class BareReplica {
 
  public:
   explicit BareReplica(const ports::StoreView& store, const replica::Persisted& persisted = {},
-                       const replica::Options& options = replica_options())
+                       const replica::Options& options = replica_options(),
+                       core::Now now = noon_now)
       : clock{persisted},
         replica{options,
                 persisted,
@@ -39,7 +40,7 @@ class BareReplica {
                  .on_written_here = [](const ports::Change&, std::size_t) {},
                  .on_changed = {},
                  .on_expired = {}}} {
-    set_now(noon_now);
+    set_now(now);
   }
 
   void set_now(core::Now now) {
