@@ -29,6 +29,12 @@ def wait_new_id(node, former):
     wait_until(has_new_id, 60, lambda: f"a new id:\n{node.log_tail()}", 0.1)
 
 
+def forget(node, former):
+    contains(node.cli("status").stdout, f"starling forget {former}")
+    wait_until(lambda: node.cli("forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
+    wait_until(lambda: all(one.status()["roster_members"] == 2 for one in node.cluster.nodes), 30, "the new roster")
+
+
 def one_host(cluster, clock):
     a, b = cluster.nodes
     a.redis("SET", "configuration", "old")
@@ -91,8 +97,7 @@ def one_host(cluster, clock):
         assert a.redis("TTL", "user") > 0
         b.cli("verify", check=True)
     with checks.case("once the old id is forgotten, doctor passes"):
-        contains(b.cli("status").stdout, f"starling forget {former}")
-        wait_until(lambda: b.cli("forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
+        forget(b, former)
         wait_until(lambda: not any(node.cli("doctor").returncode for node in (a, b)), 30, lambda: a.cli("doctor").stdout, 0.5)
 
 
@@ -115,12 +120,14 @@ def unseen_correction(cluster, clock):
         wait_new_id(b, former)
         clock.set_synchronised(False)
         cluster.wait_equal()
+        forget(b, former)
     with checks.case("without NTP, it goes back when the operator says so"):
         former = write_ahead_and_reboot(cluster, clock, "second")
         follow({"here": b}, "clocks.md", "Choose a side")
         wait_new_id(b, former)
         cluster.wait_equal()
         contains(b.cli("rescue", "list").stdout, "first", "second")
+        forget(b, former)
     with checks.case("the operator can also choose the side that is ahead"):
         clock.set_ahead(1000 * DAY_NS)
         b.redis("SET", "configuration", "early")

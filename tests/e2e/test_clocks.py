@@ -96,7 +96,7 @@ def ordinary_faults(cluster, timeline):
     with checks.case("no node took a new id, set a write aside or raised a clock alarm"):
         for node, former in zip(cluster.nodes, ids):
             equal((node.status()["id"], node.status()["rescued_records"]), (former, 0))
-            equal([line for line in node.log().splitlines() if "level=alarm" in line and "topic=clock" in line], [])
+            equal([line for line in node.log().splitlines() if "level=error" in line and "topic=clock" in line], [])
 
 
 def main():
