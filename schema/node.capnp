@@ -43,7 +43,8 @@ struct Datagram {
   # Null: none.
   clockLead @11 :UInt64;
   isClockConfirmed @12 :Bool;
-  # Both as in Frame.
+  isClockSynchronised @15 :Bool;
+  # All three as in Frame.
   isUnanswered @13 :Bool;
   # The receiver has answered none of the sender's last questions by datagram. So it should send over
   # the link, as the sender does.
@@ -96,6 +97,8 @@ struct Frame {
   isClockConfirmed @14 :Bool;
   # A member has agreed with the sender's time since the sender started and since its wall clock last
   # jumped forward. src/stability/clock_rules.h says when the receiver follows `hlc`.
+  isClockSynchronised @30 :Bool;
+  # The sender's kernel reports its wall clock as synchronised, and `hlc` is within 10 minutes of it.
 }
 
 struct LinkUse {

@@ -32,6 +32,7 @@ struct HeardClock {
   core::Hlc reading;
   bool is_confirmed = false;
   bool is_inviter = false;
+  bool is_synchronised = false;  // The reading is near a wall clock that NTP has set.
 };
 
 inline bool are_near(core::Hlc one, core::Hlc other) {
@@ -43,8 +44,10 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
   if (are_near(ours.reading, theirs.reading)) return true;
   if (theirs.reading < ours.reading) return false;
   if (ours.is_joiner && theirs.is_inviter) return true;
-  if (ours.is_confirmed || !core::meets(core::Guard::ahead_alone, theirs.is_confirmed))
-    return false;
+  // When all hosts boot in the morning, nobody is confirmed, and only NTP tells who is right.
+  const bool has_evidence =
+      theirs.is_confirmed || (theirs.is_synchronised && !ours.is_wall_credible);
+  if (ours.is_confirmed || !core::meets(core::Guard::ahead_alone, has_evidence)) return false;
   return ours.is_joiner ||
          theirs.reading.ms() - ours.reading.ms() <= core::limits::clock_catch_up_ms_max;
 }

@@ -25,6 +25,7 @@ void fields(auto& pass, Is<node::Datagram> auto& datagram) {
   pass(FIELD(Hlc), datagram.hlc);
   pass(FIELD(ClockLead), datagram.clock.lead_ms);
   pass(FIELD(IsClockConfirmed), datagram.clock.is_confirmed);
+  pass(FIELD(IsClockSynchronised), datagram.clock.is_synchronised);
   pass(FIELD(IsUnanswered), datagram.is_unanswered);
   fields(pass, datagram.membership);
   pass.optional(FIELD(Heartbeat), datagram.heartbeat);
@@ -34,6 +35,7 @@ void fields(auto& pass, Is<node::Frame> auto& frame) {
   pass(FIELD(Hlc), frame.hlc);
   pass(FIELD(ClockLead), frame.clock.lead_ms);
   pass(FIELD(IsClockConfirmed), frame.clock.is_confirmed);
+  pass(FIELD(IsClockSynchronised), frame.clock.is_synchronised);
   pass(FIELD(Body), frame.body);
 }
 

@@ -21,8 +21,9 @@ namespace starling::node {
 
 // Accompanies the sender's clock reading in every message.
 struct ClockState {
-  std::uint64_t lead_ms = 0;  // How far the reading is ahead of the sender's wall clock.
-  bool is_confirmed = false;  // See stability/clock_rules.h.
+  std::uint64_t lead_ms = 0;     // How far the reading is ahead of the sender's wall clock.
+  bool is_confirmed = false;     // See stability/clock_rules.h.
+  bool is_synchronised = false;  // The reading is near a wall clock that NTP has set.
   friend bool operator==(const ClockState&, const ClockState&) = default;
 };
 

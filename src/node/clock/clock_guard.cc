@@ -34,6 +34,18 @@ bool ClockGuard::Heard::is_apart() const {
   return far_since && at - *far_since >= limits::clock_apart_after;
 }
 
+void ClockGuard::set_wall_synchronised(bool is_synchronised) {
+  synchronised_at_ = is_synchronised ? std::optional{clock_.present()} : std::nullopt;
+}
+
+// A check says nothing about a wall clock that has jumped forward since.
+bool ClockGuard::is_wall_synchronised() const {
+  if (!synchronised_at_) return false;
+  const auto now = clock_.present();
+  const auto passed_ms = (now.instant - synchronised_at_->instant) / std::chrono::milliseconds{1};
+  return !is_jump(now.wall.ms - synchronised_at_->wall.ms - passed_ms);
+}
+
 stability::OwnClock ClockGuard::own_clock() const {
   const auto set_back_ms = clock_.set_back_ms();
   const bool was_set_back =
@@ -43,7 +55,7 @@ stability::OwnClock ClockGuard::own_clock() const {
           .confirmed_at = clock_.confirmed_at(),
           .is_confirmed = clock_.is_confirmed(),
           .is_joiner = joining_.is_joiner(),
-          .is_wall_credible = is_wall_synchronised_ || was_set_back};
+          .is_wall_credible = is_wall_synchronised() || was_set_back};
 }
 
 void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state) {
@@ -51,7 +63,11 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
   const auto now = clock_.instant();
   const auto ours = own_clock();
   auto& heard = heard_[peer];
-  if (stability::follows(ours, {reading, state.is_confirmed, peer == shared_.options.inviter})) {
+  const stability::HeardClock theirs{.reading = reading,
+                                     .is_confirmed = state.is_confirmed,
+                                     .is_inviter = peer == shared_.options.inviter,
+                                     .is_synchronised = state.is_synchronised};
+  if (stability::follows(ours, theirs)) {
     follow(peer, reading);
     heard.far_since.reset();
   } else if (!heard.far_since ||
@@ -156,7 +172,10 @@ void ClockGuard::poll() {
 }
 
 void ClockGuard::fill_state(Effects& effects) const {
-  const ClockState state{clock_.lead_ms(), clock_.is_confirmed()};
+  const ClockState state{.lead_ms = clock_.lead_ms(),
+                         .is_confirmed = clock_.is_confirmed(),
+                         .is_synchronised = is_wall_synchronised() &&
+                                            clock_.lead_ms() <= core::limits::clock_follow_ms_max};
   for (auto& effect : effects) {
     if (auto* const datagram = std::get_if<SendDatagram>(&effect)) {
       datagram->datagram.hlc = clock_.hlc();

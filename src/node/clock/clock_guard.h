@@ -26,7 +26,7 @@ class ClockGuard {
   void on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state);
   // The sender of an introduction may be no member yet, and its roster may be a little ahead.
   void on_introduced(core::Hlc reading);
-  void set_wall_synchronised(bool is_synchronised) { is_wall_synchronised_ = is_synchronised; }
+  void set_wall_synchronised(bool is_synchronised);
   void on_follow(const LocalFollowClock& request);
   // Drops old readings, and raises or ends the alarm. Call it about once a second.
   void poll();
@@ -52,6 +52,7 @@ class ClockGuard {
     bool is_apart() const;
   };
 
+  bool is_wall_synchronised() const;
   stability::OwnClock own_clock() const;
   void follow(core::NodeId peer, core::Hlc reading);
   void go_back_to(core::Hlc reading);
@@ -62,7 +63,7 @@ class ClockGuard {
   replica::Clock& clock_ = shared_.clock;
   Joining& joining_;
   core::IdMap<Heard> heard_;
-  bool is_wall_synchronised_ = false;
+  std::optional<core::Now> synchronised_at_;  // The last check, if the wall clock passed it.
   bool has_alarm_ = false;
 };
 

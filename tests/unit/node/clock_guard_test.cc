@@ -272,6 +272,39 @@ TEST_CASE("a node never goes back by itself below a time that was confirmed befo
   CHECK(host.has_alarm());
 }
 
+TEST_CASE("a starting node without NTP follows an unconfirmed member that has it, up to 7 days") {
+  Listener host;
+  core::Duration offset = 14h;
+  bool follows = false;
+  SUBCASE("after a night") { follows = true; }
+  SUBCASE("after eight days") { offset = 8 * 24h; }
+  SUBCASE("it has NTP itself") { host.deliver(WallClockChecked{true}); }
+  SUBCASE("it is confirmed") { host.hear(0s); }
+  host.keep_hearing(offset, {.is_synchronised = true});
+  CHECK((host.lead() > 13h) == follows);
+  CHECK(host.has_alarm() != follows);
+}
+
+TEST_CASE("a node reports its time as synchronised only while it is that of the checked clock") {
+  Listener host;
+  const auto reports_synchronised = [&] {
+    host.frames.clear();
+    host.deliver(LinkDown{{2}, "cut"});
+    host.deliver(LinkUp{{2}, "host-2:1", "n2"});
+    host.pass(1s);
+    REQUIRE_FALSE(host.frames.empty());
+    return host.frames.back().frame.clock.is_synchronised;
+  };
+  CHECK_FALSE(reports_synchronised());
+  host.deliver(WallClockChecked{true});
+  CHECK(reports_synchronised());
+  host.step_wall(24h);
+  CHECK_FALSE(reports_synchronised());
+  host.step_wall(-24h);
+  host.deliver(WallClockChecked{true});
+  CHECK_FALSE(reports_synchronised());
+}
+
 TEST_CASE("a node that has just gone back does not follow a member that is still ahead") {
   Listener host{with_lease(noon_plus(-1s), noon_plus(-1s))};
   host.keep_hearing(24h, confirmed);
