@@ -48,7 +48,7 @@ struct Strings {
 
   Page ask(const Query& query) const {
     return read_page(testing::FakeSnapshot{store}, query,
-                     {here, recorder.ledger(), now, 0, {}, erasures, members})
+                     {here, recorder.ledger(), now, {}, erasures, members})
         .value();
   }
   Query query(Query::Kind kind, std::uint64_t since, std::vector<core::NodeId> by = {}) const {
