@@ -120,6 +120,11 @@ class Host(Namespace):
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         return self.wait_ready() if wait else self
 
+    def wait_running(self):
+        """For a node that may not become ready, because it is loading or was forgotten."""
+        wait_until(lambda: self.cli("status").returncode == 0, 60, f"an answer of {self.name}", interval=0.1)
+        return self
+
     def wait_ready(self):
         wait_until(lambda: self.cli("health").returncode == 0, 60, f"{self.name} ready", interval=0.1)
         return self
