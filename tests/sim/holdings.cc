@@ -430,6 +430,8 @@ std::optional<core::Bytes> Holdings::first_lacking(core::NodeId id, const Versio
   if (!nodes_.contains(member)) return std::nullopt;
   const auto& source = nodes_.at(member);
   for (const auto& [key, version] : held) {
+    // The record has arrived, and was corrupted afterwards.
+    if (nodes_.contains(id) && nodes_.at(id).rotten.contains(key)) continue;
     const auto now = source.newest.find(key);
     const bool is_gone = now == source.newest.end() || now->second.rank < version.rank ||
                          has_purged(member, key, version.rank) ||
