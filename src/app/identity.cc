@@ -101,11 +101,13 @@ core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch)
 }
 
 core::Result<Identity> recall_identity(ports::Store& store) {
+  const bool sets_clock_back = read_number(store, ports::Meta::stamped_up_to).value_or(0) != 0;
   if (auto done = set_aside_what_was_ahead(store); !done) return std::unexpected(done.error());
   Identity identity;
   Facts facts{store};
   identity.id = {facts.number(ports::Meta::origin)};
   auto& persisted = identity.persisted;
+  persisted.was_clock_set_back = sets_clock_back;
   persisted.clock_confirmed = {facts.number(ports::Meta::clock_confirmed)};
   persisted.clock_lease = {facts.number(ports::Meta::clock_lease)};
   persisted.horizon = {facts.number(ports::Meta::horizon)};

@@ -37,9 +37,6 @@ inline constexpr std::size_t run_rows = 128;
 // A node follows any member that is at most this far ahead. That covers months of drift, and bounds
 // how much one step of a wrong clock can shorten the TTLs of the whole cluster.
 inline constexpr std::uint64_t clock_follow_ms_max = 10 * 60'000;
-// A node that has just started follows a confirmed member this far: a host without a real-time
-// clock is behind by the time for which it was off.
-inline constexpr std::uint64_t clock_catch_up_ms_max = 7 * 86'400'000;
 // A clock that moves by more than this has jumped. Routine NTP corrections are smaller.
 inline constexpr std::uint64_t clock_jump_ms = 10'000;
 

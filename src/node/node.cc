@@ -86,11 +86,6 @@ std::optional<Ran> Node::run(LocalCall& call, core::Now now) {
   return local_calls_.run(call);
 }
 
-core::WallTime Node::time(core::Now now) {
-  shared_.set_now(now);
-  return {static_cast<std::int64_t>(clock_.hlc().ms())};
-}
-
 Effects Node::end_turn(core::Now now) {
   shared_.set_now(now);
   // First: all parts below ask who the neighbours are.

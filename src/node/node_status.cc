@@ -42,6 +42,11 @@ const char* reason_of(Refusal refusal) {
 
 }
 
+core::WallTime Node::time(core::Now now) {
+  shared_.set_now(now);
+  return {static_cast<std::int64_t>(clock_.hlc().ms())};
+}
+
 Status Node::status(core::Now now, Members members) {
   shared_.set_now(now);
   const auto& index = storage_.index;

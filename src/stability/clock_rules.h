@@ -14,6 +14,7 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/stamp.h"
+#include "stability/limits.h"
 
 namespace starling::stability {
 
@@ -48,8 +49,7 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
   const bool has_evidence =
       theirs.is_confirmed || (theirs.is_synchronised && !ours.is_wall_credible);
   if (ours.is_confirmed || !core::meets(core::Guard::ahead_alone, has_evidence)) return false;
-  return ours.is_joiner ||
-         theirs.reading.ms() - ours.reading.ms() <= core::limits::clock_catch_up_ms_max;
+  return ours.is_joiner || theirs.reading.ms() - ours.reading.ms() <= limits::clock_catch_up_ms_max;
 }
 
 // Whether this node was ahead alone, and must set aside what it has stamped in the future. Members

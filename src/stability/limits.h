@@ -19,4 +19,8 @@ inline constexpr std::uint64_t max_ttl_step_seconds_max = 64;
 // step needs then cost a node the same at every cluster size.
 inline constexpr std::size_t members_per_horizon_step = 300;
 
+// A node that has just started follows a confirmed member this far: a host without a real-time
+// clock is behind by the time for which it was off.
+inline constexpr std::uint64_t clock_catch_up_ms_max = 7 * 86'400'000;
+
 }

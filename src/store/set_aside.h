@@ -12,7 +12,7 @@ namespace starling::store {
 
 // Blocks. Moves every record that was written or amended above `bound` to the rescue list. After a
 // crash it can be repeated. Returns the number of these records. Also drops the history, and
-// makes the node's clock resume at `bound`, as confirmed.
+// makes the node's clock resume at `bound`.
 core::Result<std::uint64_t> set_aside_above(ports::Store& store, core::Hlc bound);
 
 }

@@ -37,7 +37,6 @@ struct End {
   static End of(const core::RecordHead& head);
   // No other TTL can arrive any more, so the generation is removed.
   bool is_final(core::Hlc horizon) const { return ms != 0 && final_at <= horizon; }
-  // A final end holds even if the wall clock has been set back.
   bool has_come(std::uint64_t now_ms, core::Hlc horizon) const {
     return is_over(ms, now_ms) || is_final(horizon);
   }

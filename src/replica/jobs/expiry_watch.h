@@ -2,9 +2,9 @@
 // Reports records as they expire, while an application listens. The store lists records in order of
 // expiry, so this class keeps only a position in that order.
 //
-// After the clocks of all members were set back, stamps are ahead of the wall clock, and a record
-// may expire before its stamp. The store lists such a record too late. This class keeps its key in
-// memory, if it was written while an application listened.
+// A record can expire before its stamp, if a client names a deadline in the past. The store lists
+// such a record too late. This class keeps its key in memory, if it was written while an
+// application listened.
 
 #include <cstdint>
 #include <functional>

@@ -238,7 +238,7 @@ bool MaxTtlJob::is_stepping() const {
 void MaxTtlJob::on_aged_listed(core::Space space, core::Hlc up_to, ports::PurgeListing listing) {
   auto& records = storage_.records;
   const auto touched = records.end_watch();
-  // The clock may have been set back meanwhile.
+  // The limit may have been retired meanwhile.
   if (!touched || max_ttl_.databases().at(space).bound < up_to) {
     is_busy_ = false;
     return;

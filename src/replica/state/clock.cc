@@ -13,7 +13,8 @@ Clock::Clock(const Persisted& persisted)
     : hybrid_{std::max({persisted.clock_lease, persisted.horizon, persisted.completeness,
                         persisted.acknowledged})},
       lease_{persisted.clock_lease},
-      confirmed_at_{persisted.clock_confirmed} {}
+      confirmed_at_{persisted.clock_confirmed},
+      is_confirmed_{persisted.was_clock_set_back} {}
 
 void Clock::set_now(core::Now now) {
   if (first_reading_ && now.instant == now_.instant && now.wall == now_.wall) return;
@@ -22,10 +23,7 @@ void Clock::set_now(core::Now now) {
   if (!first_reading_) {
     first_reading_ = hlc();
     started_at_ = now.instant;
-    // The two are equal only after going back to a member's time (store/set_aside.h). If the node
-    // were unconfirmed then, it would again follow any member that is still ahead.
-    is_confirmed_ =
-        lease_ != core::Hlc{} && confirmed_at_ == lease_ && stability::are_near(hlc(), lease_);
+    is_confirmed_ &= stability::are_near(hlc(), lease_);
     return;
   }
   if (jump_ms > core::limits::clock_jump_ms) {

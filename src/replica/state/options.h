@@ -75,6 +75,9 @@ struct Persisted {
   core::Bytes run_gaps{};           // See Meta::run_gaps.
   core::Bytes ledger{};             // See Meta::history.
   core::Hlc clock_confirmed{};      // See Clock::confirmed_at.
+  // This start has taken the store back to a member's time. The node then starts as confirmed, or
+  // it would again follow any member that is still ahead.
+  bool was_clock_set_back = false;
 
   // Call it for each entry of the key metadata, after `horizon` is set.
   void note_entry(core::BytesView key, core::BytesView value) {

@@ -185,15 +185,7 @@ void KeySweep::remove_some() {
   });
   for (const auto& [key, is_deleted] : dead) {
     collection_.journal_if_dead(key);
-    const auto split = core::split_element(key, key_.size());
-    // After the clock was set back, the horizon can end a share that is still counted.
-    if (split.is_share && split.kind == core::Kind::field && now_ms_ < horizon_.ms() &&
-        !types::is_over(collection_.field_end_of(split).first.ms, now_ms_)) {
-      collection_.change_element(split.element, split.first_generation().hlc,
-                                 [&](const types::Reading&) { transaction_.remove(key, {}); });
-    } else {
-      is_deleted ? collection_.remove_deleted(key) : transaction_.remove(key, {});
-    }
+    is_deleted ? collection_.remove_deleted(key) : transaction_.remove(key, {});
   }
   if (!from.empty()) return;
   entry_.sweep.finish_removal();

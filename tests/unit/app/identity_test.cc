@@ -52,6 +52,8 @@ TEST_CASE("what was seen of stamps far ahead does not outlive the records that a
   CHECK(recalled->persisted.tree.empty());
   CHECK(recalled->persisted.clock_lease == core::Hlc{100});
   CHECK(recalled->persisted.clock_confirmed == core::Hlc{100});
+  CHECK(recalled->persisted.was_clock_set_back);
+  CHECK_FALSE(recall_identity(home.store)->persisted.was_clock_set_back);
   CHECK(recalled->persisted.acknowledged == core::Hlc{100});
 }
 

@@ -306,7 +306,9 @@ TEST_CASE("a node reports its time as synchronised only while it is that of the 
 }
 
 TEST_CASE("a node that has just gone back does not follow a member that is still ahead") {
-  Listener host{with_lease(noon_plus(-1s), noon_plus(-1s))};
+  auto persisted = with_lease(noon_plus(-1s));
+  persisted.was_clock_set_back = true;
+  Listener host{persisted};
   host.keep_hearing(24h, confirmed);
   CHECK(host.lead() == 0s);
 }
