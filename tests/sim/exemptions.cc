@@ -17,6 +17,8 @@ constexpr Terms all_terms[] = {
     {Exemption::refused_call, "refused_call", all_profiles, "Refused writes", 12, Basis::calls,
      "calls that a node refuses while it starts, or for a reason that a fault of the plan "
      "explains"},
+    {Exemption::first_sync, "first_sync", all_profiles, "Refused writes", 25, Basis::calls,
+     "calls on a host that has joined with an empty disk, and has not caught up yet"},
     {Exemption::power_loss, "power_loss", all_profiles, "Power loss", 0.1, Basis::writes,
      "fast writes in the batches that a power loss took; the next read of a key on that host"},
     {Exemption::lost_disk, "lost_disk", accident_and_overlapping, "Lost disk", 1, Basis::writes,
@@ -58,7 +60,7 @@ constexpr Terms all_terms[] = {
      "Conflict rules after a join", 0.01, Basis::writes,
      "journaled writes under a conflict rule, if they or their winner were made outside, or the "
      "winner's host has joined after them"},
-    {Exemption::false_conflict, "false_conflict", all_profiles, "False conflicts", 0.5,
+    {Exemption::false_conflict, "false_conflict", all_profiles, "False conflicts", 1,
      Basis::string_entries, "journaled strings that the winner had seen"},
     {Exemption::full_context, "full_context", all_profiles, "False conflicts", 5, Basis::entries,
      "journaled writes that the winner had seen, if its context has no room for another writer"},

@@ -377,10 +377,7 @@ void add_profile_faults(core::Prng prng, Plan& plan) {
 
 // If all hosts that can be dialled move, only an operator can tell the others where they are. So
 // one of them keeps its address, as the manual requires.
-void keep_one_address(Plan& plan) {
-  if (plan.shut.empty()) return;
-  std::size_t hub = 0;
-  while (!plan.is_open_to_all(hub)) ++hub;
+void keep_address(std::size_t hub, Plan& plan) {
   for (auto& fault : plan.faults) {
     if (!fault.moves || !std::ranges::contains(fault.hosts, hub)) continue;
     if (fault.hosts.size() > 1 && fault.kind != FaultKind::blackout) {
@@ -389,6 +386,14 @@ void keep_one_address(Plan& plan) {
       fault.moves = fault.swap = false;
     }
   }
+}
+
+// Delays all faults. A host that is cut off during its first sync writes nothing, and tests little.
+void await_first_syncs(Plan& plan) {
+  constexpr auto delay = 5s;
+  if (plan.is_calm) return;
+  plan.trouble += delay;
+  for (auto& fault : plan.faults) fault.from += delay;
 }
 
 // ---- networks and load --------------------------------------------------------------------------
@@ -654,7 +659,8 @@ Plan make_plan(const PlanOptions& options) {
         FaultKind::standing_queue, FaultKind::full_disks}) {
     add_edge_fault(core::Prng{options.seed}.fork(name_of(kind)), kind, plan);
   }
-  if (plan.profile == Profile::ordinary) keep_one_address(plan);
+  if (const auto hub = plan.fixed_hub()) keep_address(*hub, plan);
+  if (plan.profile && options.trouble == 0s && prng.chance(3, 4)) await_first_syncs(plan);
   if (!plan.profile && !options.is_steady)
     add_second_site(core::Prng{options.seed}.fork("second site"), plan);
   std::ranges::stable_sort(plan.faults, {}, &Fault::from);
@@ -679,6 +685,13 @@ core::Duration Plan::settled_after() const { return 12s + longer_joining(hosts);
 
 bool Plan::is_open_to_all(std::size_t host) const {
   return std::ranges::none_of(shut, [&](const auto& way) { return way.second == host; });
+}
+
+std::optional<std::size_t> Plan::fixed_hub() const {
+  if (profile != Profile::ordinary || shut.empty()) return std::nullopt;
+  std::size_t hub = 0;
+  while (!is_open_to_all(hub)) ++hub;
+  return hub;
 }
 
 std::string Plan::command() const {

@@ -184,6 +184,8 @@ struct Plan {
 
   // Whether every other host can dial this one.
   bool is_open_to_all(std::size_t host) const;
+  // In an ordinary plan with routers: the host that founds the cluster and keeps its address.
+  std::optional<std::size_t> fixed_hub() const;
   // In a calm cluster all hosts have joined by then.
   core::Duration settled_after() const;
   std::string text() const;

@@ -95,11 +95,13 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
   };
   switch (why) {
     using enum node::Refusal;
-    case loading:
     case first_sync:
+      return Exemption::first_sync;
+    case loading:
+      return Exemption::refused_call;
     case no_roster:
     case new_id:  // Also while it restarts after a join.
-      return Exemption::refused_call;
+      return refused_if(plan_.profile != Profile::ordinary);
     case not_running:
       return refused_if(stopping_.contains(host));
     case corrupt:
