@@ -111,10 +111,14 @@ TEST_CASE("after an offline boot with an old date, deletes hold and EXPIRE delet
 }
 
 TEST_CASE("shops that boot hours behind follow the office, even if there is only one") {
+  bool does_office_boot = false;
+  SUBCASE("that has stayed on") {}
+  SUBCASE("that boots too, and has NTP") { does_office_boot = true; }
   for (const std::size_t hosts : {2U, 4U}) {
     Shops shops{hosts};
     for (std::size_t shop = 1; shop < hosts; ++shop) shops.fleet.lose_power(shop);
     shops.skip(9h);
+    if (does_office_boot) shops.reboot(0);
     for (std::size_t shop = 1; shop < hosts; ++shop) {
       shops.step(shop, -9h);
       shops.fleet.start(shop);
@@ -169,7 +173,10 @@ TEST_CASE("nobody follows a host that is years ahead, even the office or one of 
     }
     CHECK(shops.view(0, hosts - 1).apart_ms.has_value());
     CHECK(shops.view(hosts - 1, 0).apart_ms.has_value());
-    for (const auto& broken : shops.fleet.audit()) CHECK(broken.contains("lacks the newest"));
+    for (const auto& broken : shops.fleet.audit()) {
+      INFO(hosts, " hosts, ", wild, " is ahead: ", broken);
+      CHECK(broken.contains("lacks the newest"));
+    }
   }
 }
 

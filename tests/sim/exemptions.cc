@@ -42,7 +42,8 @@ constexpr Terms all_terms[] = {
      "elements and increments whose removal is stamped outside the membership of its host"},
     {Exemption::confirmed_by_copy, "confirmed_by_copy", accident_and_overlapping, "Cloned disk",
      1.5, Basis::writes,
-     "records that a horizon passes while another disk has acknowledged under the id of a member"},
+     "records that a horizon or a first sync passes while another disk has acknowledged under the "
+     "id of a member"},
     {Exemption::stamp_of_copies, "stamp_of_copies", accident_and_overlapping, "Duplicate stamps",
      0.2, Basis::writes, "stamps that two hosts have issued under one id"},
     {Exemption::corrupt_record, "corrupt_record", accident_and_overlapping, "Corruption", 15,

@@ -106,8 +106,8 @@ TEST_CASE("a hash does not count a field that the horizon ends after the clock w
 
 TEST_CASE("two sites that are joined again list the deletes that this undoes") {
   auto plan = with_restored_inviter();
-  plan.knobs.keys = 200;
-  plan.knobs.think_time = 100ms;
+  plan.knobs.keys = 400;
+  plan.knobs.think_time = 50ms;
   SUBCASE("after they have forgotten each other") {
     plan.faults = {{FaultKind::mutual_forget, 12s, 27s, {1}}};
   }

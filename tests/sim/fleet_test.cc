@@ -342,7 +342,7 @@ TEST_CASE_FIXTURE(Founded, "a publication follows the writes around frozen membe
 TEST_CASE_FIXTURE(Founded, "messages and checks of a node count after its clock was ahead") {
   const auto listener = some_distant();
   fleet.deliver(listener, node::Listen{.to_publications = true});
-  for (const std::int64_t step_ms : {3'600'000, -3'600'000}) {
+  for (const std::int64_t step_ms : {300'000, -300'000}) {
     fleet.lose_power(0);
     fleet.host(0).step_clock(step_ms);
     fleet.start(0);

@@ -276,13 +276,15 @@ KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std:
     const auto* const last = core::is_share(place) ? reader.last(place) : nullptr;
     if (last == nullptr) continue;
     const auto* sum = last;
+    Writes added = 0;  // After a disk was put back, no version may contain all others.
     Writes taken = 0;
     for (const auto* one : versions) {
       if (one->head.stamp != last->head.stamp || !counts(*one)) continue;
       if (one->added_at > sum->added_at) sum = one;
+      added |= one->amount;
       taken |= one->taken;
     }
-    if (const auto gain = sum->amount & ~taken; gain != 0)
+    if (const auto gain = added & ~taken; gain != 0)
       parts.push_back(reader.increments(*last, gain, sum->added_at));
   }
   return view_of_parts(std::move(parts), now_ms);

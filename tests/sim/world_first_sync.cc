@@ -44,7 +44,9 @@ void World::check_end_of_first_sync(std::size_t host) {
     if (!key) return;
     detail += std::format(", without {} of host {}", text_of_key(*key), member);
   }
-  add({{"a ready host has the data", detail}});
+  // It may have caught up with a stolen copy of a member.
+  add({{"a ready host has the data", detail,
+        excuse_if(!thieves_.empty() && !copied_.empty(), Exemption::confirmed_by_copy)}});
 }
 
 }
