@@ -7,6 +7,8 @@
 #include "core/key.h"
 #include "core/little_endian.h"
 #include "node/api/options.h"
+#include "replica/state/heard_writes.h"
+#include "sim/bound_book.h"
 #include "support/rosters.h"
 #include "types/share.h"
 
@@ -65,6 +67,26 @@ struct Pair {
     return holdings.violations().empty() ? "" : holdings.violations().front().name();
   }
 };
+
+TEST_CASE_FIXTURE(Pair, "a saved bound above a write that the host lacks is found") {
+  History history;
+  const auto id = history.begin({.key = key, .is_erase = true});
+  history.ran(id);
+  ports::Batch written;
+  written.records.add_write(key, std::nullopt, tombstone_at(at(5)));
+  history.on_batch(0, written);
+  history.acknowledged(id, 1);
+
+  const stability::Stability stability{node_b, {}, {}};
+  replica::HeardWrites heard{node_b, stability, {}};
+  heard.on_stored(at(6));
+  heard.on_proven(at(6));
+  ports::Batch saved;
+  saved.meta.emplace_back(Meta::heard, heard.take_unsaved().value());
+  CHECK(BoundBook{}.on_batch(node_b, saved, history, holdings).size() == 1);
+  hold(node_b, tombstone_at(at(5)));
+  CHECK(BoundBook{}.on_batch(node_b, saved, history, holdings).empty());
+}
 
 TEST_CASE("a delete that both members hold may be purged below horizon and completeness") {
   Pair pair;
