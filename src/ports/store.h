@@ -99,7 +99,7 @@ enum class Meta : std::uint8_t {
   dialled,           // The members that this node has dialled with success, one id per line.
   max_ttl,           // core/by_space.h: the limits, in seconds, that all stored records obey.
   delivered,         // Own writes that all members had got: replica/state/deliveries.h.
-  run_gaps,          // Times in which this store has issued no stamp: replica/state/runs.h.
+  run_gaps,          // Times in which this store has issued no stamp: replica/write/runs.h.
   split_call,        // The call that runs in parts; empty: none. See node/calls/split_call.h.
   split_progress,    // How far that call has come.
   first_sync,        // 8 bytes: 1 from a join without keys until the node has caught up, else 0.

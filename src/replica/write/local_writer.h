@@ -18,9 +18,9 @@
 #include "replica/state/deliveries.h"
 #include "replica/state/heard_writes.h"
 #include "replica/state/refusal.h"
-#include "replica/state/runs.h"
 #include "replica/state/storage.h"
 #include "replica/write/former_cluster.h"
+#include "replica/write/runs.h"
 
 namespace starling::replica {
 

@@ -1,4 +1,4 @@
-#include "replica/state/runs.h"
+#include "replica/write/runs.h"
 
 #include <doctest/doctest.h>
 
