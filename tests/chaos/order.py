@@ -11,8 +11,8 @@ an old copy of a disk, begins a new life.
 larger stamp. It is claimed only if a was accepted before b was sent, and one of these holds:
 
 same node  The stamps of a node always increase within one life, also over restarts.
-far apart  The clock of a node is at most `clock_bound` off the true time. The bound covers the offset that peers accept
-           (500 ms), the lease, and clock steps of the plan. Writes that are more than twice the bound apart have their
+far apart  The clock of a node is at most `clock_bound` off the true time. The bound covers the lead that restarts cause,
+           and the clock steps of the plan. Writes that are more than twice the bound apart have their
            stamps in the order of time.
 seen       A read on b's node returned a, and b was written there later in the same life. The stamp of a local write
            always exceeds that of the stored record.

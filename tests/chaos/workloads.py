@@ -5,6 +5,7 @@ that read a key, and `decode(read, replies)` puts their result into an operation
 """
 import dataclasses
 import itertools
+import json
 import threading
 
 import counters
@@ -267,6 +268,15 @@ class Leases(FreshKeys):
     def _only(reply):
         return reply[0] if isinstance(reply, list) else reply
 
+    def _ask_deadline(self, key):
+        """A deadline identifies the write that set it. PEXPIRETIME cannot, because it depends on the node's wall clock."""
+        return [self._on_ttl("PTTL", key), ["STARLING", "STATUS"]]
+
+    def _deadline(self, ttl_reply, status):
+        """In milliseconds of node time; -1 without a TTL, -2 without the key."""
+        ttl = self._only(ttl_reply)
+        return ttl if ttl < 0 else ttl + int(json.loads(status)["hlc"].partition("+")[0])
+
     def write(self, client):
         key, number = self.next_write(client)
         kind, ms = type_of(key), client.dice.randrange(2000, int(TTL_MAX * 1000))
@@ -279,17 +289,18 @@ class Leases(FreshKeys):
             commands = [self._on_ttl("PERSIST", key)]
         else:
             commands = [self._on_ttl("PEXPIRE", key, ms, "XX")]
-        if replies := client.call([write], *commands, self._on_ttl("PEXPIRETIME", key)):
+        if replies := client.call([write], *commands, *self._ask_deadline(key)):
+            deadline = self._deadline(*replies[-2:])
             # If the key has a TTL, the command had to change it, whatever it has answered.
-            write.wrote = number == 0 or self._only(replies[-2]) == 1 or self._only(replies[-1]) > 0
+            write.wrote = number == 0 or self._only(replies[-3]) == 1 or deadline > 0
             if write.ttl:
-                write.index = self._only(replies[-1])
+                write.index = deadline
 
     def query(self, key):
-        return [get(self.STORED_AS.get(type_of(key), type_of(key)), key, "n"), self._on_ttl("PEXPIRETIME", key)]
+        return [get(self.STORED_AS.get(type_of(key), type_of(key)), key, "n"), *self._ask_deadline(key)]
 
     def decode(self, read, replies):
-        value, unix_ms = number_of(replies[0]), self._only(replies[1])
+        value, unix_ms = number_of(replies[0]), self._deadline(*replies[1:])
         if value or unix_ms != -2:
             read.found = ALIEN if value != 1 or unix_ms == -2 else UNNAMED if unix_ms == -1 else unix_ms
         self.note_expiry(read, unix_ms)
