@@ -162,23 +162,18 @@ TEST_CASE("an expiry is reported on time after the wall clock was set back") {
 TEST_CASE("listeners hear that too many keys have ended before their stamps") {
   Host host;
   listen(host);
-  host.takes_batches = false;
-  host.set("stalled", "value");
-  host.pass(1ms);
-  const auto end_ms = core::hlc_of(host.now.wall).ms() + 5;
-  host.pass(10ms);
-  for (int i = 0; i < 5'000; ++i) {
-    const auto key = core::encode_key(std::to_string(i));
-    host.call({key}, true, [=](RecordAccess& records) {
-      records.put(key, "v", end_ms);
-      return core::Bytes{};
-    });
-  }
-  take_stalled(host);
+  std::vector<core::Bytes> keys;
+  for (int i = 0; i < 5'000; ++i) keys.push_back(core::encode_key(std::to_string(i)));
+  // The keys end after the turn has begun, but before they are written.
+  host.node.handle(TimePassed{}, host.now);
+  host.now = testing::after(host.now, 10ms);
+  host.call(keys, true, [&](RecordAccess& records) {
+    for (const auto& key : keys) records.put(key, "v", records.now_ms() - 5);
+    return core::Bytes{};
+  });
   const auto has_more = [&] { return std::ranges::any_of(host.changed, &KeysChanged::has_more); };
   CHECK_FALSE(has_more());
-  host.pass(6s);
-  host.pass(1s);
+  for (int turn = 0; turn < 20; ++turn) host.pass(1s);
   CHECK(count_expired(host) < 5'000);
   CHECK(has_more());
 }
