@@ -93,7 +93,7 @@ struct Frame {
     boundsReply @29 :Gossip.BoundsReply;
   }
   clockLead @13 :UInt64;
-  # In milliseconds: how far `hlc` is ahead of the sender's wall clock. Only used for reports.
+  # In milliseconds: how far `hlc` is ahead of the sender's wall clock.
   isClockConfirmed @14 :Bool;
   # A member has agreed with the sender's time since the sender started and since its wall clock last
   # jumped forward. src/stability/clock_rules.h says when the receiver follows `hlc`.

@@ -3,7 +3,7 @@
 //
 //   the member is            this node
 //   within 10 minutes        follows if it is behind, and is confirmed
-//   further ahead            follows only if it has just started or joins: see follows()
+//   further ahead            follows only on evidence, or if it joins: see follows()
 //   further behind           goes back only on evidence: see must_go_back()
 //
 // Otherwise the two stay apart. Both accept writes, and the one that is behind declines the records
@@ -46,9 +46,11 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
   if (theirs.reading < ours.reading) return false;
   if (ours.is_joiner && theirs.is_inviter) return true;
   // When all hosts boot in the morning, nobody is confirmed, and only NTP tells who is right.
+  const bool is_better = theirs.is_synchronised && !ours.is_wall_credible;
+  // A confirmed node can be behind, too: its VM was paused, or its neighbour has the same old date.
   const bool has_evidence =
-      theirs.is_confirmed || (theirs.is_synchronised && !ours.is_wall_credible);
-  if (ours.is_confirmed || !core::meets(core::Guard::ahead_alone, has_evidence)) return false;
+      ours.is_confirmed ? theirs.is_confirmed && is_better : theirs.is_confirmed || is_better;
+  if (!core::meets(core::Guard::ahead_alone, has_evidence)) return false;
   return ours.is_joiner || theirs.reading.ms() - ours.reading.ms() <= limits::clock_catch_up_ms_max;
 }
 

@@ -63,8 +63,12 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
   const auto now = clock_.instant();
   const auto ours = own_clock();
   auto& heard = heard_[peer];
+  const auto their_wall = core::Hlc::from_ms(reading.ms() - std::min(reading.ms(), state.lead_ms));
+  // NTP outweighs a confirmation, which survives a suspend with a wrong real-time clock.
+  const bool is_refuted =
+      is_wall_synchronised() && their_wall > ours.wall && !are_near(their_wall, ours.wall);
   const stability::HeardClock theirs{.reading = reading,
-                                     .is_confirmed = state.is_confirmed,
+                                     .is_confirmed = state.is_confirmed && !is_refuted,
                                      .is_inviter = peer == shared_.options.inviter,
                                      .is_synchronised = state.is_synchronised};
   if (stability::follows(ours, theirs)) {
@@ -79,7 +83,6 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
   heard.at = now;
 
   // Nodes that follow each other have the same time, so a reading below ours has been delayed.
-  const auto their_wall = core::Hlc::from_ms(reading.ms() - std::min(reading.ms(), state.lead_ms));
   const auto least = difference_ms(their_wall, ours.wall);
   const auto delay = heard.is_apart() ? 0 : difference_ms(std::max(ours.reading, reading), reading);
   heard.wall_offset_ms = std::clamp<std::int64_t>(0, least, least + delay);
@@ -163,12 +166,12 @@ void ClockGuard::poll() {
         core::Severity::info, "clock", "no member's clock is apart from this node's any more"});
   }
   const auto ms = *apart_ms(apart->first);
-  shared_.out.at_once(core::Notice{
-      core::Severity::alarm, "clock",
-      "this node's time is " + seconds_text(ms) + (ms < 0 ? " ahead of" : " behind") + " that of " +
-          name_of(apart->first) +
-          ": both accept writes, but their data differs until the wrong date is corrected; see "
-          "starling doctor"});
+  shared_.out.at_once(
+      core::Notice{core::Severity::alarm, "clock",
+                   "this node's time is " + seconds_text(ms) + (ms < 0 ? " ahead of" : " behind") +
+                       " that of " + name_of(apart->first) +
+                       ": their data differs until the wrong date is corrected; see "
+                       "starling doctor"});
 }
 
 void ClockGuard::fill_state(Effects& effects) const {

@@ -313,6 +313,25 @@ TEST_CASE("a node that has just gone back does not follow a member that is still
   CHECK(host.lead() == 0s);
 }
 
+TEST_CASE("a starting node with NTP follows a confirmed lead, but no date that NTP contradicts") {
+  Listener host;
+  host.deliver(WallClockChecked{true});
+  host.hear(2h, confirmed);
+  CHECK(host.lead() == 0h);
+  host.hear(2h, {.lead_ms = 2 * hour_ms, .is_confirmed = true});
+  CHECK(host.lead() == 2h);
+}
+
+TEST_CASE("a confirmed node without NTP follows a member that is both confirmed and synchronised") {
+  for (const bool has_ntp : {false, true}) {
+    Listener host;
+    host.deliver(WallClockChecked{has_ntp});
+    host.hear(0s);
+    host.hear(9h, {.is_confirmed = true, .is_synchronised = true});
+    CHECK(host.lead() == (has_ntp ? 0h : 9h));
+  }
+}
+
 TEST_CASE("an operator picks a side") {
   Listener host;
   CHECK(host.follow("n9").text == "no member is called n9");
