@@ -26,10 +26,23 @@ HorizonWatch::Member least_acknowledged(const HorizonWatch::Observation& observa
   return std::ranges::min(observation.members, {}, &HorizonWatch::Member::acknowledged);
 }
 
-HorizonWatch::Held holder_of(const HorizonWatch::Observation& observation, core::Instant since) {
+HorizonWatch::Member least_frontier(const HorizonWatch::Observation& observation) {
   const auto is_other = [&](const auto& member) { return member.id != observation.self; };
-  const auto least_known = std::ranges::min(observation.members | std::views::filter(is_other), {},
-                                            &HorizonWatch::Member::frontier);
+  return std::ranges::min(observation.members | std::views::filter(is_other), {},
+                          &HorizonWatch::Member::frontier);
+}
+
+bool is_unusual(core::Duration wait, const HorizonWatch::Observation& observation) {
+  const auto usual = usual_wait(observation);
+  // A small cluster knows its frontiers to the second, so an absent member shows sooner.
+  const bool is_member_missing =
+      observation.members.size() - 1 <= core::limits::small_cluster_peers_max &&
+      lag_between(least_frontier(observation).frontier, observation.newest) > usual / 2;
+  return wait > (is_member_missing ? usual / 2 : usual);
+}
+
+HorizonWatch::Held holder_of(const HorizonWatch::Observation& observation, core::Instant since) {
+  const auto least_known = least_frontier(observation);
   const auto slowest = least_acknowledged(observation);
   // While a member is away, the acknowledgements of all others stop just below its frontier.
   const bool lacks_data =
@@ -53,7 +66,7 @@ void HorizonWatch::look(const Observation& observation, core::Instant now) {
     waiting_since_.reset();
   }
 
-  if (waiting_since_ && now - *waiting_since_ > usual_wait(observation)) {
+  if (waiting_since_ && is_unusual(now - *waiting_since_, observation)) {
     held_ = holder_of(observation, *waiting_since_);
   } else {
     held_.reset();

@@ -81,6 +81,14 @@ TEST_CASE_FIXTURE(Watched, "the watch names only the member that causes the wait
   CHECK(named == std::set<std::uint64_t>{3});
 }
 
+TEST_CASE_FIXTURE(Watched, "a small cluster names an absent member after a minute") {
+  away = {3};
+  pass(61s);
+  CHECK(named.empty());
+  pass(1s);
+  CHECK(named == std::set<std::uint64_t>{3});
+}
+
 TEST_CASE_FIXTURE(Watched, "a frozen node holds the horizon back itself") {
   seen.is_frozen = true;
   away = {2};
@@ -106,9 +114,9 @@ TEST_CASE_FIXTURE(Watched, "old acknowledgements alone do not make a long wait")
   SUBCASE("a step of the clock") { seen.newest.second += 86'400; }
   SUBCASE("a new roster") { seen.members[2] = {{3}, {}, {}}; }
   away = {3};
-  pass(1min);
+  pass(10s);
   CHECK(named.empty());
-  pass(8min);
+  pass(9min - 10s);
   CHECK(warnings == 0);
   pass(2min);
   CHECK(warnings == 1);
