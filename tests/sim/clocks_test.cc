@@ -202,6 +202,7 @@ TEST_CASE("a spoke that was a day ahead while offline goes back under a new id")
   INFO(outcome.text());
   CHECK(outcome.violations.empty());
   CHECK(outcome.stats.ids_changed == 1);
+  CHECK(outcome.stats.clock_commands == 0);
   CHECK(outcome.tally.of(Exemption::rescue_list) > 0);
 }
 

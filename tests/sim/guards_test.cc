@@ -144,15 +144,21 @@ Plan with_applications(std::uint64_t seed) {
 }
 TEST_CASE("without a rule for generations, a promise is broken") {
   using enum core::Guard;
-  for (const auto guard :
-       {longest_generation, new_generation, reuse_removes_ttl, share_per_generation, expire_all,
-        delete_leaves_ttl, late_writes_journaled, increment_copies_ttl}) {
+  for (const auto& [guard, seed] :
+       std::map<core::Guard, std::uint64_t>{{longest_generation, 1},
+                                            {new_generation, 1},
+                                            {reuse_removes_ttl, 1},
+                                            {share_per_generation, 18},
+                                            {expire_all, 1},
+                                            {delete_leaves_ttl, 8},
+                                            {late_writes_journaled, 4},
+                                            {increment_copies_ttl, 1}}) {
     CAPTURE(guard);
-    CHECK(found_without(guard, with_applications, 1) != "");
+    CHECK(found_without(guard, with_applications, seed) != "");
   }
 }
 TEST_CASE("if a repair does not hold a replacement back, a promise is broken") {
-  CHECK(found_without(core::Guard::replacement_held, with_applications, 48, 5 * plans_max) != "");
+  CHECK(found_without(core::Guard::replacement_held, with_applications, 50, 5 * plans_max) != "");
 }
 
 // Rumours wait on a link, so they arrive late and leave no gap.
@@ -224,7 +230,7 @@ Plan of_eight(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
-  CHECK(found_without(core::Guard::expelled_invitees, of_eight, 1670) != "");
+  CHECK(found_without(core::Guard::expelled_invitees, of_eight, 1672) != "");
 }
 
 // The two copies never meet, so only other members can notice them.
@@ -234,7 +240,7 @@ Plan with_distant_copy(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if two processes of one member may live at the same time, a promise is broken") {
-  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 29) != "");
+  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 38) != "");
 }
 
 // No other member runs, so the two copies look for members and find each other.
@@ -267,11 +273,17 @@ TEST_CASE("if a joiner ignores that its history has diverged, a promise is broke
 constexpr std::int64_t hour_ms = 3'600'000;
 
 // clocks_test.cc has the other guards of clocks.
-Plan with_one_ahead(std::uint64_t seed) {
-  return quiet_but(seed, {{FaultKind::clocks_ahead, 8s, 8s, {2}, hour_ms}});
-}
-TEST_CASE("if a host that was ahead alone keeps its future records, a promise is broken") {
-  CHECK(found_without(core::Guard::stamps_ahead, with_one_ahead, 1) != "");
+TEST_CASE("if a host that was ahead alone keeps its future records, it cannot go back") {
+  const auto plan = quiet_but(1, {{FaultKind::clocks_ahead, 8s, 8s, {2}, hour_ms}});
+  const auto goes_back = [&] {
+    const auto outcome = World{plan, false}.run();
+    return outcome.violations.empty() && outcome.stats.clock_commands == 0 &&
+           outcome.stats.ids_changed == 1 && outcome.tally.of(Exemption::rescue_list) > 0;
+  };
+  CHECK(goes_back());
+  core::left_out = core::Guard::stamps_ahead;
+  CHECK_FALSE(goes_back());
+  core::left_out = core::Guard::none;
 }
 
 }

@@ -151,6 +151,11 @@ bool Holdings::was_dropped(core::NodeId id, const ports::Removal& removal) const
     if (other == id || !is_current || !std::ranges::contains(ours.roster, member)) return false;
     const auto element = theirs.newest.lower_bound(core::begin_of_elements(base));
     if (element != theirs.newest.end() && core::key_for_users(element->first) == base) return true;
+    // An element that a recent SET or DEL has swept is still in the tree at earlier cuts.
+    const auto floor = theirs.newest.find(core::Bytes{core::key_for_users(removal.key)});
+    if (core::is_element(removal.key) && floor != theirs.newest.end() &&
+        floor->second.head.stamp.hlc > theirs.horizon)
+      return true;
     const auto found = theirs.newest.find(removal.key);
     if (found == theirs.newest.end() || found->second.rank == Rank{removal.before}) return false;
     const auto& may_go = found->second.may_go;

@@ -72,6 +72,7 @@ struct RunStats {
   std::uint64_t keys_changed = 0;
   std::uint64_t deletes_undone = 0;  // By joins.
   std::uint64_t ids_changed = 0;
+  std::uint64_t clock_commands = 0;       // How often the operator ran `starling clock follow`.
   std::uint64_t anchored_keys = 0;        // Compared with another reading of the same versions.
   std::uint64_t roots_found = 0;          // Signed roots, after a power loss.
   std::uint64_t cuts_of_writers = 0;      // Past cuts that were judged by all versions ever made.

@@ -70,6 +70,7 @@ void World::unite_clocks() {
     if (!status) continue;
     for (const auto& member : status->members) {
       if (member.apart_ms.value_or(0) <= 0) continue;
+      ++outcome_.stats.clock_commands;
       tell(std::format("host {} is told to follow the clock of {}", host->index(), member.name));
       host->deliver(
           node::LocalFollowClock{host->reply_to(operator_id, ++orders_), core::to_text(member.id)});
