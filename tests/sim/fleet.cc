@@ -362,7 +362,7 @@ void Fleet::on_dial(std::size_t host, const node::Dial& effect) {
     });
   }
   dials_[host].insert(there);
-  network_.dial(host, there);
+  if (there != host) network_.dial(host, there);  // The transport hangs up on its own node.
 }
 
 void Fleet::on_undial(std::size_t host, const node::Undial& effect) {
