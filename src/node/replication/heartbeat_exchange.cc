@@ -244,7 +244,13 @@ void HeartbeatExchange::send_full_heartbeat(core::NodeId peer, core::Cut cut, bo
 void HeartbeatExchange::send_frontiers(core::Cut newest) {
   if (tracker_.has_use()) frontier_gossip_.on_need(newest, storage_.stability.step_seconds());
   if (newest >= frontier_gossip_.needed_until()) return;
-  with_full_heartbeat(cut_reached_by_all(), [this](gossip::FullHeartbeat full) {
+  // An idle node saves a sync by sending a cut that its lease covers, if peers still keep that cut.
+  auto cut = cut_reached_by_all();
+  const core::Cut leased{clock_.lease().ms() / 1000};
+  if (leased < cut && leased >= storage_.first_sendable() &&
+      storage_.index.is_kept({leased.second - 1}))
+    cut = leased;
+  with_full_heartbeat(cut, [this](gossip::FullHeartbeat full) {
     for (const auto peer : frontier_gossip_.receivers_of(full, neighbours_.linked())) {
       send_full(peer, full);
     }
