@@ -196,6 +196,7 @@ struct Assembly::Inside {
                           resp::JoinOptions options);
   void join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
             resp::JoinOptions options);
+  core::Result<void> check_data_for_join(const resp::JoinOptions& options) const;
   void rotate_key(const node::ReplyTo& reply_to);
 
   const config::Surroundings surroundings;
@@ -509,6 +510,17 @@ void Assembly::Inside::join_unless_member(const node::ReplyTo& reply_to,
   secure_peers->ask_membership(invitation, hello(), prng.fork("join"), on_answer);
 }
 
+core::Result<void> Assembly::Inside::check_data_for_join(const resp::JoinOptions& options) const {
+  const auto live = node->status(loop.now()).live_records;
+  const auto records = std::accumulate(live.begin(), live.end(), std::uint64_t{0});
+  if (records == 0 || options.keeps_data) return {};
+  return core::fail(
+      core::Errc::refused,
+      "this node holds data (" + std::to_string(records) +
+          " records): to take it into the cluster, type starling join --keep-data INVITATION; "
+          "otherwise start with an empty data directory");
+}
+
 void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
                             resp::JoinOptions options) {
   const auto refuse = [answer = reply_to.answer](const std::string& why) {
@@ -518,20 +530,17 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
     return refuse("this node has made that invitation: type starling join on the new host");
   }
   const bool is_return = invitation.cluster == secure_peers->cluster_of_data();
-  const auto status = node->status(loop.now());
-  const auto& live = status.live_records;
-  const auto records = std::accumulate(live.begin(), live.end(), std::uint64_t{0});
-  if (records > 0 && !options.keeps_data) {
-    return refuse(
-        "this node holds data (" + std::to_string(records) +
-        " records): to take it into the cluster, type starling join --keep-data INVITATION; "
-        "otherwise start with an empty data directory");
-  }
+  if (auto fine = check_data_for_join(options); !fine) return refuse(fine.error().detail);
   secure_peers->join(
       invitation, hello(), prng.fork("join"), inviter_wait,
       [this, reply_to, refuse, is_return, options, cluster = invitation.cluster,
        inviter_key = invitation.key](core::Result<SecurePeers::Joined> joined) {
         if (!joined) return refuse(joined.error().detail);
+        // An application may have stored its defaults while this node waited for the inviter.
+        if (auto fine = check_data_for_join(options); !fine) {
+          secure_peers->abandon_join();
+          return refuse(fine.error().detail);
+        }
         auto& [key, welcome, address] = *joined;
         const auto hash = rules->votes().hash_after_join(cluster, welcome.decision);
         if (!hash.starts_with(options.decision)) {

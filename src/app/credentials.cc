@@ -324,7 +324,8 @@ core::Result<void> join_as(ports::Store& store, core::BytesView key, const wire:
                                      node::rejoin_addresses_of(welcome.roster, address),
                                      membership::Roster::of_forgotten(there));
   batch.meta.push_back(node::place_of_inviter(address));
-  batch.meta.emplace_back(ports::Meta::first_sync, core::little_endian(1));
+  batch.meta.emplace_back(ports::Meta::first_sync,
+                          core::little_endian(std::to_underlying(node::FirstSync::blocking)));
   batch.meta.emplace_back(ports::Meta::key, core::Bytes{key});
   batch.meta.emplace_back(ports::Meta::introducers, welcome.roster);
   batch.meta.emplace_back(ports::Meta::voucher, welcome.voucher);

@@ -140,7 +140,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.role = facts.number(ports::Meta::role);
   persisted.dialled = facts.bytes(ports::Meta::dialled);
   persisted.split_progress = facts.bytes(ports::Meta::split_progress);
-  persisted.needs_first_sync = facts.number(ports::Meta::first_sync) != 0;
+  persisted.first_sync = static_cast<node::FirstSync>(facts.number(ports::Meta::first_sync));
   persisted.forgotten_by = {facts.number(ports::Meta::forgotten_by)};
   persisted.forgotten_in = facts.number(ports::Meta::forgotten_in);
   persisted.host_expected = {facts.number(ports::Meta::host_expected)};

@@ -49,8 +49,9 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                       std::bind_front(&Node::hindrance_of, this)},
       rumours_{shared_, neighbours_, forwarding_, heartbeats_, second_holders_},
       proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
-      joining_{shared_, tracker_, members_, neighbours_, persisted, prng.fork("joining")},
       readiness_{shared_, persisted},
+      joining_{
+          shared_, tracker_, members_, neighbours_, readiness_, persisted, prng.fork("joining")},
       sessions_{shared_,     neighbours_, heartbeats_, rumours_,
                 forwarding_, proofs_,     tracker_,    prng.fork("sessions")},
       exchange_{shared_,

@@ -283,8 +283,8 @@ class Node {
   RumourTraffic rumours_;
   FrontierGossip frontier_gossip_;
   CoverageProofs proofs_;
-  Joining joining_;
   ReadinessTracker readiness_;
+  Joining joining_;
   Sessions sessions_;
   HeartbeatExchange exchange_;
   BoundExchange bounds_{shared_, [this](core::NodeId id) { return name_of(id); }};

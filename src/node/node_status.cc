@@ -56,6 +56,7 @@ Status Node::status(core::Now now, Members members) {
   status.uptime = clock_.uptime();
   const auto refusal = is_loading() ? Refusal::first_sync : replica_.writer.refusal();
   status.readiness = readiness_.readiness();
+  status.forgotten_by = readiness_.forgotten_by();
   status.first_sync = readiness_.progress();
   status.records_loaded = replica_.records_loaded();
   status.is_frozen = shared_.is_frozen();

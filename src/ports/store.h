@@ -102,7 +102,7 @@ enum class Meta : std::uint8_t {
   run_gaps,          // Times in which this store has issued no stamp: replica/write/runs.h.
   split_call,        // The call that runs in parts; empty: none. See node/calls/split_call.h.
   split_progress,    // How far that call has come.
-  first_sync,        // 8 bytes: 1 from a join without keys until the node has caught up, else 0.
+  first_sync,        // 8 bytes: a node::FirstSync.
   forgotten_by,      // 8 bytes: the member that has said that this node was forgotten; 0: none.
   forgotten_in,      // 8 bytes: this node's roster hash then. Under any other, that is void.
   host_expected,     // 8 bytes: until then, a host that was let in may be on its way.

@@ -71,9 +71,15 @@ std::string diff_command(const MemberStatus& member, const Status& status) {
 }
 
 HealthFinding writes(const Status& status) {
-  if (status.readiness == node::Readiness::forgotten) {
-    return {"node", Level::failure, status.name + " is not ready: " + status.why_not_ready(),
-            "run starling invite on a member, and starling join --keep-data INVITATION here"};
+  if (status.forgotten_by) {
+    // This node cannot tell which side the operator regards as the cluster.
+    const auto member = std::ranges::find(status.members, status.forgotten_by, &MemberStatus::id);
+    const auto name = member == status.members.end() ? core::to_text(status.forgotten_by)
+                                                     : called(*member, status);
+    return {"node", Level::failure, status.name + " is not ready: " + name + " has forgotten it",
+            "run starling invite there, and starling join --keep-data INVITATION here; only if "
+            "that host should leave instead: starling forget " +
+                name + " --expel"};
   }
   if (!status.is_ready()) {
     return {"node", Level::failure,

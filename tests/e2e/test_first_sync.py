@@ -2,6 +2,8 @@
 import contextlib
 import os
 import pathlib
+import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -76,6 +78,17 @@ def start_under_systemd(node):
 def first_sync(cluster, stack):
     a, b, c, d = cluster.nodes
     a.start().wait_ready().redis("MSET", *(word for number in range(SETTINGS) for word in (f"cfg:{number}", "chosen")))
+    with checks.case("join refuses a default that an application stores while it waits for the inviter"):
+        line = a.invitation()
+        a.kill(signal.SIGSTOP)
+        with running(c.start().wait_ready(), "join", line) as join:
+            wait_until((c.folder / "data/node.key.next").exists, 30, "the start of the join")
+            c.redis("SET", "cfg:0", "default", "NX")
+            a.kill(signal.SIGCONT)
+            equal(join.wait(), 2)
+        contains(join.log.read_text(), "this node holds data")
+        c.kill()
+        shutil.rmtree(c.folder)
     a.cli("freeze", check=True)  # The first syncs last until the thaw.
     with checks.case("a host with an invitation in its settings refuses data commands, and shows its progress"):
         check_loading(b.start(peers__join=a.invitation()).wait_running())
@@ -117,7 +130,7 @@ def afterwards(cluster):
     with checks.case("it remembers that without the network, and still allows reads, export and backup"):
         told = start_under_systemd(c)
         wait_until(lambda: "READY=1" in told, 30, "the end of systemctl start")
-        equal(c.http("/readyz"), (503, "the other members have forgotten it\n"))
+        equal(c.http("/readyz"), (503, "a member has forgotten it\n"))
         contains(c.cli("doctor").stdout, "starling join --keep-data INVITATION here")
         equal(c.redis("GET", "cfg:0"), b"chosen")
         for command in ("export", "backup"):
@@ -135,6 +148,12 @@ def afterwards(cluster):
     with checks.case("the forgotten host is ready after it has joined again"):
         c.start().wait_running().cli("join", "--keep-data", a.start().wait_ready().invitation(), check=True)
         assert c.is_ready()
+    with checks.case("if the host that has forgotten it should leave instead, doctor's other advice helps"):
+        b.stop()
+        c.cli("forget", a.name, "--expel", "--yes", check=True)
+        wait_until(lambda: not a.is_ready(), 60, "edge-a learns that it was forgotten")
+        a.cli(*a.cli("doctor").stdout.partition("leave instead: starling ")[2].split()[:3], "--yes", check=True)
+        a.wait_ready()
 
 
 def main():

@@ -317,7 +317,7 @@ void World::adopt_fullest(int looks) {
   const auto count_of = [&](std::size_t host) { return hosts_[host]->status()->live_records; };
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (!is_ready(i)) continue;
-    if (hosts_[i]->status()->is_current && !at(i).node().is_loading()) return;
+    if (hosts_[i]->status()->is_current && !at(i).status()->first_sync) return;
     if (!fullest || count_of(i) > count_of(*fullest)) fullest = i;
   }
   if (!fullest) return;

@@ -47,6 +47,14 @@ struct NodeOptions : replica::Options {
   bool serves_while_loading = false;  // Clients need not wait for the first sync.
 };
 
+// Every join begins a first sync, which ends when the node has caught up with a ready member.
+// The numbers are stored.
+enum class FirstSync : std::uint8_t {
+  done = 0,
+  blocking = 1,    // The node has joined without keys, so its clients wait.
+  background = 2,  // It has brought keys, and serves them meanwhile.
+};
+
 // The contents of the store's meta column family, written by the previous run of this node.
 struct Persisted : replica::Persisted {
   std::uint64_t incarnation = 0;
@@ -61,7 +69,7 @@ struct Persisted : replica::Persisted {
   core::Bytes dialled{};
   core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
-  bool needs_first_sync = false;  // These three as in ports::Meta.
+  FirstSync first_sync = FirstSync::done;  // These three as in ports::Meta.
   core::NodeId forgotten_by{};
   std::uint64_t forgotten_in = 0;
   CoherenceHours coherence{};  // From the audit log.

@@ -15,8 +15,10 @@ std::string progress_text(const FirstSyncProgress& progress) {
 
 std::string Status::first_sync_text() const {
   const auto text = progress_text(first_sync.value());
+  if (forgotten_by) return text + "; a member has forgotten this node";
   if (is_disk_tight) return text + "; this node is short of disk space";
   for (const auto& member : members) {
+    if (!member.is_self && !member.is_linked) continue;
     if (member.is_frozen) return text + "; " + member.name + " is frozen";
     if (member.obstacle != Obstacle::none)
       return text + "; no progress with " + member.name + ": " +
@@ -34,7 +36,7 @@ std::string Status::why_not_ready() const {
     case Readiness::ready:
       break;
     case Readiness::forgotten:
-      return "the other members have forgotten it";
+      return "a member has forgotten it";
     case Readiness::stopping:
       return "it is stopping";
   }

@@ -256,6 +256,7 @@ struct Status {
   HistoryStatus history{};
   PairStatus pairs{};
   std::vector<RefusedPeer> refused_peers;
+  core::NodeId forgotten_by{};  // The member that says that this node was forgotten; zero: none.
   std::vector<MemberStatus> members;  // This node, then by name: other members, and nodes alive.
   Counters counters;
 

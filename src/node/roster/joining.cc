@@ -29,7 +29,8 @@ constexpr core::Duration save_places_after = 5s;
 }
 
 Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
-                 Neighbours& neighbours, const Persisted& persisted, core::Prng prng)
+                 Neighbours& neighbours, ReadinessTracker& readiness, const Persisted& persisted,
+                 core::Prng prng)
     : replica_{shared.replica},
       storage_{shared.replica.storage},
       clock_{shared.clock},
@@ -39,6 +40,7 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
       tracker_{tracker},
       members_{members},
       neighbours_{neighbours},
+      readiness_{readiness},
       former_origin_{persisted.former_origin},
       shared_origin_{persisted.shared_since.origin},
       rosters_{shared, tracker, members, neighbours, persisted, [this] { on_committed(); }},

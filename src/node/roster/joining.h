@@ -25,6 +25,7 @@
 #include "node/horizon/horizon_tracker.h"
 #include "node/overlay/discovery.h"
 #include "node/overlay/neighbours.h"
+#include "node/roster/readiness_tracker.h"
 #include "node/roster/rejoin.h"
 #include "node/roster/roster_store.h"
 #include "stability/history_merge.h"
@@ -34,7 +35,8 @@ namespace starling::node {
 class Joining {
  public:
   Joining(Shared& shared, HorizonTracker& tracker, membership::Membership& members,
-          Neighbours& neighbours, const Persisted& persisted, core::Prng prng);
+          Neighbours& neighbours, ReadinessTracker& readiness, const Persisted& persisted,
+          core::Prng prng);
 
   void start();
   void on_link_up(const LinkUp& link);
@@ -184,6 +186,7 @@ class Joining {
   HorizonTracker& tracker_;
   membership::Membership& members_;
   Neighbours& neighbours_;
+  ReadinessTracker& readiness_;
   const core::NodeId former_origin_;
   const core::NodeId shared_origin_;  // See Persisted::shared_since.
   RosterStore rosters_;

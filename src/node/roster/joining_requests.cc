@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <numeric>
 #include <utility>
 
 #include "core/guards.h"
@@ -252,9 +251,7 @@ void Joining::on_welcomed(Welcomed&& event) {
     facts.emplace_back(ports::Meta::shared_origin, core::little_endian(shared.value));
     facts.emplace_back(ports::Meta::shared_since, core::little_endian(0));  // No copy is proven.
   }
-  const auto keys = storage_.keys();
-  if (storage_.is_loaded() && std::reduce(keys.begin(), keys.begin() + core::databases) == 0)
-    facts.emplace_back(ports::Meta::first_sync, core::little_endian(1));
+  readiness_.on_join();
   facts.push_back(place_of_inviter(event.address));
   facts.emplace_back(ports::Meta::key, std::move(event.key));
   facts.emplace_back(ports::Meta::introducers, std::move(event.introducers));

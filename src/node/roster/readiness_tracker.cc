@@ -1,6 +1,8 @@
 #include "node/roster/readiness_tracker.h"
 
 #include <algorithm>
+#include <numeric>
+#include <utility>
 
 #include "core/little_endian.h"
 
@@ -8,7 +10,7 @@ namespace starling::node {
 
 ReadinessTracker::ReadinessTracker(Shared& shared, const Persisted& persisted)
     : shared_{shared},
-      first_sync_{persisted.needs_first_sync ? FirstSync::running : FirstSync::done},
+      first_sync_{persisted.first_sync},
       forgotten_by_{persisted.forgotten_by},
       forgotten_in_{persisted.forgotten_in} {}
 
@@ -19,8 +21,22 @@ Readiness ReadinessTracker::readiness() const {
   return is_forgotten() ? Readiness::forgotten : Readiness::ready;
 }
 
+void ReadinessTracker::on_join() {
+  const auto keys = storage_.keys();
+  const bool is_empty =
+      storage_.is_loaded() && std::reduce(keys.begin(), keys.begin() + core::databases) == 0;
+  // The keys of an unfinished first sync are not the node's own.
+  const bool blocks = is_empty || first_sync_ == FirstSync::blocking;
+  write_first_sync(blocks ? FirstSync::blocking : FirstSync::background);
+}
+
+void ReadinessTracker::write_first_sync(FirstSync next) {
+  storage_.records.write_meta(ports::Meta::first_sync,
+                              core::little_endian(std::to_underlying(next)));
+}
+
 void ReadinessTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat) {
-  if (first_sync_ != FirstSync::running) return;
+  if (first_sync_ == FirstSync::done) return;
   if (heartbeat.unready || !storage_.stability.membership_history().contains(peer)) {
     sources_.erase(peer);
     return;
@@ -44,9 +60,9 @@ void ReadinessTracker::end_turn() {
 
 bool ReadinessTracker::end_first_sync() {
   // A node that takes a new id may be about to join another cluster.
-  if (first_sync_ != FirstSync::running || storage_.is_renewing()) return false;
-  first_sync_ = FirstSync::persisting_end;
-  storage_.records.write_meta(ports::Meta::first_sync, core::little_endian(0));
+  if (first_sync_ == FirstSync::done || is_ending_ || storage_.is_renewing()) return false;
+  is_ending_ = true;
+  write_first_sync(FirstSync::done);
   // Otherwise a power loss could make a node that has served clients wait for the network again.
   shared_.out.after_synced([this] {
     first_sync_ = FirstSync::done;

@@ -25,6 +25,8 @@ class ReadinessTracker {
   // `shared` outlives this.
   ReadinessTracker(Shared& shared, const Persisted& persisted);
 
+  // This turn's batch stores a join. The next process runs the first sync.
+  void on_join();
   // Call it after the clock has observed the message that carried the heartbeat.
   void on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat);
   void on_refused(const PeerRefused& refused);
@@ -36,29 +38,32 @@ class ReadinessTracker {
   Readiness readiness() const;
   // Whether clients must be refused access to the data. This can also be true while `starting`.
   bool is_loading() const {
-    return first_sync_ != FirstSync::done && !shared_.options.serves_while_loading;
+    return first_sync_ == FirstSync::blocking && !shared_.options.serves_while_loading;
   }
   bool is_forgotten() const {
     return forgotten_by_ && forgotten_in_ == storage_.stability.roster_hash();
   }
+  // The member that has said so; zero unless is_forgotten().
+  core::NodeId forgotten_by() const { return is_forgotten() ? forgotten_by_ : core::NodeId{}; }
   // Whether another node may end its first sync by catching up with this one.
   bool is_source() const { return first_sync_ == FirstSync::done && !is_forgotten(); }
   // None if no first sync is running.
   std::optional<FirstSyncProgress> progress() const;
 
  private:
-  enum class FirstSync : std::uint8_t { running, persisting_end, done };
   // A member that is ready.
   struct Source {
     core::Cut target;           // Contains all that it held when it first said so.
     std::uint64_t records = 0;  // In its newest root.
   };
 
+  void write_first_sync(FirstSync next);
   void set_forgotten_by(core::NodeId member);
 
   Shared& shared_;
   replica::Storage& storage_ = shared_.replica.storage;
   FirstSync first_sync_;
+  bool is_ending_ = false;  // The end of the first sync is written, but may not be durable yet.
   std::map<core::NodeId, Source> sources_;  // Empty after the first sync.
   // See ports::Meta.
   core::NodeId forgotten_by_;

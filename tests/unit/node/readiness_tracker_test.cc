@@ -12,7 +12,7 @@ using testing::FakeHost;
 
 Persisted after_empty_join() {
   Persisted persisted;
-  persisted.needs_first_sync = true;
+  persisted.first_sync = FirstSync::blocking;
   return persisted;
 }
 
@@ -52,16 +52,19 @@ TEST_CASE_FIXTURE(NewHost, "first sync: one ready member is enough, and none is 
 
 TEST_CASE_FIXTURE(NewHost, "first sync: equal roots of two new hosts prove nothing") {
   auto options = FakeHost::options_of(5);
+  auto persisted = after_empty_join();
   SUBCASE("both are loading") {}
+  SUBCASE("one has joined with keys") { persisted.first_sync = FirstSync::background; }
   SUBCASE("one serves early") { options.serves_while_loading = true; }
-  FakeHost other{options, after_empty_join()};
+  FakeHost other{options, persisted};
   pass(1s);  // All three members have the key.
   freeze_all();
   add(joiner);
   add(other);
   pass(15s);
   CHECK(joiner.node.is_loading());
-  CHECK(other.node.is_loading() == !options.serves_while_loading);
+  CHECK(other.node.is_loading() ==
+        (persisted.first_sync == FirstSync::blocking && !options.serves_while_loading));
   CHECK(joiner.node.status(joiner.now).first_sync_text() ==
         "0 of about 1 records (0 %); n1 is frozen");
   a.deliver(LocalAdmin{a.make_reply_to(++a.tickets), LocalAdmin::Act::thaw});
@@ -84,7 +87,7 @@ TEST_CASE("first sync: no timeout ends it, but adopt does, once that is durable"
   CHECK(readiness_of(host) == Readiness::ready);
 }
 
-TEST_CASE("first sync: only a node without keys needs one") {
+TEST_CASE("first sync: clients wait only on a node without keys") {
   for (const bool has_key : {false, true}) {
     FakeHost host{1};
     host.start();
@@ -94,7 +97,9 @@ TEST_CASE("first sync: only a node without keys needs one") {
     welcomed.reply_to = host.make_reply_to(++host.tickets);
     welcomed.id = {9};
     host.deliver(std::move(welcomed));
-    CHECK(host.store.meta.contains(ports::Meta::first_sync) == !has_key);
+    const auto stored = decode_meta_number(host.store.meta.at(ports::Meta::first_sync));
+    CHECK(static_cast<FirstSync>(stored) ==
+          (has_key ? FirstSync::background : FirstSync::blocking));
   }
 }
 
