@@ -474,10 +474,6 @@ void Node::log_missing_links() {
   }
 }
 
-bool Node::is_unlinked_member(core::NodeId peer) const {
-  return joining_.roster().contains(peer) && !shared_.links.is_up(peer);
-}
-
 void Node::on_new_cut() {
   const auto newest = exchange_.advance_cut();
   if (std::exchange(cut_, newest) != newest) cut_at_ = clock_.instant();

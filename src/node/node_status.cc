@@ -311,6 +311,10 @@ void Node::watch_paths() {
                                 "bytes a second more"});
 }
 
+bool Node::is_unlinked_member(core::NodeId peer) const {
+  return joining_.roster().contains(peer) && !shared_.links.is_up(peer);
+}
+
 std::string Node::name_of(core::NodeId id) const {
   if (id == options_.id) return options_.name;
   const auto* member = members_.members().find(id);
