@@ -130,6 +130,8 @@ class Month:
         errors = {"the right time": 0, "the time of the shutdown": shop.stopped_at - self.now(),
                   "the date of the image": -90 * DAY - self.now(), "a fast clock": 20}
         name, = self.dice.choices(list(errors), weights=(5, 8, 6, 1))
+        if self.now() - shop.stopped_at > 2 * DAY:  # Only once a month, so it is not left to chance.
+            name = "the time of the shutdown"
         self._count(f"boots with {name}")
         self.fleet.ahead = max(self.fleet.ahead, errors[name])
         return errors[name]
