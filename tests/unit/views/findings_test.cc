@@ -223,7 +223,6 @@ TEST_CASE("each reason to refuse writes has a remedy that concerns it") {
     from.node.refuses_writes = why;
     return findings_of(from, {}, now).front().fix;
   };
-  CHECK(fix("its disk is full").contains("chronyc"));
   CHECK(fix("its disk is full").contains("disk"));
   CHECK(fix("it violates the rules of the fleet") == "starling health --spec");
 }
