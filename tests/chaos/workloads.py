@@ -269,13 +269,18 @@ class Leases(FreshKeys):
         return reply[0] if isinstance(reply, list) else reply
 
     def _ask_deadline(self, key):
-        """A deadline identifies the write that set it. PEXPIRETIME cannot, because it depends on the node's wall clock."""
-        return [self._on_ttl("PTTL", key), ["STARLING", "STATUS"]]
+        """A deadline identifies the write that set it."""
+        return [self._on_ttl("PEXPIRETIME", key), self._on_ttl("PTTL", key), ["STARLING", "STATUS"]]
 
-    def _deadline(self, ttl_reply, status):
-        """In milliseconds of node time; -1 without a TTL, -2 without the key."""
-        ttl = self._only(ttl_reply)
-        return ttl if ttl < 0 else ttl + int(json.loads(status)["hlc"].partition("+")[0])
+    def _deadline(self, time_reply, ttl_reply, status_reply):
+        """In milliseconds of node time; -1 without a TTL, -2 without the key.
+
+        PEXPIRETIME is exact, unless the node subtracts a lead of over a second. Then the TTL is added to the time in the
+        status, which on rare occasions was read a few milliseconds earlier."""
+        ttl, status = self._only(ttl_reply), json.loads(status_reply)
+        if ttl < 0 or status["clock_lead_ms"] < 900:
+            return self._only(time_reply)
+        return ttl + int(status["hlc"].partition("+")[0])
 
     def write(self, client):
         key, number = self.next_write(client)
@@ -290,9 +295,9 @@ class Leases(FreshKeys):
         else:
             commands = [self._on_ttl("PEXPIRE", key, ms, "XX")]
         if replies := client.call([write], *commands, *self._ask_deadline(key)):
-            deadline = self._deadline(*replies[-2:])
+            deadline = self._deadline(*replies[-3:])
             # If the key has a TTL, the command had to change it, whatever it has answered.
-            write.wrote = number == 0 or self._only(replies[-3]) == 1 or deadline > 0
+            write.wrote = number == 0 or self._only(replies[-4]) == 1 or deadline > 0
             if write.ttl:
                 write.index = deadline
 
