@@ -35,6 +35,8 @@ void World::check_end_of_first_sync(std::size_t host) {
   if (!first_syncs_.contains(host) || at(host).node().is_loading()) return;
   const auto sync = std::move(first_syncs_.extract(host).mapped());
   have_synced_.insert(sync.id);
+  // Only a read finds a corrupt record, and this host has refused reads until now.
+  if (std::ranges::contains(std::views::keys(rotten_), host)) read_rotten();
   for (auto& other : std::views::values(first_syncs_))
     other.held_by[host] = holdings_.durable_of(book_of(host));
   if (sync.is_adopted) return;
