@@ -159,11 +159,16 @@ TEST_CASE("an expiry is reported on time after the wall clock was set back") {
   CHECK(events_of(host, "key").size() == 2);
 }
 
-TEST_CASE("listeners hear that too many keys have ended before their stamps") {
+TEST_CASE("listeners hear of each of many keys that end before their stamps") {
   Host host;
   listen(host);
   std::vector<core::Bytes> keys;
   for (int i = 0; i < 5'000; ++i) keys.push_back(core::encode_key(std::to_string(i)));
+  host.call(keys, true, [&](RecordAccess& records) {
+    for (const auto& key : keys) records.put(key, "v", 0);
+    return core::Bytes{};
+  });
+  for (int turn = 0; turn < 20; ++turn) host.pass(1ms);
   // The keys end after the turn has begun, but before they are written.
   host.node.handle(TimePassed{}, host.now);
   host.now = testing::after(host.now, 10ms);
@@ -171,11 +176,9 @@ TEST_CASE("listeners hear that too many keys have ended before their stamps") {
     for (const auto& key : keys) records.put(key, "v", records.now_ms() - 5);
     return core::Bytes{};
   });
-  const auto has_more = [&] { return std::ranges::any_of(host.changed, &KeysChanged::has_more); };
-  CHECK_FALSE(has_more());
   for (int turn = 0; turn < 20; ++turn) host.pass(1s);
-  CHECK(count_expired(host) < 5'000);
-  CHECK(has_more());
+  CHECK(count_expired(host) == 5'000);
+  CHECK(std::ranges::none_of(host.changed, &KeysChanged::has_more));
 }
 
 TEST_CASE("a key whose end is set in the past only ends") {
