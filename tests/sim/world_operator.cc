@@ -86,8 +86,7 @@ bool World::invite(std::size_t host) {
   const auto is_no_home = [this](const auto& one) {
     return one->is_blank() || !can_invite(one->index());
   };
-  if (std::ranges::all_of(hosts_, is_no_home))
-    return can_invite(host) && plan_.fixed_hub().value_or(host) == host;
+  if (std::ranges::all_of(hosts_, is_no_home)) return can_invite(host);
   const auto member = home();
   if (!member || !network_.is_path_open(host, *member)) return false;
   hosts_[host]->join(*hosts_[*member]);
