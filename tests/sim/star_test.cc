@@ -105,6 +105,19 @@ TEST_CASE("a new shop gets the old keys from a new office, although another shop
   CHECK(fleet.host(3).status()->live_records[0] == 1);
 }
 
+TEST_CASE("a shop reports no conflict if its key was overwritten while it was off") {
+  Star star{{.hosts = 3, .offices = 1}};
+  auto& fleet = star.fleet;
+  fleet.write(1, 0);
+  fleet.run_for(3min);
+  fleet.lose_power(1);
+  fleet.write(0, 0);
+  fleet.run_for(1min);
+  fleet.start(1);
+  REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 1min));
+  CHECK(fleet.host(1).status()->conflicts_last_hour == 0);
+}
+
 TEST_CASE_FIXTURE(Star, "a shop that dies while its office is away is found dead") {
   fleet.lose_power(0);
   fleet.lose_power(5);

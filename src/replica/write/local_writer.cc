@@ -197,7 +197,10 @@ void LocalWriter::maintain_heard() {
   heard_.drop_dots();
 }
 
+// A member that restarts forgets the acknowledgements of the others, and keeps only the horizon. It
+// would report a conflict with any later write that a context omits.
 bool LocalWriter::is_known_to_all(const core::Stamp& write) const {
+  if (write.hlc > stability_.horizon()) return false;
   const auto held_ms = stability_.held_by_all(storage_.options.id, write.origin).ms();
   return write.hlc <= core::Hlc::from_ms(held_ms - std::min(held_ms, limits::context_margin_ms)) &&
          stability_.membership_history().covers(write.origin, write.hlc);
