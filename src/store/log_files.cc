@@ -170,6 +170,18 @@ class LogFileSystem final : public rocksdb::FileSystemWrapper {
     if (status.ok() && end) *result = std::make_unique<LogReader>(std::move(*result), *end);
     return status;
   }
+  // A checkpoint fails if it can read fewer bytes of a log than this reports.
+  IOStatus GetFileSize(const std::string& name, const IOOptions& options, std::uint64_t* bytes,
+                       IODebugContext* context) override {
+    auto status = target()->GetFileSize(name, options, bytes, context);
+    if (!status.ok() || !is_log(name)) return status;
+    std::unique_ptr<rocksdb::FSSequentialFile> file;
+    std::optional<std::uint64_t> end;
+    status = target()->NewSequentialFile(name, {}, &file, context);
+    if (status.ok()) status = find_zeros(*file, end);
+    if (end) *bytes = std::min(*bytes, *end);
+    return status;
+  }
 };
 
 }

@@ -7,7 +7,7 @@
 //
 // The zeros remain after a crash, and after a power loss perhaps also records behind zeros, because
 // a disk may take later blocks first. These must not be read: they would leave a hole. So for its
-// reader a log ends where the first zeros begin.
+// reader a log ends where the first zeros begin, and its reported size ends there, too.
 
 #include <memory>
 

@@ -14,9 +14,11 @@
 #include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <map>
 #include <sstream>
 #include <thread>
+#include <utility>
 
 #include "contract/store_homes.h"
 #include "support/writes.h"
@@ -128,6 +130,42 @@ TEST_CASE("the loop reads small blocks from the page cache, as many as it is all
   store.allow_cached_reads(100);
   CHECK(read(1000).presence == Presence::not_in_memory);
   CHECK(store.fetch(changes[1000].key, ports::Want::values)->record == changes[1000].after);
+}
+
+TEST_CASE("a checkpoint copies a new log that gets its first write meanwhile") {
+  struct Files final : rocksdb::FileSystemWrapper {
+    Files() : FileSystemWrapper{rocksdb::FileSystem::Default()} {}
+    const char* Name() const override { return "Files"; }
+    // The checkpoint has listed its files, and copies the log last.
+    rocksdb::IOStatus LinkFile(const std::string& from, const std::string& to,
+                               const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* context) override {
+      if (on_link) std::exchange(on_link, nullptr)();
+      return target()->LinkFile(from, to, options, context);
+    }
+    std::function<void()> on_link;
+  };
+  const auto files = std::make_shared<Files>();
+  const auto env = rocksdb::NewCompositeEnv(files);
+  const testing::TemporaryDirectory directory;
+  const auto open = [&](const char* name) {
+    return RocksStore::open({directory.file(name), 8 * 1024 * 1024, env.get()}).value();
+  };
+  auto store = open("store");
+  const auto put = [&](const char* key) {
+    ports::Batch batch;
+    testing::add_write(batch.records, make_change(key, make_value(1, "v")));
+    REQUIRE(store->write_patiently(batch).has_value());
+  };
+  put("before");
+  store.reset();
+  store = open("store");  // Begins a new log.
+  files->on_link = [&] { put("meanwhile"); };
+  const auto made = store->checkpoint(directory.file("backup"));
+  REQUIRE_MESSAGE(made.has_value(), (made ? "" : made.error().detail));
+  CHECK_FALSE(files->on_link);
+  CHECK(open("backup")->fetch(encode_key("before"), ports::Want::values)->presence ==
+        Presence::found);
 }
 
 TEST_CASE("deleted records give their space back, whatever their size") {
