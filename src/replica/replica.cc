@@ -131,6 +131,7 @@ void Replica::settle_written() {
     const auto call_bytes = writer.take_call_bytes(change.after.made().hlc);
     on_written_here_(change, call_bytes);
   }
+  expiry_watch_.end_batch();
   storage.outbox.on_written(answer.batch, clock_.instant());
 }
 
@@ -141,7 +142,6 @@ void Replica::on_time() {
   sweeper.on_time();
   range_loader.on_time();
   prefix_waits.on_time();
-  if (open_since_ms_) expiry_watch_.on_time(*open_since_ms_);
 }
 
 std::optional<core::Instant> Replica::next_deadline() const {

@@ -1,7 +1,6 @@
 #include "replica/jobs/expiry_watch.h"
 
 #include <algorithm>
-#include <iterator>
 
 #include "replica/limits.h"
 
@@ -16,7 +15,6 @@ constexpr core::Duration pause = 20ms;
 constexpr core::Duration pause_for_each = 50us;
 // The wall clock may step. A node wakes every second anyway.
 constexpr std::uint64_t wait_ms_max = 1000;
-constexpr std::size_t listed_late_max = 4 * 1024;
 
 // Members and shares expire only with their generation, whose TTL record is reported.
 bool has_ttl(core::BytesView key, const core::RecordHead& head) {
@@ -36,16 +34,13 @@ void ExpiryWatch::set_on(bool is_on) {
   if (is_on == this->is_on()) return;
   reported_.reset();
   next_.reset();
-  listed_late_.clear();
-  forgotten_.reset();
   if (!is_on) return;
   reported_ = core::PurgePoint::end_of(core::Hlc::from_ms(clock_.hlc().ms()));
   next_ = core::Hlc{};
 }
 
 bool ExpiryWatch::is_reported(const core::Bytes& key, const core::RecordHead& head) const {
-  return is_listed_in_time(head) ? reported_->has_passed(key, head)
-                                 : !listed_late_.contains({head.expiry_ms, key});
+  return !is_listed_in_time(head) || reported_->has_passed(key, head);
 }
 
 void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,
@@ -54,7 +49,7 @@ void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::R
   const bool has_ended = before && before->is_expired(since);
   if (before && has_ttl(key, *before)) {
     if (has_ended && !is_reported(key, *before)) on_expired_(key);
-    listed_late_.erase({before->expiry_ms, key});
+    expired_in_batch_.erase(key);
   }
   if (!has_ttl(key, after)) return;
   if (is_listed_in_time(after) && !reported_->has_passed(key, after)) {
@@ -62,34 +57,19 @@ void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::R
   } else if (after.is_expired(since)) {
     if (core::is_ttl_record(key) ? !has_ended : was_live) on_expired_(key);
   } else {
-    listed_late_.emplace(after.expiry_ms, key);
-    if (listed_late_.size() <= listed_late_max) return;
-    const auto last = std::prev(listed_late_.end());
-    core::take_earlier(forgotten_, std::optional{last->first});
-    listed_late_.erase(last);
+    expired_in_batch_.insert(key);
   }
+}
+
+void ExpiryWatch::end_batch() {
+  for (const auto& key : std::exchange(expired_in_batch_, {})) on_expired_(key);
 }
 
 std::optional<core::Instant> ExpiryWatch::next_deadline() const {
-  auto next = next_;
-  if (!listed_late_.empty()) {
-    core::take_earlier(next, std::optional{core::Hlc::from_ms(listed_late_.begin()->first)});
-  }
-  if (forgotten_) core::take_earlier(next, std::optional{core::Hlc::from_ms(*forgotten_)});
-  if (!next || !storage_.may_list_purgeable()) return std::nullopt;
+  if (!next_ || !storage_.may_list_purgeable()) return std::nullopt;
   const auto now_ms = clock_.hlc().ms();
-  const auto wait_ms = std::min(next->ms() - std::min(next->ms(), now_ms), wait_ms_max);
+  const auto wait_ms = std::min(next_->ms() - std::min(next_->ms(), now_ms), wait_ms_max);
   return std::max(clock_.instant() + std::chrono::milliseconds{wait_ms}, may_list_at_);
-}
-
-void ExpiryWatch::on_time(std::uint64_t since) {
-  while (!listed_late_.empty() && listed_late_.begin()->first <= since) {
-    on_expired_(listed_late_.extract(listed_late_.begin()).value().second);
-  }
-  if (forgotten_ && *forgotten_ <= since) {
-    forgotten_.reset();
-    has_missed_ = true;
-  }
 }
 
 void ExpiryWatch::end_turn(std::uint64_t since) {

@@ -3,8 +3,8 @@
 // expiry, so this class keeps only a position in that order.
 //
 // A record can expire before its stamp, if a client names a deadline in the past. The store lists
-// such a record too late. This class keeps its key in memory, if it was written while an
-// application listened.
+// such a record too late. It has expired by the time it is stored, so it is reported with its
+// batch.
 
 #include <cstdint>
 #include <functional>
@@ -38,11 +38,9 @@ class ExpiryWatch {
   // expired. Requires is_on().
   void on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                   const core::RecordHead& after, std::uint64_t since);
-  // Whether some expiries went unreported for lack of memory since the last call.
-  bool take_missed() { return std::exchange(has_missed_, false); }
-  // Here and in end_turn(), the store has all changes that were made before `since`.
-  void on_time(std::uint64_t since);
-  // Starts a listing: see Storage::list.
+  // Call it after the last change of a batch, so that a write is reported before its expiry.
+  void end_batch();
+  // Starts a listing: see Storage::list. The store has all changes that were made before `since`.
   void end_turn(std::uint64_t since);
   std::optional<core::Instant> next_deadline() const;
 
@@ -55,9 +53,7 @@ class ExpiryWatch {
   OnExpired on_expired_;
   std::optional<core::PurgePoint> reported_;  // Reported up to here; none: the watch is off.
   std::optional<core::Hlc> next_;             // No record that is listed in time expires earlier.
-  std::set<std::pair<std::uint64_t, core::Bytes>> listed_late_;  // In order of expiry.
-  std::optional<std::uint64_t> forgotten_;  // The earliest expiry that did not fit.
-  bool has_missed_ = false;
+  std::set<core::Bytes> expired_in_batch_;    // No listing will report these.
   core::Instant may_list_at_{};
 };
 

@@ -169,14 +169,18 @@ TEST_CASE("listeners hear of each of many keys that end before their stamps") {
     return core::Bytes{};
   });
   for (int turn = 0; turn < 20; ++turn) host.pass(1ms);
-  // The keys end after the turn has begun, but before they are written.
-  host.node.handle(TimePassed{}, host.now);
-  host.now = testing::after(host.now, 10ms);
+  // The keys end after their batch was opened, but before they are written.
+  host.takes_batches = false;
+  set_for(host, "in flight", 60'000);
+  set_for(host, "opens the batch", 60'000);
+  host.pass(10ms);
   host.call(keys, true, [&](RecordAccess& records) {
     for (const auto& key : keys) records.put(key, "v", records.now_ms() - 5);
     return core::Bytes{};
   });
+  take_stalled(host);
   for (int turn = 0; turn < 20; ++turn) host.pass(1s);
+  CHECK(events_of(host, "0") == std::vector{How::created, How::written, How::expired});
   CHECK(count_expired(host) == 5'000);
   CHECK(std::ranges::none_of(host.changed, &KeysChanged::has_more));
 }
