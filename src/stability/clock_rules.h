@@ -24,13 +24,16 @@ struct OwnClock {
   core::Hlc confirmed_at{};  // The reading when a member last agreed with it, in any process.
   bool is_confirmed = false;
   bool is_joiner = false;
-  // The wall clock is synchronised, or this process saw the step back that has caused the lead. An
-  // old date at boot is neither.
-  bool is_wall_credible = false;
+  bool is_wall_synchronised = false;
+  bool was_wall_set_back = false;  // This process saw the step back that has caused the lead.
+
+  // False after a boot with an old date.
+  bool is_wall_credible() const { return is_wall_synchronised || was_wall_set_back; }
 };
 
 struct HeardClock {
   core::Hlc reading;
+  core::Hlc wall;
   bool is_confirmed = false;
   bool is_inviter = false;
   bool is_synchronised = false;  // The reading is near a wall clock that NTP has set.
@@ -45,19 +48,22 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
   if (are_near(ours.reading, theirs.reading)) return true;
   if (theirs.reading < ours.reading) return false;
   if (ours.is_joiner && theirs.is_inviter) return true;
+  // NTP outweighs a confirmation, which survives a suspend with a wrong real-time clock.
+  const bool is_refuted =
+      ours.is_wall_synchronised && theirs.wall > ours.wall && !are_near(theirs.wall, ours.wall);
   // When all hosts boot in the morning, nobody is confirmed, and only NTP tells who is right.
-  const bool is_better = theirs.is_synchronised && !ours.is_wall_credible;
+  const bool is_better = theirs.is_synchronised && !ours.is_wall_credible();
   // A confirmed node can be behind, too: its VM was paused, or its neighbour has the same old date.
   const bool has_evidence =
       ours.is_confirmed ? theirs.is_confirmed && is_better : theirs.is_confirmed || is_better;
-  if (!core::meets(core::Guard::ahead_alone, has_evidence)) return false;
+  if (!core::meets(core::Guard::ahead_alone, has_evidence && !is_refuted)) return false;
   return ours.is_joiner || theirs.reading.ms() - ours.reading.ms() <= limits::clock_catch_up_ms_max;
 }
 
 // Whether this node was ahead alone, and must set aside what it has stamped in the future. Members
 // may hold its records up to `confirmed_at`, so it never goes back below that.
 inline bool must_go_back(const OwnClock& ours, core::Hlc theirs) {
-  return theirs < ours.reading && !are_near(ours.reading, theirs) && ours.is_wall_credible &&
+  return theirs < ours.reading && !are_near(ours.reading, theirs) && ours.is_wall_credible() &&
          are_near(ours.wall, theirs) &&
          core::meets(core::Guard::ahead_together, theirs >= ours.confirmed_at);
 }

@@ -304,13 +304,14 @@ void Cluster::listen(Host& host) {
                                  .wall = time(host.is_wrong),
                                  .confirmed_at = time(host.is_confirmed_far),
                                  .is_joiner = host.membership_history().members().size() == 1,
-                                 .is_wall_credible = true};
+                                 .was_wall_set_back = true};
   for (const auto& other : hosts_) {
     const bool is_heard = host.membership_history().contains({other.id}) ||
                           (ours.is_joiner && other.belongs_to_cluster);
     if (!is_heard || other.is_far() == host.is_far()) continue;
     if (stability::must_go_back(ours, time(other.is_far()))) return set_aside(host);
-    if (stability::follows(ours, {time(other.is_far()), other.is_confirmed_far})) {
+    if (stability::follows(ours,
+                           {time(other.is_far()), time(other.is_wrong), other.is_confirmed_far})) {
       host.clock += far_ahead;
       host.is_confirmed_far = true;
       return;

@@ -55,7 +55,8 @@ stability::OwnClock ClockGuard::own_clock() const {
           .confirmed_at = clock_.confirmed_at(),
           .is_confirmed = clock_.is_confirmed(),
           .is_joiner = joining_.is_joiner(),
-          .is_wall_credible = is_wall_synchronised() || was_set_back};
+          .is_wall_synchronised = is_wall_synchronised(),
+          .was_wall_set_back = was_set_back};
 }
 
 void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state) {
@@ -64,11 +65,9 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
   const auto ours = own_clock();
   auto& heard = heard_[peer];
   const auto their_wall = core::Hlc::from_ms(reading.ms() - std::min(reading.ms(), state.lead_ms));
-  // NTP outweighs a confirmation, which survives a suspend with a wrong real-time clock.
-  const bool is_refuted =
-      is_wall_synchronised() && their_wall > ours.wall && !are_near(their_wall, ours.wall);
   const stability::HeardClock theirs{.reading = reading,
-                                     .is_confirmed = state.is_confirmed && !is_refuted,
+                                     .wall = their_wall,
+                                     .is_confirmed = state.is_confirmed,
                                      .is_inviter = peer == shared_.options.inviter,
                                      .is_synchronised = state.is_synchronised};
   if (stability::follows(ours, theirs)) {
