@@ -1,5 +1,6 @@
 """The rules for collections, counters, TTLs and scripts find each kind of violation in forged histories."""
 import itertools
+import json
 import unittest
 
 import applications
@@ -192,6 +193,16 @@ class Leases(Case):
     def extend(self, at):
         self.h.now = at
         return self.h.setex("b", self.KEY, 20 - at)
+
+    def test_only_estimated_deadlines_share_an_index(self):
+        leases = workloads.Leases(History(0, "", []))
+
+        def index(deadline, lead):
+            read = Operation("a", "get", self.KEY, 0)
+            leases.decode(read, [b"1", deadline - lead, 500, json.dumps({"clock_lead_ms": lead, "hlc": f"{deadline - 500}+0"})])
+            return read.found
+        self.assertEqual([index(5000, 0), index(5002, 0), index(4997, 2000)], [5000, 5002, 5000])
+        self.assertEqual([index(7998, 2000), index(8000, 0), index(8200, 2000)], [7998, 7998, 8200])
 
     def test_expires_in_time(self):
         self.read(9.9, self.first, 10)

@@ -256,9 +256,11 @@ class Counters(FreshKeys):
 class Leases(FreshKeys):
     """A key of any type, or a field, is created once, with a TTL. Then nodes extend, shorten or remove that TTL."""
     STORED_AS = {"counter": "string", "field": "hash"}
+    ESTIMATE_ERROR_MS = 100
 
     def __init__(self, history):
         super().__init__("lease", history, ("string", *COLLECTIONS, *self.STORED_AS), writes_max=4, depth=2)
+        self.deadlines = {}  # {key: {(deadline, is_exact): index}}
 
     @staticmethod
     def _on_ttl(verb, key, *words):
@@ -272,15 +274,23 @@ class Leases(FreshKeys):
         """A deadline identifies the write that set it."""
         return [self._on_ttl("PEXPIRETIME", key), self._on_ttl("PTTL", key), ["STARLING", "STATUS"]]
 
-    def _deadline(self, time_reply, ttl_reply, status_reply):
-        """In milliseconds of node time; -1 without a TTL, -2 without the key.
+    def _deadline(self, key, time_reply, ttl_reply, status_reply):
+        """The deadline in milliseconds of node time, and the index of its write. Both are -1 without a TTL, -2 without the key.
 
-        PEXPIRETIME is exact, unless the node subtracts a lead of over a second. Then the TTL is added to the time in the
-        status, which on rare occasions was read a few milliseconds earlier."""
+        PEXPIRETIME is exact, unless the node subtracts a lead of over a second. The deadline is then estimated from the TTL and
+        the time in the status, which the node reads at slightly different moments."""
         ttl, status = self._only(ttl_reply), json.loads(status_reply)
-        if ttl < 0 or status["clock_lead_ms"] < 900:
-            return self._only(time_reply)
-        return ttl + int(status["hlc"].partition("+")[0])
+        is_exact = status["clock_lead_ms"] < 900
+        deadline = self._only(time_reply) if is_exact else ttl if ttl < 0 else ttl + int(status["hlc"].partition("+")[0])
+        return deadline, deadline if deadline < 0 else self._index(key, deadline, is_exact)
+
+    def _index(self, key, deadline, is_exact):
+        """A deadline shares the index of the nearest one seen before, if the error of an estimate explains their distance."""
+        with self.lock:
+            seen = self.deadlines.setdefault(key, {})
+            near = [(abs(deadline - other), index) for (other, was_exact), index in seen.items()
+                    if not (is_exact and was_exact) and abs(deadline - other) <= self.ESTIMATE_ERROR_MS]
+            return seen.setdefault((deadline, is_exact), min(near)[1] if near else deadline)
 
     def write(self, client):
         key, number = self.next_write(client)
@@ -295,19 +305,20 @@ class Leases(FreshKeys):
         else:
             commands = [self._on_ttl("PEXPIRE", key, ms, "XX")]
         if replies := client.call([write], *commands, *self._ask_deadline(key)):
-            deadline = self._deadline(*replies[-3:])
+            deadline, index = self._deadline(key, *replies[-3:])
             # If the key has a TTL, the command had to change it, whatever it has answered.
             write.wrote = number == 0 or self._only(replies[-4]) == 1 or deadline > 0
             if write.ttl:
-                write.index = deadline
+                write.index = index
 
     def query(self, key):
         return [get(self.STORED_AS.get(type_of(key), type_of(key)), key, "n"), *self._ask_deadline(key)]
 
     def decode(self, read, replies):
-        value, unix_ms = number_of(replies[0]), self._deadline(*replies[1:])
+        value = number_of(replies[0])
+        unix_ms, index = self._deadline(read.key, *replies[1:])
         if value or unix_ms != -2:
-            read.found = ALIEN if value != 1 or unix_ms == -2 else UNNAMED if unix_ms == -1 else unix_ms
+            read.found = ALIEN if value != 1 or unix_ms == -2 else UNNAMED if unix_ms == -1 else index
         self.note_expiry(read, unix_ms)
 
 
