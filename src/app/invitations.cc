@@ -54,10 +54,10 @@ struct Invitations::Job {
   }
 };
 
-Invitations::Invitations(net::EventLoop& loop, net::WorkerPool& worker, const std::string& data_dir,
+Invitations::Invitations(NodeTime now, net::WorkerPool& worker, const std::string& data_dir,
                          const Credentials& ours, const membership::Roster& roster,
                          OnNotice on_notice)
-    : loop_{loop},
+    : now_{std::move(now)},
       worker_{worker},
       path_{data_dir + "/invitations"},
       ours_{ours},
@@ -80,8 +80,7 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
   addresses.resize(std::min(addresses.size(), addresses_max));
   identity::Invitation invitation{
       merkle::DigestKey{ours_.secret}.cluster_id(), ours_.key.hash(), {}, std::move(addresses)};
-  auto step = [invitation, uses, valid_for,
-               now = loop_.now().wall](Passes& passes) mutable -> Outcome {
+  auto step = [invitation, uses, valid_for, now = now_()](Passes& passes) mutable -> Outcome {
     passes.remove_expired(now);
     if (passes.entries().size() >= invitations_max) {
       return core::fail(core::Errc::over_limit,
@@ -96,7 +95,7 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
 void Invitations::list(Done done) {
   std::map<core::NodeId, std::string> names;
   for (const auto& [id, member] : roster_.contacts()) names.emplace(id, member.name);
-  auto step = [names = std::move(names), now = loop_.now().wall](Passes& passes) -> Outcome {
+  auto step = [names = std::move(names), now = now_()](Passes& passes) -> Outcome {
     std::vector<views::InvitationRow> rows;
     for (const auto& [id, entry] : passes.entries()) {
       if (entry.until < now) continue;
@@ -124,7 +123,7 @@ void Invitations::revoke(std::uint64_t id, Done done) {
 
 void Invitations::admit(core::Bytes pass, core::Bytes joiner_key, Done done) {
   auto step = [pass = std::move(pass), joiner_key = std::move(joiner_key), key = ours_.key,
-               id = ours_.id, now = loop_.now().wall](Passes& passes) -> Outcome {
+               id = ours_.id, now = now_()](Passes& passes) -> Outcome {
     if (auto fine = passes.use(pass, joiner_key, now); !fine) return std::unexpected(fine.error());
     return identity::make_voucher(key, id, joiner_key);
   };

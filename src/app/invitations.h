@@ -10,8 +10,8 @@
 
 #include "app/credentials.h"
 #include "core/notice.h"
+#include "core/time.h"
 #include "membership/roster.h"
-#include "net/event_loop.h"
 #include "net/worker_pool.h"
 
 namespace starling::app {
@@ -21,9 +21,11 @@ class Invitations {
   using Outcome = core::Result<std::string>;  // An error is a sentence for people.
   using Done = std::move_only_function<void(Outcome)>;
   using OnNotice = std::function<void(const core::Notice&)>;
+  // Invitations expire by node time, which does not go back when the host boots with an old date.
+  using NodeTime = std::function<core::WallTime()>;
 
   // `worker` has one thread. All references outlive this, and always show the present state.
-  Invitations(net::EventLoop& loop, net::WorkerPool& worker, const std::string& data_dir,
+  Invitations(NodeTime now, net::WorkerPool& worker, const std::string& data_dir,
               const Credentials& ours, const membership::Roster& roster, OnNotice on_notice);
 
   // Answers with the line for `starling join`. `addresses`: where a host may reach this node.
@@ -41,7 +43,7 @@ class Invitations {
   using Step = std::move_only_function<Outcome(identity::Passes&)>;
   void run(Step step, Done done);
 
-  net::EventLoop& loop_;
+  NodeTime now_;
   net::WorkerPool& worker_;
   const std::string path_;
   const Credentials& ours_;

@@ -72,9 +72,10 @@ core::Result<void> SecurePeers::begin_new_cluster() {
   return {};
 }
 
-void SecurePeers::follow(const node::Node& node, Invitations::OnNotice on_notice) {
+void SecurePeers::follow(node::Node& node, Invitations::OnNotice on_notice) {
   node_ = &node;
-  invitations_ = std::make_unique<Invitations>(loop_, workers_, data_dir_, credentials_,
+  const auto now = [this, &node] { return node.time(loop_.now()); };
+  invitations_ = std::make_unique<Invitations>(now, workers_, data_dir_, credentials_,
                                                node.roster(), std::move(on_notice));
 }
 

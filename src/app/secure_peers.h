@@ -37,7 +37,7 @@ class SecurePeers {
 
   // From now on the roster of `node` decides who may link. Called before links are made; the node
   // outlives them.
-  void follow(const node::Node& node, Invitations::OnNotice on_notice);
+  void follow(node::Node& node, Invitations::OnNotice on_notice);
   // Hosts that join get the record that `decision` returns.
   void offer(std::function<core::Bytes()> decision) { decision_ = std::move(decision); }
   const transport::Security& security() const { return security_; }

@@ -99,12 +99,30 @@ def ordinary_faults(cluster, timeline):
             equal([line for line in node.log().splitlines() if "level=error" in line and "topic=clock" in line], [])
 
 
+def old_invitation(cluster, clock, timeline):
+    inviter, joiner = checks.nodes = cluster.nodes
+    with checks.case("an expired invitation stays expired after a boot with an old date, and a new one works"):
+        line = inviter.invitation()
+        timeline.skip(2 * HOUR)
+        inviter.stop()
+        clock.set_ahead(-90 * DAY_NS)
+        inviter.start().wait_ready()
+        contains(joiner.cli("join", line).stderr, "has expired")
+        joiner.cli("join", inviter.invitation(), check=True)
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="starling-") as name:
         folder = pathlib.Path(name)
         timeline = Timeline(folder)
-        with Cluster(folder / "cluster", 2, wrapper=timeline.wrapper(Clock(folder))) as cluster:
+        clock = Clock(folder)
+        with Cluster(folder / "cluster", 2, wrapper=timeline.wrapper(clock)) as cluster:
             ordinary_faults(cluster, timeline)
+        strangers = Cluster(folder / "strangers", 2, wrapper=timeline.wrapper(clock))
+        try:
+            old_invitation(strangers.start(wait=False).wait_ready(), clock, timeline)
+        finally:
+            strangers.destroy()
     checks.end()
 
 
