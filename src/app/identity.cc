@@ -120,6 +120,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.former_position = facts.bytes(ports::Meta::former_position);
   persisted.heard = facts.bytes(ports::Meta::heard);
   persisted.run_gaps = facts.bytes(ports::Meta::run_gaps);
+  persisted.last_write = {facts.number(ports::Meta::last_write)};
   persisted.ledger = facts.bytes(ports::Meta::history);
   persisted.tree = facts.bytes(ports::Meta::tree);
   persisted.leaves = facts.take(store.read_leaves());
@@ -199,6 +200,7 @@ core::Result<void> note_loss(ports::Store& store) {
   // Records that it lacks now were not deleted, and are not held.
   batch.meta.emplace_back(ports::Meta::former_position, core::Bytes{});
   batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
+  batch.meta.emplace_back(ports::Meta::last_write, core::little_endian(0));
   if (roster->contains({*id})) {
     auto membership_history = roster->membership_history();
     // No record in this store is stamped above the clock lease.

@@ -100,6 +100,7 @@ enum class Meta : std::uint8_t {
   max_ttl,           // core/by_space.h: the limits, in seconds, that all stored records obey.
   delivered,         // Own writes that all members had got: replica/state/deliveries.h.
   run_gaps,          // Times in which this store has issued no stamp: replica/write/runs.h.
+  last_write,        // 8 bytes: no write of this store is stamped later. 0: unknown.
   split_call,        // The call that runs in parts; empty: none. See node/calls/split_call.h.
   split_progress,    // How far that call has come.
   first_sync,        // 8 bytes: a node::FirstSync.

@@ -123,6 +123,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "delivered";
     case ports::Meta::run_gaps:
       return "run_gaps";
+    case ports::Meta::last_write:
+      return "last_write";
     case ports::Meta::split_call:
       return "split_call";
     case ports::Meta::role:

@@ -56,7 +56,7 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   const auto limit = clock_.hlc();
   const auto newest = std::min(gossip::newest_of(message), limit);
   const auto follows = std::min(message.follows, newest);
-  // The first message of a process follows its start, not a write. A forwarded message does not
+  // The first message after a crash may follow the start, not a write. A forwarded message does not
   // show whether it is the first.
   const bool may_be_first =
       message.route == gossip::Route::own ? message.first_sequence == 1 : follows <= caught_up_;

@@ -425,7 +425,7 @@ std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& 
     return forwarding_.take(peer, run_end);
   }
   // The log does not know what earlier processes have written.
-  if (own->follows == core::Hlc{}) own->follows = clock_.first_reading();
+  if (own->follows == core::Hlc{}) own->follows = replica_.writer.last_stamp_before_start();
   own->is_awaited = is_awaited(peer);
   return own;
 }

@@ -73,6 +73,7 @@ struct Persisted {
   core::Bytes former_position{};    // See Meta::former_position.
   core::Bytes heard{};              // See Meta::heard.
   core::Bytes run_gaps{};           // See Meta::run_gaps.
+  core::Hlc last_write{};           // See Meta::last_write.
   core::Bytes ledger{};             // See Meta::history.
   core::Hlc clock_confirmed{};      // See Clock::confirmed_at.
   // This start has taken the store back to a member's time. The node then starts as confirmed, or

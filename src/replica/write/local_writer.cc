@@ -34,6 +34,7 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
             persisted.run_gaps},
       former_cluster_{storage, clock, persisted},
       heard_{storage.options.id, storage.stability, persisted.heard, persisted.clock_lease},
+      former_last_write_{persisted.last_write},
       durable_below_{persisted.clock_lease} {}
 
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
@@ -315,7 +316,25 @@ void LocalWriter::end_turn() {
       records_.has_expiring() &&
       clock_.hlc().ms() > clock_.lease().ms() + limits::clock_lease_age_ms_max;
   if (records_.does_batch_need_sync() || needs_lease() || is_lease_old) renew_lease();
+  save_last_write();
   oldest_in_flight_ = std::exchange(oldest_in_batch_, std::nullopt);
+}
+
+// The first write of a burst clears the saved stamp, in its own batch. The new stamp goes with a
+// batch of a later cut that is synced anyway. So there are at most two entries for each cut.
+void LocalWriter::save_last_write() {
+  if (last_stamp_ == core::Hlc{} || last_stamp_ == saved_last_write_) return;
+  const bool has_paused =
+      records_.does_batch_need_sync() && core::cut_of(last_stamp_) < core::cut_of(clock_.hlc());
+  const auto next =
+      has_paused || storage_.lifecycle() == Lifecycle::stopping ? last_stamp_ : core::Hlc{};
+  if (std::exchange(saved_last_write_, next) != next)
+    records_.write_meta(ports::Meta::last_write, core::little_endian(next.value));
+}
+
+core::Hlc LocalWriter::last_stamp_before_start() const {
+  const auto start = clock_.first_reading();
+  return former_last_write_ == core::Hlc{} ? start : std::min(former_last_write_, start);
 }
 
 // The lease is in the same batch as the changes that need it, so none survives power loss without

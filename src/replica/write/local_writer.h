@@ -104,6 +104,9 @@ class LocalWriter {
   bool may_send(const core::Record& record) const;
   // The newest stamp of a record that this process has written; zero if there is none.
   core::Hlc last_stamp() const { return last_stamp_; }
+  // No earlier process has written after this reading. It is exactly their last write, unless a
+  // crash followed that write within about a second.
+  core::Hlc last_stamp_before_start() const;
   // Whether a stored write is this node's own, and the newest write of its key that this node has
   // made under that id. The answer is certain for writes since the start of the process.
   bool has_written(const core::Stamp& stamp) const;
@@ -119,6 +122,7 @@ class LocalWriter {
                 std::span<const core::Record* const> seen) const;
   core::Context take_lost_context(const core::Bytes& key);
   void renew_lease();
+  void save_last_write();
   void maintain_heard();
   void note_when_durable(core::Hlc bound);
 
@@ -145,6 +149,8 @@ class LocalWriter {
 
   std::deque<std::pair<core::Hlc, std::size_t>> calls_;  // Until their batch is written.
   core::Hlc last_stamp_;
+  const core::Hlc former_last_write_;  // Meta::last_write at the start, and now.
+  core::Hlc saved_last_write_ = former_last_write_;
   core::Hlc durable_below_;
   core::Hlc lease_requested_;
   core::Hlc durable_lease_;
