@@ -99,13 +99,14 @@ struct Stamp {
 struct BoundsRequest {
   # The sender's bounds for writers of which it has later records. The receiver keeps the newest
   # request of each link, and sends one BoundsReply as soon as it has a higher bound for any of them.
+  # An empty request asks for all bounds, and is answered even if there are none.
   bounds @0 :List(Stamp);
   # At most 128.
 }
 
 struct BoundsReply {
   bounds @0 :List(Stamp);
-  # At most 128. The records on which they rest are durable at the sender.
+  # At most 8,192. The records on which they rest are durable at the sender.
   cut @1 :UInt64;
   # Contains these records, and has not ended yet. The receiver takes the bounds over when its
   # frontier for the sender has reached this cut.

@@ -74,9 +74,12 @@ struct HeartbeatReply {
 };
 
 inline constexpr std::size_t bounds_asked_max = 128;
+// Room for all members of the largest roster, and many former ones.
+inline constexpr std::size_t bounds_given_max = 8 * 1024;
 
 // The sender has later records of these writers, but holds all their writes only up to these
 // stamps. The receiver answers once, as soon as it has a higher bound for any of them.
+// An empty request asks for all bounds, and is answered even if there are none.
 struct BoundsRequest {
   std::vector<core::Stamp> bounds{};  // At most bounds_asked_max.
   friend bool operator==(const BoundsRequest&, const BoundsRequest&) = default;
@@ -84,7 +87,7 @@ struct BoundsRequest {
 // A node that covers the sender at `cut` holds all writes of these origins up to these stamps, or
 // their successors.
 struct BoundsReply {
-  std::vector<core::Stamp> bounds{};  // At most bounds_asked_max.
+  std::vector<core::Stamp> bounds{};  // At most bounds_given_max.
   core::Cut cut{};
   friend bool operator==(const BoundsReply&, const BoundsReply&) = default;
 };

@@ -287,7 +287,7 @@ class Node {
   Joining joining_;
   Sessions sessions_;
   HeartbeatExchange exchange_;
-  BoundExchange bounds_{shared_, [this](core::NodeId id) { return name_of(id); }};
+  BoundExchange bounds_{shared_, readiness_, [this](core::NodeId id) { return name_of(id); }};
   Compares compares_;
   Rescue rescue_;
   KeyReports key_reports_;

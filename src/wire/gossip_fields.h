@@ -66,7 +66,7 @@ void fields(auto& pass, Is<gossip::BoundsRequest> auto& request) {
 }
 
 void fields(auto& pass, Is<gossip::BoundsReply> auto& reply) {
-  pass(FIELD(Bounds), reply.bounds, AtMost{gossip::bounds_asked_max, "bounds"});
+  pass(FIELD(Bounds), reply.bounds, AtMost{gossip::bounds_given_max, "bounds"});
   pass(FIELD(Cut), reply.cut);
 }
 

@@ -1,6 +1,7 @@
 #include "node/replication/bound_exchange.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <utility>
 
@@ -13,6 +14,8 @@ namespace {
 // closes the gap with its next root.
 constexpr std::uint64_t gap_cuts = 1;
 constexpr std::uint64_t gap_cuts_if_linked = 10;
+// The first sync waits for the reply, so this request is repeated in case either was dropped.
+constexpr std::chrono::seconds ask_for_all_interval{8};
 
 }
 
@@ -33,6 +36,7 @@ void BoundExchange::on_await(LocalAwait call) {
 void BoundExchange::on_request(core::NodeId peer, gossip::BoundsRequest request) {
   auto& link = links_[peer];
   link.wanted = std::move(request.bounds);
+  link.wants_all = link.wanted.empty();
   link.is_answered = false;
   answer(peer, link);
 }
@@ -40,7 +44,8 @@ void BoundExchange::on_request(core::NodeId peer, gossip::BoundsRequest request)
 // An earlier reply stays: under steady writes, this node may never cover the cut of the newest one.
 void BoundExchange::on_reply(core::NodeId peer, gossip::BoundsReply reply) {
   links_[peer].asked = {};
-  replies_.try_emplace(peer, std::move(reply));
+  if (const auto* const sender = stability_.membership_history().find(peer))
+    replies_.try_emplace(peer, PendingReply{std::move(reply), *sender});
 }
 
 void BoundExchange::on_frames_dropped(core::NodeId peer) {
@@ -62,17 +67,33 @@ void BoundExchange::on_cut(core::Cut newest) {
     if (newest.second == reply.cut.second + 1)
       send(peer, gossip::HeartbeatRequest{{peer}, reply.cut});
   }
+  if (readiness_.is_in_first_sync()) return;
   if (const auto gaps = lasting_gaps(newest); !gaps.empty()) ask(gaps);
 }
 
 void BoundExchange::end_turn() {
   std::erase_if(replies_, [this](const auto& one) {
     const auto& [peer, reply] = one;
+    // The peer may have fallen behind since, and have put records on its rescue list.
+    const auto* const sender = stability_.membership_history().find(peer);
+    if (sender == nullptr || *sender != reply.sender) {
+      links_[peer].ask_for_all_at = {};
+      return true;
+    }
     if (stability_.frontier_of(peer) < reply.cut) return false;
     for (const auto& [hlc, origin] : reply.bounds)
       heard_.on_proven({std::min(hlc, core::end_of(reply.cut)), origin});
+    readiness_.on_bounds_taken();
     return true;
   });
+  for (const auto source : readiness_.sources_of_bounds()) ask_for_all(source);
+}
+
+void BoundExchange::ask_for_all(core::NodeId source) {
+  auto& due = links_[source].ask_for_all_at;
+  if (replies_.contains(source) || shared_.clock.instant() < due) return;
+  due = shared_.clock.instant() + ask_for_all_interval;
+  send(source, gossip::BoundsRequest{});
 }
 
 // The result is sorted.
@@ -111,11 +132,16 @@ void BoundExchange::answer(core::NodeId peer, Link& link) {
   const auto now = shared_.clock.hlc();
   // The successors on which a bound rests may be as new as the clock.
   gossip::BoundsReply reply{.cut = core::cut_of(now)};
-  for (const auto& [theirs, origin] : link.wanted) {
-    const auto ours = std::min(heard_.bound_of(origin), now);
+  const auto offer = [&](core::NodeId origin, core::Hlc theirs) {
+    const auto ours = std::min(heard_.bound_for_peers(origin), now);
     if (ours > theirs) reply.bounds.push_back({ours, origin});
+  };
+  if (std::exchange(link.wants_all, false)) {
+    for (const auto origin : heard_.latest_writers(gossip::bounds_given_max)) offer(origin, {});
+  } else {
+    for (const auto& [theirs, origin] : link.wanted) offer(origin, theirs);
+    if (reply.bounds.empty()) return;
   }
-  if (reply.bounds.empty()) return;
   link.is_answered = true;
   // Otherwise this node could lose records with its power, and then be covered without them.
   shared_.out.after_synced([this, peer, reply = std::move(reply)] { send(peer, reply); });

@@ -7,6 +7,7 @@
 //
 // A request is not repeated, so a gap that nobody can close causes no traffic. A peer with the same
 // gap asks its own peers. Nodes ask without a waiting client, which may come when they are offline.
+// During its first sync, a node instead asks its sources for all their bounds, ahead of the data.
 
 #include <functional>
 #include <map>
@@ -16,6 +17,7 @@
 
 #include "gossip/messages.h"
 #include "node/context/shared.h"
+#include "node/roster/readiness_tracker.h"
 
 namespace starling::node {
 
@@ -23,8 +25,9 @@ class BoundExchange {
  public:
   using NameOf = std::function<std::string(core::NodeId)>;
 
-  // `shared` outlives this.
-  BoundExchange(Shared& shared, NameOf name_of) : shared_{shared}, name_of_{std::move(name_of)} {}
+  // The references outlive this.
+  BoundExchange(Shared& shared, ReadinessTracker& readiness, NameOf name_of)
+      : shared_{shared}, readiness_{readiness}, name_of_{std::move(name_of)} {}
 
   void on_await(LocalAwait call);
   void on_request(core::NodeId peer, gossip::BoundsRequest request);
@@ -41,21 +44,28 @@ class BoundExchange {
     std::vector<core::Stamp> asked{};   // Our open request, sorted.
     std::vector<core::Stamp> wanted{};  // The peer's last request.
     bool is_answered = true;
+    bool wants_all = false;
+    core::Instant ask_for_all_at{};
+  };
+  struct PendingReply : gossip::BoundsReply {
+    stability::MembershipInterval sender;  // When the reply arrived.
   };
 
   std::vector<core::Stamp> lasting_gaps(core::Cut newest);
   void ask(const std::vector<core::Stamp>& gaps);
+  void ask_for_all(core::NodeId source);
   void answer(core::NodeId peer, Link& link);
   bool is_linked_member(core::NodeId peer) const;
   void send(core::NodeId peer, StreamBody body);
 
   Shared& shared_;
+  ReadinessTracker& readiness_;
   NameOf name_of_;
   replica::HeardWrites& heard_ = shared_.replica.writer.heard();
   const stability::Stability& stability_ = shared_.replica.storage.stability;
   std::map<core::NodeId, Link> links_;
-  std::map<core::NodeId, gossip::BoundsReply> replies_;  // Those that do not count yet.
-  std::map<core::Stamp, core::Cut> gaps_since_;          // By the bound at which the gap begins.
+  std::map<core::NodeId, PendingReply> replies_;  // Those that do not count yet.
+  std::map<core::Stamp, core::Cut> gaps_since_;   // By the bound at which the gap begins.
   core::NodeId asked_last_;
 };
 

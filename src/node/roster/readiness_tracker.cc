@@ -48,7 +48,16 @@ void ReadinessTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& 
   source.records = heartbeat.root.count;
 }
 
+std::vector<core::NodeId> ReadinessTracker::sources_of_bounds() const {
+  std::vector<core::NodeId> linked;
+  for (const auto& [member, source] : sources_) {
+    if (!has_bounds_ && shared_.links.is_up(member)) linked.push_back(member);
+  }
+  return linked;
+}
+
 void ReadinessTracker::end_turn() {
+  if (!sources_of_bounds().empty()) return;
   for (const auto& [member, source] : sources_) {
     if (storage_.stability.frontier_of(member) >= source.target && end_first_sync()) {
       shared_.out.notice(
@@ -63,6 +72,7 @@ bool ReadinessTracker::end_first_sync() {
   if (first_sync_ == FirstSync::done || is_ending_ || storage_.is_renewing()) return false;
   is_ending_ = true;
   write_first_sync(FirstSync::done);
+  shared_.replica.writer.save_heard();
   // Otherwise a power loss could make a node that has served clients wait for the network again.
   shared_.out.after_synced([this] {
     first_sync_ = FirstSync::done;

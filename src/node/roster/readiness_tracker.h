@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "gossip/messages.h"
 #include "node/api/event.h"
@@ -31,6 +32,8 @@ class ReadinessTracker {
   void on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat);
   void on_refused(const PeerRefused& refused);
   void on_link_up(core::NodeId peer);
+  // This node has taken over the bounds of a source: see replication/bound_exchange.h.
+  void on_bounds_taken() { has_bounds_ = true; }
   // Ends the first sync when this turn's batch is durable. Returns false if none was running.
   bool end_first_sync();
   void end_turn();
@@ -47,6 +50,9 @@ class ReadinessTracker {
   core::NodeId forgotten_by() const { return is_forgotten() ? forgotten_by_ : core::NodeId{}; }
   // Whether another node may end its first sync by catching up with this one.
   bool is_source() const { return first_sync_ == FirstSync::done && !is_forgotten(); }
+  bool is_in_first_sync() const { return first_sync_ != FirstSync::done; }
+  // The first sync waits for the bounds of one of these linked members, if there are any.
+  std::vector<core::NodeId> sources_of_bounds() const;
   // None if no first sync is running.
   std::optional<FirstSyncProgress> progress() const;
 
@@ -63,6 +69,7 @@ class ReadinessTracker {
   Shared& shared_;
   replica::Storage& storage_ = shared_.replica.storage;
   FirstSync first_sync_;
+  bool has_bounds_ = false;
   bool is_ending_ = false;  // The end of the first sync is written, but may not be durable yet.
   std::map<core::NodeId, Source> sources_;  // Empty after the first sync.
   // See ports::Meta.

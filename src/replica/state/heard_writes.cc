@@ -25,7 +25,7 @@ void add_span(std::vector<HeardWrites::Span>& spans, HeardWrites::Span span) {
 }
 
 // The stored form is a row of numbers: the id of this node, then each writer with its bound and its
-// inherited bound.
+// inherited bound. The lease is below a bound if records from the future were set aside.
 HeardWrites::HeardWrites(core::NodeId self, const stability::Stability& stability,
                          core::BytesView saved, core::Hlc lease)
     : self_{self}, stability_{stability} {
@@ -36,7 +36,7 @@ HeardWrites::HeardWrites(core::NodeId self, const stability::Stability& stabilit
     const core::Hlc inherited{core::little_endian_at(saved, at + 16)};
     writers_[{core::little_endian_at(saved, at)}] =
         saved_by == self ? Writer{bound, bound, inherited}
-                         : Writer{.inherited = std::max(bound, inherited)};
+                         : Writer{.inherited = std::min(std::max(bound, inherited), lease)};
   }
   is_saved_ = saved_by == self;
   if (!is_saved_) writers_[saved_by].inherited = lease;
@@ -89,6 +89,19 @@ void HeardWrites::on_proven(const core::Stamp& bound) {
   if (open_.contains(bound.origin)) raise(bound.origin, writers_.at(bound.origin), bound.hlc);
 }
 
+bool HeardWrites::on_rescued(const core::Stamp& write) {
+  auto* const writer = note(write);
+  if (writer == nullptr || write.hlc == core::Hlc{}) return false;
+  std::erase_if(writer->spans, [&](const Span& span) { return span.follows < write.hlc; });
+  if (std::max(writer->bound, writer->inherited) < write.hlc) return false;
+  const core::Hlc before{write.hlc.value - 1};
+  writer->bound = std::min(writer->bound, before);
+  writer->inherited = std::min(writer->inherited, before);
+  open_.insert(write.origin);
+  is_saved_ = false;
+  return true;
+}
+
 void HeardWrites::on_frontiers() {
   for (auto next = open_.begin(); next != open_.end();) {
     const auto origin = *next++;  // raise() may erase it.
@@ -108,6 +121,20 @@ core::Hlc HeardWrites::bound_of(core::NodeId origin) const {
 core::Hlc HeardWrites::up_to(core::NodeId origin) const {
   if (!stability_.frontier_of(origin)) return all_writes;
   return bound_of(origin);
+}
+
+core::Hlc HeardWrites::bound_for_peers(core::NodeId origin) const {
+  if (stability_.is_current() || stability_.frontier_of(origin)) return bound_of(origin);
+  const auto found = writers_.find(origin);
+  return found == writers_.end() ? core::Hlc{} : found->second.bound;
+}
+
+std::vector<core::NodeId> HeardWrites::latest_writers(std::size_t count) const {
+  std::vector<core::NodeId> ids;
+  for (const auto& [id, writer] : writers_) ids.push_back(id);
+  std::ranges::stable_sort(ids, std::greater{}, [this](auto id) { return writers_.at(id).newest; });
+  ids.resize(std::min(ids.size(), count));
+  return ids;
 }
 
 bool HeardWrites::has_gaps() const {

@@ -47,6 +47,8 @@ class HeardWrites {
   void on_span(core::NodeId origin, const Span& span);
   // This node covers a peer that had this bound.
   void on_proven(const core::Stamp& bound);
+  // This write has left the store without a successor. Returns whether a bound has fallen.
+  bool on_rescued(const core::Stamp& write);
   // Call it when frontiers have risen. A restart or a new roster resets them, but not the bounds.
   void on_frontiers();
 
@@ -56,6 +58,11 @@ class HeardWrites {
   bool holds_up_to(const core::Stamp& write) const { return write.hlc <= bound_of(write.origin); }
   // As bound_of(), but the largest reading for a former member: no more of its writes are expected.
   core::Hlc up_to(core::NodeId origin) const;
+  // The bound that a peer may take over. It leaves out an inherited bound while this node is
+  // behind: records below that may yet go to the rescue list.
+  core::Hlc bound_for_peers(core::NodeId origin) const;
+  // At most `count` writers. Those that wrote last come first.
+  std::vector<core::NodeId> latest_writers(std::size_t count) const;
   // False if the bounds cover every stamp that on_stored() was given.
   bool has_gaps() const;
   // The bounds of at most `count` writers with a gap. Those that wrote last come first.

@@ -122,6 +122,7 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
                                  core::Hlc horizon) {
   const bool is_same = horizon == stability_.horizon() && !stability_.is_current();
   if (!core::meets(core::Guard::session_horizon, is_same)) return;
+  if (storage_.is_renewing()) return;  // It could not save a lower bound any more.
   const auto& stored = records_.pinned(key);
   if (stored.presence != ports::Presence::found || stored.record.head != head) return;
   // Without its value the record cannot go to the rescue list; a later session asks again.
@@ -161,6 +162,9 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
   if (core::is_share(key) && former_deliveries_.contains(written) &&
       former_deliveries_.has_witness(written, stability_.membership_history()))
     return;
+  for (const auto& stamp : {head.stamp, head.made()}) {
+    if (core::space_of(key) != core::documents && heard_.on_rescued(stamp)) save_heard();
+  }
   // The rescue list has one record for each key, so a sibling goes into the journal.
   if (core::space_of(key) == core::siblings) {
     const auto bytes = record.value.size();

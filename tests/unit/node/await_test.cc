@@ -4,7 +4,9 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <memory>
 
+#include "core/little_endian.h"
 #include "fake_trio.h"
 #include "replica/limits.h"
 
@@ -32,6 +34,28 @@ struct Release : testing::FakeTrio {
     host.deliver(LocalAdmin{host.make_reply_to(900), LocalAdmin::Act::freeze});
     write("route");
     host.deliver(LocalAdmin{host.make_reply_to(901), LocalAdmin::Act::thaw});
+  }
+  // Kills `a`, and starts it a minute later.
+  void restart_writer() {
+    send_away(a);
+    auto store = a.store;
+    const auto reading = [&](ports::Meta name) {
+      return core::Hlc{core::from_little_endian(store.meta[name])};
+    };
+    Persisted persisted;
+    static_cast<replica::Persisted&>(persisted) = store.tree(reading(ports::Meta::horizon));
+    persisted.clock_lease = reading(ports::Meta::clock_lease);
+    persisted.last_write = reading(ports::Meta::last_write);
+    persisted.completeness = persisted.acknowledged = reading(ports::Meta::completeness);
+    persisted.incarnation = core::from_little_endian(store.meta.at(ports::Meta::incarnation));
+    persisted.roster = store.meta.at(ports::Meta::roster);
+    pass(1min);
+    std::destroy_at(&a);
+    std::construct_at(&a, FakeHost::options_of(1), persisted);
+    a.store = std::move(store);
+    a.now = b.now;
+    a.start();
+    bring_back(a);
   }
   std::uint64_t begin_wait(FakeHost& host, const std::string& prefix,
                            std::optional<core::Instant> deadline = {}) {
@@ -67,6 +91,43 @@ TEST_CASE_FIXTURE(Release, "a release that arrives in order is complete without 
   for (auto* host : {&a, &b, &c}) CHECK(is_complete(*host, "version"));
   pass(15s);
   CHECK_FALSE(has_exchanged_bounds());
+}
+
+TEST_CASE_FIXTURE(Release, "the first release after a restart follows the last write before it") {
+  bool is_whole = false;
+  SUBCASE("which has arrived") { is_whole = true; }
+  SUBCASE("which is missing") {
+    send_away(a);
+    write("route");
+    SUBCASE("and came just before a crash") {}
+    SUBCASE("and came long before") { pass(10s); }
+  }
+  restart_writer();
+  write("version");
+  send_away(a);
+  REQUIRE(answer(b.get("version")) == "2");
+  REQUIRE(answer(b.get("route")) == "(none)");
+  CHECK(is_complete(b, "version") == is_whole);
+}
+
+TEST_CASE_FIXTURE(Release,
+                  "a first sync brings the proofs of its source, and waits for no others") {
+  send_away(c);
+  bool is_whole = true;
+  SUBCASE("a whole release") {}
+  SUBCASE("half of a release") { is_whole = false; }
+  is_whole ? write("route") : write_route_without(b);
+  write("version");
+  send_away(a);
+  Persisted persisted;
+  persisted.first_sync = FirstSync::blocking;
+  FakeHost shop{4, {"host-2:1"}, persisted};
+  add(shop);
+  for (int step = 0; step < 120 && shop.node.is_loading(); ++step) pass(50ms, 50ms);
+  send_away(shop);
+  REQUIRE_FALSE(shop.node.is_loading());
+  CHECK(is_complete(shop, "other"));
+  CHECK(is_complete(shop, "version") == is_whole);
 }
 
 TEST_CASE_FIXTURE(Release, "a third member proves a release") {

@@ -83,6 +83,29 @@ TEST_CASE_FIXTURE(Heard, "under a new id, saved bounds count only for former mem
   CHECK(renewed.bound_of(us) == core::Hlc{50});
 }
 
+TEST_CASE_FIXTURE(Heard, "an inherited bound ends before a rescued write") {
+  heard.on_span(writer, {{}, {40}});
+  forget_writer();
+  stability.set_horizon({25});
+  HeardWrites renewed{{3}, stability, heard.take_unsaved().value(), {50}};
+  CHECK(renewed.bound_of(writer) == core::Hlc{40});
+  CHECK(renewed.bound_for_peers(writer) == core::Hlc{});
+
+  CHECK(renewed.on_rescued({{20}, writer}));
+  CHECK_FALSE(renewed.on_rescued({{22}, writer}));
+  CHECK(renewed.has_gaps());
+  stability.declare_complete({25});
+  const HeardWrites restarted{{3}, stability, renewed.take_unsaved().value(), {60}};
+  CHECK(restarted.bound_for_peers(writer) == core::Hlc{19});
+}
+
+TEST_CASE_FIXTURE(Heard, "an inherited bound ends where records from the future were set aside") {
+  heard.on_span(writer, {{}, {900}});
+  forget_writer();
+  const HeardWrites renewed{{3}, stability, heard.take_unsaved().value(), {50}};
+  CHECK(renewed.bound_of(writer) == core::Hlc{50});
+}
+
 TEST_CASE("a dot stands for one write, also after it was stored or joined") {
   core::Record record{{.stamp = {{50}, us}, .tombstone = true}};
   core::add_dot(record.context, {{30}, writer});
