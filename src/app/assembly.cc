@@ -308,6 +308,9 @@ core::Result<void> Assembly::Inside::open_and_recall() {
     if (is_backup_reader) return core::fail(core::Errc::io, "the backup is damaged");
     if (auto noted = note_salvage(*opened->salvage); !noted) return noted;
   }
+  if (settings.peers.await_join) {
+    if (auto marked = await_join_if_new(*store); !marked) return marked;
+  }
   if (auto made = open_secure_peers(); !made) return made;
   if (auto joined = join_before_start(); !joined) return joined;
   auto recalled = recall_identity(*store);
@@ -518,7 +521,8 @@ core::Result<void> Assembly::Inside::check_data_for_join(const resp::JoinOptions
       core::Errc::refused,
       "this node holds data (" + std::to_string(records) +
           " records): to take it into the cluster, type starling join --keep-data INVITATION; "
-          "otherwise start with an empty data directory");
+          "otherwise start with an empty data directory. Kept keys, such as an application's "
+          "defaults, replace older values on every member");
 }
 
 void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,

@@ -254,7 +254,7 @@ void FleetPolicy::read() {
         is_reading_ = false;
         documents_ = std::move(*documents);
         corrector_.set_documents(documents_, {});
-        follow_precedents(now_);
+        follow_precedents(now_, changes_read_.value_or(0));
         follow_history_rules();
         for (const auto& go_on : waiting) go_on();
       });
@@ -521,11 +521,12 @@ void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered
          std::move(answered));
 }
 
-void FleetPolicy::follow_precedents(core::Now now) {
+void FleetPolicy::follow_precedents(core::Now now, std::uint64_t document_changes) {
   const auto now_ms = core::hlc_of(now.wall).ms();
   next_end_ms_ = policy::next_end(documents_.precedents, now_ms);
   auto rules = policy::rules_of(documents_.precedents, views::combine, now_ms);
-  callbacks_.submit(node::Combine{std::make_shared<const core::ConflictRules>(std::move(rules))});
+  callbacks_.submit(node::Combine{std::make_shared<const core::ConflictRules>(std::move(rules)),
+                                  document_changes});
 }
 
 void FleetPolicy::specify(policy::Action action, const std::string& text, core::Now now,

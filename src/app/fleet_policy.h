@@ -95,7 +95,7 @@ class FleetPolicy {
   void specify(policy::Action action, const std::string& text, core::Now now, Answered answered);
   void approve(const std::string& text, core::Now now, Answered answered);
   void revoke(const std::string& id, core::Now now, Answered answered);
-  void follow_precedents(core::Now now);
+  void follow_precedents(core::Now now, std::uint64_t document_changes = 0);  // See node::Combine.
   void add_point(const std::string& text, Answered answered);
   void remove_point(const std::string& name, Answered answered);
   void erase_past(const core::Bytes& prefix, core::Now now, Answered answered);

@@ -47,6 +47,10 @@ core::Result<membership::Roster> read_roster(const ports::Store& store,
   return *bytes && !(*bytes)->empty() ? membership::Roster::decode(**bytes) : membership::Roster{};
 }
 
+void set_first_sync(ports::Batch& batch, node::FirstSync state) {
+  batch.meta.emplace_back(ports::Meta::first_sync, core::little_endian(std::to_underlying(state)));
+}
+
 // The former process found that its clock had been far ahead.
 core::Result<void> set_aside_what_was_ahead(ports::Store& store) {
   const auto bound = read_number(store, ports::Meta::stamped_up_to);
@@ -195,7 +199,14 @@ core::Result<void> note_loss(ports::Store& store) {
   if (!lease) return std::unexpected(lease.error());
   auto roster = read_roster(store);
   if (!roster) return std::unexpected(roster.error());
+  const auto introducers = read_roster(store, ports::Meta::introducers);
+  if (!introducers) return std::unexpected(introducers.error());
+  const auto first_sync = read_number(store, ports::Meta::first_sync);
+  if (!first_sync) return std::unexpected(first_sync.error());
   ports::Batch batch;
+  const bool has_peers = roster->with(*introducers).size() > 1;
+  if (has_peers && *first_sync != std::to_underlying(node::FirstSync::blocking))
+    set_first_sync(batch, node::FirstSync::after_loss);
   batch.meta.emplace_back(ports::Meta::completeness, core::little_endian(0));
   // Records that it lacks now were not deleted, and are not held.
   batch.meta.emplace_back(ports::Meta::former_position, core::Bytes{});
@@ -208,6 +219,15 @@ core::Result<void> note_loss(ports::Store& store) {
     if (auto fine = roster->follow(std::move(membership_history)); !fine) return fine;
     batch.meta.emplace_back(ports::Meta::roster, roster->encode());
   }
+  return write_durably(store, batch);
+}
+
+core::Result<void> await_join_if_new(ports::Store& store) {
+  const auto origin = store.read_meta(ports::Meta::origin);
+  if (!origin) return std::unexpected(origin.error());
+  if (origin->has_value()) return {};
+  ports::Batch batch;
+  set_first_sync(batch, node::FirstSync::blocking);
   return write_durably(store, batch);
 }
 

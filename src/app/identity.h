@@ -24,8 +24,13 @@ core::Result<Identity> recall_identity(ports::Store& store);
 core::Result<void> renew_identity(ports::Store& store);
 
 // Blocks. Records that the store has lost data which this node had acknowledged to others: its
-// completeness is reset, and its membership interval in the roster notes the loss.
+// completeness is reset, and its membership interval in the roster notes the loss. If it knows
+// other members, its clients wait until it has caught up.
 core::Result<void> note_loss(ports::Store& store);
+
+// Blocks. If no node has run on this store yet, its clients will wait for a join and the first
+// sync.
+core::Result<void> await_join_if_new(ports::Store& store);
 
 // Both functions block. A number that is not stored reads as zero.
 core::Result<std::uint64_t> read_number(const ports::Store& store, ports::Meta name);

@@ -86,6 +86,12 @@ void SecurePeers::welcome(core::Bytes pass, core::Bytes joiner_key,
     return answer({.refusal = std::string{is_member ? identity::membership_confirmed
                                                     : identity::membership_denied}});
   }
+  // This node is about to give up its id, so the host could be left without a source for its first
+  // sync. Two hosts that join each other would only swap their clusters.
+  if (has_joined_ || (attempt_ && attempt_->done)) {
+    return answer({.refusal = "the inviting node is joining a cluster itself; when that has ended, "
+                              "type starling invite there again"});
+  }
   auto on_voucher = [this, answer = std::move(answer)](Invitations::Outcome voucher) mutable {
     if (!voucher) return answer({.refusal = voucher.error().detail});
     answer({.refusal = {},

@@ -332,6 +332,11 @@ constexpr std::array table{
               to.peers.join = value.text;
               return value.text.empty() || identity::parse_invitation(value.text).has_value();
             }},
+    Setting{
+        "peers", "await_join", Shape::boolean, "false", "true or false",
+        "With an empty data directory, refuse data commands until this node has joined a cluster "
+        "and caught up",
+        [](const Written& value, Settings& to) { return put_boolean(value, to.peers.await_join); }},
     Setting{"peers", "links", Shape::text, "6",
             "an even number from 4 to 16, such as \"6\", or \"all\"",
             "Number of peers that this node links to in a cluster of ten members or more",

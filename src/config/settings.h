@@ -54,7 +54,8 @@ struct PeerOptions {
   net::SocketAddress listen;  // UDP and TCP.
   std::string advertise;      // "host:port" at which peers reach this node; empty: `listen`.
   std::string join;           // An invitation; empty: none.
-  std::size_t links = 0;      // In a large cluster; 0: to all members.
+  bool await_join = false;
+  std::size_t links = 0;  // In a large cluster; 0: to all members.
   std::string site;
   membership::Role role = membership::Role::unknown;  // Unknown: "auto".
   std::uint64_t repair_bytes_per_second = 0;

@@ -49,7 +49,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                       std::bind_front(&Node::hindrance_of, this)},
       rumours_{shared_, neighbours_, forwarding_, heartbeats_, second_holders_},
       proofs_{shared_, heartbeats_, rumours_, frontier_gossip_},
-      readiness_{shared_, persisted},
+      readiness_{shared_, members_, persisted},
       joining_{
           shared_, tracker_, members_, neighbours_, readiness_, persisted, prng.fork("joining")},
       sessions_{shared_,     neighbours_, heartbeats_, rumours_,
@@ -111,7 +111,7 @@ Effects Node::end_turn(core::Now now) {
   exchange_.send_horizon();
   // After the tracker, which may want a history id: joining adds it to the roster.
   joining_.end_turn();
-  readiness_.end_turn();
+  if (const auto source = readiness_.end_turn()) sessions_.ask_if_current(source);
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
     out_.at_once(std::move(changed));
   }
@@ -397,6 +397,7 @@ void Node::on(Combine&& event) {
     shared_.key_changes.on_rules_changed();
   }
   storage_.set_conflict_rules(std::move(event.rules));
+  readiness_.on_rules(event.document_changes);
 }
 
 void Node::on(Restrict&& event) {

@@ -76,7 +76,9 @@ HealthFinding writes(const Status& status) {
     const auto member = std::ranges::find(status.members, status.forgotten_by, &MemberStatus::id);
     const auto name = member == status.members.end() ? core::to_text(status.forgotten_by)
                                                      : called(*member, status);
-    return {"node", Level::failure, status.name + " is not ready: " + name + " has forgotten it",
+    return {"node", Level::failure,
+            status.name + (status.is_ready() ? " reaches most members, but " : " is not ready: ") +
+                name + " has forgotten it",
             "run starling invite there, and starling join --keep-data INVITATION here; only if "
             "that host should leave instead: starling forget " +
                 name + " --expel"};
@@ -418,8 +420,8 @@ HealthFinding horizon(const Measurements& from) {
 HealthFinding standing(const Status& status) {
   if (status.first_sync) {
     return {"standing", Level::warning, "this node may lack keys until its first sync ends",
-            "keep it connected to a member that is ready; only if all of those are lost: starling "
-            "adopt"};
+            "keep it connected to a member that is ready (to serve without one: [resp] "
+            "serve_while_loading); only if all of those are lost: starling adopt"};
   }
   if (status.is_current) return {"standing", Level::ok, "this node holds all that others hold"};
   return {"standing", Level::warning,

@@ -15,6 +15,7 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
+from resp import ReplyError  # noqa: E402
 
 SETTINGS = 300
 checks = Checks()
@@ -156,16 +157,77 @@ def afterwards(cluster):
         a.wait_ready()
 
 
-def main():
+def before_the_join(cluster):
+    a, b, c = cluster.nodes
+    a.start().wait_ready().redis("SET", "cfg:0", "chosen")
+    with checks.case("a node admits no host while it joins, so two hosts cannot join each other"):
+        of_a, of_c = a.invitation(), c.start().wait_ready().invitation()
+        c.kill(signal.SIGSTOP)
+        with running(a, "join", "--keep-data", of_c):
+            wait_until((a.folder / "data/node.key.next").exists, 30, "the start of the join")
+            contains(b.start().wait_ready().cli("join", of_a).stderr, "is joining a cluster itself")
+    for node in cluster.nodes:
+        node.kill()
+    shutil.rmtree(b.folder)
+    a.start().wait_ready().cli("precedents", "add", "prefer", "--prefer", a.name, "--prefix", "cfg:", "--yes", check=True)
+    with checks.case("with await_join, no default is stored before, during or after the join"):
+        check_loading(b.start(peers__await_join=True).wait_running())
+        contains(b.cli("status").stdout, "starling join INVITATION")
+        b.kill()
+        told = start_under_systemd(b)
+        check_loading(b.wait_running())
+
+        def is_served():
+            with contextlib.suppress(OSError, ReplyError):
+                return [b.redis("SET", "cfg:0", "default", "NX", "GET")]
+
+        with running(b, "join", a.invitation()) as join:
+            equal(wait_until(is_served, 60, "the first answer"), [b"chosen"])
+            equal(join.wait(), 0)
+        wait_until(lambda: "READY=1" in told, 30, "the notification")
+
+
+def start_salvaged(node, **settings):
+    (node.folder / "data/DAMAGED").write_text("a test")
+    return node.start(**settings).wait_running()
+
+
+def after_a_salvage(cluster):
+    a, b, c = cluster.nodes
+    cluster.stop()
+    with checks.case("a salvaged node waits for a member, unless it is told to serve"):
+        check_loading(start_salvaged(b))
+        contains(b.cli("doctor").stdout, "serve_while_loading")
+        b.stop()
+        equal(b.start(resp__serve_while_loading=True).wait_ready().redis("GET", "cfg:0"), b"chosen")
+        b.stop()
+        check_loading(b.start(resp__serve_while_loading=False).wait_running())
+    with checks.case("salvaged members do not wait for each other in a cycle"):
+        start_salvaged(a).wait_ready()
+        b.wait_ready()
+    with checks.case("a salvaged node without other members does not wait"):
+        assert start_salvaged(c).is_ready()
+
+
+@contextlib.contextmanager
+def stopped_cluster(size):
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
-        cluster = Cluster(pathlib.Path(folder, "c"), 4)
+        cluster = Cluster(pathlib.Path(folder, "c"), size)
         checks.nodes = cluster.nodes
         try:
-            with contextlib.ExitStack() as stack:
-                first_sync(cluster, stack)
-            afterwards(cluster)
+            yield cluster
         finally:
             cluster.destroy()
+
+
+def main():
+    with stopped_cluster(4) as cluster:
+        with contextlib.ExitStack() as stack:
+            first_sync(cluster, stack)
+        afterwards(cluster)
+    with stopped_cluster(3) as cluster:
+        before_the_join(cluster)
+        after_a_salvage(cluster)
     checks.end()
 
 

@@ -19,7 +19,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/tidy"))
 import documents  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import TOP, wait_until  # noqa: E402
+from cluster import TOP, Cluster, wait_until  # noqa: E402
 
 BUILD = pathlib.Path(os.environ.get("STARLING_BIN") or TOP / "build/release/bin").parent
 checks = Checks()
@@ -106,6 +106,27 @@ def main(folder):
         try:
             wait_until(lambda: subprocess.run(["chroot", root, "starling", "get", "greeting"],
                                               capture_output=True).stdout.strip() == b"hello", 60, "the restored key")
+        finally:
+            daemon.terminate()
+            daemon.wait(20)
+    with checks.case("the daemon that join starts serves no client before it has the data"), \
+            Cluster(pathlib.Path(folder, "cluster"), 1) as cluster:
+        inside("sh", "-c", "rm -rf /var/lib/starling/* /etc/starling")
+        (root / "usr/local/sbin/systemctl").write_text('#!/bin/sh\necho "$@" > /root/systemctl\n')
+        (root / "usr/local/sbin/systemctl").chmod(0o755)
+        office = cluster.nodes[0]
+        office.redis("SET", "greeting", "chosen")
+        revoked = office.invitation()
+        office.cli("invite", "--revoke", revoked, check=True)
+        join = subprocess.Popen(["chroot", root, "starling", "join", revoked], stderr=subprocess.PIPE, text=True)
+        wait_until((root / "root/systemctl").exists, 30, "the start of the service")
+        daemon = subprocess.Popen(["chroot", "--userspec=starling:starling", root, *exec_start(root)])
+        try:
+            contains(join.communicate()[1], "revoked")
+            inside("starling", "set", "greeting", "default", code=2)
+            contains((root / "root/systemctl").read_text(), "--no-block")
+            inside("starling", "join", office.invitation())
+            equal(inside("starling", "get", "greeting").strip(), "chosen")
         finally:
             daemon.terminate()
             daemon.wait(20)

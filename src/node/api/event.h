@@ -74,6 +74,7 @@ struct Restrict {
 // From now on, these rules decide how keys with concurrent writes are read. Never null.
 struct Combine {
   std::shared_ptr<const core::ConflictRules> rules;
+  std::uint64_t document_changes = 0;  // They reflect at least this Status::document_changes.
 };
 // All restore points and erasures of the fleet. Deliver it only once they are known: the history
 // stops keeping a point that is missing here.

@@ -53,6 +53,7 @@ enum class FirstSync : std::uint8_t {
   done = 0,
   blocking = 1,    // The node has joined without keys, so its clients wait.
   background = 2,  // It has brought keys, and serves them meanwhile.
+  after_loss = 3,  // Its store was salvaged and may lack keys, so its clients wait.
 };
 
 // The contents of the store's meta column family, written by the previous run of this node.

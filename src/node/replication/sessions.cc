@@ -195,8 +195,12 @@ void Sessions::on_both_behind() {
   }
   if (equal.empty()) return;
   const auto next = std::ranges::upper_bound(equal, asked_if_current_);
-  asked_if_current_ = next == equal.end() ? equal.front() : *next;
-  out_.after_written([this, peer = asked_if_current_] { repair_now(peer); });
+  ask_if_current(next == equal.end() ? equal.front() : *next);
+}
+
+void Sessions::ask_if_current(core::NodeId peer) {
+  asked_if_current_ = peer;
+  out_.after_written([this, peer] { repair_now(peer); });
 }
 
 // The repair has found this node equal to a current member, under the present roster and horizon.

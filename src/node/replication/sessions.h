@@ -54,6 +54,8 @@ class Sessions {
   void slow_down(bool is_slow);
   // Does nothing if a repair with this peer is running, or none may run now.
   void repair_now(core::NodeId peer);
+  // Starts a repair. If that finds the peer equal and current, this node becomes current, too.
+  void ask_if_current(core::NodeId peer);
 
   std::size_t open() const { return reconcile_.sessions_open(); }
   std::size_t batch_bytes() const { return reconcile_.batch_bytes(); }

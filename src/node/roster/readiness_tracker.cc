@@ -1,15 +1,24 @@
 #include "node/roster/readiness_tracker.h"
 
 #include <algorithm>
+#include <chrono>
 #include <numeric>
 #include <utility>
 
 #include "core/little_endian.h"
 
 namespace starling::node {
+namespace {
 
-ReadinessTracker::ReadinessTracker(Shared& shared, const Persisted& persisted)
+// Enough for a repair between equal nodes. The source may be gone, or be behind itself.
+constexpr core::Duration currency_timeout = std::chrono::seconds{3};
+
+}
+
+ReadinessTracker::ReadinessTracker(Shared& shared, const membership::Membership& members,
+                                   const Persisted& persisted)
     : shared_{shared},
+      members_{members},
       first_sync_{persisted.first_sync},
       forgotten_by_{persisted.forgotten_by},
       forgotten_in_{persisted.forgotten_in} {}
@@ -26,7 +35,7 @@ void ReadinessTracker::on_join() {
   const bool is_empty =
       storage_.is_loaded() && std::reduce(keys.begin(), keys.begin() + core::databases) == 0;
   // The keys of an unfinished first sync are not the node's own.
-  const bool blocks = is_empty || first_sync_ == FirstSync::blocking;
+  const bool blocks = is_empty || lacks_keys();
   write_first_sync(blocks ? FirstSync::blocking : FirstSync::background);
 }
 
@@ -56,15 +65,36 @@ std::vector<core::NodeId> ReadinessTracker::sources_of_bounds() const {
   return linked;
 }
 
-void ReadinessTracker::end_turn() {
-  if (!sources_of_bounds().empty()) return;
-  for (const auto& [member, source] : sources_) {
-    if (storage_.stability.frontier_of(member) >= source.target && end_first_sync()) {
-      shared_.out.notice(
-          core::Severity::info, "join",
-          "the first sync is complete: this node has caught up with " + core::to_text(member));
-    }
+core::NodeId ReadinessTracker::end_turn() {
+  if (first_sync_ == FirstSync::done || !sources_of_bounds().empty()) return {};
+  const auto to_ask = caught_up_ ? core::NodeId{} : check_caught_up();
+  if (!caught_up_) return {};
+  const bool awaits_rules = rules_reflect_ && *rules_reflect_ < caught_up_->document_changes;
+  const bool awaits_currency = !storage_.stability.is_current() &&
+                               shared_.clock.instant() < caught_up_->awaits_currency_until;
+  if (!awaits_rules && !awaits_currency && end_first_sync()) {
+    shared_.out.notice(
+        core::Severity::info, "join",
+        "the first sync is complete: this node has caught up with " + caught_up_->with);
   }
+  return to_ask;
+}
+
+core::NodeId ReadinessTracker::check_caught_up() {
+  const auto& stability = storage_.stability;
+  const auto now = shared_.clock.instant();
+  const auto document_changes = storage_.records.document_changes();
+  for (const auto& [member, source] : sources_) {
+    if (stability.frontier_of(member) < source.target) continue;
+    const bool asks = first_sync_ == FirstSync::blocking && !stability.is_current();
+    caught_up_ = {core::to_text(member), document_changes, asks ? now + currency_timeout : now};
+    return asks ? member : core::NodeId{};
+  }
+  // If all members were salvaged, none is ready. But then no member has more to give, either.
+  const bool covers_all = stability.is_current() && stability.acknowledgement() > core::Cut{};
+  if (first_sync_ == FirstSync::after_loss && covers_all)
+    caught_up_ = {"all members", document_changes, now};
+  return {};
 }
 
 bool ReadinessTracker::end_first_sync() {
@@ -93,8 +123,18 @@ std::optional<FirstSyncProgress> ReadinessTracker::progress() const {
 
 void ReadinessTracker::on_refused(const PeerRefused& refused) {
   const bool is_by_member = refused.peer && refused.is_by_peer;
-  if (is_by_member && refused.reason == LinkRefusal::forgotten && !is_forgotten())
+  if (is_by_member && refused.reason == LinkRefusal::forgotten && !forgotten_by())
     set_forgotten_by(refused.peer);
+}
+
+// Members that have forgotten this node close their links at once, but seem alive for some time.
+bool ReadinessTracker::is_with_majority() const {
+  const auto is_ally = [this](core::NodeId id) {
+    return id != forgotten_by_ && storage_.stability.membership_history().contains(id);
+  };
+  if (std::ranges::none_of(shared_.links.up(), is_ally)) return false;
+  const auto allies = std::ranges::count_if(members_.alive_peers(), is_ally);
+  return std::cmp_greater(2 * (allies + 1), storage_.stability.member_count());
 }
 
 // A link to any other member proves nothing: it may not have heard yet, or be forgotten as well.

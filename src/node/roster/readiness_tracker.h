@@ -1,21 +1,25 @@
 #pragma once
 // Decides whether applications may rely on the data of this node.
 //
-//   starting ──has joined without keys──▶ loading
+//   starting ──is empty or was salvaged─▶ loading
 //       │                                    │ has caught up with a ready member, or `adopt`
 //       └────────────────▶ ready ◀───────────┘
 //                           │ ▲ the roster changes, or that member accepts a link
 //     a member says so      ▼ │
 //                         forgotten
 //
+// A node that is in contact with most members stays ready, whatever one member says.
 // Both `loading` and `forgotten` survive a restart. See "The first sync" in ../README.md.
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "gossip/messages.h"
+#include "membership/membership.h"
 #include "node/api/event.h"
 #include "node/context/shared.h"
 
@@ -23,8 +27,9 @@ namespace starling::node {
 
 class ReadinessTracker {
  public:
-  // `shared` outlives this.
-  ReadinessTracker(Shared& shared, const Persisted& persisted);
+  // `shared` and `members` outlive this.
+  ReadinessTracker(Shared& shared, const membership::Membership& members,
+                   const Persisted& persisted);
 
   // This turn's batch stores a join. The next process runs the first sync.
   void on_join();
@@ -34,20 +39,23 @@ class ReadinessTracker {
   void on_link_up(core::NodeId peer);
   // This node has taken over the bounds of a source: see replication/bound_exchange.h.
   void on_bounds_taken() { has_bounds_ = true; }
+  // The conflict rules in force reflect this many changes of the fleet's documents.
+  void on_rules(std::uint64_t document_changes) {
+    rules_reflect_ = std::max(rules_reflect_.value_or(0), document_changes);
+  }
   // Ends the first sync when this turn's batch is durable. Returns false if none was running.
   bool end_first_sync();
-  void end_turn();
+  // Returns a member from which this node should try to inherit currency now; zero: none.
+  [[nodiscard]] core::NodeId end_turn();
 
   Readiness readiness() const;
   // Whether clients must be refused access to the data. This can also be true while `starting`.
-  bool is_loading() const {
-    return first_sync_ == FirstSync::blocking && !shared_.options.serves_while_loading;
+  bool is_loading() const { return lacks_keys() && !shared_.options.serves_while_loading; }
+  bool is_forgotten() const { return forgotten_by() && !is_with_majority(); }
+  // The member that says that it has forgotten this node; zero: none.
+  core::NodeId forgotten_by() const {
+    return forgotten_in_ == storage_.stability.roster_hash() ? forgotten_by_ : core::NodeId{};
   }
-  bool is_forgotten() const {
-    return forgotten_by_ && forgotten_in_ == storage_.stability.roster_hash();
-  }
-  // The member that has said so; zero unless is_forgotten().
-  core::NodeId forgotten_by() const { return is_forgotten() ? forgotten_by_ : core::NodeId{}; }
   // Whether another node may end its first sync by catching up with this one.
   bool is_source() const { return first_sync_ == FirstSync::done && !is_forgotten(); }
   bool is_in_first_sync() const { return first_sync_ != FirstSync::done; }
@@ -63,15 +71,30 @@ class ReadinessTracker {
     std::uint64_t records = 0;  // In its newest root.
   };
 
+  // The moment at which all records had arrived.
+  struct CaughtUp {
+    std::string with;  // For the log.
+    std::uint64_t document_changes = 0;
+    core::Instant awaits_currency_until;
+  };
+
+  bool lacks_keys() const {
+    return first_sync_ == FirstSync::blocking || first_sync_ == FirstSync::after_loss;
+  }
+  bool is_with_majority() const;
+  core::NodeId check_caught_up();  // Returns the same as end_turn().
   void write_first_sync(FirstSync next);
   void set_forgotten_by(core::NodeId member);
 
   Shared& shared_;
   replica::Storage& storage_ = shared_.replica.storage;
+  const membership::Membership& members_;
   FirstSync first_sync_;
   bool has_bounds_ = false;
   bool is_ending_ = false;  // The end of the first sync is written, but may not be durable yet.
   std::map<core::NodeId, Source> sources_;  // Empty after the first sync.
+  std::optional<CaughtUp> caught_up_;
+  std::optional<std::uint64_t> rules_reflect_;  // None: the driver supplies no rules.
   // See ports::Meta.
   core::NodeId forgotten_by_;
   std::uint64_t forgotten_in_;

@@ -103,13 +103,62 @@ TEST_CASE("first sync: clients wait only on a node without keys") {
   }
 }
 
+TEST_CASE_FIXTURE(NewHost,
+                  "first sync: it ends only when the rules that it has brought are in force") {
+  const auto key = core::encode_key("precedent/1", core::documents);
+  a.call({key}, true, [&](RecordAccess& records) {
+    records.put(key, "a rule", 0);
+    return core::Bytes{};
+  });
+  const auto rules = std::make_shared<const core::ConflictRules>();
+  add(joiner);
+  joiner.deliver(Combine{rules, 0});
+  pass(10s);
+  CHECK(joiner.node.is_loading());
+  send_away(joiner);
+  joiner.deliver(Combine{rules, joiner.node.status(joiner.now).document_changes});
+  pass(1s);
+  CHECK(readiness_of(joiner) == Readiness::ready);
+}
+
+TEST_CASE_FIXTURE(NewHost, "first sync: a node that has just become ready can be the only source") {
+  a.set("purged", "v");
+  a.del("purged");
+  pass(2min);
+  send_away(b);
+  send_away(c);
+  add(joiner);
+  REQUIRE_FALSE(joiner.node.status(joiner.now).is_current);
+  for (int step = 0; step < 200 && joiner.node.is_loading(); ++step) pass(50ms, 50ms);
+  send_away(a);
+  FakeHost next{5, {"host-4:1"}, after_empty_join()};
+  add(next);
+  pass(10s);
+  CHECK(readiness_of(next) == Readiness::ready);
+  CHECK(testing::answer(next.get("setting")) == "chosen");
+}
+
+TEST_CASE_FIXTURE(NewHost, "forgotten nodes that are no majority do not keep each other ready") {
+  add(joiner);
+  pass(6s);
+  send_away(a);
+  send_away(b);
+  c.deliver(PeerRefused{"host-1:1", {1}, LinkRefusal::forgotten, true});
+  partition(joiner, c);
+  link(joiner, c);
+  pass(30s);
+  CHECK(readiness_of(c) == Readiness::forgotten);
+}
+
 TEST_CASE_FIXTURE(NewHost, "a node is not ready after a member has said that it was forgotten") {
   send_away(a);
   c.deliver(PeerRefused{"stranger:1", {}, LinkRefusal::forgotten, true});
   CHECK(readiness_of(c) == Readiness::ready);
   c.deliver(PeerRefused{"host-1:1", {1}, LinkRefusal::forgotten, true});
-  partition(b, c);
-  link(b, c);
+  CHECK(readiness_of(c) == Readiness::ready);  // Two of the three members are still together.
+  CHECK(c.node.status(c.now).forgotten_by == core::NodeId{1});
+  part(b, c);
+  CHECK(readiness_of(c) == Readiness::forgotten);
   pass(3min, 5s);
   CHECK(readiness_of(c) == Readiness::forgotten);
   CHECK_FALSE(c.node.is_loading());

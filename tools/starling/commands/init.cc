@@ -69,7 +69,10 @@ std::string configuration(const Init& command, const Places& places) {
          "# listen = \"10.0.0.1:7381\"           # UDP and TCP; default: port 7381 of all "
          "addresses\n"
          "# advertise = \"edge-a.example:7381\"  # where peers reach this node, if they cannot "
-         "tell\n";
+         "tell\n" +
+         (command.awaits_join
+              ? "await_join = true                     # never serve an empty data directory\n"
+              : "");
 }
 
 Outcome<void> write_all(const Init& command, const Places& places) {

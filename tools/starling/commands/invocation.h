@@ -16,6 +16,7 @@ namespace starling::cli {
 struct Init {
   std::string folder;
   std::string name;
+  bool awaits_join = false;
 };
 
 struct Status {};

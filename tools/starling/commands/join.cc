@@ -83,15 +83,18 @@ Outcome<void> start_service(Context context) {
   std::array<char, 65> host{};
   if (gethostname(host.data(), host.size() - 1) != 0) return trouble("this host has no name");
   Output quiet{{.is_quiet = true}};
-  if (auto made = run(Init{.folder = "", .name = host.data()}, {context.access, quiet}); !made) {
+  const Init init{.folder = "", .name = host.data(), .awaits_join = true};
+  if (auto made = run(init, {context.access, quiet}); !made) {
     return std::unexpected(made.error());
   }
-  if (exit_code_of({"systemctl", "enable", "--now", "starlingd"}) != 0) {
+  // For systemd, the start ends only with the first sync.
+  if (exit_code_of({"systemctl", "enable", "--now", "--no-block", "starlingd"}) != 0) {
     return trouble("the service starlingd does not start", "journalctl -u starlingd");
   }
-  auto ready = await_status(context.access, member_timeout, "the new node is not ready after 30 s",
-                            [](const Json& status) { return is_true(status, "ready"); });
-  if (!ready) return std::unexpected(ready.error());
+  auto running =
+      await_status(context.access, member_timeout, "the new node has not started after 30 s",
+                   [](const Json& status) { return number_field(status, "roster_members") > 0; });
+  if (!running) return std::unexpected(running.error());
   return {};
 }
 
