@@ -99,7 +99,9 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
       return Exemption::first_sync;
     case loading:
       return Exemption::refused_call;
-    case no_roster:
+    case no_roster:  // The founder is starting until its first roster is on disk.
+      return refused_if(plan_.profile != Profile::ordinary ||
+                        std::ranges::count_if(hosts_, &Host::has_lived) == 1);
     case new_id:  // Also while it restarts after a join.
       return refused_if(plan_.profile != Profile::ordinary);
     case not_running:
