@@ -514,15 +514,17 @@ void Assembly::Inside::join_unless_member(const node::ReplyTo& reply_to,
 }
 
 core::Result<void> Assembly::Inside::check_data_for_join(const resp::JoinOptions& options) const {
-  const auto live = node->status(loop.now()).live_records;
-  const auto records = std::accumulate(live.begin(), live.end(), std::uint64_t{0});
+  const auto status = node->status(loop.now());
+  const auto& live = status.live_records;
+  // The tombstone of a default would delete the real value.
+  const auto records = std::accumulate(live.begin(), live.end(), status.tombstones);
   if (records == 0 || options.keeps_data) return {};
   return core::fail(
       core::Errc::refused,
       "this node holds data (" + std::to_string(records) +
-          " records): to take it into the cluster, type starling join --keep-data INVITATION; "
-          "otherwise start with an empty data directory. Kept keys, such as an application's "
-          "defaults, replace older values on every member");
+          " records, including deletes), which would replace older values on every member. If it "
+          "is only an application's defaults, start with an empty data directory; to take it into "
+          "the cluster, type starling join --keep-data INVITATION");
 }
 
 void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
@@ -543,7 +545,7 @@ void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invit
         // An application may have stored its defaults while this node waited for the inviter.
         if (auto fine = check_data_for_join(options); !fine) {
           secure_peers->abandon_join();
-          return refuse(fine.error().detail);
+          return refuse(fine.error().detail + " (this attempt has used the invitation)");
         }
         auto& [key, welcome, address] = *joined;
         const auto hash = rules->votes().hash_after_join(cluster, welcome.decision);

@@ -88,6 +88,9 @@ def first_sync(cluster, stack):
             a.kill(signal.SIGCONT)
             equal(join.wait(), 2)
         contains(join.log.read_text(), "this node holds data")
+    with checks.case("join also refuses the tombstone of that default"):
+        c.redis("DEL", "cfg:0")
+        contains(c.cli("join", a.invitation()).stderr, "this node holds data")
         c.kill()
         shutil.rmtree(c.folder)
     a.cli("freeze", check=True)  # The first syncs last until the thaw.
@@ -169,7 +172,7 @@ def before_the_join(cluster):
     for node in cluster.nodes:
         node.kill()
     shutil.rmtree(b.folder)
-    a.start().wait_ready().cli("precedents", "add", "prefer", "--prefer", a.name, "--prefix", "cfg:", "--yes", check=True)
+    a.start().wait_ready().cli("precedents", "add", "prefer", "--prefer", a.name, "--prefix", "cfg:", check=True)
     with checks.case("with await_join, no default is stored before, during or after the join"):
         check_loading(b.start(peers__await_join=True).wait_running())
         contains(b.cli("status").stdout, "starling join INVITATION")
