@@ -61,7 +61,7 @@ constexpr Terms all_terms[] = {
      "Conflict rules after a join", 0.01, Basis::writes,
      "journaled writes under a conflict rule, if they or their winner were made outside, or the "
      "winner's host has joined after them"},
-    {Exemption::false_conflict, "false_conflict", all_profiles, "False conflicts", 1,
+    {Exemption::false_conflict, "false_conflict", all_profiles, "False conflicts", 0.5,
      Basis::string_entries, "journaled strings that the winner had seen"},
     {Exemption::full_context, "full_context", all_profiles, "False conflicts", 5, Basis::entries,
      "journaled writes that the winner had seen, if its context has no room for another writer"},

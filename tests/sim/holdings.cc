@@ -440,6 +440,7 @@ std::optional<core::Bytes> Holdings::first_lacking(core::NodeId id, const Versio
     const auto now = source.newest.find(key);
     const bool is_gone = now == source.newest.end() || now->second.rank < version.rank ||
                          has_purged(member, key, version.rank) ||
+                         has_passed(source.horizon, version.head) ||
                          is_dead(source.newest, source.horizon, key, version) ||
                          is_dead(source.newest, source.horizon, key, now->second);
     if (!is_gone && !holds(id, key, version.rank)) return key;
