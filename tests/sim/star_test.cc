@@ -108,8 +108,11 @@ TEST_CASE("a new shop gets the old keys from a new office, although another shop
 TEST_CASE("a shop reports no conflict if its key was overwritten while it was off") {
   Star star{{.hosts = 3, .offices = 1}};
   auto& fleet = star.fleet;
-  fleet.write(1, 0);
+  for (const std::size_t key : {0U, 1U}) fleet.write(1, key);
   fleet.run_for(3min);
+  fleet.erase(0, 1);  // Members acknowledge only while there is something to purge.
+  fleet.run_for(15s);
+  REQUIRE(fleet.host(0).status()->horizon == core::Hlc{});
   fleet.lose_power(1);
   fleet.write(0, 0);
   fleet.run_for(1min);
@@ -151,6 +154,22 @@ TEST_CASE("in a small star, only a shop that is away holds the horizon back") {
   fleet.lose_power(2);
   fleet.run_for(3min);
   CHECK(fleet.count([&](Host& host) { return host.status()->held_by.value().id == away; }) == 3);
+}
+
+TEST_CASE("the hosts of a site keep comparing with a shop that only the office reaches") {
+  Fleet fleet{{.hosts = 6}};
+  const auto site = std::views::iota(std::size_t{2}, fleet.size());
+  for (const auto host : site) {
+    fleet.network().block(1, host);
+    fleet.network().block(host, 1);
+  }
+  fleet.found(fleet.size());
+  fleet.run_for(1min);
+  const auto lags = [&](std::size_t number) {
+    auto& host = fleet.host(number);
+    return host.status()->completeness.ms() + 32'000 < host.node_time().ms();
+  };
+  CHECK_FALSE(fleet.run_until([&] { return std::ranges::any_of(site, lags); }, 5min));
 }
 
 TEST_CASE("a host that cannot dial out does not make the office a spoke") {

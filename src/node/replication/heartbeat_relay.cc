@@ -38,7 +38,10 @@ HeartbeatRelay::Requests HeartbeatRelay::on_cut(core::Cut newest,
                                                 std::span<const core::NodeId> alive,
                                                 core::Instant now) {
   const bool is_hurried = hurries_until_ && now < *hurries_until_;
-  if (!is_hurried && newest.second % cut_interval != delay) return {};
+  // The peer that is asked may be behind the same router, and know no more than this node. So a
+  // request for unlinked members is repeated at each cut, for the rest of the interval.
+  const auto phase = newest.second % cut_interval;
+  if (!is_hurried && phase < delay) return {};
   const auto since = before(newest, is_hurried ? delay_if_hurried : cut_interval);
   std::vector<core::NodeId> linked;
   std::vector<core::NodeId> unheard;
@@ -52,7 +55,7 @@ HeartbeatRelay::Requests HeartbeatRelay::on_cut(core::Cut newest,
   Requests requests;
   // In a small cluster each node sends its root to all. Datagrams may pass in one direction only.
   const auto since_linked = is_hurried ? since : before(newest, 2 * cut_interval + delay);
-  if (is_hurried || alive.size() <= core::limits::small_cluster_peers_max) {
+  if (is_hurried || (phase == delay && alive.size() <= core::limits::small_cluster_peers_max)) {
     auto silent = linked;
     std::erase_if(silent, [&](core::NodeId id) { return has_since(id, since_linked); });
     for (const auto id : prng_.sample(std::move(silent), gossip::heartbeats_asked_max)) {
