@@ -23,6 +23,7 @@ struct OwnClock {
   core::Hlc wall;
   core::Hlc confirmed_at{};  // The reading when a member last agreed with it, in any process.
   bool is_confirmed = false;
+  bool has_met_synchronised = false;  // In this process, a synchronised member has confirmed it.
   bool is_joiner = false;
   bool is_wall_synchronised = false;
   bool was_wall_set_back = false;  // This process saw the step back that has caused the lead.
@@ -48,14 +49,16 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
   if (are_near(ours.reading, theirs.reading)) return true;
   if (theirs.reading < ours.reading) return false;
   if (ours.is_joiner && theirs.is_inviter) return true;
-  // NTP outweighs a confirmation, which survives a suspend with a wrong real-time clock.
+  // NTP outweighs a confirmation, which two hosts with the same wrong date give each other.
   const bool is_refuted =
       ours.is_wall_synchronised && theirs.wall > ours.wall && !are_near(theirs.wall, ours.wall);
   // When all hosts boot in the morning, nobody is confirmed, and only NTP tells who is right.
   const bool is_better = theirs.is_synchronised && !ours.is_wall_credible();
   // A confirmed node can be behind, too: its VM was paused, or its neighbour has the same old date.
-  const bool has_evidence =
-      ours.is_confirmed ? theirs.is_confirmed && is_better : theirs.is_confirmed || is_better;
+  // But one member's NTP does not outweigh another's.
+  const bool has_evidence = ours.is_confirmed
+                                ? is_better && (theirs.is_confirmed || !ours.has_met_synchronised)
+                                : is_better || theirs.is_confirmed;
   if (!core::meets(core::Guard::ahead_alone, has_evidence && !is_refuted)) return false;
   return ours.is_joiner || theirs.reading.ms() - ours.reading.ms() <= limits::clock_catch_up_ms_max;
 }

@@ -66,7 +66,9 @@ def ordinary_faults(cluster, timeline):
         about(office.redis("TTL", "customers"), 48 * HOUR)
     with checks.case("a host that boots a night behind follows its only peer, and does not shorten a sliding TTL"):
         shop.kill()
-        timeline.skip(9 * HOUR)
+        for _ in range(60):  # One long step would be a suspend, after which the office is not confirmed.
+            timeline.skip(9 * 60)
+            office.status()
         office.redis("SET", "session", 1, "EX", HOUR)
         deadline = office.redis("PEXPIRETIME", "session")
         clock.set_ahead(-9 * HOUR * SECOND_NS)

@@ -26,9 +26,12 @@ struct HostClock {
   Date wall = Date::old;
   bool has_ntp = false;
   bool is_confirmed = false;
+  bool has_met_synchronised = false;
 
   friend auto operator<=>(const HostClock&, const HostClock&) = default;
 
+  bool is_synchronised() const { return has_ntp && time == wall; }
+  void restart() { is_confirmed = has_met_synchronised = false; }
   void set_date(Date date) {
     wall = date;
     time = std::max(time, date);
@@ -37,24 +40,27 @@ struct HostClock {
     if (!stability::follows({.reading = reading_at(time),
                              .wall = reading_at(wall),
                              .is_confirmed = is_confirmed,
+                             .has_met_synchronised = has_met_synchronised,
                              .is_wall_synchronised = has_ntp},
                             {.reading = reading_at(other.time),
                              .wall = reading_at(other.wall),
                              .is_confirmed = other.is_confirmed,
-                             .is_synchronised = other.has_ntp && other.time == other.wall})) {
+                             .is_synchronised = other.is_synchronised()})) {
       return;
     }
     time = std::max(time, other.time);
     is_confirmed = true;
+    has_met_synchronised |= other.is_synchronised();
   }
 };
 
 using Clocks = std::array<HostClock, 3>;
 
-// Host 1 gets the date `fault` at any moment. It stays confirmed if that happens in a suspend.
+// Host 1 gets the date `fault` at any moment, by a step or in a suspend.
 struct Setting {
   Date fault = Date::ahead;
-  bool suspends = true;
+  bool is_corrected = false;  // NTP may correct that date later.
+  bool is_confirmed = false;  // By a host outside the model, which has the same date.
   bool office_has_ntp = true;
   bool third_has_ntp = true;
 };
@@ -73,14 +79,20 @@ std::set<Clocks> reachable(const Setting& setting) {
       if (seen.insert(next).second) open.push_back(next);
     };
     for (std::size_t who = 0; who < state.size(); ++who) {
-      step(who, [](HostClock& restarted) { restarted.is_confirmed = false; });
+      step(who, [](HostClock& host) { host.restart(); });
       for (std::size_t other = 0; other < state.size(); ++other) {
         if (other != who) step(who, [&](HostClock& host) { host.hear(state[other]); });
       }
     }
     step(1, [&](HostClock& host) {
       host.set_date(setting.fault);
-      host.is_confirmed &= setting.suspends;
+      host.has_ntp = false;
+      host.is_confirmed = setting.is_confirmed;
+    });
+    if (!setting.is_corrected) continue;
+    step(1, [](HostClock& host) {
+      host.set_date(Date::right);
+      host.has_ntp = true;
     });
   }
   return seen;
@@ -93,25 +105,30 @@ bool can_pull_office_ahead(const Setting& setting) {
 
 }
 
-TEST_CASE("clocks: no host follows a date that jumps ahead, even without NTP") {
-  CHECK_FALSE(
-      can_pull_office_ahead({.suspends = false, .office_has_ntp = false, .third_has_ntp = false}));
+TEST_CASE("clocks: no host follows one that was ahead alone, with or without NTP") {
+  for (const bool office : {false, true}) {
+    for (const bool third : {false, true}) {
+      CHECK_FALSE(can_pull_office_ahead(
+          {.is_corrected = true, .office_has_ntp = office, .third_has_ntp = third}));
+    }
+  }
 }
 
-TEST_CASE("clocks: NTP refutes a host that resumes with a wrong date and is still confirmed") {
-  CHECK_FALSE(can_pull_office_ahead({}));
-  CHECK(can_pull_office_ahead({.office_has_ntp = false}));
+TEST_CASE("clocks: NTP refutes a wrong date that is confirmed") {
+  CHECK_FALSE(can_pull_office_ahead({.is_confirmed = true}));
+  CHECK(can_pull_office_ahead({.is_confirmed = true, .office_has_ntp = false}));
 }
 
-TEST_CASE("clocks, a known limit: a host without NTP passes such a date on as a confirmed lead") {
-  CHECK(can_pull_office_ahead({.third_has_ntp = false}));
+// This is why a confirmation must not survive a suspend.
+TEST_CASE("clocks, a known limit: NTP does not refute a confirmed lead") {
+  CHECK(can_pull_office_ahead({.is_corrected = true, .is_confirmed = true}));
+  CHECK(can_pull_office_ahead({.is_confirmed = true, .third_has_ntp = false}));
 }
 
-TEST_CASE("clocks: a host with an old date follows NTP, unless only the old date is confirmed") {
+TEST_CASE("clocks: hosts with an old date follow NTP, even if they have confirmed each other") {
   for (auto [office, shop, third] : reachable({.fault = Date::old, .third_has_ntp = false})) {
-    const bool stays = shop.time == Date::old && shop.is_confirmed && !office.is_confirmed;
     shop.hear(office);
-    CHECK(shop.time == (stays ? Date::old : Date::right));
+    CHECK(shop.time == Date::right);
   }
 }
 

@@ -54,6 +54,7 @@ stability::OwnClock ClockGuard::own_clock() const {
           .wall = core::hlc_of(clock_.present().wall),
           .confirmed_at = clock_.confirmed_at(),
           .is_confirmed = clock_.is_confirmed(),
+          .has_met_synchronised = has_met_synchronised_,
           .is_joiner = joining_.is_joiner(),
           .is_wall_synchronised = is_wall_synchronised(),
           .was_wall_set_back = was_set_back};
@@ -72,6 +73,7 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
                                      .is_synchronised = state.is_synchronised};
   if (stability::follows(ours, theirs)) {
     follow(peer, reading);
+    has_met_synchronised_ |= state.is_synchronised;
     heard.far_since.reset();
   } else if (!heard.far_since ||
              is_jump(magnitude(difference_ms(reading, heard.reading_at(now))))) {

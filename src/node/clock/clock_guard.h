@@ -64,6 +64,7 @@ class ClockGuard {
   Joining& joining_;
   core::IdMap<Heard> heard_;
   std::optional<core::Now> synchronised_at_;  // The last check, if the wall clock passed it.
+  bool has_met_synchronised_ = false;
   bool has_alarm_ = false;
 };
 

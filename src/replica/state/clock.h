@@ -56,7 +56,7 @@ class Clock {
   // ---- the clocks of members --------------------------------------------------------------------
   // Moves node time forward to a peer's current reading.
   void follow(core::Hlc theirs) { hybrid_.follow(theirs, now_.instant); }
-  // A member agrees with node time. That holds until a restart, or until the wall clock jumps.
+  // A member agrees with node time. That holds until a restart, a long suspend or a clock jump.
   void confirm();
   bool is_confirmed() const { return is_confirmed_; }
   // The reading at the last confirm(), in this process or an earlier one.

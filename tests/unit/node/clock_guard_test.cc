@@ -236,6 +236,15 @@ TEST_CASE("a clock that was 20 s ahead is named while it is wrong, and costs no 
   CHECK(pair.a.node.status(pair.a.now).members[1].offset_ms == 0);
 }
 
+TEST_CASE("a suspend of over ten minutes ends a confirmation") {
+  Listener host;
+  host.hear(0s);
+  host.pass(10min);
+  CHECK(host.node.status(host.now).is_clock_confirmed);
+  host.pass(10min + 1ms);
+  CHECK_FALSE(host.node.status(host.now).is_clock_confirmed);
+}
+
 TEST_CASE("frames that have waited through a suspend raise no alarm, and silence ends one") {
   Listener host;
   host.hear(0s);
@@ -245,7 +254,6 @@ TEST_CASE("frames that have waited through a suspend raise no alarm, and silence
   host.hear(-9h - 29s);
   host.pass(30s);
   CHECK_FALSE(host.has_alarm());
-  CHECK(host.node.status(host.now).is_clock_confirmed);
   host.keep_hearing(-9h);
   CHECK(host.has_alarm());
   host.pass(1min);
@@ -279,7 +287,11 @@ TEST_CASE("a starting node without NTP follows an unconfirmed member that has it
   SUBCASE("after a night") { follows = true; }
   SUBCASE("after eight days") { offset = 8 * 24h; }
   SUBCASE("it has NTP itself") { host.deliver(WallClockChecked{true}); }
-  SUBCASE("it is confirmed") { host.hear(0s); }
+  SUBCASE("a member without NTP has confirmed it") {
+    host.hear(0s);
+    follows = true;
+  }
+  SUBCASE("a member with NTP has confirmed it") { host.hear(0s, {.is_synchronised = true}); }
   host.keep_hearing(offset, {.is_synchronised = true});
   CHECK((host.lead() > 13h) == follows);
   CHECK(host.has_alarm() != follows);
@@ -326,7 +338,7 @@ TEST_CASE("a confirmed node without NTP follows a member that is both confirmed 
   for (const bool has_ntp : {false, true}) {
     Listener host;
     host.deliver(WallClockChecked{has_ntp});
-    host.hear(0s);
+    host.hear(0s, {.is_synchronised = true});
     host.hear(9h, {.is_confirmed = true, .is_synchronised = true});
     CHECK(host.lead() == (has_ntp ? 0h : 9h));
   }
