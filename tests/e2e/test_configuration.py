@@ -11,7 +11,7 @@ import tempfile
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 
 from checks import AMPLE_MEMORY, Checks, contains, equal  # noqa: E402
-from cluster import Cluster, wait_until  # noqa: E402
+from cluster import Cluster, Node, wait_until  # noqa: E402
 from procedures import code_of  # noqa: E402
 
 checks = Checks()
@@ -90,6 +90,28 @@ def releases(office, peer, shop):
         shop.cli("thaw", check=True)
         office.cluster.wait_equal()
         equal({node.redis("GET", "cfg:currency") for node in (office, peer, shop)}, {b"CHF"})
+
+    with checks.case("a host starts, publishes, waits for its peers and is switched off"):
+        office.stop()
+        office.start().wait_ready()
+        with office.connect(60) as client:
+            equal(client.pipeline([("SET", "prices", 1), ("WAIT", 2, 0)])[1], 2)
+        office.kill()
+        contains(await_reply(shop, "prices", 10_000), "OK")
+
+    with checks.case("a new shop goes offline as soon as it is ready"), contextlib.ExitStack() as cleanup:
+        new = Node(office.cluster, 3).start()
+        cleanup.callback(new.kill)
+        new.wait_ready()
+        new.cli("join", peer.invitation(), check=True)
+        new.wait_ready()
+        for node in new, peer, shop:
+            node.kill()
+        restart(new)
+        contains(await_reply(new, "cfg:", 10_000), "OK")
+    for node in office, peer, shop:
+        restart(node)
+    office.cluster.wait_equal()
 
     with checks.case("a restarted peer proves a release whose writer is off"), applying(shop) as (_, output):
         expect(output, ":8001;")

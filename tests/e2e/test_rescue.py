@@ -52,12 +52,23 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     a.redis("SET", "moves the horizon", 1, "PX", 1)
     expired = a.status()["hlc"]
     wait_until(lambda: all(node.status()["horizon"] > expired for node in (a, b)), 180, "the purge", 1)
+    b.cli("freeze", check=True)  # The members make no more progress, so the next write is recent enough to join them.
+    frozen_at = b.time_ms()
+    wait_until(lambda: away.time_ms() > frozen_at + 1000, 10, "the next cut")
+    a.redis("SET", "differs", 1)
+    away.redis("SET", "version", 2)
     cluster.heal()
     with checks.case("check fails on a host that has heard that it is forgotten"):
         wait_until(lambda: away.status()["refused_peers"], 120, "a refusal", 0.5)
         equal(away.cli("check", "--within", "3s").returncode, 1)
     away.cli("join", "--keep-data", a.invitation(), check=True)
+    b.cli("thaw", check=True)
     cluster.wait_equal()
+    with checks.case("no host has a proof of a release whose first half is on the list"):
+        for node, timeout_ms in (a, 5000), (away, 200):
+            equal(node.redis("GET", "version"), b"2")
+            done = node.cli("redis", "starling", "await", "version", timeout_ms)
+            contains(done.stdout + done.stderr, "before it changed 'version'")
     with checks.case("the delete of a counter is listed as a delete"):
         contains(next(line for line in away.cli("rescue", "list").stdout.splitlines() if line.startswith("counter")), "deleted")
     with checks.case("the whole list can be applied"):
