@@ -92,6 +92,8 @@ def releases(office, peer, shop):
         equal({node.redis("GET", "cfg:currency") for node in (office, peer, shop)}, {b"CHF"})
 
     with checks.case("a host starts, publishes, waits for its peers and is switched off"):
+        office.redis("EVAL", "for i = 1, 30 do redis.call('XADD', 'log', 'MAXLEN', 10, '*', 'n', i) end", 0)
+        office.cluster.wait_equal()
         office.stop()
         office.start().wait_ready()
         with office.connect(60) as client:
@@ -105,6 +107,7 @@ def releases(office, peer, shop):
         new.wait_ready()
         new.cli("join", peer.invitation(), check=True)
         new.wait_ready()
+        equal(new.redis("XLEN", "log"), 10)
         for node in new, peer, shop:
             node.kill()
         restart(new)

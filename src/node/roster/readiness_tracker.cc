@@ -12,6 +12,9 @@ namespace {
 
 // Enough for a repair between equal nodes. The source may be gone, or be behind itself.
 constexpr core::Duration currency_timeout = std::chrono::seconds{3};
+// Entries of streams that have waited for their writer's bound appear with the next sweep. The
+// first sync waits at most this much longer for sweeps, because a bound may never come.
+constexpr std::chrono::seconds first_sweeps_timeout{2};
 
 }
 
@@ -72,7 +75,11 @@ core::NodeId ReadinessTracker::end_turn() {
   const bool awaits_rules = rules_reflect_ && *rules_reflect_ < caught_up_->document_changes;
   const bool awaits_currency = !storage_.stability.is_current() &&
                                shared_.clock.instant() < caught_up_->awaits_currency_until;
-  if (!awaits_rules && !awaits_currency && end_first_sync()) {
+  auto& sweeper = shared_.replica.sweeper;
+  const bool awaits_sweeps =
+      (sweeper.pending() > 0 || !sweeper.writer_waits().is_empty()) &&
+      shared_.clock.instant() < caught_up_->awaits_currency_until + first_sweeps_timeout;
+  if (!awaits_rules && !awaits_currency && !awaits_sweeps && end_first_sync()) {
     shared_.out.notice(
         core::Severity::info, "join",
         "the first sync is complete: this node has caught up with " + caught_up_->with);
