@@ -195,7 +195,8 @@ void World::start(std::size_t host) {
   network_.host_up(host);
   hosts_[host]->start();
   check_still_forgotten(host, former_roster);
-  hosts_[host]->deliver(node::Combine{conflict_rules()});
+  // The rules are fixed, so no change of a document outdates them.
+  hosts_[host]->deliver(node::Combine{conflict_rules(), ~std::uint64_t{0}});
   if (!points_.empty()) hosts_[host]->deliver(node::HistoryRules{points_, {}});
   const auto contents = contents_of(host);
   siblings_.on_start(host, contents);
