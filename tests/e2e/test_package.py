@@ -120,7 +120,8 @@ def main(folder):
         office.cli("invite", "--revoke", revoked, check=True)
         join = subprocess.Popen(["chroot", root, "starling", "join", revoked], stderr=subprocess.PIPE, text=True)
         wait_until((root / "root/systemctl").exists, 30, "the start of the service")
-        daemon = subprocess.Popen(["chroot", "--userspec=starling:starling", root, *exec_start(root)])
+        free_ports = ["--resp-listen=127.0.0.1:8379", "--admin-listen=127.0.0.1:8380", "--peers-listen=127.0.0.1:8381"]
+        daemon = subprocess.Popen(["chroot", "--userspec=starling:starling", root, *exec_start(root), *free_ports])
         try:
             contains(join.communicate()[1], "revoked")
             inside("starling", "set", "greeting", "default", code=2)

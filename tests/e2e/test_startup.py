@@ -230,7 +230,8 @@ def few_descriptors(cluster):
         cluster.wrapper.clear()
 
 
-def repair_before_ready(node):
+def repair_before_ready(node, peer):
+    start(peer)  # A salvaged node is ready when it has caught up.
     with checks.case("a repair of the store before the node is ready extends systemd's timeouts"), \
             socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         (node.folder / "data/DAMAGED").write_text("for a test\n")
@@ -259,7 +260,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         reloads(cluster["edge-a"])
         address_comes_later(cluster)
         few_descriptors(cluster)
-        repair_before_ready(cluster["edge-a"])
+        repair_before_ready(*cluster.nodes)
     finally:
         cluster.destroy()
 checks.end()
