@@ -23,6 +23,19 @@ void play(std::string_view name, SceneOptions options) {
   CHECK(report.has_passed());
 }
 
+TEST_CASE("a call sets a number with a TTL and increments it, although no read finds a cache") {
+  Fleet fleet{{.hosts = 1, .misses_per_1000 = 1'000}};
+  fleet.found(1);
+  fleet.run_for(5s);
+  const auto key = core::encode_key("quota");
+  const auto expiry_ms = fleet.host(0).node_time().ms() + 60'000;
+  fleet.call(0, key, [&](node::RecordAccess& records) {
+    records.put(key, "1", expiry_ms);
+    records.collection(key).add(types::Decimal::from_integer(1));
+  });
+  CHECK(fleet.run_until([&] { return fleet.host(0).status()->keys[0] == 1; }, 1s));
+}
+
 TEST_CASE("scenes meet their bars with 100 nodes") {
   for (const auto* name : {"idle", "writes", "deaths", "region", "deletes", "away", "join",
                            "restart", "nat", "decision"}) {

@@ -151,12 +151,23 @@ Transaction::Slot* Transaction::pin(core::BytesView key, Want want, Known known)
   for (const auto& prefix : unused_) {
     if (spend(1) && key.starts_with(prefix)) known = Known::absent;
   }
+  // The store has no TTL record for a value that this run has stamped: see note_unused().
+  const auto is_ttl_of_new_value = [&] {
+    if (!core::is_ttl_record(key)) return false;
+    const auto ttl = core::split_element(key);
+    const auto stamp = ttl.first_generation();
+    const auto* const value = find(ttl.kind == core::Kind::ttl ? ttl.base : ttl.element);
+    return stamp.origin == storage_.options.id && stamp.hlc.ms() >= now_ms_ && value != nullptr &&
+           value->present().record.head.stamp == stamp &&
+           value->pin.stored().record.head.stamp != stamp;
+  };
   // A key that is being fetched must not change.
   const bool has_waited = role_ != Role::newcomer && records_.is_pinned(key);
   std::optional<RecordTable::Pin> pinned;
   if (has_waited || !storage_.pending_reads().is_waited_for(key)) {
     const auto presence = known == Known::absent ? Presence::absent : Presence::found;
     pinned = known == Known::nothing ? records_.pin(key, want) : records_.pin(key, {presence, {}});
+    if (!pinned && is_ttl_of_new_value()) pinned = records_.pin(key, {Presence::absent, {}});
   }
   // The caller looks at a corrupt record after it has waited for it.
   const bool is_usable = pinned && (has_waited || pinned->stored().presence != Presence::corrupt);
@@ -191,8 +202,9 @@ const ports::ReadResult* Transaction::read(core::BytesView key, Want want) {
     spend(read_.record.value.size() / limits::bytes_per_work);
     return &read_;
   }
-  // The record may be in use without its value.
-  if (records_.is_pinned(key) || records_.is_unwritten(key)) return hold(key, want);
+  // The record may be in use without its value, or be known to be absent.
+  if (records_.is_pinned(key) || records_.is_unwritten(key) || core::is_ttl_record(key))
+    return hold(key, want);
   lack(key);
   return nullptr;
 }
