@@ -86,7 +86,11 @@ bool World::invite(std::size_t host) {
   const auto is_no_home = [this](const auto& one) {
     return one->is_blank() || !can_invite(one->index());
   };
-  if (std::ranges::all_of(hosts_, is_no_home)) return can_invite(host);
+  if (std::ranges::all_of(hosts_, is_no_home)) {
+    // A spoke needs some seconds to hear of a hub that has joined after it.
+    const bool has_time = plan_.faults.empty() || plan_.faults.front().from >= 8s;
+    return can_invite(host) && (has_time || plan_.fixed_hub().value_or(host) == host);
+  }
   const auto member = home();
   if (!member || !network_.is_path_open(host, *member)) return false;
   hosts_[host]->join(*hosts_[*member]);
