@@ -97,9 +97,12 @@ void ClockGuard::on_introduced(core::Hlc reading) {
 
 void ClockGuard::follow(core::NodeId peer, core::Hlc reading) {
   if (const auto ahead_ms = difference_ms(reading, clock_.hlc()); is_jump(ahead_ms)) {
-    shared_.out.at_once(core::Notice{core::Severity::info, "clock",
-                                     "this node follows the clock of " + name_of(peer) + ", " +
-                                         seconds_text(ahead_ms) + " ahead"});
+    auto text = "this node follows the clock of " + name_of(peer) + ", " + seconds_text(ahead_ms) +
+                " ahead";
+    const bool is_wrong = is_wall_synchronised() && !are_near(reading, clock_.hlc());
+    if (is_wrong) text += ", although NTP disagrees: running TTLs end early by as much";
+    shared_.out.at_once(core::Notice{is_wrong ? core::Severity::warning : core::Severity::info,
+                                     "clock", std::move(text)});
   }
   clock_.follow(reading);
   clock_.confirm();

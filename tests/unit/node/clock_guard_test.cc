@@ -332,6 +332,7 @@ TEST_CASE("a starting node with NTP follows a confirmed lead, but no date that N
   CHECK(host.lead() == 0h);
   host.hear(2h, {.lead_ms = 2 * hour_ms, .is_confirmed = true});
   CHECK(host.lead() == 2h);
+  CHECK(host.has_noticed("although NTP disagrees"));
 }
 
 TEST_CASE("a confirmed node without NTP follows a member that is both confirmed and synchronised") {
