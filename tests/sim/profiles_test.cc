@@ -181,6 +181,18 @@ TEST_CASE("a host leaves without a loss, also if a partition delays that") {
   }
 }
 
+TEST_CASE("a host of a large cluster finds the others, although all have moved while it was off") {
+  auto plan = plan_with(Profile::ordinary,
+                        {{FaultKind::kill, 10s, 30s, {10}, 0, true},
+                         {FaultKind::blackout, 12s, 2s, {0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 0, true}});
+  plan.hosts = 11;
+  plan.trouble = 41s;
+  plan.knobs.think_time = 5s;
+  const auto outcome = World{plan, false}.run();
+  INFO(outcome.text());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("a host joins with data of its own") {
   const auto outcome = run(Profile::accident, {{FaultKind::join_with_data, 4s, 12s, {2}}});
   INFO(outcome.text());

@@ -229,6 +229,12 @@ Neighbours::Choices Neighbours::choose_among_all(bool takes_any) const {
   });
 }
 
+bool Neighbours::misses_neighbour() const {
+  return !skipped_.empty() || std::ranges::any_of(chosen_, [this](const auto& one) {
+    return one.second.follows_gone || !links_.is_up(one.first);
+  });
+}
+
 void Neighbours::choose() {
   const bool has_role = role_ == Role::hub || acts_as_spoke_;
   auto choices = has_role ? choose_hubs() : Choices{};

@@ -76,6 +76,8 @@ class Neighbours {
   bool acts_as_spoke() const { return acts_as_spoke_; }
   // No member has a role, and none has been out of reach lately.
   bool seems_meshed() const;
+  // Whether a member next to this node in a ring is gone or has no link. Only in a large cluster.
+  bool misses_neighbour() const;
   // Whether the link to this neighbour leads to the rest of the cluster, not only into a site.
   bool leads_out(core::NodeId peer) const;
   // When the link to this peer began. A link that has paused is the same link.

@@ -115,9 +115,10 @@ void Joining::on_dial_answered(const DialAnswered& answer) {
 }
 
 void Joining::on_beacon(const BeaconReceived& beacon) {
-  // A host of the same site may have no other way to a hub.
-  discovery_.on_beacon(beacon.from, misses_member() || neighbours_.acts_as_spoke(),
-                       clock_.instant());
+  // The sender may know no current address, or have no other way to a hub than through this site.
+  const bool answers =
+      misses_member() || neighbours_.misses_neighbour() || neighbours_.acts_as_spoke();
+  discovery_.on_beacon(beacon.from, answers, clock_.instant());
 }
 
 void Joining::on_address_changed() {
