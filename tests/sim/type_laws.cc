@@ -231,7 +231,16 @@ class TypeBook::Ttls {
   bool is_outlasted(const Change& change, const Entry& write) const {
     const auto is_held = [&](const Entry* one) { return write.ttls_held.contains(one->number); };
     return is_held(change.command) && change.ms < reported_after(write) &&
-           std::ranges::none_of(uncertain_, is_held);
+           std::ranges::none_of(uncertain_, is_held) &&
+           !has_overtaken_replacement(*change.command, write);
+  }
+  // The host of the write still read a value that was already replaced where the TTL was set.
+  // That value's own TTL holds until the replacement arrives.
+  bool has_overtaken_replacement(const Entry& ttl, const Entry& write) const {
+    return std::ranges::any_of(writes_, [&](const Entry* value) {
+      return (value->amount & values_ & write.visible) != 0 && value->stamp &&
+             *value->stamp < ttl.known;
+    });
   }
   std::uint64_t reported_after(const Entry& write) const {
     return is_of_key() ? write.after.end_ms : write.after.end_of(scope_.name);

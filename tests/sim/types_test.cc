@@ -157,6 +157,28 @@ TEST_CASE("a host that has missed an extension ends only its own data") {
   CHECK(story.judge(counter(1, far_ms)) == miscounted);
 }
 
+TEST_CASE("a TTL that overtakes the delete of a value is unknown until that delete arrives") {
+  Story story;
+  story.store(1, story.run(0, {base, Act::put, {}, 1}));
+  story.store(0, story.run(1, {base, Act::add, {}, 2}, counter(1)));
+  const auto erase = story.run(2, {base, Act::erase}, counter(1));
+  const auto expire_and_add = [&](Writes read_by_expire, Writes read_by_add) {
+    story.store(1, story.run(0, {base, Act::expire}, counter(read_by_expire), 5'000));
+    story.run(1, {base, Act::add, {}, 4}, counter(read_by_add));
+    return story.judge({});
+  };
+  SUBCASE("neither host has the delete") { CHECK(expire_and_add(1 + 2, 1 + 2) == miscounted); }
+  SUBCASE("only the host that sets the TTL has it") {
+    story.store(0, erase);
+    CHECK(expire_and_add(2, 1 + 2) == "");
+  }
+  SUBCASE("both have it") {
+    story.store(0, erase);
+    story.store(1, erase);
+    CHECK(expire_and_add(2, 2) == miscounted);
+  }
+}
+
 TEST_CASE("a write after an end that its host had not heard of must be in a journal") {
   Story story;
   story.run(0, {base, Act::add, {}, 1});
