@@ -108,12 +108,10 @@ void Reconcile::open_due(core::Instant now, Effects& effects) {
 
 Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& effects) {
   const auto id = options.id;
-  const auto in_vain = sessions_in_vain_.find(options.peer);
-  options.offers_sketch =
-      (in_vain == sessions_in_vain_.end() || in_vain->second < sessions_in_vain_max);
-  const auto walks = walks_until_.extract(options.peer);
-  options.offers_sketch &= walks.empty() || now >= walks.mapped();
-  options.shares_link = full_links_.erase(options.peer) > 0;
+  auto& hints = hints_[options.peer];
+  const bool walks = now < std::exchange(hints.walks_until, std::nullopt).value_or(now);
+  options.offers_sketch = !walks && hints.sessions_in_vain < sessions_in_vain_max;
+  options.shares_link = std::exchange(hints.shares_link, false);
   options.outline_records = options_.outline_records;
   const SessionContext context{index_, local_state_, present_cut_, pace_ ? &*pace_ : nullptr};
   auto& session = sessions_[id];
@@ -301,10 +299,11 @@ void Reconcile::reap(core::Instant now) {
     const auto& options = session.options();
     const bool is_done =
         session.outcome() != Outcome::refused && session.outcome() != Outcome::failed;
-    if (session.were_cells_in_vain()) ++sessions_in_vain_[options.peer];
-    if (session.outcome() == Outcome::incomplete) walks_until_[options.peer] = now + walks_for;
+    auto& hints = hints_[options.peer];
+    if (session.were_cells_in_vain()) ++hints.sessions_in_vain;
+    if (session.outcome() == Outcome::incomplete) hints.walks_until = now + walks_for;
     if (is_done) {
-      sessions_in_vain_.erase(options.peer);
+      hints.sessions_in_vain = 0;
       // A partial proof needs a second repair that begins after the first has ended.
       scheduler_.on_done(options.peer, options.shares_link ? present_cut_ : session.cut());
     } else if (session.outcome() == Outcome::refused && !session.is_for_others()) {

@@ -14,7 +14,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "core/prng.h"
@@ -52,7 +51,7 @@ class Reconcile {
   void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root,
                      core::Instant now);
   // Rumours fill the link to `peer`. The next repair leaves them room.
-  void on_link_full(core::NodeId peer) { full_links_.insert(peer); }
+  void on_link_full(core::NodeId peer) { hints_[peer].shares_link = true; }
   // Roots of this peer up to this cut lead to no repair.
   void on_repaired_up_to(core::NodeId peer, core::Cut cut) { scheduler_.on_done(peer, cut); }
   // Messages to `peer` were lost. Ends the repairs with it: no timeout would, on a busy link.
@@ -104,6 +103,16 @@ class Reconcile {
   void check_invariants() const;
 
  private:
+  // How the next session with a peer should run.
+  struct Hints {
+    // The number of sessions with Session::were_cells_in_vain() since the last completed repair.
+    std::size_t sessions_in_vain = 0;
+    // The last repair ended without equal roots. Until then the next one walks immediately,
+    // because it would walk after the cells anyway.
+    std::optional<core::Instant> walks_until;
+    bool shares_link = false;
+  };
+
   bool has_repair_with(core::NodeId peer) const;
   std::size_t repairs_out() const;
   Session& open(SessionOptions options, core::Instant now, Effects& effects);
@@ -133,13 +142,7 @@ class Reconcile {
   BulkThrottle bulk_throttle_;
   Responder responder_;
   std::map<SessionId, std::unique_ptr<Session>> sessions_;
-  // For each peer, the number of sessions with Session::were_cells_in_vain() since the last
-  // completed repair.
-  std::map<core::NodeId, std::size_t> sessions_in_vain_;
-  // The last repair with these peers has ended without equal roots. Until then the next one walks
-  // at once, because it would walk after the cells anyway.
-  std::map<core::NodeId, core::Instant> walks_until_;
-  std::set<core::NodeId> full_links_;
+  std::map<core::NodeId, Hints> hints_;
 };
 
 }

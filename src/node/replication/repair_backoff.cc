@@ -18,50 +18,39 @@ constexpr core::Duration backoff_without_room_most = 24h;
 
 }
 
-void RepairBackoff::on_begun(core::NodeId id, std::uint64_t changes) {
-  auto& peer = peers_[id];
-  peer = {.obstacle = peer.obstacle, .since = peer.since, .changes = changes};
+void RepairBackoff::on_begun(std::uint64_t changes) {
+  is_stalled_ = false;
+  waste_ = 0;
+  changes_ = changes;
+  ended_at_ = {};
+  refused_at_.reset();
 }
 
-void RepairBackoff::on_spent(core::NodeId id, std::int64_t bytes, core::Instant now) {
-  auto& peer = peers_[id];
-  peer.waste += bytes;
-  peer.ended_at = now;
+void RepairBackoff::on_spent(std::int64_t bytes, core::Instant now) {
+  waste_ += bytes;
+  ended_at_ = now;
 }
 
-void RepairBackoff::on_obstacle(core::NodeId id, Obstacle obstacle, core::Instant now) {
-  auto& peer = peers_[id];
-  if (peer.obstacle == Obstacle::none) peer.since = now;
-  peer.obstacle = obstacle;
-  peer.is_stalled = obstacle != Obstacle::no_room_there && obstacle != Obstacle::refused_there;
+void RepairBackoff::on_obstacle(Obstacle obstacle, core::Instant now) {
+  if (obstacle_ == Obstacle::none) since_ = now;
+  obstacle_ = obstacle;
+  is_stalled_ = obstacle != Obstacle::no_room_there && obstacle != Obstacle::refused_there;
 }
 
-core::Duration RepairBackoff::wait_for(core::NodeId id, std::uint64_t changes,
-                                       core::Instant now) const {
-  const auto found = peers_.find(id);
-  if (found == peers_.end() || !found->second.is_stalled) return {};
-  const auto& peer = found->second;
+core::Duration RepairBackoff::wait_for(std::uint64_t changes, core::Instant now) const {
+  if (!is_stalled_) return {};
   const auto earned =
-      static_cast<std::int64_t>(changes - std::min(changes, peer.changes)) * bytes_of_change;
-  const core::Duration paid_after = 1s * ((peer.waste - earned) / bytes_per_second);
-  const auto most =
-      peer.obstacle == Obstacle::no_room && peer.waste > large_waste_bytes
-          ? backoff_without_room_most
-          : std::min(backoff_most, (peer.ended_at - peer.since - passing_obstacle) / 4);
-  return std::max(peer.ended_at + std::min(paid_after, most) - now, core::Duration{});
+      static_cast<std::int64_t>(changes - std::min(changes, changes_)) * bytes_of_change;
+  const core::Duration paid_after = 1s * ((waste_ - earned) / bytes_per_second);
+  const auto most = obstacle_ == Obstacle::no_room && waste_ > large_waste_bytes
+                        ? backoff_without_room_most
+                        : std::min(backoff_most, (ended_at_ - since_ - passing_obstacle) / 4);
+  return std::max(ended_at_ + std::min(paid_after, most) - now, core::Duration{});
 }
 
-bool RepairBackoff::is_quiet(core::NodeId id, std::uint64_t changes, core::Instant now) const {
+bool RepairBackoff::is_quiet(std::uint64_t changes, core::Instant now) const {
   constexpr core::Duration probed_within = 30s;
-  const auto found = peers_.find(id);
-  if (found == peers_.end()) return false;
-  return found->second.refused_at > now - probed_within ||
-         wait_for(id, changes, now) > core::Duration{};
-}
-
-Obstacle RepairBackoff::obstacle_of(core::NodeId id) const {
-  const auto found = peers_.find(id);
-  return found == peers_.end() ? Obstacle::none : found->second.obstacle;
+  return refused_at_ > now - probed_within || wait_for(changes, now) > core::Duration{};
 }
 
 }

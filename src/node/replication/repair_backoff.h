@@ -8,10 +8,8 @@
 //   all others   often pass by themselves: waits a quarter of the time that they have lasted
 
 #include <cstdint>
-#include <map>
 #include <optional>
 
-#include "core/ids.h"
 #include "core/time.h"
 #include "node/api/status.h"
 
@@ -22,37 +20,32 @@ class RepairBackoff {
   // A link that carries one write a second has about four times as much.
   static constexpr std::int64_t bytes_per_second = 200;
 
-  // A repair with this peer begins. `changes` counts the deletes and own writes of this node.
-  void on_begun(core::NodeId peer, std::uint64_t changes);
+  // A repair with the peer begins. `changes` counts the deletes and own writes of this node.
+  void on_begun(std::uint64_t changes);
   // The repair has sent or received this many bytes. Negative: they have brought records.
-  void on_spent(core::NodeId peer, std::int64_t bytes, core::Instant now);
-  void on_obstacle(core::NodeId peer, Obstacle obstacle, core::Instant now);
+  void on_spent(std::int64_t bytes, core::Instant now);
+  void on_obstacle(Obstacle obstacle, core::Instant now);
   // The peer has refused a repair, because it backs off.
-  void on_peer_stalled(core::NodeId peer, core::Instant now) { peers_[peer].refused_at = now; }
+  void on_peer_stalled(core::Instant now) { refused_at_ = now; }
   // The obstacle may have ended.
-  void reset(core::NodeId peer) { peers_.erase(peer); }
-  void reset() { peers_.clear(); }
+  void reset() { *this = {}; }
 
   // How long the next repair must still wait. Changes shorten that, since they can move.
-  core::Duration wait_for(core::NodeId peer, std::uint64_t changes, core::Instant now) const;
+  core::Duration wait_for(std::uint64_t changes, core::Instant now) const;
   // Neither side is about to begin a repair.
-  bool is_quiet(core::NodeId peer, std::uint64_t changes, core::Instant now) const;
+  bool is_quiet(std::uint64_t changes, core::Instant now) const;
   // The last obstacle since reset().
-  Obstacle obstacle_of(core::NodeId peer) const;
+  Obstacle obstacle() const { return obstacle_; }
 
  private:
-  struct Peer {
-    Obstacle obstacle = Obstacle::none;
-    core::Instant since{};
-    // The rest describes the last repair.
-    bool is_stalled = false;
-    std::int64_t waste = 0;
-    std::uint64_t changes = 0;
-    core::Instant ended_at{};
-    std::optional<core::Instant> refused_at{};
-  };
-
-  std::map<core::NodeId, Peer> peers_;
+  Obstacle obstacle_ = Obstacle::none;
+  core::Instant since_{};
+  // The rest describes the last repair.
+  bool is_stalled_ = false;
+  std::int64_t waste_ = 0;
+  std::uint64_t changes_ = 0;
+  core::Instant ended_at_{};
+  std::optional<core::Instant> refused_at_;
 };
 
 }

@@ -12,6 +12,7 @@
 #include "node/limits.h"
 #include "reconcile/common/size.h"
 #include "replica/limits.h"
+#include "replica/state/disk_admission.h"
 #include "stability/replacement.h"
 
 namespace starling::node {
@@ -34,8 +35,6 @@ std::uint64_t tombstones_on_full_disk(const replica::Storage& storage) {
 }
 
 constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
-constexpr core::Duration backoff_log_interval = std::chrono::hours{1};
-constexpr core::Duration backoff_logged_from = std::chrono::seconds{10};
 
 }
 
@@ -75,7 +74,7 @@ void Sessions::slow_down(bool is_slow) {
 }
 
 void Sessions::repair_now(core::NodeId peer) {
-  if (!may_meet(peer) || leave_to_proxy(peer) || backs_off(peer)) return;
+  if (!apply(peer, decide_repair(facts_of(peer)))) return;
   reconcile::Effects effects;
   reconcile_.repair_now(peer, clock_.instant(), effects);
   perform(std::move(effects));
@@ -86,7 +85,7 @@ void Sessions::update_local_state(bool is_ready) {
   const reconcile::LocalState local_state{
       .is_ready = is_ready,
       .is_frozen = shared_.is_frozen(),
-      .has_room = !storage_.disk.is_tight(),
+      .has_room = admission_of(storage_.disk).full_repairs,
       .horizon = stability.horizon(),
       .roster_hash = stability.roster_hash(),
       .is_current = stability.is_current(),
@@ -107,7 +106,9 @@ void Sessions::update_local_state(bool is_ready) {
   // The removal of a member may allow the purge for which a full disk waits.
   const bool may_purge =
       local_state.has_room || storage_.records.tombstones() >= replica::limits::many_tombstones;
-  if (before.is_frozen || takes_more || (has_other_terms && may_purge)) backoff_.reset();
+  if (before.is_frozen || takes_more || (has_other_terms && may_purge)) {
+    for (auto& state : std::views::values(peers_)) state.backoff.reset();
+  }
   proofs_.on_terms_changed();
   reconcile::Effects effects;
   reconcile_.set_local_state(local_state, clock_.instant(), effects);
@@ -115,14 +116,14 @@ void Sessions::update_local_state(bool is_ready) {
 }
 
 void Sessions::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root) {
-  if (!may_meet(peer) || leave_to_proxy(peer) || backs_off(peer)) return;
+  if (!apply(peer, decide_repair(facts_of(peer)))) return;
   if (rumours_.is_link_full(peer)) reconcile_.on_link_full(peer);
   reconcile_.on_root_heard(peer, cut, root, clock_.instant());
 }
 
 void Sessions::on_covered(core::NodeId peer, const gossip::Covered& word) {
   proofs_.on_covered(peer, word);
-  if (word.is_answer) backoff_.reset(peer);
+  if (word.is_answer) reset_backoff(peer);
   if (rumours_.is_link_full(peer)) {
     reconcile_.on_repaired_up_to(peer, {core::cut_of(clock_.hlc()).second - 1});
   }
@@ -133,52 +134,9 @@ void Sessions::on_frontier(core::NodeId peer, std::span<const core::Cut> frontie
   const auto members = storage_.stability.membership_history().members();
   const auto own = storage_.stability.frontier();
   for (const auto [id, theirs, ours] : std::views::zip(members, frontier, own)) {
-    if (shared_.links.is_up(id)) proxies_.on_frontier(peer, id, {theirs, ours}, clock_.instant());
+    if (shared_.links.is_up(id))
+      peers_[id].proxy.on_frontier(peer, id, {theirs, ours}, clock_.instant());
   }
-}
-
-bool Sessions::leave_to_proxy(core::NodeId peer) {
-  if (!rumours_.is_link_full(peer)) return false;
-  const auto ours = storage_.stability.frontier_of(peer).value_or(core::Cut{});
-  const auto proxy = proxies_.proxy_of(peer, ours, clock_.instant());
-  if (!proxy || !shared_.links.is_up(*proxy)) return false;
-  reconcile::Effects effects;
-  reconcile_.leave_to_others(peer, clock_.instant(), effects);
-  perform(std::move(effects));
-  return true;
-}
-
-bool Sessions::backs_off(core::NodeId peer) {
-  const auto now = clock_.instant();
-  const auto wait = backoff_.wait_for(peer, changes(), now);
-  if (wait >= backoff_logged_from &&
-      (!logged_backoff_at_ || now >= *logged_backoff_at_ + backoff_log_interval)) {
-    logged_backoff_at_ = now;
-    out_.at_once(core::Notice{core::Severity::warning, "session",
-                              "repairs with " + core::to_text(peer) +
-                                  " make no progress, and run less often: " +
-                                  std::string{text_of(backoff_.obstacle_of(peer))}});
-  }
-  return wait > core::Duration{};
-}
-
-// Counts what it costs to find the differences. Records count when they are merged.
-void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
-  const auto* const reply = std::get_if<reconcile::ProbeReply>(&message);
-  const auto session = session_of(message);
-  auto& charged = charged_[peer];
-  if (reply != nullptr && reply->verdict == reconcile::Verdict::differ && charged != session) {
-    charged = session;
-    backoff_.on_begun(peer, changes());
-    if (storage_.disk.is_tight()) note_obstacle(peer, Obstacle::no_room);
-  }
-  if (charged != session || records_in(message) != nullptr) return;
-  backoff_.on_spent(peer, static_cast<std::int64_t>(reconcile::size_of(message)), clock_.instant());
-}
-
-void Sessions::note_obstacle(core::NodeId peer, Obstacle obstacle) {
-  backoff_.on_obstacle(peer, storage_.disk.is_tight() ? Obstacle::no_room : obstacle,
-                       clock_.instant());
 }
 
 // The peer may reach no other member. Then each of the two waits for the other one for good. Only a
@@ -222,7 +180,7 @@ void Sessions::inherit_currency(const reconcile::Ended& ended) {
 // count as rumours, which may come at any time. A replacement needs the rest of its session.
 void Sessions::merge_late(reconcile::Message& message) {
   auto* const records = records_in(message);
-  if (records == nullptr || rumours_.refuses() || storage_.disk.is_tight()) return;
+  if (records == nullptr || rumours_.refuses() || !admission_of(storage_.disk).full_repairs) return;
   std::erase_if(*records, [](const ports::KeyedRecord& one) {
     return !core::is_encoded_key(one.key) || stability::is_replacement(one.key, one.record.head);
   });
@@ -254,25 +212,12 @@ void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe,
 
 core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {
   const auto* probe = std::get_if<reconcile::Probe>(&message);
-  // A peer can know the hash of our roster without being a member of it.
-  if (probe != nullptr && (!may_meet(from) || leave_to_proxy(from))) {
-    refuse(from, *probe, may_meet(from) ? reconcile::Verdict::busy : reconcile::Verdict::foreign);
-    return {};
-  }
-  if (probe != nullptr && !probe->is_current && !storage_.stability.is_current()) on_both_behind();
-  if (!reconcile_.has_session(from, session_of(message)) && may_meet(from)) {
-    if (probe != nullptr && probe->is_current && obstacle_of(from) == Obstacle::both_behind)
-      backoff_.reset(from);
-    if (probe != nullptr && backs_off(from)) {
-      refuse(from, *probe, reconcile::Verdict::stalled);
-      return {};
-    }
-    merge_late(message);
-  }
+  if (probe != nullptr && !admit(from, *probe)) return {};
+  if (!reconcile_.has_session(from, session_of(message)) && may_meet(from)) merge_late(message);
   charge(from, message);
   if (const auto* const reply = std::get_if<reconcile::ProbeReply>(&message)) {
     if (reply->verdict == reconcile::Verdict::stalled)
-      backoff_.on_peer_stalled(from, clock_.instant());
+      peers_[from].backoff.on_peer_stalled(clock_.instant());
     if (reply->takes_deletes_only) {
       note_obstacle(from, Obstacle::no_room_there);
     } else if (reply->verdict == reconcile::Verdict::stalled) {
@@ -290,7 +235,7 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
 void Sessions::on_link_up(core::NodeId peer, bool continues) {
   // A repair may have come due while there was no link. Its probe is lost.
   if (!continues) on_link_down(peer);
-  backoff_.reset(peer);  // Each side may have missed writes that can move.
+  reset_backoff(peer);  // Each side may have missed writes that can move.
   reconcile_.on_link_up(peer, clock_.instant());
   reconcile_.on_giving(shared_.rumours.backlog_of(peer), clock_.instant());
 }
@@ -304,10 +249,9 @@ void Sessions::on_frames_dropped(core::NodeId peer) {
 void Sessions::on_link_paused(core::NodeId peer) { reconcile_.on_link_paused(peer); }
 
 void Sessions::on_link_down(core::NodeId peer) {
-  incomplete_.erase(peer);
-  charged_.erase(peer);
-  backoff_.reset(peer);
-  proxies_.on_link_down(peer);
+  if (const auto old = peers_.extract(peer); old && old.mapped().failures.count > 0)
+    peers_[peer].failures = old.mapped().failures;
+  for (auto& state : std::views::values(peers_)) state.proxy.on_link_down(peer);
   proofs_.on_link_ended(peer);
   reconcile::Effects effects;
   reconcile_.on_link_down(peer, clock_.instant(), effects);
@@ -316,10 +260,10 @@ void Sessions::on_link_down(core::NodeId peer) {
 
 void Sessions::on_time() {
   // A frozen peer refuses pushed writes, and needs a repair as soon as it is thawed.
-  if (storage_.disk.is_tight()) {
-    for (const auto peer : std::views::keys(charged_)) {
+  if (!admission_of(storage_.disk).full_repairs) {
+    for (auto& [peer, state] : peers_) {
       const auto* const known = heartbeats_.peer(peer);
-      if (known != nullptr && known->is_frozen) backoff_.reset(peer);
+      if (state.charged && known != nullptr && known->is_frozen) state.backoff.reset();
     }
   }
   reconcile::Effects effects;
@@ -382,7 +326,7 @@ void Sessions::perform(reconcile::Fetch&& fetch) {
 }
 
 void Sessions::perform(reconcile::Merge&& merge) {
-  auto& incomplete = incomplete_[merge.peer];
+  auto& incomplete = peers_[merge.peer].incomplete;
   if (incomplete.session != merge.session) incomplete = {merge.session};
   std::erase_if(merge.records, [&](const ports::KeyedRecord& one) {
     return stability::is_replacement(one.key, one.record.head) && incomplete.keys.may_have(one.key);
@@ -395,26 +339,24 @@ void Sessions::perform(reconcile::Merge&& merge) {
   const auto bytes_of_each =
       static_cast<std::int64_t>(bytes / std::max<std::size_t>(merge.records.size(), 1));
   shared_.gaps.on_repaired(merge.records);
-  replica_.merger.merge(std::move(merge.records), merge.terms,
-                        [this, recent, bytes_of_each, peer = merge.peer, session = merge.session,
-                         done = std::move(merge.done)](replica::Merger::Merged merged) {
-                          proofs_.on_merged(peer, session, merged);
-                          const auto in_vain =
-                              static_cast<std::int64_t>(merged.refused - merged.taken);
-                          // Large values are not sent to a tight disk again, so they must not delay
-                          // the repair that brings their deletes.
-                          constexpr std::int64_t delete_bytes_max = 2 * core::limits::key_bytes_max;
-                          if (!storage_.disk.is_tight() || bytes_of_each <= delete_bytes_max)
-                            backoff_.on_spent(peer, in_vain * bytes_of_each, clock_.instant());
-                          if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
-                          const auto linked = incomplete_.find(peer);
-                          if (linked != incomplete_.end())
-                            linked->second.keys.add(merged.incomplete);
-                          const auto taken = merged.taken;
-                          if (taken > 0) forwarding_.on_repaired({}, recent);
-                          counters_.exchanged_in += taken;
-                          answer(done, taken);
-                        });
+  replica_.merger.merge(
+      std::move(merge.records), merge.terms,
+      [this, recent, bytes_of_each, peer = merge.peer, session = merge.session,
+       done = std::move(merge.done)](replica::Merger::Merged merged) {
+        proofs_.on_merged(peer, session, merged);
+        const auto in_vain = static_cast<std::int64_t>(merged.refused - merged.taken);
+        // Large values are not sent to a tight disk again, so they must not delay
+        // the repair that brings their deletes.
+        constexpr std::int64_t delete_bytes_max = 2 * core::limits::key_bytes_max;
+        if (admission_of(storage_.disk).full_repairs || bytes_of_each <= delete_bytes_max)
+          peers_[peer].backoff.on_spent(in_vain * bytes_of_each, clock_.instant());
+        if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
+        peers_[peer].incomplete.keys.add(merged.incomplete);
+        const auto taken = merged.taken;
+        if (taken > 0) forwarding_.on_repaired({}, recent);
+        counters_.exchanged_in += taken;
+        answer(done, taken);
+      });
 }
 
 void Sessions::perform(reconcile::DropOrRescue&& gone) { give_up(std::move(gone)); }
@@ -466,7 +408,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   const bool is_quiet = ended.outcome == Outcome::refused && ended.trouble.empty();
   const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
   const bool is_done = proofs_.on_ended(ended) || is_equal;
-  if (is_equal) backoff_.reset(ended.peer);
+  if (is_equal) reset_backoff(ended.peer);
   if (is_equal && ended.is_peer_current) inherit_currency(ended);
   if (ended.lacks_current_member) {
     note_obstacle(ended.peer, Obstacle::both_behind);
@@ -500,7 +442,7 @@ bool Sessions::keeps_failing(core::NodeId peer) {
   const auto* const known = heartbeats_.peer(peer);
   const auto equal_at = std::max(known == nullptr ? std::nullopt : known->equal_at,
                                  storage_.stability.frontier_of(peer));
-  auto& failures = failures_[peer];
+  auto& failures = peers_[peer].failures;
   if (failures.equal_at != equal_at) failures = {equal_at};
   return ++failures.count > usual_failures_max;
 }

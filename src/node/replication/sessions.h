@@ -15,9 +15,8 @@
 #include "node/limits.h"
 #include "node/replication/coverage_proofs.h"
 #include "node/replication/forwarding.h"
-#include "node/replication/repair_backoff.h"
+#include "node/replication/repair_policy.h"
 #include "pacing/auto_rate.h"
-#include "reconcile/initiator/proxies.h"
 #include "reconcile/reconcile.h"
 
 namespace starling::node {
@@ -60,35 +59,27 @@ class Sessions {
   std::size_t open() const { return reconcile_.sessions_open(); }
   std::size_t batch_bytes() const { return reconcile_.batch_bytes(); }
   // The two nodes have been found equal.
-  void on_equal(core::NodeId peer) { backoff_.reset(peer); }
-  Obstacle obstacle_of(core::NodeId peer) const { return backoff_.obstacle_of(peer); }
+  void on_equal(core::NodeId peer) { reset_backoff(peer); }
+  Obstacle obstacle_of(core::NodeId peer) const { return state_of(peer).backoff.obstacle(); }
   // One of the two nodes backs off, so another root would start no repair.
   bool is_stalled(core::NodeId peer) const {
-    return backoff_.is_quiet(peer, changes(), clock_.instant());
+    return state_of(peer).backoff.is_quiet(changes(), clock_.instant());
   }
 
   // See Node::check_invariants.
   void check_invariants() const { reconcile_.check_invariants(); }
 
  private:
-  // The keys of which this node has refused an element in one session.
-  struct Incomplete {
-    reconcile::SessionId session{};
-    replica::KeyFilter keys{};
-  };
-
-  // The repairs with one peer that have failed since the two were last known to be equal.
-  struct Failures {
-    std::optional<core::Cut> equal_at;
-    std::size_t count = 0;
-  };
-
+  const PeerRepair& state_of(core::NodeId peer) const;
+  void reset_backoff(core::NodeId peer);
   // Repairs are allowed only between members of the roster in force.
   bool may_meet(core::NodeId peer) const;
-  // Ends the repairs with this peer if it has a proxy, and returns whether it has.
-  bool leave_to_proxy(core::NodeId peer);
-  // Whether the next repair with this peer must wait. Logs why, now and then.
-  bool backs_off(core::NodeId peer);
+  RepairFacts facts_of(core::NodeId peer) const;
+  // Performs the side effects of the decision, and returns whether the repair may run.
+  bool apply(core::NodeId peer, RepairDecision decision);
+  // Returns whether the peer's repair may run. If not, sends the refusal.
+  bool admit(core::NodeId peer, const reconcile::Probe& probe);
+  void log_backoff(core::NodeId peer);
   std::uint64_t changes() const { return storage_.records.tombstones() + shared_.rumours.end(); }
   void charge(core::NodeId peer, const reconcile::Message& message);
   void note_obstacle(core::NodeId peer, Obstacle obstacle);
@@ -129,19 +120,14 @@ class Sessions {
   std::optional<core::Instant> ask_if_current_at_;
   core::NodeId asked_if_current_;  // The last peer, so that all are asked in turn.
   reconcile::Reconcile reconcile_;
-  reconcile::Proxies proxies_;
-  RepairBackoff backoff_;
-  std::map<core::NodeId, reconcile::SessionId>
-      charged_;  // The newest repair with each linked peer.
+  std::map<core::NodeId, PeerRepair> peers_;
   std::optional<core::Instant> logged_backoff_at_;
   pacing::AutoRate rate_;
   bool is_slow_ = false;
   // The number of successful repairs since the last one that was logged.
   std::uint64_t repairs_unlogged_ = 0;
   std::optional<core::Instant> logged_repair_at_;
-  bool has_logged_warning_ = false;                // That line was one.
-  std::map<core::NodeId, Incomplete> incomplete_;  // For the newest repair with each linked peer.
-  std::map<core::NodeId, Failures> failures_;
+  bool has_logged_warning_ = false;  // That line was one.
 };
 
 }

@@ -13,6 +13,7 @@
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "replica/merge/merge_decision.h"
+#include "replica/state/disk_admission.h"
 #include "stability/replacement.h"
 #include "stability/rules.h"
 #include "types/generations.h"
@@ -26,13 +27,13 @@ bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
                       const ports::KeyedRecord& entry) {
   constexpr std::uint64_t share = 32;
   const auto bytes = 2 * entry.key.size() + entry.record.value.size();
-  return !disk.is_tight() || waiting * bytes <= disk.free_bytes() / share;
+  return admission_of(disk).stream_backlog || waiting * bytes <= disk.free_bytes() / share;
 }
 
 // A full disk takes deletes, because they make room. Those of keys that it lacks only use up the
 // room that their purge needs.
 bool is_burden(const Storage& storage, core::BytesView key, const ports::ReadResult& stored) {
-  return !storage.disk.has_room_for_peers() && stored.presence == ports::Presence::absent &&
+  return !admission_of(storage.disk).peer_writes && stored.presence == ports::Presence::absent &&
          storage.records.tombstones() >= limits::many_tombstones &&
          !storage.records.metadata_filter().may_have(key);
 }

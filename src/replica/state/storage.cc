@@ -7,6 +7,7 @@
 #include "core/assert.h"
 #include "core/limits.h"
 #include "replica/limits.h"
+#include "replica/state/disk_admission.h"
 
 namespace starling::replica {
 
@@ -202,7 +203,7 @@ bool Storage::has_room_for(const core::RecordHead& change, std::size_t bytes) co
   const std::size_t copies = records.recorder().is_on() && !disk.is_tight() ? 3 : 1;
   const auto all =
       records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() + copies * bytes;
-  if (disk.has_room_for_peers(all)) return true;
+  if (admission_of(disk).peer_writes && disk.has_room_for_peers(all)) return true;
   return change.tombstone && (bytes == 0 || all <= disk.free_bytes());
 }
 

@@ -12,6 +12,7 @@
 #include "core/siblings.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
+#include "replica/state/disk_admission.h"
 #include "stability/rules.h"
 #include "types/element.h"
 
@@ -38,9 +39,10 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
       durable_below_{persisted.clock_lease} {}
 
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
+  const auto admission = admission_of(storage_.disk);
   return refusal_of(change, {.lifecycle = storage_.lifecycle(),
-                             .is_disk_full = storage_.disk.is_full(),
-                             .is_out_of_room = storage_.disk.is_out_of_room(),
+                             .is_disk_full = !admission.client_writes,
+                             .is_out_of_room = !admission.client_deletes,
                              .are_rules_broken = is_refused_by_rules_});
 }
 

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "replica/state/disk_admission.h"
+
 namespace starling::replica::disk_watch_test {
 namespace {
 
@@ -102,6 +104,25 @@ TEST_CASE("a disk that has refused changes is full, whatever was measured") {
   CHECK(watch.is_full());
   CHECK(watch.on_measured({50 * mebibyte, 100 * mebibyte, false}));
   CHECK(watch.state() == State::roomy);
+}
+
+TEST_CASE("a filling disk stops repairs, then clients, then peers, and deletes last") {
+  const auto with_free = [](std::uint64_t percent, bool is_out_of_room = false) {
+    DiskWatch watch;
+    watch.on_measured({percent * mebibyte, 100 * mebibyte, is_out_of_room});
+    return admission_of(watch);
+  };
+  DiskAdmission expected{true, true, true, true, true};
+  CHECK(admission_of(DiskWatch{}) == expected);
+  CHECK(with_free(15) == expected);
+  expected.full_repairs = expected.stream_backlog = false;
+  CHECK(with_free(8) == expected);
+  expected.client_writes = false;
+  CHECK(with_free(4) == expected);
+  expected.peer_writes = false;
+  CHECK(with_free(3) == expected);
+  expected.client_deletes = false;
+  CHECK(with_free(50, true) == expected);
 }
 
 }

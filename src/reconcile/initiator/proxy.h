@@ -6,7 +6,6 @@
 //
 // This only chooses repairs. It proves nothing, and a proxy that makes no progress is passed over.
 
-#include <map>
 #include <optional>
 
 #include "core/ids.h"
@@ -16,7 +15,8 @@
 
 namespace starling::reconcile {
 
-class Proxies {
+// The proxy of one peer.
+class Proxy {
  public:
   struct Frontiers {
     core::Cut theirs;
@@ -26,34 +26,33 @@ class Proxies {
   // `proxy` has told its frontier for `peer`.
   void on_frontier(core::NodeId proxy, core::NodeId peer, Frontiers frontiers, core::Instant now) {
     if (proxy >= peer || frontiers.theirs <= frontiers.ours) return;
-    auto& known = peers_.try_emplace(peer, proxy, frontiers, now, now).first->second;
+    if (!known_) known_ = Known{proxy, frontiers, now, now};
+    auto& known = *known_;
     if (proxy > known.proxy && now < known.told_at + limits::proxy_counts_for) return;
     known = {proxy, frontiers, now, frontiers.ours == known.frontiers.ours ? known.moved_at : now};
   }
-  void on_link_down(core::NodeId id) {
-    std::erase_if(peers_,
-                  [id](const auto& one) { return one.first == id || one.second.proxy == id; });
+  void on_link_down(core::NodeId member) {
+    if (known_ && known_->proxy == member) known_.reset();
   }
 
   // `ours`: this node's frontier for the peer.
-  std::optional<core::NodeId> proxy_of(core::NodeId peer, core::Cut ours, core::Instant now) const {
-    const auto found = peers_.find(peer);
-    if (found == peers_.end()) return std::nullopt;
-    const auto& [proxy, frontiers, told_at, moved_at] = found->second;
+  std::optional<core::NodeId> id(core::Cut ours, core::Instant now) const {
+    if (!known_) return std::nullopt;
+    const auto& [proxy, frontiers, told_at, moved_at] = *known_;
     const bool helps = frontiers.theirs > ours && now < told_at + limits::proxy_counts_for &&
                        now < moved_at + limits::proxy_timeout;
     return helps ? std::optional{proxy} : std::nullopt;
   }
 
  private:
-  struct Peer {
+  struct Known {
     core::NodeId proxy;
     Frontiers frontiers;
     core::Instant told_at;
     core::Instant moved_at;  // When our frontier was last seen to change.
   };
 
-  std::map<core::NodeId, Peer> peers_;
+  std::optional<Known> known_;
 };
 
 }

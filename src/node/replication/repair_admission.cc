@@ -1,0 +1,101 @@
+// The part of Sessions that gathers the facts for decide_repair, and acts on its decisions.
+
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "node/replication/sessions.h"
+#include "reconcile/common/size.h"
+#include "replica/state/disk_admission.h"
+
+namespace starling::node {
+namespace {
+
+constexpr core::Duration backoff_log_interval = std::chrono::hours{1};
+constexpr core::Duration backoff_logged_from = std::chrono::seconds{10};
+
+}
+
+const PeerRepair& Sessions::state_of(core::NodeId peer) const {
+  static const PeerRepair initial;
+  const auto found = peers_.find(peer);
+  return found == peers_.end() ? initial : found->second;
+}
+
+void Sessions::reset_backoff(core::NodeId peer) {
+  if (const auto found = peers_.find(peer); found != peers_.end()) found->second.backoff.reset();
+}
+
+RepairFacts Sessions::facts_of(core::NodeId peer) const {
+  const auto& state = state_of(peer);
+  const auto ours = storage_.stability.frontier_of(peer).value_or(core::Cut{});
+  const auto proxy = state.proxy.id(ours, clock_.instant());
+  return {.is_member = may_meet(peer),
+          .is_link_full = rumours_.is_link_full(peer),
+          .has_proxy = proxy && shared_.links.is_up(*proxy),
+          .obstacle = state.backoff.obstacle(),
+          .backoff = state.backoff.wait_for(changes(), clock_.instant())};
+}
+
+bool Sessions::apply(core::NodeId peer, RepairDecision decision) {
+  if (decision.reason == RepairDecision::Reason::peer_caught_up) reset_backoff(peer);
+  if (decision.reason == RepairDecision::Reason::no_progress) log_backoff(peer);
+  if (decision.action == RepairDecision::Action::delegate) {
+    reconcile::Effects effects;
+    reconcile_.leave_to_others(peer, clock_.instant(), effects);
+    perform(std::move(effects));
+  }
+  return decision.action == RepairDecision::Action::start;
+}
+
+bool Sessions::admit(core::NodeId peer, const reconcile::Probe& probe) {
+  using Action = RepairDecision::Action;
+  auto facts = facts_of(peer);
+  facts.is_running = reconcile_.has_session(peer, probe.session);
+  facts.is_peer_current = probe.is_current;
+  const auto decision = decide_repair(facts);
+  const bool is_partner = decision.action == Action::start || decision.action == Action::wait;
+  if (is_partner && !probe.is_current && !storage_.stability.is_current()) on_both_behind();
+  if (apply(peer, decision)) return true;
+  refuse(peer, probe,
+         decision.action == Action::wait       ? reconcile::Verdict::stalled
+         : decision.action == Action::delegate ? reconcile::Verdict::busy
+                                               : reconcile::Verdict::foreign);
+  return false;
+}
+
+void Sessions::log_backoff(core::NodeId peer) {
+  const auto now = clock_.instant();
+  const auto wait = peers_[peer].backoff.wait_for(changes(), now);
+  if (wait >= backoff_logged_from &&
+      (!logged_backoff_at_ || now >= *logged_backoff_at_ + backoff_log_interval)) {
+    logged_backoff_at_ = now;
+    out_.at_once(core::Notice{
+        core::Severity::warning, "session",
+        "repairs with " + core::to_text(peer) +
+            " make no progress, and run less often: " + std::string{text_of(obstacle_of(peer))}});
+  }
+}
+
+// Counts what it costs to find the differences. Records count when they are merged.
+void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
+  const auto* const reply = std::get_if<reconcile::ProbeReply>(&message);
+  const auto session = session_of(message);
+  auto& charged = peers_[peer].charged;
+  if (!charged) charged.emplace();
+  if (reply != nullptr && reply->verdict == reconcile::Verdict::differ && charged != session) {
+    charged = session;
+    peers_[peer].backoff.on_begun(changes());
+    if (!admission_of(storage_.disk).full_repairs) note_obstacle(peer, Obstacle::no_room);
+  }
+  if (charged != session || records_in(message) != nullptr) return;
+  peers_[peer].backoff.on_spent(static_cast<std::int64_t>(reconcile::size_of(message)),
+                                clock_.instant());
+}
+
+void Sessions::note_obstacle(core::NodeId peer, Obstacle obstacle) {
+  peers_[peer].backoff.on_obstacle(
+      admission_of(storage_.disk).full_repairs ? obstacle : Obstacle::no_room, clock_.instant());
+}
+
+}
