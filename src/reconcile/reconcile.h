@@ -54,7 +54,7 @@ class Reconcile {
   void on_link_full(core::NodeId peer) { hints_[peer].shares_link = true; }
   // Roots of this peer up to this cut lead to no repair.
   void on_repaired_up_to(core::NodeId peer, core::Cut cut) { scheduler_.on_done(peer, cut); }
-  // Messages to `peer` were lost. Ends the repairs with it: no timeout would, on a busy link.
+  // Messages to `peer` were lost. Ends the repairs with it: a timeout could take hours.
   void on_messages_lost(core::NodeId peer, core::Instant now, Effects& effects);
   // Ends the repairs with `peer` in both roles: one with another member does their work.
   void leave_to_others(core::NodeId peer, core::Instant now, Effects& effects);

@@ -58,6 +58,7 @@ Session::Session(SessionOptions options, SessionContext context, core::Prng prng
 
 void Session::start(core::Instant now, Effects& effects) {
   started_at_ = moved_at_ = now;
+  progress_due_at_ = now + limits::session_progress_timeout;
   pulls_.set_batch_bytes(pull_size_.bytes());
   pushes_.set_batch_bytes(push_size_.bytes());
   wait_ends_at_ = now + cut_timeout;
@@ -263,7 +264,11 @@ core::Result<void> Session::on_message(Message message, core::Instant now, Effec
   const auto before = stats_;
   count_received(message);
   auto good = std::visit([&](auto& one) { return on(std::move(one), now, effects); }, message);
-  if (!good) stats_ = before;
+  if (good) {
+    progress_due_at_ = now + limits::session_progress_timeout;
+  } else {
+    stats_ = before;
+  }
   return good;
 }
 
@@ -299,6 +304,7 @@ void Session::on_link_down(core::Instant now, Effects& effects) {
 void Session::go_on(core::Instant now) {
   // Both nodes have dropped the cut meanwhile.
   if (is_paused_) wait_ends_at_ = std::max(wait_ends_at_, now + cut_timeout);
+  if (is_paused_) progress_due_at_ += now - std::max(heard_at_, started_at_);
   is_paused_ = false;
   heard_at_ = moved_at_ = now;
 }
@@ -313,6 +319,9 @@ void Session::on_time(core::Instant now, Effects& effects) {
   if (state_ == State::finished) return;
   if (now >= moved_at_ + limits::session_deadline) {
     end(Outcome::failed, "the session exceeded its time limit", SendAbort::yes, now, effects);
+  } else if (!is_paused_ && now >= progress_due_at_) {
+    end(Outcome::failed, "the link works, but the repair makes no progress", SendAbort::yes, now,
+        effects);
   } else if (awaits_answer() && now >= heard_at_ + core::limits::session_timeout) {
     was_unreachable_ = true;
     end(Outcome::failed, "the peer does not answer", SendAbort::yes, now, effects);
@@ -326,6 +335,7 @@ void Session::on_time(core::Instant now, Effects& effects) {
 std::optional<core::Instant> Session::next_deadline() const {
   if (state_ == State::finished) return std::nullopt;
   auto next = moved_at_ + limits::session_deadline;
+  if (!is_paused_) next = std::min(next, progress_due_at_);
   if (awaits_answer()) next = std::min(next, heard_at_ + core::limits::session_timeout);
   if (state_ == State::waiting) next = std::min(next, wake_at_);
   if (paced_until_) next = std::min(next, *paced_until_);
@@ -344,7 +354,7 @@ void Session::leave_to_others(core::Instant now, Effects& effects) {
 
 void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, core::Instant now,
                   Effects& effects) {
-  // The peer's half would not time out while the link carries other messages.
+  // The peer's half would take hours to time out while the link carries other messages.
   const bool is_open_there = outcome == Outcome::refused && (has_walked_all_ || has_used_sketch_);
   if ((send_abort == SendAbort::yes && probes_ > 0) || is_open_there)
     say(Abort{options_.id}, now, effects);

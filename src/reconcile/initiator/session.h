@@ -236,7 +236,8 @@ class Session {
   std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.
   std::size_t probes_ = 0;
   core::Instant started_at_;
-  core::Instant moved_at_;  // When a record, or a part of one, last moved.
+  core::Instant moved_at_;         // When a record, or a part of one, last moved.
+  core::Instant progress_due_at_;  // See limits::session_progress_timeout.
   bool is_paused_ = false;
   BatchSize list_size_;
   BatchSize pull_size_;

@@ -83,7 +83,7 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
   if (known != nullptr) {
     // This node removes aged records, and has roots again in a moment.
     if (reply.verdict == Verdict::starting) reply.verdict = Verdict::not_yet;
-    known->heard_at = now;
+    known->heard_at = known->asked_at = now;
     known->terms = terms_of(from, probe);
     reply.gives_only = known->gives_only;
   }
@@ -165,6 +165,7 @@ bool Responder::admit(core::NodeId from, const Probe& probe, const ProbeReply& r
   askers_.push_back({.peer = from,
                      .session = probe.session,
                      .heard_at = now,
+                     .asked_at = now,
                      .began_at = now,
                      .is_small = is_small,
                      .terms = terms_of(from, probe),
@@ -207,6 +208,7 @@ void Responder::on_link_paused(core::NodeId peer) {
 void Responder::on_link_up(core::NodeId peer, core::Instant now) {
   for (auto& one : askers_) {
     if (one.peer != peer) continue;
+    if (one.is_paused) one.asked_at += now - one.heard_at;
     one.is_paused = false;
     one.heard_at = now;
   }
@@ -227,10 +229,15 @@ void Responder::close_repairs(Effects& effects, core::NodeId peer) {
   }
 }
 
+core::Instant Responder::PeerSession::deadline() const {
+  return std::min(heard_at + core::limits::session_timeout,
+                  asked_at + limits::session_progress_timeout);
+}
+
 void Responder::on_time(core::Instant now) {
   const auto askers = askers_;
   for (const auto& one : askers) {
-    if (!one.is_paused && now >= one.heard_at + core::limits::session_timeout) {
+    if (!one.is_paused && now >= one.deadline()) {
       remove(one.peer, one.session);
     }
   }
@@ -239,7 +246,7 @@ void Responder::on_time(core::Instant now) {
 std::optional<core::Instant> Responder::next_deadline() const {
   std::optional<core::Instant> next;
   for (const auto& one : askers_) {
-    const auto at = one.heard_at + core::limits::session_timeout;
+    const auto at = one.deadline();
     if (!one.is_paused && (!next || at < *next)) next = at;
   }
   return next;
@@ -295,7 +302,7 @@ core::Result<void> Responder::on_message(core::NodeId from, Message message, cor
   } else if (auto* seek = std::get_if<Seek>(&message)) {
     good = on(*asker, std::move(*seek), now, effects);
   }
-  if (good) asker->heard_at = now;
+  if (good) asker->heard_at = asker->asked_at = now;
   return good;
 }
 

@@ -54,7 +54,7 @@ class Responder {
   void on_link_up(core::NodeId peer, core::Instant now);
   void on_link_moved(core::NodeId peer, core::Instant now);
 
-  // Drops sessions whose peer has been silent for too long.
+  // Drops sessions whose peer has been silent, or has asked nothing, for too long.
   void on_time(core::Instant now);
   std::optional<core::Instant> next_deadline() const;
   // Ends all repairs, because the local state under which they were admitted has changed.
@@ -70,7 +70,8 @@ class Responder {
   struct PeerSession {
     core::NodeId peer;
     SessionId session;
-    core::Instant heard_at;
+    core::Instant heard_at;  // The last question, or other traffic on the link.
+    core::Instant asked_at;  // The last question, plus the time that the link was down since.
     core::Instant began_at;
     bool is_small = false;  // Few records differ.
     stability::RepairTerms terms{};
@@ -79,6 +80,8 @@ class Responder {
     std::size_t records = 0;     // Pushed by the peer, or expected to be.
     core::Instant bulk_until{};  // An estimate marks the session as bulk until then.
     bool is_paused = false;      // The link is down and may return.
+
+    core::Instant deadline() const;
   };
   // Answers one Push when its records are in the store.
   struct PushJob {

@@ -421,5 +421,28 @@ TEST_CASE(
   CHECK_FALSE(host.responder.next_deadline().has_value());
 }
 
+TEST_CASE("other traffic on the link does not keep an abandoned session open") {
+  Host host;
+  REQUIRE(host.ask(host.probe()).verdict == Verdict::differ);
+  auto deadline = noon + 2h;
+  SUBCASE("without further questions") {}
+  SUBCASE("a question restarts the timeout") {
+    REQUIRE(host.responder.on_message(peer, Push{.session = session}, noon + 10s, host.effects));
+    deadline += 10s;
+  }
+  SUBCASE("an outage suspends the timeout") {
+    host.responder.on_link_moved(peer, noon + 1h);
+    host.responder.on_link_paused(peer);
+    host.responder.on_link_up(peer, noon + 1h + 5min);
+    deadline += 5min;
+  }
+  host.responder.on_link_moved(peer, deadline - 1s);
+  CHECK(host.responder.next_deadline() == deadline);
+  host.responder.on_time(deadline - 1ns);
+  CHECK(host.responder.has_repair_from(peer));
+  host.responder.on_time(deadline);
+  CHECK_FALSE(host.responder.has_repair_from(peer));
+}
+
 }
 }

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "core/limits.h"
 #include "reconcile/common/division.h"
 #include "unit/reconcile/played.h"
 
@@ -227,6 +228,52 @@ TEST_CASE("after its cut is dropped, a session probes again and continues at a n
   const auto again = sent<Descend>(one.effects).at(0);
   CHECK(again.basis.cut == probe.basis.cut);
   CHECK(again.to_list == question.to_list);
+}
+
+TEST_CASE("a repair on a busy link waits for the largest value, but not forever") {
+  Played one;
+  one.start();
+  one.answer_probe(Verdict::differ);
+  auto newer = one.ours.item(numbered_key(1));
+  newer.hlc.value += 1;
+  one.answer_list({one.ours.item(numbered_key(0)), newer, one.ours.item(numbered_key(2))});
+  const auto pull = sent<Pull>(one.effects).at(0);
+  core::Instant now = noon;
+  const auto survives_traffic = [&](core::Duration time) {
+    for (const auto end = now + time; now < end;) {
+      one.session.on_link_moved(now += 1s);
+      one.session.on_time(now, one.effects);
+    }
+    return one.session.state() != Session::State::finished;
+  };
+
+  SUBCASE("the answer is lost") {
+    CHECK(survives_traffic(2h - 1s));
+    CHECK(one.session.next_deadline() == noon + 2h);
+    REQUIRE_FALSE(survives_traffic(1s));
+    CHECK(one.ended().outcome == Outcome::failed);
+    CHECK(sent<Abort>(one.effects).size() == 1);
+  }
+  SUBCASE("an outage suspends the timeout without restarting it") {
+    CHECK(survives_traffic(2h - 1min));
+    one.session.pause();
+    one.session.on_time(now += 5min, one.effects);
+    one.session.go_on(now);
+    CHECK(survives_traffic(59s));
+    CHECK_FALSE(survives_traffic(1s));
+  }
+  SUBCASE("the answer takes as long as the largest frame at 20 kbit/s") {
+    REQUIRE(survives_traffic(std::chrono::seconds{core::limits::frame_bytes_max / 2500}));
+    const auto record = testing::value_record(newer.hlc.value, 1, "newer");
+    REQUIRE(
+        one.hear(PullReply{.request = pull.request, .records = {{numbered_key(1), record}}}, now));
+    const auto merge = only<Merge>(one.effects).at(0);
+    merge.done(now, one.effects, 1);
+    REQUIRE(survives_traffic(9min));
+    REQUIRE(now > noon + 2h);
+    REQUIRE(one.hear(ProbeReply{.session = {5}, .verdict = Verdict::equal}, now));
+    CHECK(one.ended().outcome == Outcome::repaired);
+  }
 }
 
 }
