@@ -39,7 +39,7 @@ class Check:
         before = self.field.fault_counters()[fault]
 
         def has_hit():
-            self.write("edge-a", "traffic", "x" * 3000)
+            self.write("edge-a", "traffic", os.urandom(3000))
             return self.field.fault_counters()[fault] > before
         wait_until(has_hit, TIMEOUT, f"an effect of {fault}")
         self.write("edge-a", fault, "1")
@@ -85,7 +85,7 @@ class Check:
     def rate(self):
         self.field.rate("edge-a", 2000)
         began = time.monotonic()
-        self.write("edge-a", "rate", "x" * 500_000)
+        self.write("edge-a", "rate", os.urandom(500_000))
         self.appears("edge-b", "rate")
         took = time.monotonic() - began
         assert took > 1.5, f"half a megabyte at 2 Mbit/s took {took:.1f} s"

@@ -27,14 +27,17 @@ def value_of(seed, key, index, size=0):
     """The value that write `index` of `key` writes, at least `size` bytes long."""
     head = f"{seed}|{key}|{index}|"
     proof = hashlib.blake2b(head.encode(), digest_size=12).hexdigest()
-    return (head + proof).encode().ljust(size, b".")
+    name = (head + proof).encode()
+    # Most filler is random, so that it loads a slow link. The rest exercises compression.
+    filler = hashlib.shake_128(name).digest(size).replace(b"|", b".") if index % 4 else b"." * size
+    return name + filler[:max(0, size - len(name))]
 
 
 def index_of(seed, key, value):
     """The number of the write that wrote this value of `key`; None if no client wrote it."""
-    head, _, proof = value.rstrip(b".").rpartition(b"|")
+    head = value.rpartition(b"|")[0]
     number = head.rpartition(b"|")[2]
-    if not number.isdigit() or value.rstrip(b".") != value_of(seed, key, int(number)):
+    if not number.isdigit() or value != value_of(seed, key, int(number), len(value)):
         return None
     return int(number)
 

@@ -49,7 +49,8 @@ def change_beside_touches(cluster, is_partitioned, rounds=100):
 
 def renew_a_large_session(cluster, renewals=50):
     writer, reader = cluster.nodes[:2]
-    writer.redis("SET", "session", "s" * 20_000, "EX", "600")
+    session = random.randbytes(20_000)  # Compression must not hide a value that is sent again.
+    writer.redis("SET", "session", session, "EX", "600")
     cluster.wait_equal()
 
     def sent():
@@ -66,7 +67,7 @@ def renew_a_large_session(cluster, renewals=50):
     each = (sent() - before - idle) / renewals / (len(cluster.nodes) - 1)
     print(f"      a renewed session of 20 kB costs each peer {each:.0f} bytes")
     assert each <= PAGE_BYTES_MAX, f"{each:.0f} bytes"
-    equal(writer.redis("GET", "session"), b"s" * 20_000)
+    equal(writer.redis("GET", "session"), session)
     assert int(writer.redis("TTL", "session")) > 650
 
 

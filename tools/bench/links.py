@@ -114,7 +114,7 @@ def is_equal(nodes, newest):
 def fill(node, count, prefix="key:"):
     with node.connect(timeout=60) as client:
         for first in range(0, count, 500):
-            client.pipeline([["SET", f"{prefix}{n}", random.randbytes(VALUE // 2).hex()] for n in range(first, min(count, first + 500))])
+            client.pipeline([["SET", f"{prefix}{n}", random.randbytes(VALUE)] for n in range(first, min(count, first + 500))])
 
 
 def make_missing(cluster, link, records, is_restarted=False):

@@ -9,6 +9,7 @@ milliseconds. It needs the right to change the network (NET_ADMIN), and runs in 
 import argparse
 import collections
 import multiprocessing
+import os
 import pathlib
 import select
 import socket
@@ -25,7 +26,7 @@ sys.path.append(str(TOP / "tools/harness"))
 from cluster import Cluster, iptables, wait_until  # noqa: E402
 
 KEYS = 50_000
-VALUE = "x" * 1000
+VALUE_BYTES = 1000
 SHARE_MIN = 0.5
 QUEUE = 1
 QUEUE_SECONDS = 0.2  # A full queue delays packets by so much.
@@ -113,7 +114,7 @@ def main():
         empty.cli("freeze", check=True)
         with full.connect(timeout=60) as client:
             for first in range(0, KEYS, 1000):
-                client.pipeline([["SET", f"key:{number}", VALUE] for number in range(first, first + 1000)])
+                client.pipeline([["SET", f"key:{number}", os.urandom(VALUE_BYTES)] for number in range(first, first + 1000)])
         make_slow(options)
         other = OtherConnection(options.congestion)
         other.rate(5)  # Until it has found its speed.
@@ -122,7 +123,7 @@ def main():
         wait_until(lambda: empty.redis("DBSIZE") > 0, 60, "the repair has begun")
         before = empty.redis("DBSIZE")
         beside = other.rate(options.seconds)
-        taken = (empty.redis("DBSIZE") - before) * len(VALUE) / options.seconds
+        taken = (empty.redis("DBSIZE") - before) * VALUE_BYTES / options.seconds
         print(f"link of {options.mbit:g} Mbit/s with {options.delay:g} ms delay: another connection sends "
               f"{alone / 1e6:.2f} MB/s alone and {beside / 1e6:.2f} MB/s, {beside / alone:.0%}, beside a repair that brings "
               f"{taken / 1e6:.2f} MB/s of values (bar: {SHARE_MIN:.0%})", flush=True)
