@@ -675,6 +675,7 @@ core::Result<void> Assembly::Inside::open_peers() {
   transport::LinkOptions options;
   options.cluster = secure_peers->cluster();
   options.self = hello();
+  options.compresses = settings.peers.compression;
   options.silent_connections_max = silent_connections_max();
   links = std::make_unique<transport::LinkPool>(
       loop, std::move(options), secure_peers->security(), prng.fork("links"),

@@ -364,6 +364,11 @@ constexpr std::array table{
               to.peers.role = value.text == "hub" ? hub : value.text == "spoke" ? spoke : unknown;
               return to.peers.role != unknown || value.text == "auto";
             }},
+    Setting{"peers", "compression", Shape::boolean, "true", "true or false",
+            "Compress the records that this node sends to its peers",
+            [](const Written& value, Settings& to) {
+              return put_boolean(value, to.peers.compression);
+            }},
     Setting{"peers", "repair_rate", Shape::text, "auto",
             "auto, or a rate from 64KiB/s to 1TiB/s, such as \"4MiB/s\"",
             "Bandwidth limit for repair; auto: repair slows down while clients keep the node busy",

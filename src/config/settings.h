@@ -60,6 +60,7 @@ struct PeerOptions {
   membership::Role role = membership::Role::unknown;  // Unknown: "auto".
   std::uint64_t repair_bytes_per_second = 0;
   std::size_t sketch_cells = 0;  // 0: no sketch is kept.
+  bool compression = true;
 };
 
 enum class LogFormat : std::uint8_t { logfmt, json };

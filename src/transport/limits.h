@@ -15,6 +15,20 @@ using namespace std::chrono_literals;
 // The headers of TCP and IPv6 have 60 bytes.
 inline constexpr int segment_bytes_max = core::limits::packet_bytes_max - 60;
 
+// ---- compression ------------------------------------------------------------------------------
+// A smaller message has too little repetition to gain anything.
+inline constexpr std::size_t compressible_bytes_least = 256;
+// Compression runs on the event loop, and takes about 15 ms for this much text.
+inline constexpr std::size_t compressible_bytes_max = 4 * 1024 * 1024;
+// A peer pays one byte on the link for this many plain bytes, which bounds the memory and the time
+// that one read can cost. The sender pads a message that compresses better.
+inline constexpr std::size_t expansion_max = 16;
+// The least average of plain bytes in a zstd block. zstd itself makes blocks of 8 KiB or more.
+inline constexpr std::size_t compressed_block_bytes_least = 4 * 1024;
+// Plain bytes of rumours that a node compresses in a second; the rest is sent uncompressed. This is
+// more than a slow link carries, and takes at most 2 % of a core away from clients.
+inline constexpr std::uint64_t compressed_rumour_bytes_per_second = 2 * 1024 * 1024;
+
 // ---- links ------------------------------------------------------------------------------------
 // Accepted connections that have sent nothing yet. Each costs a descriptor.
 inline constexpr std::size_t silent_connections_max = 512;

@@ -11,7 +11,9 @@
 #include "core/limits.h"
 #include "identity/invitation.h"
 #include "net/listener.h"
+#include "pacing/token_bucket.h"
 #include "transport/admission.h"
+#include "transport/compression.h"
 #include "transport/limits.h"
 #include "wire/codec.h"
 
@@ -23,14 +25,41 @@ namespace {
 constexpr std::size_t asleep_bytes_max = 16 * 1024 * 1024;
 constexpr core::Duration asleep_looked_at = std::chrono::seconds{1};
 
-// Rumours go to all peers. Their links share one encoded message, however large it is.
-class RecentFrames {
+bool is_repair_batch(const node::StreamBody& body) {
+  const auto* const message = std::get_if<reconcile::Message>(&body);
+  return message != nullptr && (std::holds_alternative<reconcile::Push>(*message) ||
+                                std::holds_alternative<reconcile::PullReply>(*message) ||
+                                std::holds_alternative<reconcile::SeekReply>(*message));
+}
+
+bool is_awaited_by_client(const node::StreamBody& body) {
+  const auto* const rumours = std::get_if<gossip::Rumours>(&body);
+  return rumours != nullptr && rumours->is_awaited;
+}
+
+// Converts between frames and the messages of links that are up. Compresses only records.
+class MessageCodec {
  public:
-  LinkBuffer::Message encode(const node::Frame& frame, core::ClusterId cluster,
-                             std::uint16_t version) {
+  MessageCodec(net::EventLoop& loop, const LinkOptions& options)
+      : loop_{loop},
+        cluster_{options.cluster},
+        compresses_{options.compresses},
+        rumour_budget_{{.per_second = limits::compressed_rumour_bytes_per_second,
+                        .burst = limits::compressed_rumour_bytes_per_second},
+                       loop.now().instant} {}
+
+  core::Result<node::Frame> decode(core::BytesView message, std::uint16_t version) {
+    if (!is_compressed(message)) return wire::decode_link_frame(message, cluster_, version);
+    const auto plain = compressor_.decompress(message);
+    if (!plain) return std::unexpected(plain.error());
+    return wire::decode_link_frame(*plain, cluster_, version);
+  }
+
+  // Rumours go to all peers. Their links share one encoded message, however large it is.
+  LinkBuffer::Message encode(const node::Frame& frame, std::uint16_t version) {
     const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
     // An empty message has the sequence of the next one, whose list may get the same address.
-    if (rumours == nullptr || rumours->records->empty()) return make(frame, cluster, version);
+    if (rumours == nullptr || rumours->records->empty()) return make(frame, version);
     std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
     for (const auto& [route, first, is_awaited, thinned, records, spoken, message] : recent_) {
       if (route == rumours->route && first == rumours->first_sequence &&
@@ -39,7 +68,7 @@ class RecentFrames {
         return message.lock();
       }
     }
-    auto message = make(frame, cluster, version);
+    auto message = make(frame, version);
     if (recent_.size() >= recent_max) recent_.erase(recent_.begin());
     recent_.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited,
                        rumours->thinned, rumours->records.identity(), version, message});
@@ -58,11 +87,26 @@ class RecentFrames {
     std::weak_ptr<const core::Bytes> message;
   };
 
-  static LinkBuffer::Message make(const node::Frame& frame, core::ClusterId cluster,
-                                  std::uint16_t version) {
-    return std::make_shared<const core::Bytes>(wire::encode_link_frame(frame, cluster, version));
+  LinkBuffer::Message make(const node::Frame& frame, std::uint16_t version) {
+    auto bytes = wire::encode_link_frame(frame, cluster_, version);
+    if (may_compress(frame.body, bytes.size())) {
+      if (auto compressed = compressor_.compress(bytes)) bytes = *std::move(compressed);
+    }
+    return std::make_shared<const core::Bytes>(std::move(bytes));
   }
 
+  // Repair needs no budget here: its own rate limit protects clients.
+  bool may_compress(const node::StreamBody& body, std::size_t bytes) {
+    if (!compresses_ || !has_compressible_size(bytes)) return false;
+    if (!std::holds_alternative<gossip::Rumours>(body)) return is_repair_batch(body);
+    return rumour_budget_.take(bytes, loop_.now().instant);
+  }
+
+  net::EventLoop& loop_;
+  const core::ClusterId cluster_;
+  const bool compresses_;
+  Compressor compressor_;
+  pacing::TokenBucket rumour_budget_;
   std::vector<Recent> recent_;
 };
 
@@ -75,11 +119,9 @@ LinkBuffer::Priority priority_of(const node::StreamBody& body, std::size_t bytes
   if (const auto* const echo = std::get_if<gossip::RumourEcho>(&body))
     may_overtake = echo->is_answer;
   if (const auto* const message = std::get_if<reconcile::Message>(&body)) {
-    may_overtake = !std::holds_alternative<reconcile::Push>(*message) &&
-                   !std::holds_alternative<reconcile::PullReply>(*message) &&
+    may_overtake = !is_repair_batch(body) &&
                    // These continue earlier messages of their kind.
                    !std::holds_alternative<reconcile::Seek>(*message) &&
-                   !std::holds_alternative<reconcile::SeekReply>(*message) &&
                    !std::holds_alternative<reconcile::CellsReply>(*message);
   }
   return may_overtake && bytes <= core::limits::link_urgent_bytes_max
@@ -121,7 +163,7 @@ struct LinkPool::Inside final : LinkOwner {
   net::AtTurnEnd free_closed;
   net::Timer report_owed_soon;
   net::Timer end_asleep;
-  RecentFrames recent;
+  MessageCodec codec{loop, options};
   std::unique_ptr<net::Listener> listener;
 
   Inside(net::EventLoop& on, LinkOptions chosen, const Security& security, const core::Prng& seeded,
@@ -382,11 +424,12 @@ struct LinkPool::Inside final : LinkOwner {
   }
 
   void on_message(PeerLink& link, core::BytesView message) override {
-    auto frame = wire::decode_link_frame(message, terms.cluster, link.version());
+    auto frame = codec.decode(message, link.version());
     if (!frame) {
       ++counters.hostile_frames;
       return lose(link.peer().node, frame.error().detail);
     }
+    if (is_awaited_by_client(frame->body)) link.note_waiting_client();
     sink(node::FrameReceived{link.peer().node, std::move(*frame)});
   }
 
@@ -671,9 +714,10 @@ bool LinkPool::send(core::NodeId peer, const node::Frame& frame) {
     ++in.counters.dropped_no_link;
     return false;
   }
-  auto message = in.recent.encode(frame, in.terms.cluster, link->version());
+  auto message = in.codec.encode(frame, link->version());
   if (message->size() > core::limits::frame_bytes_max) return false;
   const auto priority = priority_of(frame.body, message->size());
+  if (is_awaited_by_client(frame.body)) link->note_waiting_client();
   if (!link->send(std::move(message), priority)) {
     ++in.counters.dropped_queue_full;
     return false;

@@ -43,6 +43,7 @@ struct LinkOptions {
   LinkQueueLimits queue;
   DialOptions dial;
   std::size_t silent_connections_max = limits::silent_connections_max;
+  bool compresses = true;  // Compressed messages from peers are accepted in either case.
 };
 
 // For people: what `members` and `status` show.

@@ -24,6 +24,8 @@ constexpr core::Duration moved_interval = std::chrono::seconds{1};
 constexpr core::Duration look_interval = std::chrono::seconds{1};
 constexpr core::Duration long_round_trip = std::chrono::milliseconds{20};
 constexpr core::Duration follow_up_after = std::chrono::milliseconds{10};
+// Long enough for the receiver to sync an awaited write and acknowledge it.
+constexpr core::Duration follow_up_period = std::chrono::milliseconds{500};
 constexpr core::Duration repetition_pause = std::chrono::seconds{1};
 // After an outage the kernel may measure more, because it counts the outage.
 constexpr core::Duration round_trip_most = std::chrono::milliseconds{1500};
@@ -117,8 +119,13 @@ void PeerLink::pump() {
 // If the network loses the last packet, the kernel notices it only when a timer ends, after several
 // round trips. A small packet behind it tells after one.
 void PeerLink::follow_up_soon() {
-  if (is_network_lossy_) follow_up_.arm(loop_.now().instant + follow_up_after);
+  const auto now = loop_.now().instant;
+  if (now >= follows_up_until_) return;
+  look_at_network();
+  if (is_network_lossy_) follow_up_.arm(now + follow_up_after);
 }
+
+void PeerLink::note_waiting_client() { follows_up_until_ = loop_.now().instant + follow_up_period; }
 
 void PeerLink::look_at_network() {
   const auto now = loop_.now().instant;
@@ -180,7 +187,6 @@ void PeerLink::on_bytes(core::BytesView bytes) {
   if (state_ == State::closed) return;
   heard_at_ = loop_.now().instant;
   signs_lasted_ = {};
-  look_at_network();
   if (std::exchange(is_silent_, false)) {
     has_told_silence_ = false;
     owner_.on_heard_again(*this);

@@ -118,6 +118,9 @@ class PeerLink {
   // False if the queue is full or the link was never up; then nothing is sent. Without a connection
   // the message waits for the next one.
   bool send(LinkBuffer::Message message, LinkBuffer::Priority priority);
+  // A client at either end waits for a write on this link. For a short time, the link spends extra
+  // packets to detect a loss sooner.
+  void note_waiting_client();
 
   // Replies to an invitation and ends the connection.
   void answer(const wire::Welcome& welcome);
@@ -228,6 +231,7 @@ class PeerLink {
   core::Instant moved_at_{};
   core::Instant looked_at_{};  // When `is_network_lossy_` was last updated.
   bool is_network_lossy_ = false;
+  core::Instant follows_up_until_{};
   net::Timer follow_up_;
   core::Instant began_at_{};
   core::Instant heard_at_{};

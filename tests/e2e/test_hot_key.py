@@ -18,6 +18,7 @@ from timing import timed  # noqa: E402
 
 PEERS = 2
 BYTES_MAX = 1_000_000  # To each peer.
+SETTINGS = {"peers.compression": False}  # It would hide surplus versions.
 
 
 def write(node, count):
@@ -38,7 +39,7 @@ def main():
     parser.add_argument("--writes", type=int, default=300_000)
     writes = parser.parse_args().writes
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "cluster"), 1 + PEERS) as cluster:
+            Cluster(pathlib.Path(folder, "cluster"), 1 + PEERS, SETTINGS) as cluster:
         writer, *peers = cluster.nodes
         cluster.wait_linked()
         client = redis.Redis(port=writer.redis_port)

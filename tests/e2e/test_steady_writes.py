@@ -1,7 +1,7 @@
 """Two shops reach only the office, and one overwrites keys faster than its line carries the versions. While it writes, the
 other shop stays close, `check`, `diff`, WAIT and STARLING AWAIT succeed, and a delete is purged. None of that may overlook a frozen member.
 
-    test_steady_writes.py [--keys 20] [--rate 200] [--kbit 64]
+    test_steady_writes.py [--keys 20] [--rate 200] [--kbit 64] [--compression]
 """
 import argparse
 import itertools
@@ -84,11 +84,15 @@ def main():
     parser.add_argument("--keys", type=int, default=20)
     parser.add_argument("--rate", type=int, default=200, help="writes a second")
     parser.add_argument("--kbit", type=int, default=64)
+    parser.add_argument("--compression", action="store_true", help="needs a higher rate to fill the line, since record headers shrink")
     options = parser.parse_args()
     keys = [f"sensor:{number}" for number in range(options.keys)]
     with Site() as site:
-        hosts = [site.host(name, 11 + at, is_behind_nat=at > 0).start() for at, name in enumerate(["office", "north", "south"])]
+        hosts = [site.host(name, 11 + at, is_behind_nat=at > 0) for at, name in enumerate(["office", "north", "south"])]
         office, north, south = hosts
+        north.settings["peers.compression"] = options.compression
+        for host in hosts:
+            host.start()
         for shop in north, south:
             shop.join(office)
         wait_until(lambda: all(len(host.others()) == 2 for host in hosts), 60, "three members")

@@ -8,6 +8,8 @@
 #include "fuzz/cluster.h"
 #include "fuzz/field_editor.h"
 #include "fuzz/fuzzers.h"
+#include "transport/compression.h"
+#include "transport/limits.h"
 #include "wire/codec.h"
 
 namespace starling::fuzz {
@@ -50,10 +52,28 @@ class Forgery {
       wire::FieldEditor::edit(frame, {}, 0);
       const auto decoded = wire::decode_frame(line.patch(wire::encode_frame(frame, {1}), 2), {1});
       if (decoded) cluster_.carry(forger, receiver, *decoded);
+    } else if (line[0] == "!zstd") {
+      patch_compressed(last_of(kind), line);
     }
   }
 
  private:
+  void patch_compressed(node::Frame frame, const Line& line) {
+    wire::FieldEditor::edit(frame, {}, 0);
+    const auto plain = wire::encode_link_frame(frame, {1});
+    expect(!transport::is_compressed(plain), "no plain message looks compressed");
+    const auto compressed = compressor_.compress(plain);
+    if (!compressed) return;
+    expect(compressor_.decompress(*compressed).value_or("") == plain, "compression loses nothing");
+    const auto patched = line.patch(*compressed, 2);
+    const auto expanded = compressor_.decompress(patched);
+    if (!expanded) return trace("refused by the decompressor", expanded.error().detail);
+    expect(expanded->size() <= transport::limits::expansion_max * patched.size(),
+           "a message expands only within the limit");
+    const auto decoded = wire::decode_link_frame(*expanded, {1});
+    if (decoded) cluster_.carry(forger, receiver, *decoded);
+  }
+
   bool see(core::NodeId from, node::Frame& frame) {
     auto kind = frame.body.index();
     if (const auto* message = std::get_if<reconcile::Message>(&frame.body)) {
@@ -84,6 +104,7 @@ class Forgery {
   }
 
   Cluster& cluster_;
+  transport::Compressor compressor_;
   reconcile::SessionId session_{};
   std::array<std::optional<node::Frame>, frame_kinds.size()> seen_;
   std::array<std::optional<Line>, frame_kinds.size()> edits_;  // For the next frame of each kind.

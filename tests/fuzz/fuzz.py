@@ -23,7 +23,7 @@ TARGETS = {
     "lua": "resp/lua/",
     "commands": "resp/data/ resp/server/ resp/operator/ resp/dispatch/ node/calls/ replica/write/ types/",
     "frames": "node/replication/ node/roster/ node/overlay/ node/inspect/ node/horizon/ node/clock/ gossip/ reconcile/ membership/ "
-              "replica/merge/ wire/",
+              "replica/merge/ wire/ transport/compression.",
     "stored": "core/record. core/key. core/by_space. store/stored_record. store/key_layout. store/conflict_row. store/listing. "
               "store/set_aside. merkle/saved_leaf. types/key_metadata. types/share. membership/roster. policy/member_report. "
               "app/identity. replica/jobs/",

@@ -60,7 +60,7 @@ find_package(ftxui REQUIRED)
 foreach(pair xxhash:libxxhash capnp:capnp rocksdb:rocksdb libuv:libuv openssl:openssl hiredis:hiredis
              hiredis_ssl:hiredis_ssl
              libmicrohttpd:libmicrohttpd nlohmann_json:nlohmann_json prometheus:prometheus-cpp-core
-             spdlog:spdlog systemd:libsystemd jemalloc:jemalloc)
+             spdlog:spdlog systemd:libsystemd jemalloc:jemalloc zstd:libzstd)
   string(REPLACE ":" ";" pair ${pair})
   list(GET pair 0 name)
   list(GET pair 1 package)

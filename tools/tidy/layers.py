@@ -7,7 +7,7 @@ OWNER_OF_LIBRARY = {  # Prefix of the include, and the one folder whose sources 
     "xxhash.h": "merkle", "capnp/": "wire", "kj/": "wire", "schema/": "wire", "rocksdb/": "store",
     "uv.h": "net", "openssl/": "identity", "nlohmann/": "views", "lua5.1/": "resp", "microhttpd.h": "admin",
     "toml": "config", "CLI/": "config", "prometheus/": "observe", "spdlog/": "observe",
-    "systemd/": "app", "jemalloc/": "app"}
+    "systemd/": "app", "jemalloc/": "app", "zstd.h": "transport"}
 PURE = set("""algorithm array bit bitset charconv chrono compare concepts cstddef cstdint cstring deque expected
     functional initializer_list iterator limits list map memory numeric optional queue ranges set span
     string string_view tuple type_traits utility variant vector version""".split())

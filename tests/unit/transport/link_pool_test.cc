@@ -9,6 +9,7 @@
 
 #include "core/key.h"
 #include "net/listener.h"
+#include "support/records.h"
 #include "transport/framing.h"
 #include "transport/limits.h"
 #include "unit/net/until.h"
@@ -110,8 +111,8 @@ node::Frame frame_of(std::size_t bytes) {
   return {core::Hlc{1}, said};
 }
 
-node::Frame value_of(std::size_t bytes) {
-  core::Record record{{}, core::Bytes(bytes, 'v')};
+node::Frame value_of(core::Bytes value) {
+  core::Record record{{}, std::move(value)};
   record.head.stamp = {core::Hlc::from_ms(5), {1}};
   return {core::Hlc{1}, gossip::Rumours{.records = {{core::encode_key("k"), std::move(record)}}}};
 }
@@ -566,6 +567,43 @@ TEST_CASE("a full queue refuses frames, and LinkDrained follows") {
   REQUIRE(run_until(loop, [&] { return b.frames.size() == sent + 1; }));
 }
 
+TEST_CASE("only records are compressed, and only if the sender's options allow it") {
+  net::EventLoop loop;
+  auto options = options_for(2);
+  options.compresses = false;
+  Node a{loop, 1};
+  Node b{loop, options};
+  a.pool.dial(b.text());
+  REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
+  const auto bytes_for = [&](Node& from, Node& to, const node::Frame& frame) {
+    const auto before = to.pool.counters().bytes_in;
+    to.frames.clear();
+    CHECK(from.pool.send(to.id, frame));
+    REQUIRE(run_until(loop, [&] { return !to.frames.empty(); }));
+    CHECK(to.frames[0] == frame);
+    return to.pool.counters().bytes_in - before;
+  };
+  const auto rumour = value_of(core::Bytes(100'000, 'v'));
+  CHECK(bytes_for(a, b, rumour) < 20'000);
+  CHECK(bytes_for(b, a, rumour) > 100'000);
+  CHECK(bytes_for(a, b, frame_of(100'000)) > 60'000);
+}
+
+TEST_CASE("rumours beyond the compression budget are sent uncompressed") {
+  net::EventLoop loop;
+  Node a{loop, 1};
+  Node b{loop, 2};
+  a.pool.dial(b.text());
+  REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
+  const auto first = value_of(core::Bytes(4'000'000, 'v'));
+  const auto second = value_of(core::Bytes(2'000'000, 'w'));
+  CHECK(a.pool.send(b.id, first));
+  CHECK(a.pool.send(b.id, second));
+  REQUIRE(run_until(loop, [&] { return b.frames.size() == 2; }));
+  CHECK(b.pool.counters().bytes_in > 2'000'000);
+  CHECK(b.pool.counters().bytes_in < 3'000'000);
+}
+
 TEST_CASE("a large frame arrives over many short connections, and nothing is sent twice") {
   net::EventLoop loop;
   Node a{loop, 1};
@@ -574,7 +612,7 @@ TEST_CASE("a large frame arrives over many short connections, and nothing is sen
   a.pool.dial(relay.text());
   REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
   const auto before = a.pool.counters().bytes_out;
-  const auto large = value_of(3'000'000);
+  const auto large = value_of(starling::testing::make_noise(3'000'000, 1));
   relay.forwarded = 0;
   relay.forwarded_max = 500'000;
   CHECK(a.pool.send(b.id, large));

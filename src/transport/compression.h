@@ -1,0 +1,36 @@
+#pragma once
+// Compresses single messages with zstd. No state carries over from one message to the next, so
+// links can share a compressed message, and need no memory of their own for it.
+//
+// A compressed message is one zstd frame that states its plain size, followed by any padding. No
+// encoding of wire/ begins with zstd's magic number, so plain messages need no marker.
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+
+#include "core/bytes.h"
+#include "core/result.h"
+
+namespace starling::transport {
+
+bool is_compressed(core::BytesView message);
+bool has_compressible_size(std::size_t plain_bytes);
+
+// Holds zstd's working memory: up to 700 KiB, allocated on first use.
+class Compressor {
+ public:
+  Compressor();
+  ~Compressor();
+
+  // Returns nothing if the size is outside the limits, or if compression saves less than an eighth.
+  std::optional<core::Bytes> compress(core::BytesView plain);
+  // Accepts any bytes. Checks the stated size against the limits before it allocates memory.
+  core::Result<core::Bytes> decompress(core::BytesView message);
+
+ private:
+  struct Contexts;
+  std::unique_ptr<Contexts> contexts_;
+};
+
+}
