@@ -325,6 +325,8 @@ struct Hello {
   # How many versions after protocolVersion the sender speaks, too.
   release @15 :Text;
   # The version of the sender's program, such as "0.4.0". For display, like `name`.
+  isTunnelled @16 :Bool;
+  # The sender has dialled through an HTTP proxy, so the stream's source address is not its own.
 }
 
 struct Welcome {

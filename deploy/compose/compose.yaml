@@ -17,6 +17,7 @@ x-settings: &settings
   STARLING_RESP_LISTEN: 0.0.0.0:7379
   STARLING_RESP_INSECURE_CLIENTS: "true"
   STARLING_ADMIN_LISTEN: 0.0.0.0:7380
+  STARLING_PEERS_USE_PROXY: never  # Docker may pass the host's proxy into containers.
 
 services:
   edge-a:

@@ -101,6 +101,11 @@ std::string host_of(const std::string& address) {
   return host;
 }
 
+transport::ProxyOptions proxy_options_of(const config::PeerOptions& peers) {
+  return {.server = peers.proxy ? &*peers.proxy : nullptr,
+          .skips_direct = peers.use_proxy == config::UseProxy::always};
+}
+
 }
 
 struct Assembly::Inside {
@@ -349,6 +354,7 @@ core::Result<void> Assembly::Inside::open_secure_peers() {
   auto made = SecurePeers::make(loop, *std::move(credentials), settings.data_dir);
   if (!made) return std::unexpected(made.error());
   secure_peers = *std::move(made);
+  secure_peers->use_proxy(proxy_options_of(settings.peers));
   return {};
 }
 
@@ -677,6 +683,10 @@ core::Result<void> Assembly::Inside::open_peers() {
   options.self = hello();
   options.compresses = settings.peers.compression;
   options.silent_connections_max = silent_connections_max();
+  options.dial.proxy = proxy_options_of(settings.peers);
+  options.on_proxy_error = [this](const std::string& text) {
+    notice({core::Severity::warning, "proxy", text});
+  };
   links = std::make_unique<transport::LinkPool>(
       loop, std::move(options), secure_peers->security(), prng.fork("links"),
       [this](node::Event event) { driver->deliver(std::move(event)); });

@@ -118,8 +118,9 @@ void SecurePeers::ask_membership(identity::Invitation invitation, const wire::He
     done(std::unexpected(said));
   };
   attempt_ = std::make_unique<Attempt>(invitation, self, prng);
-  attempt_->enrolment = std::make_unique<transport::Enrolment>(loop_, workers_, *tls_, invitation,
-                                                               self, prng, std::move(on_answer));
+  attempt_->enrolment =
+      std::make_unique<transport::Enrolment>(loop_, workers_, *tls_, invitation, self, prng,
+                                             std::move(on_answer), core::Duration{}, proxy_);
 }
 
 void SecurePeers::join(const identity::Invitation& invitation, const wire::Hello& self,
@@ -146,7 +147,8 @@ void SecurePeers::join(const identity::Invitation& invitation, const wire::Hello
         attempt.self.node = attempt.key->id();
         attempt.enrolment = std::make_unique<transport::Enrolment>(
             loop_, workers_, *attempt.tls, attempt.invitation, attempt.self, attempt.prng,
-            [this](core::Result<wire::Welcome> welcome) { on_welcome(std::move(welcome)); }, wait);
+            [this](core::Result<wire::Welcome> welcome) { on_welcome(std::move(welcome)); }, wait,
+            proxy_);
       });
   if (!is_taken) end_attempt(core::fail(core::Errc::refused, "this node is busy, try again"));
 }

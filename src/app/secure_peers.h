@@ -40,6 +40,8 @@ class SecurePeers {
   void follow(node::Node& node, Invitations::OnNotice on_notice);
   // Hosts that join get the record that `decision` returns.
   void offer(std::function<core::Bytes()> decision) { decision_ = std::move(decision); }
+  // For the connections to inviting members.
+  void use_proxy(transport::ProxyOptions proxy) { proxy_ = proxy; }
   const transport::Security& security() const { return security_; }
   transport::SealedChannels& channels() { return channels_; }
 
@@ -95,6 +97,7 @@ class SecurePeers {
   net::WorkerPool workers_;
   transport::SealedChannels channels_;
   transport::Security security_;
+  transport::ProxyOptions proxy_;
   const node::Node* node_ = nullptr;
   std::function<core::Bytes()> decision_ = [] { return core::Bytes{}; };
   std::unique_ptr<Invitations> invitations_;

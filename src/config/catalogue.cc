@@ -337,6 +337,20 @@ constexpr std::array table{
         "With an empty data directory, refuse data commands until this node has joined a cluster "
         "and caught up",
         [](const Written& value, Settings& to) { return put_boolean(value, to.peers.await_join); }},
+    Setting{"peers", "proxy", Shape::text, "", "a URL of the form http://[USER:PASSWORD@]HOST:PORT",
+            "HTTP proxy for connections to peers; by default the variable https_proxy",
+            [](const Written& value, Settings& to) {
+              to.peers.proxy = net::Proxy::parse(value.text);
+              return value.text.empty() || to.peers.proxy.has_value();
+            }},
+    Setting{"peers", "use_proxy", Shape::text, "fallback", "\"fallback\", \"always\" or \"never\"",
+            "When to use the proxy; fallback: if a direct connection fails",
+            [](const Written& value, Settings& to) {
+              using enum UseProxy;
+              return put_choice(value,
+                                {{"fallback", fallback}, {"always", always}, {"never", never}},
+                                to.peers.use_proxy);
+            }},
     Setting{"peers", "links", Shape::text, "6",
             "an even number from 4 to 16, such as \"6\", or \"all\"",
             "Number of peers that this node links to in a cluster of ten members or more",

@@ -99,6 +99,15 @@ core::Result<void> overlay(std::vector<Assignment>& effective, std::vector<Assig
   return {};
 }
 
+// The value for errors and --print-config, without the credentials of a proxy.
+std::string redacted(const Assignment& assignment) {
+  const auto& value = assignment.value;
+  if (assignment.key != "proxy" || value == from_words(Shape::text, "")) return to_toml(value);
+  const auto proxy = net::Proxy::parse(value.text);
+  if (!proxy) return "the value";
+  return proxy->credentials.empty() ? to_toml(value) : "\"http://***@" + proxy->address + '"';
+}
+
 core::Result<Settings> take_all(const std::vector<Assignment>& effective) {
   Settings settings;
   for (std::size_t i = 0; i < effective.size(); ++i) {
@@ -109,8 +118,8 @@ core::Result<Settings> take_all(const std::vector<Assignment>& effective) {
     if (source == Source::standard) {
       return fail(Errc::bad_setting, title_of(section, key) + ": missing; give " + allowed);
     }
-    return fail(Errc::bad_setting, place + ": " + title_of(section, key) + ": " + to_toml(value) +
-                                       " is not " + allowed);
+    return fail(Errc::bad_setting, place + ": " + title_of(section, key) + ": " +
+                                       redacted(effective[i]) + " is not " + allowed);
   }
   return settings;
 }
@@ -139,7 +148,7 @@ std::string printed(std::span<const Assignment> assignments) {
   for (const auto& assignment : assignments) {
     if (assignment.section != section) text += "\n[" + assignment.section + "]\n";
     section = assignment.section;
-    auto line = assignment.key + " = " + to_toml(assignment.value);
+    auto line = assignment.key + " = " + redacted(assignment);
     line.resize(std::max(line.size() + 2, comment_column), ' ');
     text += line + "# " + assignment.place + "\n";
   }
@@ -171,7 +180,7 @@ core::Result<StartOptions> start_options_of(const Surroundings& surroundings) {
   if (!effective) return std::unexpected(effective.error());
   auto settings = take_all(*effective);
   if (!settings) return std::unexpected(settings.error());
-  auto warnings = validate(*settings, *effective);
+  auto warnings = validate(*settings, *effective, surroundings.environment);
   if (!warnings) return std::unexpected(warnings.error());
 
   StartOptions start_options{{}, *std::move(settings), *std::move(warnings), *std::move(effective)};

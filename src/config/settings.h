@@ -14,6 +14,7 @@
 #include "identity/tls.h"
 #include "membership/messages.h"
 #include "net/address.h"
+#include "net/proxy.h"
 #include "node/api/local_api.h"
 #include "policy/pop_rights.h"
 
@@ -50,11 +51,15 @@ struct AdminOptions {
   std::vector<std::string> hosts;  // Allowed in the Host header, besides loopback and `listen`.
 };
 
+enum class UseProxy : std::uint8_t { fallback, always, never };
+
 struct PeerOptions {
   net::SocketAddress listen;  // UDP and TCP.
   std::string advertise;      // "host:port" at which peers reach this node; empty: `listen`.
   std::string join;           // An invitation; empty: none.
   bool await_join = false;
+  std::optional<net::Proxy> proxy;  // From the setting or from https_proxy; none with `never`.
+  UseProxy use_proxy = UseProxy::fallback;
   std::size_t links = 0;  // In a large cluster; 0: to all members.
   std::string site;
   membership::Role role = membership::Role::unknown;  // Unknown: "auto".

@@ -16,11 +16,12 @@ constexpr std::size_t values_in_memory = 6;
 
 class Validation {
  public:
-  Validation(Settings& settings, std::span<const Assignment> assignments)
-      : settings_{settings}, assignments_{assignments} {}
+  Validation(Settings& settings, std::span<const Assignment> assignments,
+             const std::map<std::string, std::string>& environment)
+      : settings_{settings}, assignments_{assignments}, environment_{environment} {}
 
   core::Result<std::vector<std::string>> run() {
-    for (const auto rule : {&Validation::resp, &Validation::admin}) {
+    for (const auto rule : {&Validation::resp, &Validation::admin, &Validation::proxy}) {
       if (auto broken = (this->*rule)(); !broken) return std::unexpected(broken.error());
     }
     return std::move(warnings_);
@@ -113,16 +114,50 @@ class Validation {
     return {};
   }
 
+  // The value of the first of these variables that is set.
+  std::string variable(std::initializer_list<const char*> names) const {
+    for (const auto* const name : names) {
+      if (const auto found = environment_.find(name); found != environment_.end())
+        return found->second;
+    }
+    return {};
+  }
+
+  core::Result<void> proxy() {
+    auto& peers = settings_.peers;
+    const auto url = variable({"https_proxy", "HTTPS_PROXY"});
+    if (peers.use_proxy == UseProxy::never) {
+      peers.proxy.reset();
+    } else if (!peers.proxy && !url.empty()) {
+      peers.proxy = net::Proxy::parse(url);
+      // The variable may be meant for other programs, so it must not prevent the start.
+      if (!peers.proxy) {
+        warn("peers", "proxy",
+             "https_proxy is ignored, because it is not http://[USER:PASSWORD@]HOST:PORT");
+      }
+    }
+    if (peers.proxy) {
+      peers.proxy->exceptions = from_words(Shape::list, variable({"no_proxy", "NO_PROXY"})).items;
+    } else if (peers.use_proxy == UseProxy::always) {
+      return broken(
+          "peers", "use_proxy",
+          "\"always\" needs a proxy: set [peers] proxy or https_proxy to http://HOST:PORT");
+    }
+    return {};
+  }
+
   Settings& settings_;
   std::span<const Assignment> assignments_;
+  const std::map<std::string, std::string>& environment_;
   std::vector<std::string> warnings_;
 };
 
 }
 
-core::Result<std::vector<std::string>> validate(Settings& settings,
-                                                std::span<const Assignment> assignments) {
-  return Validation{settings, assignments}.run();
+core::Result<std::vector<std::string>> validate(
+    Settings& settings, std::span<const Assignment> assignments,
+    const std::map<std::string, std::string>& environment) {
+  return Validation{settings, assignments, environment}.run();
 }
 
 }

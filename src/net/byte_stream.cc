@@ -60,6 +60,7 @@ struct ByteStream::Inside final : Polled {
   Descriptor socket;
   const StreamLimits limits;
   const std::string peer;
+  bool is_tunnel = false;
   StreamHandlers handlers;
   std::move_only_function<void(core::BytesView)> on_first;
 
@@ -244,9 +245,12 @@ void ByteStream::Close::operator()(Inside* inside) const {
   inside->socket.close();
 }
 
-ByteStream::ByteStream(EventLoop& loop, Descriptor socket, StreamLimits limits, std::string peer)
+ByteStream::ByteStream(EventLoop& loop, Descriptor socket, StreamLimits limits, std::string peer,
+                       bool is_tunnel)
     : inside_{
-          std::make_unique<Inside>(loop, std::move(socket), limits, std::move(peer)).release()} {}
+          std::make_unique<Inside>(loop, std::move(socket), limits, std::move(peer)).release()} {
+  inside_->is_tunnel = is_tunnel;
+}
 
 void ByteStream::peek(std::move_only_function<void(core::BytesView)> on_first) {
   STARLING_ASSERT(!inside_->started);
@@ -304,6 +308,8 @@ bool ByteStream::has_peer_closed() const {
 }
 
 const std::string& ByteStream::peer() const { return inside_->peer; }
+
+bool ByteStream::is_tunnel() const { return inside_->is_tunnel; }
 
 std::string ByteStream::local() const { return local_address(inside_->socket.number()).to_text(); }
 

@@ -52,7 +52,8 @@ bool is_repetition_prompt();
 class ByteStream {
  public:
   // `socket` is connected and does not block. `peer` names the other end for people.
-  ByteStream(EventLoop& loop, Descriptor socket, StreamLimits limits, std::string peer);
+  ByteStream(EventLoop& loop, Descriptor socket, StreamLimits limits, std::string peer,
+             bool is_tunnel = false);
 
   // Before start(): calls `on_first` once, with the first bytes that arrive, and leaves them
   // unread. They are empty if the connection has ended. start() cancels the call.
@@ -80,6 +81,9 @@ class ByteStream {
   bool has_peer_closed() const;
 
   const std::string& peer() const;
+  // Whether this end has connected through a proxy. peer() is then the far end of the tunnel, but
+  // the kernel's measurements cover only the path to the proxy.
+  bool is_tunnel() const;
   // Of a TCP stream: the address and port of this end.
   std::string local() const;
   // Measured by the kernel; none for unix sockets.

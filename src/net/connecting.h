@@ -1,8 +1,10 @@
 #pragma once
-// A TCP connection attempt. Destroying it abandons the attempt.
+// A TCP connection attempt, direct or through an HTTP proxy. Destroying it abandons the attempt.
 
 #include <functional>
 #include <memory>
+#include <optional>
+#include <string>
 
 #include "core/result.h"
 #include "core/time.h"
@@ -19,16 +21,26 @@ struct ConnectOptions {
   SocketAddress from{};    // The local host to connect from; any: the system's choice.
 };
 
+struct TunnelRequest {
+  std::string target;      // "host:port".
+  std::string text;        // From Proxy::request_for.
+  core::Duration timeout;  // For the whole reply.
+};
+
 class Connecting {
  public:
   using Outcome = core::Result<std::unique_ptr<ByteStream>>;
 
-  // `callback` is called once, in a later turn.
+  // `callback` is called once, in a later turn. With a `tunnel`, `address` is that of the proxy.
   Connecting(EventLoop& loop, const SocketAddress& address, ConnectOptions options,
-             std::move_only_function<void(Outcome)> callback);
+             std::move_only_function<void(Outcome)> callback,
+             std::optional<TunnelRequest> tunnel = {});
 
  private:
   void on_writable();
+  void request_tunnel();
+  void read_reply();
+  void succeed();
   void end_with(Outcome outcome);
   core::Error failed(const std::string& why) const;
 
@@ -36,7 +48,9 @@ class Connecting {
   SocketAddress address_;
   ConnectOptions options_;
   std::move_only_function<void(Outcome)> callback_;
-  std::string failed_at_once_;
+  std::optional<TunnelRequest> tunnel_;
+  std::string reply_;
+  std::string timeout_reason_ = "timed out";
   Descriptor socket_;
   std::unique_ptr<DescriptorWatch> watch_;
   Timer timeout_;

@@ -5,6 +5,9 @@
 //   resting ──try_later()──▶ waiting ──▶ resolving ──▶ connecting ──▶ given (on_connected)
 //      ▲                        ▲             └─failure──────┘           │
 //      └──rest(), from any      └──────────────try_later()───────────────┘
+//
+// With a proxy, a try has two routes. The one through the proxy starts when the direct one fails or
+// is slow. The first connection wins, and the try fails when both routes have failed.
 
 #include <cstddef>
 #include <functional>
@@ -17,11 +20,18 @@
 #include "net/connecting.h"
 #include "net/event_loop.h"
 #include "net/name_lookup.h"
+#include "net/proxy.h"
 #include "net/watches.h"
 #include "pacing/backoff.h"
 #include "transport/limits.h"
 
 namespace starling::transport {
+
+struct ProxyOptions {
+  const net::Proxy* server = nullptr;  // Outlives the dialler; null: none.
+  bool skips_direct = false;           // For the addresses to which the proxy applies.
+  core::Duration reply_timeout = limits::proxy_reply_timeout;
+};
 
 struct DialOptions {
   pacing::BackoffOptions retry{limits::link_retry_least, limits::link_retry_most};
@@ -30,11 +40,14 @@ struct DialOptions {
   net::StreamLimits limits{.queue_bytes_max = limits::connection_queue_bytes_max,
                            .segment_bytes_max = limits::segment_bytes_max};
   net::SocketAddress from{};  // The local host to connect from; any: the system's choice.
+  ProxyOptions proxy{};
 };
 
 struct DialHandlers {
   std::move_only_function<void(std::unique_ptr<net::ByteStream>)> on_connected;
   std::move_only_function<void(const std::string& why)> on_failed;  // It will try again by itself.
+  // Precedes on_failed if the proxy was tried. `why` does not name the address. May be empty.
+  std::move_only_function<void(const std::string& why)> on_proxy_failed{};
 };
 
 class Dialler {
@@ -59,21 +72,32 @@ class Dialler {
   const std::string& address() const { return address_; }
 
  private:
+  struct Route {
+    std::unique_ptr<net::NameLookup> lookup;
+    std::unique_ptr<net::Connecting> connecting;
+    std::string error;
+
+    bool is_active() const { return lookup || connecting; }
+  };
+
   void on_time();
-  void connect(const net::SocketAddress& address);
-  void fail(const std::string& why);
+  void start(Route& route, const std::string& first_hop);
+  void connect(Route& route, const net::SocketAddress& first_hop);
+  void fail(Route& route, std::string why);
 
   net::EventLoop& loop_;
   std::string address_;
   DialOptions options_;
+  const bool has_proxy_;
   pacing::Backoff backoff_;
   DialHandlers handlers_;
   core::Instant may_try_at_{};
   bool is_hurried_ = false;
   std::size_t tries_ = 0;  // A name may have several addresses: each is tried in turn.
   net::Timer timer_;
-  std::unique_ptr<net::NameLookup> lookup_;
-  std::unique_ptr<net::Connecting> connecting_;
+  net::Timer start_proxied_;
+  Route direct_;
+  Route proxied_;
 };
 
 }

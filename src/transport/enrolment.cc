@@ -20,7 +20,8 @@ constexpr core::Duration round_pause = std::chrono::seconds{2};
 
 Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::Tls& tls,
                      identity::Invitation invitation, wire::Hello self, const core::Prng& prng,
-                     std::move_only_function<void(Outcome)> callback, core::Duration wait)
+                     std::move_only_function<void(Outcome)> callback, core::Duration wait,
+                     ProxyOptions proxy)
     : loop_{loop},
       workers_{workers},
       tls_{tls},
@@ -29,6 +30,7 @@ Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::T
       prng_{prng},
       callback_{std::move(callback)},
       waits_until_{loop.now().instant + wait},
+      proxy_{proxy},
       timeout_{loop, [this] { on_unreachable("no answer in time"); }},
       next_try_{loop, [this] { try_address(); }},
       report_{loop, [this] {
@@ -44,7 +46,7 @@ void Enrolment::try_address() {
   const auto& address = invitation_.addresses[tried_];
   is_incoming_ = false;
   dialler_ = std::make_unique<Dialler>(
-      loop_, address, DialOptions{.timeout = connect_timeout}, prng_.fork(address),
+      loop_, address, DialOptions{.timeout = connect_timeout, .proxy = proxy_}, prng_.fork(address),
       DialHandlers{
           [this](std::unique_ptr<net::ByteStream> stream) { on_connected(std::move(stream)); },
           [this](const std::string& why) { on_unreachable(why); }});
@@ -59,12 +61,12 @@ bool Enrolment::take(std::unique_ptr<net::ByteStream>& stream, core::BytesView f
   is_incoming_ = true;
   dialler_->rest();
   next_try_.disarm();
-  timeout_.arm(loop_.now().instant + answer_timeout);
   on_connected(std::move(stream));
   return true;
 }
 
 void Enrolment::on_connected(std::unique_ptr<net::ByteStream> stream) {
+  timeout_.arm(loop_.now().instant + answer_timeout);
   is_connected_ = true;
   has_greeted_ = false;
   reader_ = FrameReader{core::limits::welcome_bytes_max};

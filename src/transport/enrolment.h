@@ -32,7 +32,8 @@ class Enrolment {
   // this. `callback` may destroy it. For `wait`, it dials again and again, and waits to be dialled.
   Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::Tls& tls,
             identity::Invitation invitation, wire::Hello self, const core::Prng& prng,
-            std::move_only_function<void(Outcome)> callback, core::Duration wait = {});
+            std::move_only_function<void(Outcome)> callback, core::Duration wait = {},
+            ProxyOptions proxy = {});
   ~Enrolment();
 
   // Takes an incoming connection if its `first` bytes have a dial token of the inviting member, and
@@ -61,6 +62,7 @@ class Enrolment {
   core::Prng prng_;
   std::move_only_function<void(Outcome)> callback_;
   const core::Instant waits_until_;
+  const ProxyOptions proxy_;
   bool is_incoming_ = false;  // The peer has dialled `stream_`.
   bool is_connected_ = false;
   std::size_t tried_ = 0;  // The index of the address being tried.

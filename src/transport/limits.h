@@ -75,6 +75,14 @@ inline constexpr auto link_retry_least = 200ms;
 inline constexpr auto link_retry_most = 15s;
 // Least time between two attempts to connect to one address.
 inline constexpr auto link_try_spacing = 1s;
+// A firewall may drop packets silently, so the proxy is tried without waiting for the timeout of
+// the direct connection. This allows for one lost packet.
+inline constexpr auto proxy_fallback_after = 2s;
+// The proxy must resolve a name and connect. With the delay above, this fits into the 10 s that
+// `join` and `meet` wait for an address.
+inline constexpr auto proxy_reply_timeout = 7s;
+// Each kind of proxy error is logged once in this time, however many addresses it affects.
+inline constexpr auto proxy_error_pause = 15min;
 inline constexpr std::size_t names_resolved_max = core::limits::roster_members_max;
 inline constexpr auto name_fresh_for = 30s;
 

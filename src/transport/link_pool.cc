@@ -156,6 +156,7 @@ struct LinkPool::Inside final : LinkOwner {
   SilentConnections silent;
   HandshakeLimiter handshakes;
   std::set<std::string> hosts_of_members;
+  std::map<std::string, core::Instant> proxy_errors;  // When each was logged.
   std::map<core::NodeId, std::unique_ptr<PeerLink>> up;
   std::map<core::NodeId, Asleep> asleep;
   Links closed;                   // May still be running a callback: freed at the end of the turn.
@@ -370,7 +371,8 @@ struct LinkPool::Inside final : LinkOwner {
         peer, link.tls().peer_key(),
         link.tls().shared_secret("datagrams", SealedChannels::secret_bytes),
         link.side() == PeerLink::Side::dialled, loop.now().instant);
-    if (link.side() == PeerLink::Side::accepted) note_host_of_member(host_of(link.stream().peer()));
+    if (link.side() == PeerLink::Side::accepted && !link.peer().is_tunnelled)
+      note_host_of_member(host_of(link.stream().peer()));
     if (auto* const entry = dialled_by(link)) {
       entry->dialler->on_good();
       entry->dialler->set_hurried(false);
@@ -381,6 +383,7 @@ struct LinkPool::Inside final : LinkOwner {
 
   // This node may be the one that dials the next time.
   void note_resumption(const PeerLink& link) {
+    if (link.peer().is_tunnelled) return;
     const auto host = host_of(link.stream().peer());
     for (const auto& [address, entry] : dialled) {
       if (entry.peer == link.peer().node) {
@@ -408,9 +411,11 @@ struct LinkPool::Inside final : LinkOwner {
                       {link.peer().release, link.version()}});
   }
 
-  // That a peer behind a proxy on this host comes from loopback says nothing about where it is.
+  // The source address is not the peer's if it has come through an HTTP proxy, or through a relay
+  // on this host's loopback.
   membership::Address met_at(const PeerLink& link) const {
     const auto& told = link.peer().address;
+    if (link.side() == PeerLink::Side::accepted && link.peer().is_tunnelled) return told;
     const auto port = told.substr(std::min(told.rfind(':') + 1, told.size()));
     const auto there = link.side() == PeerLink::Side::dialled
                            ? address_dialled(link)
@@ -636,6 +641,15 @@ struct LinkPool::Inside final : LinkOwner {
     });
   }
 
+  void on_proxy_failed(const membership::Address& address, const std::string& why) {
+    const auto now = loop.now().instant;
+    std::erase_if(proxy_errors,
+                  [&](const auto& one) { return now >= one.second + limits::proxy_error_pause; });
+    if (proxy_errors.emplace(why, now).second) {
+      options.on_proxy_error("cannot reach " + address + " through " + why);
+    }
+  }
+
   void on_connected(const membership::Address& address, std::unique_ptr<net::ByteStream> stream) {
     if (auto& entry = dialled[address]; may_wake_up(entry)) return entry.dialler->try_later();
     auto& link = greet(PeerLink::Side::dialled, std::move(stream));
@@ -675,7 +689,8 @@ void LinkPool::dial(const membership::Address& address, core::NodeId peer) {
         DialHandlers{[&in, address](std::unique_ptr<net::ByteStream> stream) {
                        in.on_connected(address, std::move(stream));
                      },
-                     [&in](const std::string&) { ++in.counters.dials_failed; }});
+                     [&in](const std::string&) { ++in.counters.dials_failed; },
+                     std::bind_front(&Inside::on_proxy_failed, &in, address)});
     for (const auto& [linked, link] : in.up) {
       if (link->peer().address != address) continue;
       entry.peer = linked;

@@ -44,6 +44,8 @@ struct LinkOptions {
   DialOptions dial;
   std::size_t silent_connections_max = limits::silent_connections_max;
   bool compresses = true;  // Compressed messages from peers are accepted in either case.
+  // Receives lines for the log. Required with a proxy.
+  std::function<void(const std::string& text)> on_proxy_error{};
 };
 
 // For people: what `members` and `status` show.

@@ -318,6 +318,7 @@ void PeerLink::on_hello(core::BytesView payload) {
 void PeerLink::answer_hello() {
   const bool has_dialled = side_ == Side::dialled;
   auto ours = terms_.self;
+  ours.is_tunnelled = stream().is_tunnel();
   if (peer_.wants_voucher) {
     ours.voucher = terms_.security.voucher;
     if (!has_dialled && ours.voucher.empty()) {

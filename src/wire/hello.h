@@ -44,7 +44,8 @@ struct Hello {
   std::uint64_t continues = 0;  // Zero: none.
   std::uint64_t received = 0;   // Frames of that link which have arrived at the sender.
   Versions versions{};
-  std::string release{};  // The version of the sender's program.
+  std::string release{};      // The version of the sender's program.
+  bool is_tunnelled = false;  // The sender has dialled through an HTTP proxy.
 
   friend bool operator==(const Hello&, const Hello&) = default;
 };

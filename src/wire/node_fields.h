@@ -179,6 +179,7 @@ void fields(auto& pass, Is<Hello> auto& hello) {
   pass(FIELD(Address), hello.address, address);
   pass.optional(FIELD(Voucher), hello.voucher, Blob{bytes_max, "voucher"});
   pass(FIELD(WantsVoucher), hello.wants_voucher);
+  pass(FIELD(IsTunnelled), hello.is_tunnelled);
   pass(FIELD(Run), hello.run);
   pass.optional(FIELD(Refusal), hello.refusal);
   pass.optional(FIELD(Pass), hello.pass, Blob{bytes_max, "pass"});

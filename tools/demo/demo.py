@@ -6,6 +6,7 @@
     demo.py assurance    likewise, with a vote, an anchor, evidence and an undo
 """
 import argparse
+import os
 import pathlib
 import sys
 
@@ -15,7 +16,7 @@ sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/demo")]
 import compose_cluster  # noqa: E402
 import indexes  # noqa: E402
 from assurance import AssuranceStory  # noqa: E402
-from cluster import Cluster, HarnessError  # noqa: E402
+from cluster import HOST_PROXY, Cluster, HarnessError  # noqa: E402
 from engine import EngineError  # noqa: E402
 from story import Mismatch, Story  # noqa: E402
 from teller import Teller  # noqa: E402
@@ -27,6 +28,7 @@ FOLDER = TOP / "build/run/up/cluster"
 def fetch():
     """Does not fail without a network: the demonstration then uses generated data."""
     try:
+        os.environ.update(HOST_PROXY)  # For apt. This command starts no nodes.
         indexes.fetch(CACHE)
         print(f"package indexes of {' and '.join(indexes.RELEASES)}: in {CACHE.relative_to(TOP)}/")
     except indexes.NotInReach as reason:

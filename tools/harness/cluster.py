@@ -44,6 +44,9 @@ REDIS_PORT = 7379
 SOCKET_PATH_MAX = 107  # The limit of sockaddr_un.
 CHAIN = "STARLING"
 
+# tools/dev passes the host's proxy on for downloads. Nodes must not inherit it: their traffic stays on the test's own networks.
+HOST_PROXY = {name: os.environ.pop(name) for name in ("https_proxy", "HTTPS_PROXY") if name in os.environ}
+
 
 class HarnessError(Exception):
     pass

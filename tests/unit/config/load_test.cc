@@ -48,6 +48,29 @@ bool warns_of(const core::Result<StartOptions>& start_options, std::string_view 
 
 }
 
+TEST_CASE("the proxy comes from the setting, or else from https_proxy") {
+  const Environment variables{{"https_proxy", "a:1"}, {"HTTPS_PROXY", "b:1"}, {"NO_PROXY", "x, y"}};
+  const auto proxy_with = [&](std::vector<std::string> arguments) {
+    return load_with(named, std::move(arguments), variables).value().settings.peers.proxy;
+  };
+  CHECK(proxy_with({}).value().address == "a:1");
+  CHECK_FALSE(proxy_with({}).value().applies_to("y:1"));
+  CHECK(proxy_with({"--peers-proxy", "c:1"}).value().address == "c:1");
+  CHECK_FALSE(proxy_with({"--peers-use-proxy", "never"}));
+  CHECK(error_of(named, {"--peers-use-proxy", "always"}).contains("needs a proxy"));
+}
+
+TEST_CASE("the password of a proxy is in no error, warning or printed configuration") {
+  const auto printed = load_with(named, {"--print-config", "--peers-proxy", "a:sesame@b:1"});
+  CHECK(printed.value().to_print.value().contains("proxy = \"http://***@b:1\""));
+  for (const std::string value : {"'socks5://a:sesame@b:1'", "'a:sesame'", "['a:sesame@b:1']"}) {
+    CHECK(error_of(named + "[peers]\nproxy = " + value + "\n").contains("proxy: the value is not"));
+  }
+  const auto foreign = load_with(named, {}, {{"https_proxy", "socks5://a:sesame@b:1"}});
+  CHECK(warns_of(foreign, "https_proxy is ignored"));
+  CHECK_FALSE(warns_of(foreign, "sesame"));
+}
+
 TEST_CASE("the defaults are the documented ones") {
   const auto start_options = load_with(named);
   REQUIRE(start_options);

@@ -41,6 +41,35 @@ TEST_CASE("tries continue until a peer answers") {
   CHECK(run_until(loop, [&] { return connected; }));
 }
 
+TEST_CASE("a tunnel leads to the dialled name, and a silent proxy causes a timeout") {
+  net::EventLoop loop;
+  std::unique_ptr<net::ByteStream> accepted;
+  const auto listener = net::Listener::on_tcp(loop, any_port(), {.queue_bytes_max = 100},
+                                              {[&](auto stream) { accepted = std::move(stream); }})
+                            .value();
+  const net::Proxy proxy{listener->address().to_text()};
+  DialOptions options{.timeout = 60s, .proxy = {&proxy, true, 60s}};
+  std::unique_ptr<net::ByteStream> tunnel;
+  std::string why;
+  const auto handlers = [&] {
+    return DialHandlers{[&](auto stream) { tunnel = std::move(stream); },
+                        [&](const auto& reason) { why = reason; }};
+  };
+  Dialler answered{loop, "office.test:7381", options, core::Prng{1}, handlers()};
+  answered.try_soon();
+  REQUIRE(run_until(loop, [&] { return accepted != nullptr; }));
+  REQUIRE(accepted->write("HTTP/1.1 200 OK\r\n\r\n"));
+  REQUIRE(run_until(loop, [&] { return tunnel != nullptr; }));
+  CHECK(tunnel->is_tunnel());
+  CHECK(tunnel->peer() == "office.test:7381");
+
+  options.proxy.reply_timeout = 1ms;
+  Dialler ignored{loop, "office.test:7381", options, core::Prng{1}, handlers()};
+  ignored.try_soon();
+  REQUIRE(run_until(loop, [&] { return !why.empty(); }));
+  CHECK(why.starts_with("proxy " + proxy.address + ": no reply to CONNECT"));
+}
+
 TEST_CASE("a name is resolved on every try, and an invalid address only fails") {
   net::EventLoop loop;
   const auto listener =
