@@ -100,7 +100,7 @@ def transfer(old, new, folder):
         said = summary(cli(new.socket_path, "import", file, "--json")[0])
         equal((said["written"], said["kept"]), (1, 6))
         equal(new.redis("GET", "empty"), b"newer")
-        contains(cli(new.socket_path, "import", file, "--overwrite")[0].decode(), "7 keys written durably")
+        contains(cli(new.socket_path, "import", file, "--overwrite")[0].decode(), "1 key written durably", "6 unchanged")
         equal(contents(new.redis_port), contents(old.redis_port))
         past = sealed(commands((b"SET", b"empty", b"past", b"PXAT", b"1700000000000")), 1)
         said = summary(cli(new.socket_path, "import", "-", "--overwrite", "--json", stdin=past)[0])
@@ -259,13 +259,13 @@ def bounded_memory(new):
 
 
 def overwritten(node, folder):
-    with checks.case("no reader misses a small collection that import --overwrite replaces"):
+    with checks.case("no reader misses a small collection that import --rewrite replaces"):
         clear(node)
         keys = [f"h{number}" for number in range(3000)]
         with node.connect() as connection, concurrent.futures.ThreadPoolExecutor() as pool:
             connection.pipeline([("HSET", key, "a", 1, "b", 2) for key in keys])
             cli(node.socket_path, "export", folder / "hashes")
-            importing = pool.submit(cli, node.socket_path, "import", folder / "hashes", "--overwrite")
+            importing = pool.submit(cli, node.socket_path, "import", folder / "hashes", "--rewrite")
             while not importing.done():
                 equal(connection.command("EXISTS", *keys), len(keys))
             importing.result()

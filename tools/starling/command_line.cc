@@ -540,7 +540,7 @@ class CommandLine {
         "  starling import redis://10.0.0.9:6379      also the keys that change meanwhile\n"
         "  starling import redis://10.0.0.9 --follow  and later changes, until Ctrl-C\n"
         "  starling import keys.resp\n"
-        "  starling import keys.resp --overwrite\n"
+        "  starling import keys.resp --overwrite      also the keys that differ\n"
         "  ssh edge-a starling export - | starling import -\n"
         "A damaged file is refused before the first write. From a pipe, only whole keys that\n"
         "match their checksum are written.\n"
@@ -552,13 +552,19 @@ class CommandLine {
         "counts as written are on the node's disk. Keys and values that are too large for the "
         "node\n"
         "are left out and named. Exit 1: some were left out.\n"
+        "--overwrite and --follow write only the keys, elements and TTLs that differ on this\n"
+        "node, and remove surplus elements. Skipped ones do not override writes that this node\n"
+        "has not received yet. --rewrite does, but sends everything to every host again.\n"
         "From a server, import needs empty databases or --overwrite, gives stream entries new\n"
         "ids, and takes the password from REDISCLI_AUTH. rediss:// uses TLS.\n");
     from_file
         ->add_option("FILE", import_.file,
                      "File to read; - is standard input; or redis://[USER@]HOST[:PORT][/DATABASE]")
         ->required();
-    from_file->add_flag("--overwrite", import_.overwrites, "Also write keys that exist");
+    from_file->add_flag("--overwrite", import_.overwrites,
+                        "Also update existing keys, where they differ");
+    from_file->add_flag("--rewrite", import_.rewrites,
+                        "Overwrite whole keys, even if they are equal");
     from_file->add_flag("--follow", import_.follows, "Keep importing changes from the server");
     from_file
         ->add_option("--source-cacert", import_.certificate_file,

@@ -70,6 +70,9 @@ class RedisSource {
   // Reads all keys that have changed since they were read, up to this call, and returns how many.
   // The server does not say in which database a key has changed, so it is read in all of them.
   Outcome<std::size_t> read_changed(const Take& take);
+  // Receives the reports of changes. Call it during long work, also within `take`: a server
+  // disconnects a listener that leaves too much unread.
+  Outcome<void> hear_messages();
 
  private:
   RedisSource(Client reader, Client listener, std::optional<unsigned> only)
@@ -78,7 +81,6 @@ class RedisSource {
   Outcome<void> begin_tracking();
   Outcome<void> look_at_databases();
   Outcome<void> hear_changes();
-  Outcome<void> hear_messages();
   Outcome<bool> has_key_from_before_flush(unsigned database);
   Outcome<void> read_strings(unsigned database, std::vector<std::string> keys, const Take& take);
   Outcome<void> read_collections(unsigned database, std::vector<KeyPart> keys, const Take& take);

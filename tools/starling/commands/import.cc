@@ -1,18 +1,19 @@
 // import: writes the keys of a file that export has written, or of a running Redis server. Many
 // writes are on their way at once, and each one that is counted is safe on the node's disk.
+// Keys that may replace others are collected in batches and compared with those of the node first.
 
 #include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <deque>
 #include <functional>
-#include <iterator>
 #include <map>
 #include <thread>
 #include <unordered_set>
 #include <utility>
 
 #include "tools/starling/client/element_reader.h"
+#include "tools/starling/client/key_updater.h"
 #include "tools/starling/client/redis_source.h"
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/commands/outside_diff.h"
@@ -30,32 +31,21 @@ namespace {
 constexpr std::size_t unanswered_keys_max = 2000;
 constexpr std::size_t unanswered_bytes_max = 4 << 20;
 constexpr std::size_t left_out_shown_max = 20;  // For people; --json and --plain show all.
+// A batch ends with the key that reaches one of these limits.
+constexpr std::size_t import_batch_keys_max = 2000;
+constexpr std::size_t import_batch_bytes_max = 2 << 20;
 
-// A script is one transaction. It has one of these beginnings, or none, and then runs the commands
-// in ARGV. Each of them follows the number of its words.
+// Beginnings for transaction_of().
 constexpr const char* unless_it_exists =
     "if redis.call('EXISTS', KEYS[1]) == 1 then return false end ";
 constexpr const char* delete_it_first = "redis.call('DEL', KEYS[1]) ";
-constexpr const char* run_commands =
-    "local at = 1 "
-    "while at <= #ARGV do "
-    "local last = at + tonumber(ARGV[at]) "
-    "redis.call(unpack(ARGV, at + 1, last)) "
-    "at = last + 1 "
-    "end "
-    "return 1";
 
 // One command, so that no client sees half of the part, and no kill leaves half of it.
 std::vector<std::string> command_of(const KeyPart& part, TtlForm ttl_form,
                                     const std::string& beginning) {
   auto commands = commands_of(part, ttl_form);
   if (beginning.empty() && commands.size() == 1) return std::move(commands.front());
-  std::vector<std::string> words{"EVAL", beginning + run_commands, "1", part.key};
-  for (auto& command : commands) {
-    words.push_back(std::to_string(command.size()));
-    std::ranges::move(command, std::back_inserter(words));
-  }
-  return words;
+  return transaction_of(part.key, beginning, std::move(commands));
 }
 
 // Redis keeps a HyperLogLog as a string with a header of 16 bytes.
@@ -115,6 +105,7 @@ class Importer {
   struct Totals {
     std::uint64_t written = 0;
     std::uint64_t bytes = 0;  // Of the keys and values written.
+    std::uint64_t unchanged = 0;
     std::uint64_t deleted = 0;
     std::uint64_t kept = 0;
     std::uint64_t expired = 0;
@@ -124,10 +115,25 @@ class Importer {
     bool has_streams = false;
   };
 
-  Importer(bool overwrites, Client client, Output& output)
-      : overwrites_{overwrites}, client_{std::move(client)}, output_{output} {}
+  Importer(const Import& command, TtlForm ttl_form, Client client, Output& output)
+      : overwrites_{command.overwrites || command.rewrites},
+        rewrites_{command.rewrites},
+        deadlines_{ttl_form},
+        client_{std::move(client)},
+        output_{output} {}
 
-  // Counts the writes that are on their way, also after an error.
+  bool overwrites() const { return overwrites_; }
+  // `work` is called regularly while a large key of a batch is compared or written.
+  void set_between_parts(std::function<Outcome<void>()> work) { between_parts_ = std::move(work); }
+
+  // Makes all keys so far durable. Call it only between two keys.
+  Outcome<void> flush() {
+    if (auto written = write_batch(); !written) return written;
+    return receive_until(0);
+  }
+
+  // Counts the writes that are on their way, also after an error. It does not write the batch,
+  // whose last key may be incomplete.
   Outcome<void> finish(const Outcome<void>& copied) {
     const auto answered = receive_until(0);
     return copied || refusal_ ? answered : copied;
@@ -152,14 +158,15 @@ class Importer {
 
   Outcome<void> write(ExportedDatabase database) { return select(database); }
   // A pipe may pause here, and the rest of a key must not wait in a buffer meanwhile.
-  Outcome<void> write(ExportCheck) { return receive_until(0); }
+  Outcome<void> write(ExportCheck) { return flush(); }
   Outcome<void> write(ExportEnd) {
+    const auto flushed = flush();
     output_.end_progress();
-    return {};
+    return flushed;
   }
 
   Outcome<void> select(ExportedDatabase database) {
-    if (auto answered = receive_until(0); !answered) return answered;
+    if (auto flushed = flush(); !flushed) return flushed;
     const auto number = std::to_string(database.number);
     database_ = database.number;
     const auto selected = client_.ask({"SELECT", number});
@@ -173,12 +180,10 @@ class Importer {
       ++totals_.expired;
       return {};
     }
-    if (is_hyperloglog(item.value)) note_hyperloglog(item.key);
-    const auto bytes = item.key.size() + item.value.size();
-    std::vector<std::string> words{"SET", item.key, std::move(item.value)};
-    if (item.expiry_ms) words.insert(words.end(), {"PXAT", std::to_string(*item.expiry_ms)});
-    if (!overwrites_) words.emplace_back("NX");
-    return send(words, {std::move(item.key), bytes});
+    if (overwrites_)
+      return write_string(std::move(item.key), std::move(item.value), item.expiry_ms, true);
+    note_if_hyperloglog(item.key, item.value);
+    return send_string(std::move(item.key), std::move(item.value), item.expiry_ms, {"NX"});
   }
 
   Outcome<void> write(const KeyPart& part) {
@@ -187,36 +192,47 @@ class Importer {
       totals_.expired += large_key_.is_expired;
     }
     if (large_key_.is_expired) return {};
-    if (overwrites_) return write_part(part, TtlForm::absolute, part.is_first);
+    if (overwrites_) return write_part(part, true);
     for (const auto& element : part.elements) {
       if (part.type == &stream_type && !is_entry(element)) continue;
       large_key_.elements += !element.ttl || *element.ttl > unix_time_ms();
     }
-    return part.is_first ? send_part(part, TtlForm::absolute, unless_it_exists) : extend(part);
+    return part.is_first ? send_part(part, unless_it_exists) : extend(part);
   }
 
-  // `replaces`: the key is deleted first.
-  Outcome<void> write_part(const KeyPart& part, TtlForm ttl_form, bool replaces) {
+  // These two replace the node's key. `may_exist` matters only for the first part.
+  Outcome<void> write_part(KeyPart part, bool may_exist) {
+    if (part.is_first) is_batching_parts_ = may_exist && !rewrites_;
+    if (!is_batching_parts_) return send_next_part(part, part.is_first && may_exist);
     if (part.is_first) {
-      large_key_.is_answered = large_key_.is_refused = false;
-    } else if (!std::exchange(large_key_.is_answered, true)) {
-      if (auto answered = receive_until(0); !answered) return answered;
-      large_key_.is_refused = !was_last_written_;
+      if (auto added = add_to_batch(part.key); !added) return added;
+    } else if (part.type != batch_.back().wanted.type) {
+      return trouble("the parts of " + escaped(part.key) + " have different types",
+                     "export it again");
     }
-    if (large_key_.is_refused) return {};  // Further parts would mix with the old elements.
-    return send_part(part, ttl_form, replaces ? delete_it_first : "");
+    limit_groups(part);
+    batch_bytes_ += part.bytes() + part.elements.size() * sizeof(Element);
+    deadlines_.add(std::move(part), batch_.back().wanted);
+    return batch_.back().wanted.elements.status();
   }
 
-  // The clocks of two hosts may differ, so this names no end, but a duration.
-  Outcome<void> write_for(std::optional<Milliseconds> ttl, std::string key, std::string value) {
-    if (is_hyperloglog(value)) note_hyperloglog(key);
-    const auto bytes = key.size() + value.size();
-    std::vector<std::string> words{"SET", key, std::move(value)};
-    if (ttl) words.insert(words.end(), {"PX", std::to_string(ttl->count())});
-    return send(words, {std::move(key), bytes});
+  Outcome<void> write_string(std::string key, std::string value, Deadlines::Time ttl,
+                             bool may_exist) {
+    note_if_hyperloglog(key, value);
+    if (!may_exist || rewrites_) return send_string(std::move(key), std::move(value), ttl);
+    if (auto added = add_to_batch(key); !added) return added;
+    batch_bytes_ += key.size() + value.size();
+    auto& wanted = batch_.back().wanted;
+    wanted.key = std::move(key);
+    wanted.value = std::move(value);
+    wanted.ttl = deadlines_.from_ttl(ttl);
+    return {};
   }
 
   Outcome<void> erase(const std::string& key) {
+    if (batch_names_.contains(key)) {
+      if (auto written = write_batch(); !written) return written;
+    }
     return send({"DEL", key}, {key, key.size(), Counts::deletion});
   }
 
@@ -250,7 +266,8 @@ class Importer {
     }
   }
 
-  void note_hyperloglog(const std::string& key) {
+  void note_if_hyperloglog(const std::string& key, std::string_view value) {
+    if (!is_hyperloglog(value)) return;
     name_key({"hyperloglog", "HyperLogLog", totals_.hyperloglogs}, database_, key,
              "it is copied as a string, but Starling refuses PFADD and PFCOUNT");
   }
@@ -271,9 +288,76 @@ class Importer {
     std::optional<Reply> kept_size{};  // The key existed; the node's reply on its size.
   };
 
-  Outcome<void> send_part(KeyPart part, TtlForm ttl_form, const std::string& beginning) {
-    totals_.has_lists |= part.type == &list_type;
-    totals_.has_streams |= part.type == &stream_type;
+  Outcome<void> add_to_batch(const std::string& key) {
+    if (batch_.size() >= import_batch_keys_max || batch_bytes_ >= import_batch_bytes_max ||
+        batch_names_.contains(key)) {
+      if (auto written = write_batch(); !written) return written;
+    }
+    batch_names_.insert(key);
+    batch_.emplace_back();
+    return {};
+  }
+
+  Outcome<void> write_batch() {
+    if (batch_.empty()) return {};
+    if (auto answered = receive_until(0); !answered) return answered;
+    if (auto done = update_keys(client_, batch_, deadlines_, between_parts_); !done) return done;
+    for (auto& [wanted, state, bytes] : batch_) {
+      if (state == KeyUpdate::State::unchanged) {
+        ++totals_.unchanged;
+      } else if (state == KeyUpdate::State::patched) {
+        ++totals_.written;
+        totals_.bytes += bytes;
+        note_type(wanted.type);
+      } else if (auto sent = rewrite(wanted); !sent) {
+        return sent;
+      }
+    }
+    batch_.clear();
+    batch_names_.clear();
+    batch_bytes_ = 0;
+    return {};
+  }
+
+  Outcome<void> rewrite(WholeKey& whole) {
+    if (whole.type == nullptr)
+      return send_string(whole.key, std::move(whole.value), deadlines_.to_ttl(whole.ttl));
+    return whole.elements.split({whole.key, whole.type, true, {}, whole.ttl}, [&](KeyPart part) {
+      const bool is_first = part.is_first;
+      const auto sent = send_next_part(deadlines_.to_ttls(std::move(part)), is_first);
+      return sent && !is_first ? between_parts_() : sent;
+    });
+  }
+
+  Outcome<void> send_string(std::string key, std::string value, Deadlines::Time ttl,
+                            std::initializer_list<std::string> options = {}) {
+    const auto bytes = key.size() + value.size();
+    std::vector<std::string> words{"SET", key, std::move(value)};
+    if (ttl)
+      words.insert(words.end(),
+                   {deadlines_.form == TtlForm::absolute ? "PXAT" : "PX", std::to_string(*ttl)});
+    words.insert(words.end(), options);
+    return send(words, {std::move(key), bytes});
+  }
+
+  // `replaces`: the key is deleted first.
+  Outcome<void> send_next_part(const KeyPart& part, bool replaces) {
+    if (part.is_first) {
+      large_key_.is_answered = large_key_.is_refused = false;
+    } else if (!std::exchange(large_key_.is_answered, true)) {
+      if (auto answered = receive_until(0); !answered) return answered;
+      large_key_.is_refused = !was_last_written_;
+    }
+    if (large_key_.is_refused) return {};  // Further parts would mix with the old elements.
+    return send_part(part, replaces ? delete_it_first : "");
+  }
+
+  void note_type(const CollectionType* type) {
+    totals_.has_lists |= type == &list_type;
+    totals_.has_streams |= type == &stream_type;
+  }
+
+  void limit_groups(KeyPart& part) {
     if (part.is_first) large_key_.groups = 0;
     const auto is_surplus = [this](const Element& one) {
       return is_group(one) && ++large_key_.groups > stream_groups_max;
@@ -283,7 +367,12 @@ class Importer {
                 "it has all entries, but only " + std::to_string(stream_groups_max) +
                     " of its groups, which is the limit");
     }
-    return send(command_of(part, ttl_form, beginning),
+  }
+
+  Outcome<void> send_part(KeyPart part, const std::string& beginning) {
+    note_type(part.type);
+    limit_groups(part);
+    return send(command_of(part, deadlines_.form, beginning),
                 {part.key, part.bytes(), part.is_first ? Counts::key : Counts::bytes});
   }
 
@@ -298,7 +387,7 @@ class Importer {
       }
     }
     const auto& size = large_key_.kept_size;
-    if (!size) return write_part(part, TtlForm::absolute, false);
+    if (!size) return send_next_part(part, false);
     if (size->kind == Reply::Kind::integer && std::cmp_less(size->integer, large_key_.elements)) {
       leave_out(database_, part.key,
                 "it exists with fewer elements than in the file. If an interrupted import has left "
@@ -348,8 +437,10 @@ class Importer {
         totals_.bytes += sent.bytes;
       }
     }
-    output_.progress(plural(totals_.written, "key", "keys") + expected_ + " written, " +
-                     size_text(totals_.bytes));
+    output_.progress(
+        plural(totals_.written, "key", "keys") + expected_ + " written, " +
+        size_text(totals_.bytes) +
+        (totals_.unchanged == 0 ? "" : "; " + grouped(totals_.unchanged) + " unchanged"));
     if (refusal_) return std::unexpected(*refusal_);
     return {};
   }
@@ -368,8 +459,15 @@ class Importer {
   }
 
   const bool overwrites_;
+  const bool rewrites_;
+  const Deadlines deadlines_;
   Client client_;
   Output& output_;
+  std::function<Outcome<void>()> between_parts_ = [] { return Outcome<void>{}; };
+  std::deque<KeyUpdate> batch_;  // Keys of the selected database that are not compared yet.
+  std::unordered_set<std::string> batch_names_;
+  std::size_t batch_bytes_ = 0;
+  bool is_batching_parts_ = false;  // The current key is the last one of `batch_`.
   std::deque<Sent> unanswered_;
   std::size_t unanswered_bytes_ = 0;
   std::optional<Trouble> refusal_;  // The first one.
@@ -416,10 +514,10 @@ class Mirror {
       return written.erase(hash) > 0 ? importer_.erase(found.key) : Outcome<void>{};
     }
     const bool may_exist = !written.insert(hash).second || overwrites_;
-    if (const auto& part = found.part) {
-      return importer_.write_part(*part, TtlForm::relative, part->is_first && may_exist);
-    }
-    return importer_.write_for(found.ttl, std::move(found.key), std::move(found.value));
+    if (found.part) return importer_.write_part(*std::move(found.part), may_exist);
+    Deadlines::Time ttl;
+    if (found.ttl) ttl = static_cast<std::uint64_t>(found.ttl->count());
+    return importer_.write_string(std::move(found.key), std::move(found.value), ttl, may_exist);
   }
 
  private:
@@ -428,7 +526,7 @@ class Mirror {
   Importer& importer_;
   const bool overwrites_;
   std::optional<unsigned> database_;
-  // By database: hashes of the keys that this import has written. It deletes no others.
+  // By database: hashes of the keys that this import has copied. It deletes no others.
   std::map<unsigned, std::unordered_set<std::size_t>> written_;
 };
 
@@ -449,7 +547,7 @@ Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importe
       "all keys are read, and changes follow: stop the writers of the server, then press Ctrl-C");
   while (is_told_to_end == 0) {
     if (auto changed = source.read_changed(take); !changed) return std::unexpected(changed.error());
-    if (auto answered = importer.finish({}); !answered) return answered;
+    if (auto flushed = importer.flush(); !flushed) return flushed;
     output.flush();
     std::this_thread::sleep_for(Milliseconds{100});
   }
@@ -462,7 +560,8 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
   auto source = RedisSource::connect(*url, command.certificate_file, context.access.timeout);
   if (!source) return std::unexpected(source.error());
   importer.expect(source->keys());
-  Mirror mirror{importer, command.overwrites};
+  importer.set_between_parts([&] { return source->hear_messages(); });
+  Mirror mirror{importer, importer.overwrites()};
   for (const auto database : source->databases()) {
     if (auto done = mirror.enter(database); !done) return done;
   }
@@ -473,10 +572,12 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
   };
   defer_signals(SA_RESTART);
   if (auto done = source->read_all(take_until_signal); !done) return done;
+  if (auto flushed = importer.flush(); !flushed) return flushed;
   if (command.follows) {
     if (auto done = follow(*source, take, importer, context.output); !done) return done;
   }
   if (auto done = catch_up(*source, command.follows ? take : take_until_signal); !done) return done;
+  if (auto flushed = importer.flush(); !flushed) return flushed;
   context.output.end_progress();
   if (!command.follows)
     context.output.note("what the server gets from now on is not imported; --follow would go on");
@@ -513,6 +614,7 @@ std::string json_of(const Importer::Totals& totals, bool is_complete) {
               {"complete", is_complete},
               {"written", totals.written},
               {"bytes", totals.bytes},
+              {"unchanged", totals.unchanged},
               {"kept", totals.kept},
               {"expired", totals.expired},
               {"left_out", totals.left_out},
@@ -524,6 +626,7 @@ std::string json_of(const Importer::Totals& totals, bool is_complete) {
 std::string text_of(const Importer::Totals& totals) {
   auto text =
       plural(totals.written, "key", "keys") + " written durably, " + size_text(totals.bytes);
+  if (totals.unchanged > 0) text += "; " + grouped(totals.unchanged) + " unchanged";
   if (totals.kept > 0) {
     text += "; " + plural(totals.kept, "key exists", "keys exist") + " and kept their values";
   }
@@ -551,12 +654,18 @@ Outcome<Exit> run(const Import& command, Context context) {
   if (auto set = client->ask({"STARLING", "ACK", "durable"}); !set) {
     return std::unexpected(set.error());
   }
-  Importer importer{command.overwrites, *std::move(client), output};
+  // The clock of a server may differ from that of the node.
+  Importer importer{command, is_server ? TtlForm::relative : TtlForm::absolute, *std::move(client),
+                    output};
   const auto done = importer.finish(is_server ? copy_server(command, importer, context)
                                               : copy_export(*file, importer, output));
   output.line(output.is_json() ? json_of(importer.totals(), done.has_value())
                                : text_of(importer.totals()));
   output.flush();
+  if (done && command.overwrites && !command.rewrites)
+    output.note(
+        "only differences were written. Skipped keys and elements do not override writes that this "
+        "node has not received yet; --rewrite writes everything");
   if (importer.totals().has_lists)
     output.note(
         "lists that are job queues need [resp] allow_pops on the one host that has the workers");

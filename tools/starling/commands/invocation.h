@@ -119,7 +119,8 @@ inline constexpr const char* system_certificates = "/etc/ssl/certs/ca-certificat
 struct Import {
   std::string file;  // "-": standard input. Or the URL of a Redis server.
   bool overwrites = false;
-  bool follows = false;  // Only for a server, like `certificate_file`.
+  bool rewrites = false;  // Overwrites without comparing.
+  bool follows = false;   // Only for a server, like `certificate_file`.
   std::string certificate_file = system_certificates;
 };
 
