@@ -70,7 +70,9 @@ void Dialler::connect(Route& route, const net::SocketAddress& first_hop) {
   auto on_outcome = [this, &route, is_direct](net::Connecting::Outcome outcome) {
     if (!outcome) return fail(route, outcome.error().detail);
     start_proxied_.disarm();
-    (is_direct ? proxied_ : direct_) = {};
+    // GCC 14 miscompiles an assignment of {} to the conditional expression itself.
+    auto& loser = is_direct ? proxied_ : direct_;
+    loser = {};
     handlers_.on_connected(std::move(*outcome));
   };
   route.connecting =
