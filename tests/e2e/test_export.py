@@ -259,16 +259,18 @@ def bounded_memory(new):
 
 
 def overwritten(node, folder):
-    with checks.case("no reader misses a small collection that import --rewrite replaces"):
+    with checks.case("no reader misses a small collection that import updates or rewrites"):
         clear(node)
         keys = [f"h{number}" for number in range(3000)]
         with node.connect() as connection, concurrent.futures.ThreadPoolExecutor() as pool:
             connection.pipeline([("HSET", key, "a", 1, "b", 2) for key in keys])
             cli(node.socket_path, "export", folder / "hashes")
-            importing = pool.submit(cli, node.socket_path, "import", folder / "hashes", "--rewrite")
-            while not importing.done():
-                equal(connection.command("EXISTS", *keys), len(keys))
-            importing.result()
+            for flag in ("--overwrite", "--rewrite"):
+                connection.pipeline([("HSET", key, "a", 3, "c", 4) for key in keys])
+                importing = pool.submit(cli, node.socket_path, "import", folder / "hashes", flag)
+                while not importing.done():
+                    equal(connection.command("EXISTS", *keys), len(keys))
+                importing.result()
 
 
 def interrupted(new):
