@@ -60,8 +60,8 @@ def run(site):
     office.settings["peers.advertise"] = "office.test:7381"
     shop.iptables(f"-A INPUT -s {office.address} -j DROP", "-A OUTPUT -p udp -j REJECT")
     office.iptables("-A OUTPUT -p udp --dport 53 -j REJECT")
-    # These rules only count packets.
-    proxy.iptables("-N MISTAKEN", *(f"-A INPUT -p {protocol} --dport 7381 -j MISTAKEN" for protocol in ("tcp", "udp")))
+    # These rules only count packets. They leave out beacons, which are broadcast to every host.
+    proxy.iptables("-N MISTAKEN", *(f"-A INPUT -d {proxy.address} -p {protocol} --dport 7381 -j MISTAKEN" for protocol in ("tcp", "udp")))
     variables = code_of("network.md", "HTTP proxies", "text", {"proxy.example": proxy.address, "PASSWORD": PASSWORD}).split()
     shop.wrapper = ["env", *variables]
     office.start()
