@@ -93,7 +93,15 @@ TEST_CASE("a new shop gets the old keys from a new office, although another shop
   fleet.host(0).put_image(nullptr);
   fleet.host(0).join(fleet.host(1));
   fleet.start(0);
+  // The new office usually becomes current at the end of its first sync. Let that attempt fail.
+  fleet.alter_frame = [](std::size_t to, node::Frame& frame) {
+    auto* const reply =
+        std::get_if<reconcile::ProbeReply>(std::get_if<reconcile::Message>(&frame.body));
+    if (to == 0 && reply != nullptr && reply->verdict == reconcile::Verdict::equal)
+      reply->is_current = false;
+  };
   fleet.run_for(1min);
+  fleet.alter_frame = {};
   REQUIRE_FALSE(fleet.host(0).status()->is_current);
   fleet.network().block(3, 1);
   fleet.network().block(1, 3);
