@@ -58,6 +58,11 @@ class Links {
   void on_datagram(core::NodeId peer, const Address& from);
 
   bool is_up(core::NodeId peer) const { return up_.contains(peer); }
+  // Whether the link saves traffic at the price of latency. False without a link. Both ends come to
+  // the same answer, which may change while the link is up.
+  bool is_metered(core::NodeId peer) const { return is_up(peer) && up_.at(peer).is_metered; }
+  // Requires a link.
+  void set_metered(core::NodeId peer, bool is_metered) { up_.at(peer).is_metered = is_metered; }
   // Null without a link.
   const LinkProtection* protection_of(core::NodeId peer) const;
   // Requires a link.
@@ -75,6 +80,7 @@ class Links {
     std::vector<core::Bytes> keys;
     core::NodeId inviter;
     PeerVersion version;
+    bool is_metered = false;
   };
   // The addresses of a node that is kept, has a link, or was met at an unannounced address.
   struct Place {
