@@ -4,7 +4,8 @@
 # Every received message is checked by these rules, whoever sent it. A message has at most 8
 # segments, is nested at most 16 deep, and has no byte before or after it. Reading it may follow
 # pointers over no more words than it has, so no two pointers may share a target. Decoding allocates
-# at most three times its size. If a list exceeds its limit, a number is out of range or a key does not
+# at most three times its size, and a fixed amount for each record of a RecordList.
+# If a list exceeds its limit, a number is out of range or a key does not
 # parse, the whole message is dropped and counted; on a link, the link is closed too.
 
 using Cxx = import "/capnp/c++.capnp";
@@ -35,16 +36,37 @@ struct Range {
   end @1 :Data;
 }
 
-struct KeyedRecord {
-  # One record: at most 16 MiB of value.
-  key @0 :Data;
-  record @1 :Data;
-  # Little-endian: format version (1 byte), flags (1; 1: tombstone, 2: has an expiry, 4: bare,
-  # 8: amended, 16: has a context; the top three bits: ChangeKind of core/record.h), hlc (8),
-  # origin (8), XXH3-64 of the value (8; 0 for a tombstone).
-  # Then, only when flagged: expiry in milliseconds since 1970 (8, of which 48 bits are used); hlc (8)
-  # and origin (8) of the last amendment; context: number of entries (1), and for
-  # each the hlc (8) and origin (8) of a write that the writer had seen, ordered by origin. Last, up to
-  # the end, the value; none for a tombstone or a bare record. A record is bare where only its head was
-  # asked for, and in a rumour whose receiver probably holds the value that it amends.
-}
+using Record = Data;
+# One record without its key: at most 16 MiB of value.
+# Little-endian: format version (1 byte), flags (1; 1: tombstone, 2: has an expiry, 4: bare,
+# 8: amended, 16: has a context; the top three bits: ChangeKind of core/record.h), hlc (8),
+# origin (8), XXH3-64 of the value (8; 0 for a tombstone).
+# Then, only when flagged: expiry in milliseconds since 1970 (8, of which 48 bits are used); hlc (8)
+# and origin (8) of the last amendment; context: number of entries (1), and for
+# each the hlc (8) and origin (8) of a write that the writer had seen, ordered by origin. Last, up to
+# the end, the value; none for a tombstone or a bare record. A record is bare where only its head was
+# asked for, and in a rumour whose receiver probably holds the value that it amends.
+
+using RecordList = Data;
+# At most 4096 records with their keys; no bytes for an empty list. As a List of structs, each record
+# would take about 45 bytes more. The heads stand together because that compresses better.
+#
+#   list    checksum (4 bytes), number of records, bytes of all heads, the heads, then key and value of
+#           each record
+#   head    flags: the ChangeKind, plus 8: tombstone, 16: expiry, 32: amended, 64: context, 128: bare,
+#             256: hash
+#           stamp of the newest change; its base is that of the previous record, at first zero
+#           if amended: stamp of the write; its base is the newest change
+#           if expiry: milliseconds after the newest change, signed
+#           if context: number of entries, and their stamps; the base is the write's hlc with origin 0
+#           length of the key, length of the value
+#           if hash: the value hash (8 bytes)
+#   stamp   milliseconds after its base, signed, times 2, plus 1 if the origin is not that of the base
+#           logical bits; within the base's millisecond, their difference modulo 2^16
+#           the origin (8 bytes), if it is not that of the base
+#
+# Numbers with a size are little-endian. The others are varints (LEB128), signed ones in zigzag form.
+#
+# The receiver computes the value hashes. The sender states one only if the result would differ: for a
+# bare record, or for a corrupt one, which the receiver then drops. The checksum is the low half of c,
+# which starts at 0 and becomes mix(c xor value hash) for each record (src/core/prng.h).

@@ -34,7 +34,7 @@ struct Message {
 }
 
 struct Excerpt {
-  # A record, as in KeyedRecord. A long value that is no number is shortened: its beginning, "#", and for a field
+  # A Common.Record. A long value that is no number is shortened: its beginning, "#", and for a field
   # the hash of the whole value. Never merged.
   key @0 :Data;
   record @1 :Data;
@@ -100,7 +100,7 @@ struct Look {
 
 struct Version {
   record @0 :Data;
-  # As in KeyedRecord; only a share has its value. Empty: none.
+  # A Common.Record; only a share has its value. Empty: none.
   heard @1 :UInt64;
   # The sender has received all writes of `writer` up to this reading.
 }

@@ -143,8 +143,8 @@ struct Rumours {
   # The first record's number. Counts the records the sender has accepted since its start, from 1,
   # below 2^63, without versions that were superseded before they could be sent. If a message does
   # not begin one above the end of the previous one on this link, rumours were dropped between them.
-  records @1 :List(Common.KeyedRecord);
-  # At most 4096.
+  records @1 :Common.RecordList;
+  # The base of the first stamp is (`follows`, `origin`).
 
   isAwaited @2 :Bool;
   # A client waits until the receiver holds these records and all earlier rumours of this link

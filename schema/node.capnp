@@ -1,6 +1,6 @@
 @0xd20d8d4026317061;
 # All that a node sends: datagrams, and on every stream to a peer one Hello in each direction, then
-# frames. Each of the three begins with protocol version and cluster id, which are checked first. A
+# frames. All three begin with the protocol version, and the first two also name the cluster. A
 # message of another cluster or version is dropped and counted, and its address is not learned.
 #
 # Also here: the requests that a node makes for an application, such as to report
@@ -57,7 +57,6 @@ struct Frame {
   # than 16 KiB is divided among several, so that small ones need not wait for it.
   # A message of at most 1 KiB is packed.
   protocolVersion @0 :UInt16;
-  cluster @1 :UInt64;
   hlc @2 :UInt64;
   # The sender's clock reading.
   body :union {
@@ -97,7 +96,7 @@ struct Frame {
   isClockConfirmed @14 :Bool;
   # A member has agreed with the sender's time since the sender started and since its wall clock last
   # jumped forward. src/stability/clock_rules.h says when the receiver follows `hlc`.
-  isClockSynchronised @30 :Bool;
+  isClockSynchronised @1 :Bool;
   # The sender's kernel reports its wall clock as synchronised, and `hlc` is within 10 minutes of it.
 }
 
@@ -252,7 +251,7 @@ struct WhyReply {
   # `number` of the WhyRequest.
   holding @1 :Holding;
   head @2 :Data;
-  # The record, as in KeyedRecord, without its value. Null unless `holding` is found, or corrupt
+  # A Common.Record without its value. Null unless `holding` is found, or corrupt
   # with a readable head.
   valueBytes @3 :UInt64;
   # Length of the value.

@@ -204,7 +204,7 @@ struct SeekReply {
   request @1 :UInt32;
   isComplete @2 :Bool = true;
   # False: the search goes on. It answers after a second even if it has found nothing.
-  records @3 :List(Common.KeyedRecord);
+  records @3 :Common.RecordList;
   # In their newest version, about 256 KiB, at most 4096.
 }
 
@@ -275,7 +275,7 @@ struct PullReply {
   isComplete @2 :Bool = true;
   # False: a limit was reached; ask again for the missing records. Incomplete and empty means that
   # no more will come.
-  records @3 :List(Common.KeyedRecord);
+  records @3 :Common.RecordList;
   # In key order, about 256 KiB, at most 4096; at least one if any matches.
   withholds @4 :Bool;
   # A wanted record may be stored, and will not be sent. Otherwise the missing ones have been removed.
@@ -286,7 +286,7 @@ struct Push {
   # Answered by PushReply. They are merged, so a late or repeated push does no harm.
   session @0 :UInt64;
   request @1 :UInt32;
-  records @2 :List(Common.KeyedRecord);
+  records @2 :Common.RecordList;
 }
 
 struct PushReply {
@@ -300,7 +300,7 @@ struct PushReply {
 struct KeyHead {
   key @0 :Data;
   head @1 :Data;
-  # As the record in KeyedRecord, without its value: a tombstone, or bare.
+  # A Common.Record without its value: a tombstone, or bare.
 }
 
 struct Offer {

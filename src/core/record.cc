@@ -44,21 +44,39 @@ Result<void> decode_context(BytesView bytes, RecordHeader& header) {
   ++header.bytes;
   const bool is_there = count > 0 && bytes.size() >= header.bytes + count * stamp_bytes;
   if (!is_there) return fail(Errc::malformed, "a context of an impossible size");
-  std::size_t origins = 0;
   for (std::size_t i = 0; i < count; ++i, header.bytes += stamp_bytes) {
-    const auto seen = stamp_at(bytes, header.bytes);
-    // Only the mark has no origin.
-    const bool is_next = header.context.empty() || header.context.back().origin < seen.origin;
-    const bool is_dot = !is_next && header.context.front().origin &&
-                        header.context.back().origin == seen.origin && header.context.back() < seen;
+    header.context.push_back(stamp_at(bytes, header.bytes));
+  }
+  return {};
+}
+
+Result<void> check_context(const Context& context) {
+  const bool has_mark = !context.front().origin;  // Only the mark has no origin.
+  std::size_t origins = 1;
+  for (std::size_t i = 1; i < context.size(); ++i) {
+    const auto& before = context[i - 1];
+    const bool is_next = before.origin < context[i].origin;
+    const bool is_dot = !has_mark && before.origin == context[i].origin && before < context[i];
     if (!is_next && !is_dot) return fail(Errc::malformed, "a context out of order");
     if (is_next) ++origins;
-    header.context.push_back(seen);
   }
-  if (header.context.front().origin && origins > limits::context_entries_max) {
+  if (!has_mark && origins > limits::context_entries_max) {
     return fail(Errc::malformed, "a context of an impossible size");
   }
   return {};
+}
+
+Result<void> check_parts(const RecordHead& head, bool is_bare, const Context& context,
+                         std::size_t value_bytes) {
+  if (!head.is_consistent()) return fail(Errc::malformed, "record contradicts its kind");
+  if ((head.tombstone || is_bare) && value_bytes != 0) {
+    return fail(Errc::malformed, "record without a value has bytes after its header");
+  }
+  if (head.tombstone && head.value_hash != 0) {
+    return fail(Errc::malformed, "a tombstone with a value hash");
+  }
+  if (context.empty()) return {};
+  return check_context(context);
 }
 
 }
@@ -117,18 +135,17 @@ Result<RecordHeader> decode_record_header(BytesView bytes) {
       return fail(Errc::malformed, "an impossible amendment");
     }
   }
-  if (!header.head.is_consistent()) return fail(Errc::malformed, "record contradicts its kind");
   if ((flags & flag_context) != 0) {
     if (auto good = decode_context(bytes, header); !good) return std::unexpected(good.error());
   }
-  const bool must_be_empty = header.head.tombstone || header.is_bare;
-  if (must_be_empty && bytes.size() != header.bytes) {
-    return fail(Errc::malformed, "record without a value has bytes after its header");
-  }
-  if (header.head.tombstone && header.head.value_hash != 0) {
-    return fail(Errc::malformed, "a tombstone with a value hash");
-  }
+  const auto good =
+      check_parts(header.head, header.is_bare, header.context, bytes.size() - header.bytes);
+  if (!good) return std::unexpected(good.error());
   return header;
+}
+
+Result<void> check_record(const Record& record) {
+  return check_parts(record.head, record.is_bare, record.context, record.value.size());
 }
 
 bool wins_over(const Record& challenger, const Record& holder) {

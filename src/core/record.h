@@ -100,6 +100,9 @@ bool wins_over(const Record& challenger, const Record& holder);
 // The join: the larger record. Commutative, associative, idempotent, total.
 const Record& merge(const Record& a, const Record& b);
 
+// Fails with `malformed` if head, context and value contradict each other. Does not hash the value.
+Result<void> check_record(const Record& record);
+
 // The stored form: format version, flags and kind, stamp, value hash, then expiry, amendment and
 // context if there are any, then the value. Little-endian. Before the value lie at most
 // `record_header_bytes_max` bytes and those of the context.

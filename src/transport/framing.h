@@ -19,7 +19,7 @@ enum class FrameKind : unsigned char {
   part = 1,      // A part of a message; more parts follow.
   end = 2,       // The last part of a message.
   urgent = 3,    // A whole small message. It may pass between the parts of a large one.
-  received = 4,  // How many frames of the three kinds above have arrived.
+  received = 4,  // How many frames of the three kinds above have arrived, in up to 8 bytes.
 };
 inline constexpr auto frame_kind_last = FrameKind::received;
 

@@ -123,7 +123,9 @@ core::Result<void> LinkBuffer::on_frame(FrameKind kind, core::BytesView payload,
 core::Bytes LinkBuffer::confirm() {
   unconfirmed_bytes_ = 0;
   // On this connection the peer has not come further.
-  return make_frame(core::little_endian(received_ - repeated_), FrameKind::received);
+  auto count = core::little_endian(received_ - repeated_);
+  while (count.ends_with('\0')) count.pop_back();
+  return make_frame(count, FrameKind::received);
 }
 
 }

@@ -42,17 +42,16 @@ class MessageCodec {
  public:
   MessageCodec(net::EventLoop& loop, const LinkOptions& options)
       : loop_{loop},
-        cluster_{options.cluster},
         compresses_{options.compresses},
         rumour_budget_{{.per_second = limits::compressed_rumour_bytes_per_second,
                         .burst = limits::compressed_rumour_bytes_per_second},
                        loop.now().instant} {}
 
   core::Result<node::Frame> decode(core::BytesView message, std::uint16_t version) {
-    if (!is_compressed(message)) return wire::decode_link_frame(message, cluster_, version);
+    if (!is_compressed(message)) return wire::decode_link_frame(message, version);
     const auto plain = compressor_.decompress(message);
     if (!plain) return std::unexpected(plain.error());
-    return wire::decode_link_frame(*plain, cluster_, version);
+    return wire::decode_link_frame(*plain, version);
   }
 
   // Rumours go to all peers. Their links share one encoded message, however large it is.
@@ -88,7 +87,7 @@ class MessageCodec {
   };
 
   LinkBuffer::Message make(const node::Frame& frame, std::uint16_t version) {
-    auto bytes = wire::encode_link_frame(frame, cluster_, version);
+    auto bytes = wire::encode_link_frame(frame, version);
     if (may_compress(frame.body, bytes.size())) {
       if (auto compressed = compressor_.compress(bytes)) bytes = *std::move(compressed);
     }
@@ -103,7 +102,6 @@ class MessageCodec {
   }
 
   net::EventLoop& loop_;
-  const core::ClusterId cluster_;
   const bool compresses_;
   Compressor compressor_;
   pacing::TokenBucket rumour_budget_;

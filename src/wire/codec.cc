@@ -48,9 +48,11 @@ struct Head {
   Versions versions{};
 };
 
-// A Welcome has neither.
+// A Welcome has neither. A Frame names no cluster, because the hellos of its link have.
 template <typename Message>
-concept HasVersionAndCluster = requires(Message message) { message.getCluster(); };
+concept HasVersion = requires(Message message) { message.getProtocolVersion(); };
+template <typename Message>
+concept HasCluster = requires(Message message) { message.getCluster(); };
 
 // If false, nothing else of the message may be read.
 bool is_ours(const auto& from, Head head, Intake& intake) {
@@ -61,11 +63,12 @@ bool is_ours(const auto& from, Head head, Intake& intake) {
                   "it speaks protocol version " + std::to_string(theirs.newest()) +
                       ", this node speaks " + std::to_string(head.versions.newest()) +
                       "; run the same release of starlingd on both nodes");
-  } else if (from.getCluster() != head.cluster.value) {
-    intake.refuse(
-        Errc::foreign,
-        "it belongs to another cluster; to unite them, type starling invite there and starling "
-        "join here");
+  } else if constexpr (HasCluster<decltype(from)>) {
+    if (from.getCluster() != head.cluster.value) {
+      intake.refuse(Errc::foreign,
+                    "it belongs to another cluster; to unite them, type starling invite there and "
+                    "starling join here");
+    }
   }
   return !intake.refusal();
 }
@@ -80,10 +83,8 @@ core::Bytes encode(const auto& message, Head head, const auto&... rules) {
   const auto words = measure.words() + other_words;
   const auto fill = [&](capnp::MessageBuilder& builder) {
     auto to = builder.initRoot<Schema>();
-    if constexpr (HasVersionAndCluster<decltype(to)>) {
-      to.setProtocolVersion(head.versions.newest());
-      to.setCluster(head.cluster.value);
-    }
+    if constexpr (HasVersion<decltype(to)>) to.setProtocolVersion(head.versions.newest());
+    if constexpr (HasCluster<decltype(to)>) to.setCluster(head.cluster.value);
     Write write{to};
     fields(write, message, rules...);
   };
@@ -107,7 +108,7 @@ core::Result<T> decode(core::BytesView bytes, std::size_t bytes_max, Head head,
   T decoded;
   const auto take = [&](capnp::MessageReader& message, Intake& intake) {
     const auto from = message.getRoot<Schema>();
-    if constexpr (HasVersionAndCluster<decltype(from)>) {
+    if constexpr (HasVersion<decltype(from)>) {
       if (!is_ours(from, head, intake)) return;
     }
     Read read{from, intake};
@@ -165,21 +166,17 @@ core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core:
   return datagram;
 }
 
-core::Bytes encode_frame(const node::Frame& frame, core::ClusterId cluster) {
-  return encode<schema::Frame>(frame, {cluster});
-}
-core::Result<node::Frame> decode_frame(core::BytesView bytes, core::ClusterId cluster) {
-  return decode<schema::Frame, node::Frame>(bytes, core::limits::frame_bytes_max, {cluster});
+core::Bytes encode_frame(const node::Frame& frame) { return encode<schema::Frame>(frame, {}); }
+core::Result<node::Frame> decode_frame(core::BytesView bytes) {
+  return decode<schema::Frame, node::Frame>(bytes, core::limits::frame_bytes_max, {});
 }
 
-core::Bytes encode_link_frame(const node::Frame& frame, core::ClusterId cluster,
-                              std::uint16_t version) {
-  return encode<schema::Frame, short_frame_words>(frame, {cluster, {version, 0}});
+core::Bytes encode_link_frame(const node::Frame& frame, std::uint16_t version) {
+  return encode<schema::Frame, short_frame_words>(frame, {.versions = {version, 0}});
 }
-core::Result<node::Frame> decode_link_frame(core::BytesView bytes, core::ClusterId cluster,
-                                            std::uint16_t version) {
+core::Result<node::Frame> decode_link_frame(core::BytesView bytes, std::uint16_t version) {
   return decode<schema::Frame, node::Frame, short_frame_words>(bytes, core::limits::frame_bytes_max,
-                                                               {cluster, {version, 0}});
+                                                               {.versions = {version, 0}});
 }
 
 core::Bytes encode_hello(const Hello& hello, core::ClusterId cluster) {

@@ -3,8 +3,8 @@
 // schema/*.capnp.
 //
 // Decoders accept any bytes. They return `malformed`, `over_limit`, or `foreign` for another
-// cluster or protocol version, and allocate at most three times the size of their input (and a
-// little for the error text). Input that starts at a multiple of eight is read in place; other
+// cluster or protocol version, and allocate memory only in proportion to their input (see
+// intake.h). Input that starts at a multiple of eight is read in place; other
 // input is copied first.
 
 #include <string>
@@ -28,14 +28,14 @@ core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core:
                                                     core::NodeId receiver);
 
 // One frame, without the length that precedes it on a stream. A multiple of eight bytes.
-core::Bytes encode_frame(const node::Frame& frame, core::ClusterId cluster);
-core::Result<node::Frame> decode_frame(core::BytesView bytes, core::ClusterId cluster);
+core::Bytes encode_frame(const node::Frame& frame);
+core::Result<node::Frame> decode_frame(core::BytesView bytes);
 // The same, but a short frame is packed, because two thirds of it are zeros. Links carry many of
 // them: heartbeats, acknowledgements, keepalives. `version`: the one that both ends have in
 // common.
-core::Bytes encode_link_frame(const node::Frame& frame, core::ClusterId cluster,
+core::Bytes encode_link_frame(const node::Frame& frame,
                               std::uint16_t version = Versions{}.newest());
-core::Result<node::Frame> decode_link_frame(core::BytesView bytes, core::ClusterId cluster,
+core::Result<node::Frame> decode_link_frame(core::BytesView bytes,
                                             std::uint16_t version = Versions{}.newest());
 
 core::Bytes encode_hello(const Hello& hello, core::ClusterId cluster);

@@ -5,7 +5,6 @@
 #include "core/limits.h"
 #include "core/range.h"
 #include "merkle/summary.h"
-#include "ports/store.h"
 #include "wire/description.h"
 #include "wire/limits.h"
 
@@ -20,11 +19,6 @@ void fields(auto& pass, Is<core::Range> auto& range) {
   pass.require(core::keys_begin <= range.begin && range.end <= core::keys_end,
                "a range outside the key space of users");
   pass.require(range.begin < range.end, "an empty range");
-}
-
-void fields(auto& pass, Is<ports::KeyedRecord> auto& stored) {
-  pass(FIELD(Key), stored.key, encoded_key);
-  pass(FIELD(Record), stored.record);
 }
 
 // A group in several messages.

@@ -15,6 +15,7 @@
 #include <type_traits>
 
 #include "core/limits.h"
+#include "core/stamp.h"
 
 namespace starling::wire {
 
@@ -67,6 +68,10 @@ struct UpTo {  // The last enumerator. The schema and C++ number them alike.
 struct AtMost {  // Limits the length of a list. Rules for its elements may follow.
   std::size_t count;
   std::string_view what;
+};
+
+struct RecordList {  // Records in the compact encoding of record_list.h.
+  core::Stamp base{};
 };
 
 struct Blob {

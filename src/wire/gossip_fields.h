@@ -90,11 +90,11 @@ void fields(auto& pass, Is<gossip::Rumours> auto& rumours) {
   pass(FIELD(FirstSequence), rumours.first_sequence);
   pass.require(rumours.first_sequence >= 1, "sequence number zero");
   pass.require(rumours.first_sequence < sequences_end, "sequence number out of range");
-  pass(FIELD(Records), rumours.records, batch_of_records);
   pass(FIELD(IsAwaited), rumours.is_awaited);
   pass(FIELD(Route), rumours.route, UpTo{gossip::Route::repair});
   pass(FIELD(Origin), rumours.origin, or_none);
   pass(FIELD(Follows), rumours.follows);
+  pass(FIELD(Records), rumours.records, RecordList{{rumours.follows, rumours.origin}});
   pass.optional(FIELD(Thinned), rumours.thinned);
 }
 

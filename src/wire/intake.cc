@@ -83,6 +83,11 @@ void Intake::check(const core::RecordHead& head) {
   require(bool{head.stamp.origin}, "a stamp without an origin");
 }
 
+void Intake::check(const core::Record& record) {
+  check(record.head);
+  if (const auto good = core::check_record(record); !good) require(false, good.error().detail);
+}
+
 core::Record Intake::record(core::BytesView from) {
   auto record = core::decode_record(from);
   if (!record) {

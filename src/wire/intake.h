@@ -18,8 +18,8 @@
 
 namespace starling::wire {
 
-// A decoded message takes at most this many times the memory of its bytes. A record with a short
-// key and no value takes almost that much.
+// A decoded message takes at most this many times the memory of its bytes. A list of records may
+// also take one struct for each record: at most 608 KiB, and at most 17 times its bytes.
 inline constexpr std::size_t memory_per_byte = 3;
 
 class Intake {
@@ -46,6 +46,8 @@ class Intake {
   // An encoded key.
   core::Bytes key(core::BytesView from);
   core::Record record(core::BytesView from);
+  // Refuses a record that no node can have written.
+  void check(const core::Record& record);
   // A record without its value.
   core::RecordHead head(core::BytesView from);
   // Not 0.

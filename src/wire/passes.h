@@ -26,6 +26,7 @@
 #include "reconcile/common/messages.h"
 #include "wire/description.h"
 #include "wire/intake.h"
+#include "wire/record_list.h"
 
 namespace starling::wire {
 
@@ -109,8 +110,11 @@ class Measure : public Sending {
       for (const auto& each : list) fields(*this, each, rules...);
     }
   }
-  void operator()(auto field, const gossip::SharedRecords& records, const AtMost& at_most) {
-    (*this)(field, *records, at_most);
+  void operator()(auto, const std::vector<ports::KeyedRecord>& records, const RecordList&) {
+    words_ += 2 + record_list_bytes_max(records) / 8;
+  }
+  void operator()(auto field, const gossip::SharedRecords& records, const RecordList& rule) {
+    (*this)(field, *records, rule);
   }
   template <typename T>
   void columns(const std::vector<T>& rows, const AtMost&, const auto&... columns) {
@@ -161,8 +165,14 @@ class Write : public Sending {
       }
     }
   }
-  void operator()(auto field, const gossip::SharedRecords& records, const AtMost& at_most) {
-    (*this)(field, *records, at_most);
+  void operator()(auto field, const std::vector<ports::KeyedRecord>& records,
+                  const RecordList& rule) {
+    const RecordListEncoder encoder{records, rule.base};
+    auto there = field(To<Access::init>{}, to_, static_cast<unsigned>(encoder.size()));
+    encoder.write(there.asChars().begin());
+  }
+  void operator()(auto field, const gossip::SharedRecords& records, const RecordList& rule) {
+    (*this)(field, *records, rule);
   }
   template <typename T>
   void columns(const std::vector<T>& rows, const AtMost&, const auto&... columns) {
@@ -286,10 +296,11 @@ class Read {
     value = take_list<T>(from, at_most.count, at_most.what, intake_,
                          [&](T& element, const auto& there) { take(element, there, rules...); });
   }
-  void take(gossip::SharedRecords& value, const auto& from, const AtMost& at_most) {
-    std::vector<ports::KeyedRecord> records;
-    take(records, from, at_most);
-    value = std::move(records);
+  void take(std::vector<ports::KeyedRecord>& value, const auto& from, const RecordList& rule) {
+    value = decode_record_list(view_of(from), rule.base, intake_);
+  }
+  void take(gossip::SharedRecords& value, const auto& from, const RecordList& rule) {
+    value = decode_record_list(view_of(from), rule.base, intake_);
   }
   template <typename T>
   void take_columns(std::vector<T>& rows, const AtMost& at_most, const auto& first,

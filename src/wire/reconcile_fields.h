@@ -161,7 +161,7 @@ void fields(auto& pass, Is<reconcile::SeekReply> auto& reply) {
   pass(FIELD(Session), reply.session);
   pass(FIELD(Request), reply.request);
   pass(FIELD(IsComplete), reply.is_complete);
-  pass(FIELD(Records), reply.records, batch_of_records);
+  pass(FIELD(Records), reply.records, RecordList{});
 }
 
 void fields(auto& pass, Is<reconcile::Descend> auto& descend) {
@@ -200,14 +200,14 @@ void fields(auto& pass, Is<reconcile::PullReply> auto& reply) {
   pass(FIELD(Session), reply.session);
   pass(FIELD(Request), reply.request);
   pass(FIELD(IsComplete), reply.is_complete);
-  pass(FIELD(Records), reply.records, batch_of_records);
+  pass(FIELD(Records), reply.records, RecordList{});
   pass(FIELD(Withholds), reply.withholds);
 }
 
 void fields(auto& pass, Is<reconcile::Push> auto& push) {
   pass(FIELD(Session), push.session);
   pass(FIELD(Request), push.request);
-  pass(FIELD(Records), push.records, batch_of_records);
+  pass(FIELD(Records), push.records, RecordList{});
 }
 
 void fields(auto& pass, Is<reconcile::PushReply> auto& reply) {

@@ -10,7 +10,6 @@
 namespace starling::fuzz {
 namespace {
 
-constexpr core::ClusterId cluster_id{77};
 constexpr std::uint64_t tick_ms = 500;
 constexpr std::uint64_t ticks_in_line_max = 16;  // A longer time passes in larger steps.
 constexpr std::uint64_t pass_ms_max = 40ULL * 24 * 3600 * 1000;
@@ -141,7 +140,7 @@ void Cluster::unlink(Host& host) {
 }
 
 bool Cluster::carry(core::NodeId from, core::NodeId to, const node::Frame& frame) {
-  auto decoded = wire::decode_link_frame(wire::encode_link_frame(frame, cluster_id), cluster_id);
+  auto decoded = wire::decode_link_frame(wire::encode_link_frame(frame));
   if (!decoded) {
     trace("refused by the codec", decoded.error().detail);
     return false;

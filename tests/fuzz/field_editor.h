@@ -115,9 +115,16 @@ class FieldEditor {
     visit_length(list);
     for (auto& each : list) visit(each, rules...);
   }
-  void visit(gossip::SharedRecords& records, const AtMost& at_most) {
+  void visit(std::vector<ports::KeyedRecord>& records, const RecordList&) {
+    visit_length(records);
+    for (auto& [key, record] : records) {
+      visit(key, encoded_key);
+      visit(record);
+    }
+  }
+  void visit(gossip::SharedRecords& records, const RecordList& rule) {
     auto list = *records;
-    visit(list, at_most);
+    visit(list, rule);
     records = std::move(list);
   }
   void visit(node::LinkRefusal& refusal) {

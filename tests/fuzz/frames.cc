@@ -50,7 +50,7 @@ class Forgery {
     } else if (line[0] == "!patch") {
       auto frame = last_of(kind);
       wire::FieldEditor::edit(frame, {}, 0);
-      const auto decoded = wire::decode_frame(line.patch(wire::encode_frame(frame, {1}), 2), {1});
+      const auto decoded = wire::decode_frame(line.patch(wire::encode_frame(frame), 2));
       if (decoded) cluster_.carry(forger, receiver, *decoded);
     } else if (line[0] == "!zstd") {
       patch_compressed(last_of(kind), line);
@@ -60,7 +60,7 @@ class Forgery {
  private:
   void patch_compressed(node::Frame frame, const Line& line) {
     wire::FieldEditor::edit(frame, {}, 0);
-    const auto plain = wire::encode_link_frame(frame, {1});
+    const auto plain = wire::encode_link_frame(frame);
     expect(!transport::is_compressed(plain), "no plain message looks compressed");
     const auto compressed = compressor_.compress(plain);
     if (!compressed) return;
@@ -70,7 +70,7 @@ class Forgery {
     if (!expanded) return trace("refused by the decompressor", expanded.error().detail);
     expect(expanded->size() <= transport::limits::expansion_max * patched.size(),
            "a message expands only within the limit");
-    const auto decoded = wire::decode_link_frame(*expanded, {1});
+    const auto decoded = wire::decode_link_frame(*expanded);
     if (decoded) cluster_.carry(forger, receiver, *decoded);
   }
 

@@ -81,10 +81,10 @@ TEST_CASE("sealed datagrams encode to their frozen bytes, and the frozen bytes d
 TEST_CASE("frames encode to their frozen bytes, and the frozen bytes decode") {
   for (const auto& [file, message] : frames()) {
     CAPTURE(file);
-    const auto encoded = wire::encode_frame(message, cluster);
+    const auto encoded = wire::encode_frame(message);
     const auto bytes = frozen(file, encoded);
     CHECK(to_lines(encoded) == bytes);
-    const auto decoded = wire::decode_frame(from_lines(bytes), cluster);
+    const auto decoded = wire::decode_frame(from_lines(bytes));
     REQUIRE(decoded);
     CHECK(*decoded == message);
   }
@@ -118,7 +118,7 @@ TEST_CASE("a cell costs 24 bytes") {
   const auto size_with = [](std::size_t cells) {
     reconcile::CellsReply reply;
     reply.cells.of_keys.resize(cells);
-    return wire::encode_frame({{}, reconcile::Message{reply}}, cluster).size();
+    return wire::encode_frame({{}, reconcile::Message{reply}}).size();
   };
   CHECK(size_with(1002) - size_with(2) == 24'000);
 }
@@ -127,7 +127,7 @@ TEST_CASE("a listed item costs 16 bytes") {
   const auto size_with = [](std::size_t items) {
     reconcile::DescendReply reply;
     reply.lists = {{core::all_keys(), std::vector<reconcile::Item>(items)}};
-    return wire::encode_frame({{}, reconcile::Message{reply}}, cluster).size();
+    return wire::encode_frame({{}, reconcile::Message{reply}}).size();
   };
   CHECK(size_with(1002) - size_with(2) == 16'000);
 }

@@ -294,7 +294,7 @@ void Fleet::on_send(std::size_t host, node::SendFrame&& effect) {
     ++write->received;
     if (rumours != nullptr && rumours->route == gossip::Route::own) ++write->sent_by_writer;
   }
-  auto bytes = wire::encode_link_frame(effect.frame, hosts_[host]->cluster());
+  auto bytes = wire::encode_link_frame(effect.frame);
   const auto packets = 1 + bytes.size() / tcp_packet_payload;
   const auto forth = bytes.size() + tls_and_frame_head + packets * tcp_packet_head;
   const auto back = (packets + 1) / 2 * tcp_packet_head;
@@ -307,7 +307,7 @@ void Fleet::on_send(std::size_t host, node::SendFrame&& effect) {
 
 void Fleet::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace.add(bytes);
-  auto frame = wire::decode_link_frame(bytes, hosts_[to]->cluster());
+  auto frame = wire::decode_link_frame(bytes);
   if (alter_frame) alter_frame(to, frame.value());
   hosts_[to]->deliver(node::FrameReceived{hosts_[from]->id(), std::move(frame).value()});
 }

@@ -708,7 +708,7 @@ void World::on_send(std::size_t host, node::SendFrame&& effect) {
   }
   const auto peer = links_[host].find(effect.peer);
   if (peer == links_[host].end()) return;
-  auto bytes = wire::encode_frame(effect.frame, at(host).cluster());
+  auto bytes = wire::encode_frame(effect.frame);
   const auto priority = transport::priority_of(effect.frame.body, bytes.size());
   network_.send_frame(host, peer->second, std::move(bytes),
                       priority == transport::LinkBuffer::Priority::urgent);
@@ -724,7 +724,7 @@ void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& byt
 
 void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace_.add(bytes);
-  auto frame = wire::decode_frame(bytes, at(to).cluster());
+  auto frame = wire::decode_frame(bytes);
   if (!frame) return add(check_wire("a frame", frame.error().detail));
   damage_withheld(to, *frame);
   siblings_.on_received(to, given_records(*frame));

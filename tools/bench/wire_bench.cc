@@ -47,11 +47,11 @@ void measure_rumours(std::size_t records) {
          {.head = bench::head_at(1'700'000'000'000, i), .value = core::Bytes(100, 'v')}});
   }
   const node::Frame frame{.hlc = {1}, .body = gossip::Rumours{1, std::move(list)}};
-  const auto encoded = wire::encode_frame(frame, cluster);
+  const auto encoded = wire::encode_frame(frame);
   const auto times = 1'000'000 / records;
   print((std::to_string(records) + " records").c_str(),
-        nanoseconds_each(times, [&](auto) { wire::encode_frame(frame, cluster); }),
-        nanoseconds_each(times, [&](auto) { checked(wire::decode_frame(encoded, cluster)); }));
+        nanoseconds_each(times, [&](auto) { wire::encode_frame(frame); }),
+        nanoseconds_each(times, [&](auto) { checked(wire::decode_frame(encoded)); }));
 }
 
 }

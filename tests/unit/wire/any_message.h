@@ -15,6 +15,7 @@
 
 #include "core/key.h"
 #include "core/limits.h"
+#include "merkle/hash.h"
 #include "node/api/messages.h"
 #include "wire/common_fields.h"
 #include "wire/gossip_fields.h"
@@ -60,6 +61,10 @@ inline core::Record any_record() {
     record.head.amend(core::ChangeKind::ttl_change, {{hlc + 1}, {any_number() | 1}});
   }
   if (kind > 1) record.value = *rc::gen::arbitrary<std::string>();
+  if (kind == 3) record.head.value_hash = merkle::value_hash(record.value);
+  for (int left = any_below(3); left > 0; --left) {
+    core::add_to(record.context, {{any_number()}, {any_number() | 1}});
+  }
   return record;
 }
 
@@ -147,9 +152,13 @@ class Draw {
     list.resize(any_below(std::min(size_max, at_most.count) + 1));
     for (auto& each : list) draw(each, rules...);
   }
-  void draw(gossip::SharedRecords& records, const AtMost& at_most) {
+  void draw(std::vector<ports::KeyedRecord>& records, const RecordList&) {
+    records.resize(any_below(6));
+    for (auto& each : records) each = {any_key(), any_record()};
+  }
+  void draw(gossip::SharedRecords& records, const RecordList& rule) {
     std::vector<ports::KeyedRecord> list;
-    draw(list, at_most);
+    draw(list, rule);
     records = std::move(list);
   }
 

@@ -10,8 +10,7 @@ namespace {
 using core::Errc;
 
 std::optional<Errc> refusal_of(gossip::Rumours rumours) {
-  const auto decoded =
-      decode_frame(encode_frame({{1}, std::move(rumours)}, golden::cluster), golden::cluster);
+  const auto decoded = decode_frame(encode_frame({{1}, std::move(rumours)}));
   if (decoded) return {};
   return decoded.error().code;
 }

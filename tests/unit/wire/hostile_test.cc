@@ -80,7 +80,7 @@ std::optional<Bytes> as_sealed_datagram(BytesView bytes) {
 std::optional<Bytes> as_frame(BytesView bytes) {
   const auto decoded = measured(decode_frame, bytes);
   if (!decoded) return {};
-  return encode_frame(*decoded, cluster);
+  return encode_frame(*decoded);
 }
 
 std::optional<Bytes> as_hello(BytesView bytes) {
@@ -101,7 +101,7 @@ std::vector<Honest> honest_messages() {
     honest.push_back({*encode_sealed_datagram(datagram, {6}), as_sealed_datagram});
   }
   for (const auto& [file, frame] : golden::frames()) {
-    honest.push_back({encode_frame(frame, cluster), as_frame});
+    honest.push_back({encode_frame(frame), as_frame});
   }
   return honest;
 }
@@ -188,7 +188,7 @@ TEST_CASE("random bytes are refused") {
       set_word(garbage, 0, (garbage.size() / 8 - 1) << 32);
     }
     REQUIRE_FALSE(decode_datagram(garbage, cluster));
-    REQUIRE_FALSE(decode_frame(garbage, cluster));
+    REQUIRE_FALSE(decode_frame(garbage));
     REQUIRE_FALSE(decode_hello(garbage, cluster));
   }
 }
@@ -203,7 +203,7 @@ TEST_CASE("malicious pointers are refused without large allocations") {
   };
   constexpr std::size_t records_at = 11;
   constexpr std::size_t first_record_at = 14;
-  const auto honest = encode_frame({{1}, gossip::Rumours{1, golden::records()}}, cluster);
+  const auto honest = encode_frame({{1}, gossip::Rumours{1, golden::records()}});
   REQUIRE_FALSE(refused(honest));
 
   SUBCASE("a list of 2^29 - 1 elements of size zero") {
@@ -234,7 +234,7 @@ TEST_CASE("malicious pointers are refused without large allocations") {
   SUBCASE("one large value referenced by many records") {
     auto records = std::vector<ports::KeyedRecord>(100, golden::records().front());
     records.front().record.value.assign(10'000, 'v');
-    auto bytes = encode_frame({{1}, gossip::Rumours{1, records}}, cluster);
+    auto bytes = encode_frame({{1}, gossip::Rumours{1, records}});
     REQUIRE_FALSE(refused(bytes));
     for (std::size_t i = 1; i < records.size(); ++i) {
       // Each pointer is relative to its own position.
@@ -276,7 +276,7 @@ TEST_CASE("many parts of minimal size take at most three times the size of the i
           1, {1}, {2}, {}, diff::Looked{{diff::limits::looked_keys_max, diff::Looked::Version{}}}},
       diff::Message{1, {1}, {2}, {}, diff::Page{{diff::limits::page_entries_max, {record.key}}}}};
   for (const auto& body : bodies) {
-    CHECK(measured(decode_frame, encode_frame({{1}, body}, cluster)));
+    CHECK(measured(decode_frame, encode_frame({{1}, body})));
   }
 }
 

@@ -38,9 +38,9 @@ TEST_CASE("every datagram within the size limit decodes to the original") {
 TEST_CASE("every frame decodes to the original and has one segment") {
   const auto law = [] {
     const auto frame = any_message<node::Frame>();
-    const auto encoded = encode_frame(frame, cluster);
+    const auto encoded = encode_frame(frame);
     RC_ASSERT(encoded.substr(0, 4) == std::string(4, '\0'));
-    const auto decoded = decode_frame(encoded, cluster);
+    const auto decoded = decode_frame(encoded);
     RC_ASSERT(decoded.has_value());
     RC_ASSERT(*decoded == frame);
   };
@@ -50,16 +50,16 @@ TEST_CASE("every frame decodes to the original and has one segment") {
 TEST_CASE("frames of links decode to the original, and short ones are a third shorter or more") {
   const auto law = [] {
     const auto frame = any_message<node::Frame>();
-    const auto decoded = decode_link_frame(encode_link_frame(frame, cluster), cluster);
+    const auto decoded = decode_link_frame(encode_link_frame(frame));
     RC_ASSERT(decoded.has_value());
     RC_ASSERT(*decoded == frame);
   };
   CHECK(rc::check("frames of links round trip", law));
   for (const auto& [file, frame] : golden::frames()) {
     CAPTURE(file);
-    const auto bytes = encode_frame(frame, cluster).size();
+    const auto bytes = encode_frame(frame).size();
     const bool is_short = bytes <= core::limits::link_urgent_bytes_max / 2;
-    CHECK(encode_link_frame(frame, cluster).size() <= (is_short ? bytes * 2 / 3 : bytes));
+    CHECK(encode_link_frame(frame).size() <= (is_short ? bytes * 2 / 3 : bytes));
   }
 }
 
@@ -70,17 +70,17 @@ TEST_CASE("frames around the limit of packing decode, also if they omit many fie
     ours.roster.entries.push_back({{{id}}, "edge", "10.0.0.1:7381"});
     for (std::size_t bytes = 1; bytes < 160; bytes += 8) {
       ours.self.address.assign(bytes, 'a');
-      CHECK(decode_link_frame(encode_link_frame({{1}, ours}, cluster), cluster));
+      CHECK(decode_link_frame(encode_link_frame({{1}, ours})));
     }
   }
 }
 
 TEST_CASE("a packed frame that is cut short, or claims many zeros, is refused") {
-  const auto sent = encode_link_frame(golden::frames().front().message, cluster);
-  CHECK_FALSE(decode_link_frame(core::BytesView{sent}.substr(0, 3), cluster));
-  CHECK_FALSE(decode_link_frame(core::BytesView{sent}.substr(0, sent.size() - 1), cluster));
-  CHECK_FALSE(decode_link_frame("\x10\x01" + std::string(64, '\xFF'), cluster));
-  CHECK_FALSE(decode_link_frame(core::BytesView{"\x30\xFF\xFF\0\xFF\0\xFF", 7}, cluster));
+  const auto sent = encode_link_frame(golden::frames().front().message);
+  CHECK_FALSE(decode_link_frame(core::BytesView{sent}.substr(0, 3)));
+  CHECK_FALSE(decode_link_frame(core::BytesView{sent}.substr(0, sent.size() - 1)));
+  CHECK_FALSE(decode_link_frame("\x10\x01" + std::string(64, '\xFF')));
+  CHECK_FALSE(decode_link_frame(core::BytesView{"\x30\xFF\xFF\0\xFF\0\xFF", 7}));
 }
 
 TEST_CASE("every hello decodes to the original") {
@@ -96,8 +96,8 @@ TEST_CASE("every hello decodes to the original") {
 
 TEST_CASE("bytes at an unaligned address decode too") {
   const auto frame = golden::frames().front().message;
-  const auto shifted = "x" + encode_frame(frame, cluster);
-  const auto decoded = decode_frame(core::BytesView{shifted}.substr(1), cluster);
+  const auto shifted = "x" + encode_frame(frame);
+  const auto decoded = decode_frame(core::BytesView{shifted}.substr(1));
   REQUIRE(decoded);
   CHECK(*decoded == frame);
 }
@@ -107,16 +107,16 @@ TEST_CASE("messages of another cluster are foreign") {
   const auto frame = golden::frames().front().message;
   CHECK(decode_datagram(*encode_datagram(datagram, another_cluster), cluster).error().code ==
         Errc::foreign);
-  CHECK(decode_frame(encode_frame(frame, another_cluster), cluster).error().code == Errc::foreign);
+  CHECK(decode_frame(encode_frame(frame)).error().code == Errc::foreign);
   CHECK(decode_hello(encode_hello(golden::hello(), another_cluster), cluster).error().code ==
         Errc::foreign);
 }
 
 TEST_CASE("messages of another protocol version are refused as such, whatever else is wrong") {
-  auto bytes = encode_frame(golden::frames().front().message, cluster);
+  auto bytes = encode_frame(golden::frames().front().message);
   ++bytes[version_at];
   bytes.replace(bytes.size() - 64, 64, 64, '\xFF');
-  CHECK(decode_frame(bytes, cluster).error().code == Errc::format_unknown);
+  CHECK(decode_frame(bytes).error().code == Errc::format_unknown);
 }
 
 TEST_CASE("the hello of release 0.3 is refused, and the error names both protocol versions") {
@@ -140,9 +140,9 @@ TEST_CASE("a node speaks with the release before and after its own, and with no 
   CHECK(heard_by({10, 1}, {10, 1}) == 11);
   CHECK(heard_by({10, 1}, {11, 1}) == 11);
   CHECK(heard_by({10, 1}, {12, 1}) == 0);
-  const auto frame = encode_link_frame(golden::frames().front().message, cluster, 11);
-  CHECK(decode_link_frame(frame, cluster, 11));
-  CHECK(decode_link_frame(frame, cluster, 10).error().code == Errc::format_unknown);
+  const auto frame = encode_link_frame(golden::frames().front().message, 11);
+  CHECK(decode_link_frame(frame, 11));
+  CHECK(decode_link_frame(frame, 10).error().code == Errc::format_unknown);
 }
 
 TEST_CASE("a hello cannot carry a reason in words of its sender") {
@@ -177,24 +177,22 @@ TEST_CASE("a value of the maximum size is accepted, a larger one is not") {
   ports::KeyedRecord record = golden::records().front();
   record.record.value.resize(core::limits::value_bytes_max, 'v');
   const node::Frame frame{{1}, gossip::Rumours{1, {record}}};
-  const auto decoded = decode_frame(encode_frame(frame, cluster), cluster);
+  const auto decoded = decode_frame(encode_frame(frame));
   REQUIRE(decoded);
   CHECK(*decoded == frame);
 
   record.record.value.push_back('v');
-  const auto refused =
-      decode_frame(encode_frame({{1}, gossip::Rumours{1, {record}}}, cluster), cluster);
+  const auto refused = decode_frame(encode_frame({{1}, gossip::Rumours{1, {record}}}));
   CHECK(refused.error().code == Errc::over_limit);
   const core::Bytes larger(core::limits::frame_bytes_max + 8, '\0');
-  CHECK(decode_frame(larger, cluster).error().code == Errc::over_limit);
+  CHECK(decode_frame(larger).error().code == Errc::over_limit);
 }
 
 TEST_CASE("a page of a comparison has valid keys, and bounded texts and lists") {
   const auto with = [](auto change) {
     auto page = golden::page();
     change(page);
-    const auto decoded =
-        decode_frame(encode_frame({{1}, diff::Message{1, {1}, {2}, {}, page}}, cluster), cluster);
+    const auto decoded = decode_frame(encode_frame({{1}, diff::Message{1, {1}, {2}, {}, page}}));
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
   CHECK_FALSE(with([](auto&) {}));
@@ -207,18 +205,18 @@ TEST_CASE("a page of a comparison has valid keys, and bounded texts and lists") 
 }
 
 TEST_CASE("a head that includes its value is refused") {
-  auto bytes = encode_frame({{1}, node::WhyReply{1, golden::finding()}}, cluster);
+  auto bytes = encode_frame({{1}, node::WhyReply{1, golden::finding()}});
   const auto head = core::encode_record({.head = *golden::finding().head, .is_bare = true});
   const auto at = bytes.find(head);
   REQUIRE(at != std::string::npos);
-  CHECK(decode_frame(bytes, cluster));
+  CHECK(decode_frame(bytes));
   bytes[at + 1] &= ~4;  // Clears the flag "value dropped".
-  CHECK_FALSE(decode_frame(bytes, cluster));
+  CHECK_FALSE(decode_frame(bytes));
 }
 
 TEST_CASE("a key report has a record exactly when it says found") {
   const auto refusal_of = [](const node::StreamBody& body) {
-    const auto decoded = decode_frame(encode_frame({{1}, body}, cluster), cluster);
+    const auto decoded = decode_frame(encode_frame({{1}, body}));
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
   const auto with = [&](node::Holding holding, bool has_head) {
