@@ -53,7 +53,7 @@ HttpPages admin_pages(AdminSources given) {
     return json_answer(views::status_json(sources->measure()));
   };
   pages["/api/v1/members"] = [sources] {
-    return json_answer(views::members_json(sources->measure().node));
+    return json_answer(views::members_json(sources->measure()));
   };
   pages["/api/v1/monitor"] = [sources] { return json_answer(sources->monitor()); };
   pages["/api/v1/history"] = [sources] { return json_answer(sources->history()); };

@@ -149,6 +149,7 @@ struct Assembly::Inside {
   void answer_from_worker(const node::OnReply& answer,
                           std::move_only_function<node::AdminResult()> job);
   void housekeep();
+  void count_traffic(const node::Status& status);
   void measure_load();
   core::Duration look_at_turns();
   void probe_store();
@@ -229,6 +230,7 @@ struct Assembly::Inside {
   std::unique_ptr<Driver> driver;
   std::unique_ptr<transport::LinkPool> links;
   std::unique_ptr<transport::Datagrams> datagrams;
+  views::LinkCosts link_costs;
   std::unique_ptr<net::WorkerPool> handshakes;  // Of clients; none without TLS for them.
   std::unique_ptr<identity::ServerTls> client_tls;
   core::Bytes certificate_chain;
@@ -1142,6 +1144,7 @@ void Assembly::Inside::housekeep() {
   follow_roster();
   const auto measured = measure();
   const auto& status = measured.node;
+  count_traffic(status);
   monitor.on_time(measured, loop.now());
   rules->on_time(measured, node_now());
   rules->publish_pops(settings.resp.allow_pops, status, node_now());
@@ -1167,6 +1170,13 @@ void Assembly::Inside::housekeep() {
   }
   housekeeping->arm(loop.now().instant +
                     (status.is_running() ? housekeeping_interval : starting_interval));
+}
+
+void Assembly::Inside::count_traffic(const node::Status& status) {
+  if (!datagrams) return;
+  auto traffic = links->take_traffic();
+  for (const auto& [peer, bytes] : datagrams->take_traffic()) traffic[peer] += bytes;
+  link_costs.add(traffic, status.members, loop.now().instant);
 }
 
 void Assembly::Inside::measure_load() {
@@ -1297,6 +1307,8 @@ views::Measurements Assembly::Inside::measure() const {
   const auto counted = links->counters();
   const auto sent = datagrams ? datagrams->counters() : transport::DatagramCounters{};
   daemon.peer_bytes = {counted.bytes_in + sent.bytes_in, counted.bytes_out + sent.bytes_out};
+  daemon.metered_bytes = link_costs.metered();
+  daemon.link_costs = link_costs.by_peer();
   daemon.link_queue_bytes = links->queued_bytes();
   daemon.dropped_queue_full = counted.dropped_queue_full;
   daemon.dropped_no_link = counted.dropped_no_link;

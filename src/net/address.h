@@ -38,6 +38,7 @@ class SocketAddress {
   std::string to_text() const;
 
   bool is_ipv4() const;
+  std::uint64_t ip_header_bytes() const { return is_ipv4() ? 20 : 40; }
   bool is_loopback() const;
   bool is_any() const;  // 0.0.0.0 or [::].
   const std::array<std::uint8_t, 16>& ip() const { return ip_; }

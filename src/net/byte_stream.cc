@@ -39,12 +39,35 @@ struct Chunk {
 
 // What the kernel tells about a connection. The structure of the C library ends earlier.
 struct KernelView : tcp_info {
-  std::array<std::uint64_t, 6> others;
+  std::array<std::uint64_t, 2> pacing_rates;
+  std::uint64_t bytes_acknowledged;
+  std::uint64_t bytes_received;
+  std::uint32_t packets_sent;
+  std::uint32_t packets_received;
+  std::uint32_t bytes_unsent;
+  std::uint32_t least_round_trip;       // Microseconds.
   std::uint32_t data_packets_received;  // Also those behind one that is missing.
   std::uint32_t data_packets_sent;
   std::uint64_t delivery_rate;  // Bytes a second.
+  std::array<std::uint64_t, 4> others;
+  std::uint64_t bytes_sent;  // With retransmissions. Zero before Linux 4.19.
 };
-static_assert(sizeof(tcp_info) == 104 && sizeof(KernelView) == 168);
+static_assert(sizeof(tcp_info) == 104 && sizeof(KernelView) == 208);
+
+constexpr std::uint64_t tcp_header_bytes = 20;
+constexpr std::uint64_t tcp_timestamp_bytes = 12;
+
+// The kernel's counts for one direction, as of the last reading.
+struct PacketCount {
+  std::uint64_t payload = 0;
+  std::uint32_t packets = 0;  // Wraps around.
+
+  // Returns the bytes since the last reading.
+  std::uint64_t advance_to(PacketCount now, std::uint64_t header_bytes) {
+    const auto before = std::exchange(*this, now);
+    return payload - before.payload + (packets - before.packets) * header_bytes;
+  }
+};
 
 bool would_block(int error) { return error == EAGAIN || error == EWOULDBLOCK; }
 
@@ -68,6 +91,9 @@ struct ByteStream::Inside final : Polled {
   std::size_t sent_of_first = 0;
   std::size_t queued_bytes = 0;
   std::size_t queued_writes = 0;
+  PacketCount counted_in;
+  PacketCount counted_out;
+  std::uint64_t header_bytes = 0;  // Of each packet. Zero: not looked up yet.
 
   bool started = false;
   bool paused = false;
@@ -328,6 +354,22 @@ bool ByteStream::is_stuck() const {
 std::uint32_t ByteStream::packets_received() const {
   const auto kernel = inside_->ask_kernel();
   return kernel ? kernel->data_packets_received : 0;
+}
+
+core::Traffic ByteStream::take_traffic() {
+  auto& in = *inside_;
+  const auto kernel = in.ask_kernel();
+  if (!kernel) return {};
+  if (in.header_bytes == 0) {
+    const bool has_timestamps = (kernel->tcpi_options & TCPI_OPT_TIMESTAMPS) != 0;
+    in.header_bytes = local_address(in.socket.number()).ip_header_bytes() + tcp_header_bytes +
+                      (has_timestamps ? tcp_timestamp_bytes : 0);
+  }
+  const PacketCount received{kernel->bytes_received, kernel->packets_received};
+  const PacketCount sent{std::max(kernel->bytes_sent, kernel->bytes_acknowledged),
+                         kernel->packets_sent};
+  return {in.counted_in.advance_to(received, in.header_bytes),
+          in.counted_out.advance_to(sent, in.header_bytes)};
 }
 
 bool ByteStream::is_cut_off() const {

@@ -19,6 +19,7 @@
 
 #include "core/bytes.h"
 #include "core/time.h"
+#include "core/traffic.h"
 #include "net/descriptor.h"
 #include "net/event_loop.h"
 
@@ -94,6 +95,9 @@ class ByteStream {
   // The number of data packets received, modulo 2^32. Includes packets whose bytes cannot be
   // delivered because an earlier packet is missing.
   std::uint32_t packets_received() const;
+  // The bytes of IP packets since the last call, with headers, acknowledgements and
+  // retransmissions. The kernel does not report the payload of packets that arrive twice.
+  core::Traffic take_traffic();
   // This host no longer has the address that the stream uses here, so nothing can arrive.
   bool is_cut_off() const;
   // The recent delivery rate, as measured by the kernel. Zero: not known.

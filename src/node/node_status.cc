@@ -185,6 +185,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.key = contact->key;
   }
   row.is_linked = shared_.links.is_up(id);
+  row.is_metered = shared_.links.is_metered(id);
   if (const auto* const protection = shared_.links.protection_of(id)) {
     row.protection = *protection;
     row.version = shared_.links.version_of(id);

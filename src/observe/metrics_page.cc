@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
+#include <functional>
 #include <map>
 #include <sstream>
 #include <string_view>
@@ -87,6 +88,37 @@ void add_clock_offsets(Page& page, const node::Status& status) {
   }
 }
 
+void add_link_costs(Page& page, const views::Measurements& from) {
+  std::vector<std::pair<const node::MemberStatus*, views::LinkCost>> busiest;
+  for (const auto& member : from.node.members) {
+    const auto found = from.daemon.link_costs.find(member.id);
+    if (found != from.daemon.link_costs.end()) busiest.emplace_back(&member, found->second);
+  }
+  std::ranges::stable_sort(busiest, std::greater{}, [](const auto& link) {
+    return std::pair{link.second.is_metered, link.second.traffic.total()};
+  });
+  busiest.resize(std::min(busiest.size(), peers_labelled_max));
+  // Names need not be unique.
+  const auto add = [&](const node::MemberStatus* member, std::uint64_t value, Labels labels = {}) {
+    labels.insert(labels.begin(), {{"peer", member->name}, {"id", core::to_text(member->id)}});
+    page.value(static_cast<double>(value), std::move(labels));
+  };
+  page.begin_family("starling_link_bytes_total",
+                    "Bytes exchanged with the peer, including IP headers and retransmissions.",
+                    true);
+  for (const auto& [member, cost] : busiest) {
+    add(member, cost.traffic.in, {{"direction", "in"}});
+    add(member, cost.traffic.out, {{"direction", "out"}});
+  }
+  page.begin_family("starling_link_metered", "1 if the link to the peer counts as metered.", false);
+  for (const auto& [member, cost] : busiest) add(member, cost.is_metered);
+  page.begin_family("starling_link_monthly_bytes",
+                    "Estimated traffic with the peer in 30 days, in both directions.", false);
+  for (const auto& [member, cost] : busiest) {
+    if (cost.monthly_bytes) add(member, *cost.monthly_bytes);
+  }
+}
+
 void add_links(Page& page, const node::Status& status) {
   page.begin_family("starling_links", "Links to peers, by the algorithms that protect them.",
                     false);
@@ -110,6 +142,7 @@ std::string metrics_page(const views::Measurements& from) {
   add_catalogue(page, from);
   add_clock_offsets(page, from.node);
   add_links(page, from.node);
+  add_link_costs(page, from);
   page.begin_family("starling_horizon_held_by_info",
                     "The member that holds the horizon back, if there is one.", false);
   if (from.node.held_by) page.value(1, {{"peer", from.node.held_by->name}});

@@ -6,6 +6,14 @@
 #include "wire/codec.h"
 
 namespace starling::transport {
+namespace {
+
+std::uint64_t packet_bytes_of(core::BytesView datagram, const net::SocketAddress& peer) {
+  constexpr std::uint64_t udp_header_bytes = 8;
+  return peer.ip_header_bytes() + udp_header_bytes + datagram.size();
+}
+
+}
 
 Datagrams::Datagrams(net::EventLoop& loop, NameCacheOptions names,
                      std::move_only_function<void(node::DatagramReceived)> sink, Sealing sealing)
@@ -34,7 +42,9 @@ void Datagrams::send(const node::SendDatagram& effect) {
   if (!bytes) return;  // Too large.
   const auto address = names_.find(effect.to);
   if (!address) return;
-  if (const auto sealed = channels_.seal(effect.peer, *bytes)) socket_->send(*address, *sealed);
+  const auto sealed = channels_.seal(effect.peer, *bytes);
+  if (sealed && socket_->send(*address, *sealed))
+    traffic_[effect.peer].out += packet_bytes_of(*sealed, *address);
 }
 
 void Datagrams::use_beacons(core::BytesView cluster_secret,
@@ -72,6 +82,7 @@ void Datagrams::on_receive(const net::SocketAddress& from, core::BytesView bytes
     ++(is_foreign ? counters_.foreign : counters_.malformed);
     return;
   }
+  traffic_[datagram->sender].in += packet_bytes_of(bytes, from);
   sink_({from.to_text(), std::move(*datagram)});
 }
 

@@ -147,6 +147,7 @@ struct LinkPool::Inside final : LinkOwner {
   core::Prng prng;
   std::move_only_function<void(node::Event)> sink;
   LinkCounters counters;
+  core::TrafficByPeer traffic;
 
   std::map<membership::Address, Dialled> dialled;
   Links greeting;  // Connections in their handshake.
@@ -437,6 +438,8 @@ struct LinkPool::Inside final : LinkOwner {
   }
 
   void on_moved(PeerLink& link) override { sink(node::LinkMoved{link.peer().node}); }
+
+  void on_traffic(core::NodeId member, core::Traffic bytes) override { traffic[member] += bytes; }
 
   void on_drained(PeerLink& link) override { sink(node::LinkDrained{link.peer().node}); }
 
@@ -800,6 +803,12 @@ void LinkPool::move(const membership::Address& address) {
     entry.dialler->on_good();
     entry.dialler->try_soon();
   }
+}
+
+core::TrafficByPeer LinkPool::take_traffic() {
+  for (const auto& [peer, link] : inside_->up) link->report_traffic();
+  for (const auto& [peer, old] : inside_->asleep) old.link->report_traffic();
+  return std::exchange(inside_->traffic, {});
 }
 
 std::vector<LinkReport> LinkPool::links() const {

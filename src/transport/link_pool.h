@@ -23,6 +23,7 @@
 #include "core/prng.h"
 #include "core/result.h"
 #include "core/time.h"
+#include "core/traffic.h"
 #include "net/address.h"
 #include "net/event_loop.h"
 #include "node/api/effect.h"
@@ -92,6 +93,8 @@ class LinkPool {
   // links that run from an address which is gone, and retries at once.
   void move(const membership::Address& address);
 
+  // The bytes of IP packets since the last call, including those of closed connections.
+  core::TrafficByPeer take_traffic();
   std::vector<LinkReport> links() const;
   const LinkCounters& counters() const;
   std::size_t queued_bytes() const;

@@ -155,7 +155,13 @@ std::size_t PeerLink::queued_bytes() const {
   return in_stream + (buffer_ ? buffer_->unsent_bytes() : 0);
 }
 
+void PeerLink::report_traffic() {
+  if (state_ == State::closed || keys_.empty() || peer_.node == terms_.self.node) return;
+  owner_.on_traffic(peer_.node, stream_.take_traffic());
+}
+
 void PeerLink::close() {
+  report_traffic();
   state_ = State::closed;
   timer_.disarm();
   follow_up_.disarm();

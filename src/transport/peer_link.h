@@ -95,6 +95,7 @@ class LinkOwner {
   // The link makes progress: part of a large message has arrived here, or any data has arrived at
   // the peer. Called at most once a second.
   virtual void on_moved(PeerLink& link) = 0;
+  virtual void on_traffic(core::NodeId member, core::Traffic bytes) = 0;
   virtual void on_drained(PeerLink& link) = 0;
   // Nothing has arrived for silence_max, and again after dial_silence. The connection stays open.
   virtual void on_silent(PeerLink& link) = 0;
@@ -124,6 +125,9 @@ class PeerLink {
 
   // Replies to an invitation and ends the connection.
   void answer(const wire::Welcome& welcome);
+
+  // Reports new traffic to the owner, once the peer has proved to be a member. So does close().
+  void report_traffic();
 
   // Does not call on_closed.
   void close();

@@ -132,6 +132,16 @@ Number points_lost(const Measurements& from) {
 Number linked(const Measurements& from) {
   return number(std::ranges::count(from.node.members, true, &node::MemberStatus::is_linked));
 }
+Number metered_links(const Measurements& from) {
+  return number(std::ranges::count(from.node.members, true, &node::MemberStatus::is_metered));
+}
+Number metered_monthly_bytes(const Measurements& from) {
+  Number sum;
+  for (const auto& [peer, cost] : from.daemon.link_costs) {
+    if (cost.is_metered && cost.monthly_bytes) sum = sum.value_or(0) + *number(*cost.monthly_bytes);
+  }
+  return sum;
+}
 Number equal(const Measurements& from) {
   return number(std::ranges::count_if(from.node.members, &node::MemberStatus::is_equal));
 }
@@ -413,6 +423,8 @@ constexpr Metric rows[] = {
           counter<&Counters::exchanged_in>),
     total("exchanged_out", {"exchange_records", "direction=out"}, "",
           counter<&Counters::exchanged_out>),
+    total("exchanged_known", "Records received by repair that this node already had.",
+          counter<&Counters::exchanged_known>),
     total("exchange_bytes_in", {"exchange_bytes", "direction=in"},
           "Bytes of records transferred by repair.", counter<&Counters::exchange_bytes_in>),
     total("exchange_bytes_out", {"exchange_bytes", "direction=out"}, "",
@@ -477,6 +489,15 @@ constexpr Metric rows[] = {
           traffic<&Daemon::peer_bytes, &Traffic::in>),
     total("peer_bytes_out", {"peer_bytes", "direction=out"}, "",
           traffic<&Daemon::peer_bytes, &Traffic::out>),
+    total("metered_bytes_in", {"metered_bytes", "direction=in"},
+          "Bytes on metered links, including IP headers and retransmissions.",
+          traffic<&Daemon::metered_bytes, &Traffic::in>),
+    total("metered_bytes_out", {"metered_bytes", "direction=out"}, "",
+          traffic<&Daemon::metered_bytes, &Traffic::out>),
+    gauge("metered_links", Unit::count, "Links that count as metered.", metered_links),
+    gauge("metered_monthly_bytes", Unit::bytes,
+          "Estimated traffic of all metered links in 30 days, in both directions.",
+          metered_monthly_bytes),
     total("foreign_cluster", {"foreign_frames", "reason=cluster"},
           "Invalid connections and messages on the peer port, by reason.",
           daemon<&Daemon::foreign_cluster>),

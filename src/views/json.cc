@@ -121,6 +121,17 @@ Json member_json(const node::MemberStatus& member) {
   return json;
 }
 
+void put_link_cost(Json& json, core::NodeId member, const Daemon& daemon) {
+  const auto found = daemon.link_costs.find(member);
+  if (found == daemon.link_costs.end()) return;
+  const auto& cost = found->second;
+  json["metered"] = cost.is_metered;
+  json["traffic"] = {{"bytes_in", cost.traffic.in},
+                     {"bytes_out", cost.traffic.out},
+                     {"monthly_bytes", cost.monthly_bytes ? Json(*cost.monthly_bytes) : Json()},
+                     {"observed_ms", ms_of(cost.observed)}};
+}
+
 Json refused_peers_json(const node::Status& status) {
   Json peers = Json::array();
   for (const auto& peer : status.refused_peers) {
@@ -202,9 +213,13 @@ std::string metrics_json(const Measurements& from) {
   return dump({{"type", "figures"}, {"figures", std::move(metrics)}});
 }
 
-std::string members_json(const node::Status& status) {
+std::string members_json(const Measurements& from) {
+  const auto& status = from.node;
   Json members = Json::array();
-  for (const auto& member : status.members) members.push_back(member_json(member));
+  for (const auto& member : status.members) {
+    members.push_back(member_json(member));
+    put_link_cost(members.back(), member.id, from.daemon);
+  }
   return dump({{"type", "members"},
                {"cut", status.cut.second},
                {"clock_lead_ms", status.clock_lead_ms},

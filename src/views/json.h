@@ -22,7 +22,7 @@ namespace starling::views {
 std::string status_json(const Measurements& from);
 // Every metric with its path, Prometheus name, value, unit and meaning.
 std::string metrics_json(const Measurements& from);
-std::string members_json(const node::Status& status);
+std::string members_json(const Measurements& from);
 // Whether every other member that has not left is alive and was equal when last compared.
 std::string check_json(const node::Status& status);
 

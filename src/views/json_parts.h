@@ -45,6 +45,8 @@ Json side_object(core::BytesView key, const core::RecordHead& head, std::uint64_
 
 // Parts that several reports share.
 Json member_json(const node::MemberStatus& member);
+// Adds `metered` and `traffic` to a member's object, if there has been traffic with that member.
+void put_link_cost(Json& json, core::NodeId member, const Daemon& daemon);
 Json refused_peers_json(const node::Status& status);
 // The member that holds the horizon back; null: none.
 Json holder_json(const node::Status& status);

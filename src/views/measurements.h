@@ -12,9 +12,11 @@
 #include "core/ids.h"
 #include "core/key.h"
 #include "core/time.h"
+#include "core/traffic.h"
 #include "node/api/status.h"
 #include "policy/anchors.h"
 #include "policy/compliance.h"
+#include "views/link_costs.h"
 
 namespace starling::policy {
 struct Outlook;
@@ -22,10 +24,7 @@ struct Outlook;
 
 namespace starling::views {
 
-struct Traffic {
-  std::uint64_t in = 0;
-  std::uint64_t out = 0;
-};
+using core::Traffic;
 
 // Numbers by name, where the names are known only at run time: settings, or reasons of errors.
 using Named = std::vector<std::pair<std::string, std::uint64_t>>;
@@ -83,7 +82,9 @@ struct Daemon {
   std::optional<core::WallTime> certificate_ends;
   std::string uncertified_address;  // An address that the node's own certificate does not name.
 
-  Traffic peer_bytes;                                  // Over TCP and UDP.
+  Traffic peer_bytes;     // Over TCP and UDP.
+  Traffic metered_bytes;  // IP packets on metered links.
+  std::map<core::NodeId, LinkCost> link_costs;
   std::uint64_t link_queue_bytes = 0;                  // Gauge.
   std::map<core::NodeId, core::Duration> round_trips;  // The current round-trip time of each link.
   std::uint64_t dropped_queue_full = 0;

@@ -95,6 +95,7 @@ Json member_row(const MemberStatus& member, const Measurements& from, const Sigh
                 const MemberNames& names, core::Now now) {
   // `now.wall` is in the time of stamps.
   auto json = member_json(member);
+  put_link_cost(json, member.id, from.daemon);
   json["verdict"] = verdict_of(member);
   json["long_gone"] = is_long_gone(member, from.node);
   const bool is_apart = !member.is_equal() && member.equal_at.has_value();

@@ -517,6 +517,8 @@ function node_view(monitor) {
       : ["History reaches back", age(metrics.history_daily_reach_ms), `${age(metrics.history_reach_ms)} to the second`],
     ["Conflicts, last hour", count(metrics.conflicts_last_hour)],
     ["Open repair sessions", count(metrics.sessions_open)],
+    metrics.metered_links > 0 && ["Metered traffic per month", monthly_text(metrics.metered_monthly_bytes),
+                                  plural(metrics.metered_links, "link", "links")],
     ["Disk free", percent(metrics.disk_free_ratio)],
     ["Memory", bytes(metrics.resident_bytes)],
   ])];
@@ -548,6 +550,28 @@ function state_text(member) {
           remarks.length > 0 && make("span", {class: "warning"}, `, ${remarks.join(", ")}`)];
 }
 
+const monthly_text = value => number(value) === null ? "not known yet" : bytes(value);
+
+const traffic_columns = [["In / out", "trip"], ["Per month", "trip"]];
+
+function traffic_cells(member) {
+  if (!member.traffic) return ["", ""];
+  const traffic = object(member.traffic);
+  return [`${bytes(traffic.bytes_in)} / ${bytes(traffic.bytes_out)}`,
+          [bytes(traffic.monthly_bytes), member.metered === true && make("span", {class: "quiet"}, " metered")]];
+}
+
+function traffic_view(member) {
+  const traffic = object(member.traffic);
+  return [make("h2", null, "Traffic"), facts([
+    ["Metered", member.metered === true ? "yes" : "no"],
+    ["Received", bytes(traffic.bytes_in), "since this node started"],
+    ["Sent", bytes(traffic.bytes_out)],
+    ["Per month", monthly_text(traffic.monthly_bytes),
+     number(traffic.monthly_bytes) !== null && `estimated from ${age(traffic.observed_ms)}`],
+  ])];
+}
+
 function members_view(monitor) {
   const members = object(monitor.members);
   const worst = list(members.worst);
@@ -555,14 +579,15 @@ function members_view(monitor) {
   const keys = number(all.keys);
   const unknown = worst.filter(member => member.verdict === "unknown").length;
   const columns = [["Member", "name"], ["State", "state"], ["Data", "data"], ["Unequal for", "since"],
-                   ["Key space, first to last key", "space"], ["Heard", "heard"], ["Round trip", "trip"]];
+                   ["Key space, first to last key", "space"], ["Heard", "heard"], ["Round trip", "trip"],
+                   ...traffic_columns];
   const rows = worst.map(member => ({key: text(member.id), row: [
     link(member), state_text(member), data_text(member), member.verdict === "equal" ? "" : age(member.unequal_ms),
-    strip(cells_of(member)), ago(member.heard_ago_ms), age(member.rtt_ms)]}));
+    strip(cells_of(member)), ago(member.heard_ago_ms), age(member.rtt_ms), ...traffic_cells(member)]}));
   const others = others_of(members);
   const verdict = worst.some(differs) ? "differs" : others > 0 && members.equal === others ? "equal" : "unknown";
   const total = others === 0 ? "" : [data_text({verdict, difference: all}), unknown > 0 && keys > 0 && ", or more"];
-  rows.unshift({key: "all", kind: "all", row: ["All members", "", total, "", strip(all.cells), "", ""]});
+  rows.unshift({key: "all", kind: "all", row: ["All members", "", total, "", strip(all.cells), "", "", "", ""]});
   return [
     make("div", {class: "title"},
          make("h2", null, worst.length < others ? `The ${worst.length} worst members` : "Members"),
@@ -594,7 +619,8 @@ function all_members_view() {
   const rank = member => urgency.findIndex(applies => applies(member));
   const words = seen.filter.toLowerCase().split(/\s+/).filter(Boolean);
   const matches = member => {
-    const state = [...problems_of(member), member.linked === false && !member.distant && "no link", text(member.site)];
+    const state = [...problems_of(member), member.linked === false && !member.distant && "no link", text(member.site),
+                   member.metered === true && "metered"];
     const found = [name_of(member), member.id, member.address, member.state, member.verdict, ...state]
       .filter(Boolean).join(" ").toLowerCase();
     return words.every(word => found.includes(word));
@@ -602,11 +628,11 @@ function all_members_view() {
   const found = members.filter(matches).sort((a, b) =>
     rank(a) - rank(b) || name_of(a).localeCompare(name_of(b), "en", {numeric: true}));
   const columns = [["Member", "name"], ["State", "state"], ["Data", "data"], ["Heard", "heard"],
-                   ["Clock offset", "trip"], ["Address", "address"]];
+                   ["Clock offset", "trip"], ...traffic_columns, ["Address", "address"]];
   const row_of = member => member.self === true
-    ? [link(member), state_text({...member, linked: true}), "this node", "", "", shown(member.address)]
+    ? [link(member), state_text({...member, linked: true}), "this node", "", "", "", "", shown(member.address)]
     : [link(member), state_text(member), data_text(member), ago(member.heard_ago_ms),
-       age_signed(member.offset_ms), shown(member.address)];
+       age_signed(member.offset_ms), ...traffic_cells(member), shown(member.address)];
   const rows = found.slice(0, rows_max).map(member => ({key: text(member.id), row: row_of(member)}));
   return [
     make("p", {class: "quiet", role: "status"}, `${count(found.length)} of ${count(members.length)} members match`,
@@ -725,6 +751,7 @@ function member_view(id) {
       ["Frozen", flag(member.frozen)],
       ["On the roster", flag(member.in_roster)],
     ]),
+    member.traffic && traffic_view(member),
     is_self && node_view(monitor),
     make("h2", null, "Identity"),
     facts([

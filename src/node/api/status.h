@@ -39,7 +39,8 @@ struct Counters : replica::Counters {
   std::uint64_t rumours_twice = 0;          // Messages that had come from another neighbour before.
   std::uint64_t rumours_missed = 0;         // Gaps in the sequence numbers of peers.
   std::uint64_t exchanged_in = 0;           // Records received in sessions that won the merge.
-  std::uint64_t exchanged_out = 0;          // Records sent in sessions.
+  std::uint64_t exchanged_known = 0;  // Those that this node held already, or in a newer version.
+  std::uint64_t exchanged_out = 0;    // Records sent in sessions.
   std::uint64_t heartbeats_sent = 0;
   std::uint64_t heartbeats_heard = 0;
   std::uint64_t heartbeats_foreign = 0;  // Not comparable: other roster, horizon or digest version.
@@ -111,6 +112,7 @@ struct MemberStatus {
   bool is_self = false;
   bool is_in_roster = false;  // False: a node that is alive and about to join, or was forgotten.
   bool is_linked = false;
+  bool is_metered = false;
   LinkProtection protection{};  // Of its link; empty without one.
   PeerVersion version{};        // Likewise.
   bool is_frozen = false;

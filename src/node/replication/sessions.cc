@@ -34,6 +34,12 @@ std::uint64_t tombstones_on_full_disk(const replica::Storage& storage) {
   return is_full && count >= replica::limits::many_tombstones ? std::bit_floor(count) : 0;
 }
 
+void count_merged(Counters& counters, std::uint64_t received,
+                  const replica::Merger::Merged& merged) {
+  counters.exchanged_in += merged.taken;
+  counters.exchanged_known += received - std::min(received, merged.taken + merged.refused);
+}
+
 constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
 
 }
@@ -186,9 +192,11 @@ void Sessions::merge_late(reconcile::Message& message) {
   });
   if (records->empty()) return;
   shared_.gaps.on_repaired(*records);
-  replica_.merger.merge_rumours(
-      std::exchange(*records, {}),
-      [this](replica::Merger::Merged merged) { counters_.exchanged_in += merged.taken; });
+  const auto received = records->size();
+  replica_.merger.merge_rumours(std::exchange(*records, {}),
+                                [this, received](replica::Merger::Merged merged) {
+                                  count_merged(counters_, received, merged);
+                                });
 }
 
 bool Sessions::may_meet(core::NodeId peer) const {
@@ -339,9 +347,10 @@ void Sessions::perform(reconcile::Merge&& merge) {
   const auto bytes_of_each =
       static_cast<std::int64_t>(bytes / std::max<std::size_t>(merge.records.size(), 1));
   shared_.gaps.on_repaired(merge.records);
+  const auto received = merge.records.size();
   replica_.merger.merge(
       std::move(merge.records), merge.terms,
-      [this, recent, bytes_of_each, peer = merge.peer, session = merge.session,
+      [this, recent, received, bytes_of_each, peer = merge.peer, session = merge.session,
        done = std::move(merge.done)](replica::Merger::Merged merged) {
         proofs_.on_merged(peer, session, merged);
         const auto in_vain = static_cast<std::int64_t>(merged.refused - merged.taken);
@@ -354,7 +363,7 @@ void Sessions::perform(reconcile::Merge&& merge) {
         peers_[peer].incomplete.keys.add(merged.incomplete);
         const auto taken = merged.taken;
         if (taken > 0) forwarding_.on_repaired({}, recent);
-        counters_.exchanged_in += taken;
+        count_merged(counters_, received, merged);
         answer(done, taken);
       });
 }

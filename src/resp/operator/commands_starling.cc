@@ -199,7 +199,7 @@ void starling_metrics(Caller caller, const Request&, Reply& reply) {
 }
 
 void starling_members(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(views::members_json(caller.service.world.status()));
+  reply.bulk(views::members_json(caller.service.world.measure()));
 }
 
 void starling_check(Caller caller, const Request& request, Reply& reply) {

@@ -29,6 +29,7 @@ std::vector<std::string> problems_in(const Json& row) {
 }
 
 Member member_of(const Json& row) {
+  const auto& traffic = part(row, "traffic");
   return {.id = text_field(row, "id"),
           .name = text_field(row, "name"),
           .address = text_field(row, "address"),
@@ -51,7 +52,11 @@ Member member_of(const Json& row) {
           .site = text_field(row, "site"),
           .role = text_field(row, "role"),
           .is_distant = is_true(row, "distant"),
-          .problems = problems_in(row)};
+          .problems = problems_in(row),
+          .is_metered = is_true(row, "metered"),
+          .bytes_in = number_in<std::uint64_t>(traffic, "bytes_in"),
+          .bytes_out = number_in<std::uint64_t>(traffic, "bytes_out"),
+          .monthly_bytes = number_in<std::uint64_t>(traffic, "monthly_bytes")};
 }
 
 // Why `member` does not count as equal at `cut`; empty if it does.

@@ -37,6 +37,10 @@ struct Member {
   std::string role{};                   // "hub", "spoke" or "unknown".
   bool is_distant = false;              // Not a neighbour in a large cluster; needs no link.
   std::vector<std::string> problems{};  // Reported by the member itself.
+  bool is_metered = false;
+  std::optional<std::uint64_t> bytes_in{};  // None: there has been no traffic with it.
+  std::optional<std::uint64_t> bytes_out{};
+  std::optional<std::uint64_t> monthly_bytes{};
 
   bool is_called(std::string_view text) const {
     return text == name || text == id || text == address;

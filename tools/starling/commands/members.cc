@@ -37,7 +37,11 @@ std::vector<std::string> plain_row_of(const Member& member) {
           number_of(member.offset_ms),
           escaped(member.protection),
           member.inviter,
-          escaped(member.site)};
+          escaped(member.site),
+          member.is_metered ? "metered" : "",
+          number_of(member.bytes_in),
+          number_of(member.bytes_out),
+          number_of(member.monthly_bytes)};
 }
 
 // The name of the member that has invited this one, while it is a member itself.
@@ -49,7 +53,10 @@ std::string inviter_of(const Member& member, const Roster& roster) {
 
 std::string link_of(const Member& member) {
   if (member.is_self) return "–";
-  if (member.is_linked) return member.is_udp_blocked ? "up, UDP blocked" : "up";
+  if (member.is_linked) {
+    return std::string{member.is_metered ? "up, metered" : "up"} +
+           (member.is_udp_blocked ? ", UDP blocked" : "");
+  }
   if (member.is_tcp_blocked) return "down, TCP blocked";
   if (member.is_distant) return "no neighbour";
   if (!member.reached_through.empty()) return "through " + escaped(member.reached_through);
@@ -87,6 +94,9 @@ std::vector<std::string> row_of(const Member& member, const Roster& roster) {
       : member.is_distant && member.state == "alive" ? "as its neighbours"
                                                      : "?",
       shown(member.offset_ms, clock_offset_text),
+      shown(member.bytes_in, size_text),
+      shown(member.bytes_out, size_text),
+      shown(member.monthly_bytes, size_text),
       member.protection.empty() ? (member.is_linked ? "none" : "–") : escaped(member.protection),
       inviter_of(member, roster)};
 }
@@ -136,8 +146,8 @@ void print_table(const std::vector<const Member*>& members, const Roster& roster
       rows.back().front() += "  " + escaped(member->id);
   }
   if (rows.empty()) return;
-  output.table({"NAME", "STATE", "PEER ADDRESS", "LINK", "HEARD", "ROOT", "CLOCK", "PROTECTION",
-                "INVITED BY"},
+  output.table({"NAME", "STATE", "PEER ADDRESS", "LINK", "HEARD", "ROOT", "CLOCK", "IN", "OUT",
+                "PER MONTH", "PROTECTION", "INVITED BY"},
                rows);
 }
 

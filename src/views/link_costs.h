@@ -1,0 +1,68 @@
+#pragma once
+// The traffic with each member since this process started, and an estimate for a month.
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "core/ids.h"
+#include "core/time.h"
+#include "core/traffic.h"
+#include "node/api/status.h"
+
+namespace starling::views {
+
+// Extrapolates the traffic of up to a week to 30 days. Until a week is observed, the largest burst
+// counts only once: an import in the first hour is unlikely to repeat every hour.
+class MonthlyEstimate {
+ public:
+  explicit MonthlyEstimate(core::Instant start) : slot_began_at_{start} {}
+
+  void add(std::uint64_t bytes, core::Instant now);
+  // None in the first five minutes.
+  std::optional<std::uint64_t> bytes() const;
+  core::Duration observed() const { return slot_length_ * std::ssize(slots_); }
+
+ private:
+  void close_slot();
+
+  // Bytes in consecutive periods, oldest first. When there are too many, they are merged in pairs.
+  std::vector<std::uint64_t> slots_;
+  core::Duration slot_length_ = std::chrono::minutes{1};
+  core::Instant slot_began_at_;
+  std::uint64_t open_slot_ = 0;
+};
+
+struct LinkCost {
+  core::Traffic traffic{};  // IP packets, over all connections and datagrams.
+  bool is_metered = false;  // Without a link: whether the last one was.
+  std::optional<std::uint64_t> monthly_bytes{};
+  core::Duration observed{};  // The period on which `monthly_bytes` is based.
+};
+
+class LinkCosts {
+ public:
+  // `traffic` is new since the last call. Peers that are not among `members` are dropped.
+  void add(const core::TrafficByPeer& traffic, std::span<const node::MemberStatus> members,
+           core::Instant now);
+
+  std::map<core::NodeId, LinkCost> by_peer() const;
+  // Includes the traffic with former members, so it only grows.
+  core::Traffic metered() const { return metered_; }
+
+ private:
+  struct Account {
+    MonthlyEstimate estimate;
+    core::Traffic traffic{};
+    bool is_metered = false;
+    bool has_caught_up = false;
+  };
+
+  std::map<core::NodeId, Account> accounts_;
+  core::Traffic metered_;
+};
+
+}
