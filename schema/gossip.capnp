@@ -113,24 +113,7 @@ struct BoundsReply {
 }
 
 struct HeartbeatRequest {
-  # "Which heartbeats do you have of these members?" Their own ones do not reach the sender. Answered by
-  # one HeartbeatReply. If the list names the receiver, it also sends its own heartbeat.
-  members @0 :List(UInt64);
-  # At most 64.
-  since @1 :UInt64;
-  # A cut. If the receiver has only older heartbeats of a member, it asks that member, so that it
-  # can answer next time.
-}
-
-struct HeartbeatReply {
-  heard @0 :List(HeardHeartbeat);
-  # At most 64.
-}
-
-struct HeardHeartbeat {
-  # The newest heartbeat of a member, as it has sent it.
-  member @0 :UInt64;
-  heartbeat @1 :Heartbeat;
+  # Asks the receiver to send its newest heartbeat over this link.
 }
 
 struct Rumours {

@@ -66,34 +66,31 @@ struct Frame {
     diff @6 :Diff.Message;
     fullHeartbeat @9 :Gossip.FullHeartbeat;
     rumourAck @10 :Gossip.RumourAck;
-    whyRequest @11 :WhyRequest;
-    whyReply @12 :WhyReply;
-    datagram @15 :Datagram;
+    datagram @13 :Datagram;
     # Carries a datagram over the link when datagrams do not get through. It omits sender,
     # incarnation and clock reading, because the link identifies the sender. The answer also uses
     # the link.
-    heartbeatRequest @16 :Gossip.HeartbeatRequest;
-    heartbeatReply @17 :Gossip.HeartbeatReply;
-    publication @18 :Publication;
-    publicationAck @19 :PublicationAck;
-    hasSubscribers @20 :Bool;
+    heartbeatRequest @14 :Gossip.HeartbeatRequest;
+    publication @15 :Publication;
+    publicationAck @16 :PublicationAck;
+    hasSubscribers @17 :Bool;
     # Applications of the sender want publications. Until it says so, they do not.
     # In a large cluster every node wants them, since it forwards them.
-    claims @21 :Membership.Claims;
-    treeUpdate @22 :Gossip.TreeUpdate;
-    newHorizon @23 :Gossip.NewHorizon;
-    linkUse @24 :LinkUse;
-    survey @25 :Survey;
-    surveyReply @26 :SurveyReply;
+    claims @18 :Membership.Claims;
+    treeUpdate @19 :Gossip.TreeUpdate;
+    newHorizon @20 :Gossip.NewHorizon;
+    linkUse @21 :LinkUse;
+    survey @22 :Survey;
+    surveyReply @23 :SurveyReply;
     rumourEcho @7 :Gossip.RumourEcho;
     covered @8 :Gossip.Covered;
-    dialTest @27 :DialTest;
-    boundsRequest @28 :Gossip.BoundsRequest;
-    boundsReply @29 :Gossip.BoundsReply;
+    dialTest @24 :DialTest;
+    boundsRequest @25 :Gossip.BoundsRequest;
+    boundsReply @26 :Gossip.BoundsReply;
   }
-  clockLead @13 :UInt64;
+  clockLead @11 :UInt64;
   # In milliseconds: how far `hlc` is ahead of the sender's wall clock.
-  isClockConfirmed @14 :Bool;
+  isClockConfirmed @12 :Bool;
   # A member has agreed with the sender's time since the sender started and since its wall clock last
   # jumped forward. src/stability/clock_rules.h says when the receiver follows `hlc`.
   isClockSynchronised @1 :Bool;
@@ -184,8 +181,7 @@ struct MemberFrontier {
 }
 
 struct KeyVersion {
-  finding @0 :WhyReply;
-  # Without its number.
+  finding @0 :KeyFinding;
   holders @1 :Data;
   # A set of members.
 }
@@ -223,17 +219,6 @@ struct PublicationAck {
   # 64 bytes for each.
 }
 
-struct WhyRequest {
-  # "What do you hold of this key?" Answered by one WhyReply. At most 16 requests are open for one
-  # peer at a time; further ones are answered "busy".
-  number @0 :UInt64;
-  # Counted up by the sender. Names the request on this link.
-  key @1 :Data;
-  member @2 :UInt64;
-  # 0: the receiver. Otherwise the receiver passes the request on to this member, to which the sender
-  # has no link, and the answer back. It does not answer if it has no link to that member either.
-}
-
 enum Holding {
   found @0;
   absent @1;
@@ -245,33 +230,31 @@ enum Holding {
   # Too many requests are waiting: ask again.
 }
 
-struct WhyReply {
+struct KeyFinding {
   # Shown to people only; no part of it is ever merged. What it reports survives power loss.
-  number @0 :UInt64;
-  # `number` of the WhyRequest.
-  holding @1 :Holding;
-  head @2 :Data;
+  holding @0 :Holding;
+  head @1 :Data;
   # A Common.Record without its value. Null unless `holding` is found, or corrupt
   # with a readable head.
-  valueBytes @3 :UInt64;
+  valueBytes @2 :UInt64;
   # Length of the value.
-  rescued @4 :Bool;
+  rescued @3 :Bool;
   # Another version of the key is on that node's rescue list.
-  frozen @5 :Bool;
-  behind @6 :Bool;
+  frozen @4 :Bool;
+  behind @5 :Bool;
   # The node does not hold all records below the horizon, and serves none from there.
-  elements @7 :UInt64;
+  elements @6 :UInt64;
   # How many live elements and shares the key has. The node stops counting at 100,000.
-  elementsHash @8 :UInt64;
+  elementsHash @7 :UInt64;
   # The low 64 bits of the sum of their digests. For an element, both are those of its shares.
-  floorAt @9 :UInt64;
-  floorBy @10 :UInt64;
+  floorAt @8 :UInt64;
+  floorBy @9 :UInt64;
   # For an element: the stamp of the base record of its key; 0: none.
-  type @11 :Diff.Type;
-  valuesHash @12 :UInt64;
-  ttlsHash @13 :UInt64;
+  type @10 :Diff.Type;
+  valuesHash @11 :UInt64;
+  ttlsHash @12 :UInt64;
   # What clients read of the key or element.
-  sum @14 :Text;
+  sum @13 :Text;
   # The number that they read, if it has increments. At most 64 bytes.
 }
 

@@ -109,7 +109,7 @@ inline constexpr auto session_timeout = 20s;
 
 // ---- questions about one key ------------------------------------------------------------------
 // The elements that a node hashes for a report on one key. Hashing this many takes about a tenth of
-// key_report_timeout (node/limits.h).
+// survey_timeout (node/limits.h).
 inline constexpr std::size_t key_report_elements_max = 100'000;
 
 // ---- links ------------------------------------------------------------------------------------

@@ -11,7 +11,6 @@
 #include "core/function_ref.h"
 #include "core/id_map.h"
 #include "core/ids.h"
-#include "core/prng.h"
 #include "core/stamp.h"
 #include "gossip/messages.h"
 #include "merkle/index.h"
@@ -29,16 +28,10 @@ enum class RootVerdict {
 
 class Heartbeats {
  public:
-  explicit Heartbeats(core::Prng prng) : prng_{prng} {}
-
   // Returns those of `peers` that `heartbeat` must be sent to now.
   // `is_large`: this node is in a large cluster.
   std::vector<core::NodeId> partners(const Heartbeat& heartbeat,
                                      std::span<const core::NodeId> peers, bool is_large = false);
-  // A random one of `peers`, which must not be empty.
-  core::NodeId pick(std::span<const core::NodeId> peers) {
-    return peers[prng_.below(peers.size())];
-  }
 
   // `ours` is the heartbeat that this node would send now; its cut and root are ignored. `index`
   // holds our roots. They may be compared only if `is_sendable`, and only from the cut
@@ -86,13 +79,12 @@ class Heartbeats {
     bool must_learn = false;  // The roots were different, and the peer may think that they are.
     Heartbeat told{};         // The last heartbeat sent to this peer, without its cut and root.
     std::optional<Heartbeat> early;
-    std::optional<Heartbeat> heard;  // The newest one, for peers that cannot hear this one.
+    std::optional<Heartbeat> heard;  // The newest one.
   };
   // Null before the first heartbeat to or from this peer.
   const Peer* peer(core::NodeId id) const;
 
  private:
-  core::Prng prng_;
   core::IdMap<Peer> peers_;
   std::size_t turns_ = 0;
 };

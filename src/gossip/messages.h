@@ -41,7 +41,7 @@ struct FullHeartbeat {
   std::vector<Level> frontier{};          // The sender's frontier when it computed the root.
   std::vector<Level> acknowledgements{};  // Each member's, as far as the sender knows.
   bool wants_answer = false;              // The receiver answers with its own FullHeartbeat.
-  // In a large cluster: some member needs the frontiers and acknowledgements of all until this cut.
+  // Some member needs the frontiers and acknowledgements of all until this cut.
   core::Cut needed_until{};
   friend bool operator==(const FullHeartbeat&, const FullHeartbeat&) = default;
 };
@@ -54,23 +54,9 @@ struct NewHorizon {
   friend bool operator==(const NewHorizon&, const NewHorizon&) = default;
 };
 
-inline constexpr std::size_t heartbeats_asked_max = 64;
-
-// Asks a peer for the heartbeats of members that the sender does not hear. If the list names the
-// receiver, it sends its own one as well.
+// Asks the receiver to send its newest heartbeat over this link.
 struct HeartbeatRequest {
-  std::vector<core::NodeId> members{};  // At most heartbeats_asked_max.
-  core::Cut since{};                    // Older heartbeats are of no use.
   friend bool operator==(const HeartbeatRequest&, const HeartbeatRequest&) = default;
-};
-struct HeardHeartbeat {
-  core::NodeId member;
-  Heartbeat heartbeat;  // As the member has sent it.
-  friend bool operator==(const HeardHeartbeat&, const HeardHeartbeat&) = default;
-};
-struct HeartbeatReply {
-  std::vector<HeardHeartbeat> heard{};  // At most heartbeats_asked_max.
-  friend bool operator==(const HeartbeatReply&, const HeartbeatReply&) = default;
 };
 
 inline constexpr std::size_t bounds_asked_max = 128;

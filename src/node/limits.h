@@ -60,11 +60,9 @@ inline constexpr auto compare_silence_max = 3 * core::limits::session_timeout;
 inline constexpr auto compare_answer_timeout = 5min;
 
 // ---- questions about one key ------------------------------------------------------------------
-// The number of reports open at once, for local clients and for each peer. Each report holds a row
+// The number of reports open at once. Each report holds a row
 // for every member, and a person asks for one report at a time.
 inline constexpr std::size_t key_reports_max = 16;
-// A person waits; the report names members that did not answer.
-inline constexpr auto key_report_timeout = 2s;
 
 // ---- records set aside ------------------------------------------------------------------------
 // Records looked at in one call. The current record of each key is read as well.

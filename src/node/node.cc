@@ -42,7 +42,6 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                  return rumours_.is_link_full(peer) &&
                         forwarding_.trees().has_pruned(peer, requester);
                }}},
-      heartbeats_{prng.fork("heartbeats")},
       router_{shared_, members_, paths_},
       tracker_{shared_},
       second_holders_{shared_, members_, heartbeats_, persisted,
@@ -56,8 +55,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 forwarding_, proofs_,     tracker_,    prng.fork("sessions")},
       exchange_{shared_,
                 {members_, neighbours_, heartbeats_, router_, frontier_gossip_},
-                {tracker_, rumours_, sessions_, joining_, readiness_},
-                prng.fork("relay")},
+                {tracker_, rumours_, sessions_, joining_, readiness_}},
       compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
       rescue_{shared_},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
@@ -135,7 +133,6 @@ std::optional<core::Instant> Node::next_deadline() const {
   core::take_earlier(earliest, sessions_.next_deadline());
   core::take_earlier(earliest, compares_.next_deadline());
   core::take_earlier(earliest, rumours_.next_deadline());
-  core::take_earlier(earliest, key_reports_.next_deadline());
   core::take_earlier(earliest, local_calls_.next_deadline());
   core::take_earlier(earliest, std::optional{exchange_.next_deadline()});
   return earliest;
@@ -154,7 +151,6 @@ void Node::on(TimePassed&&) {
   sessions_.on_time();
   rumours_.on_time();
   rumours_.poll();
-  key_reports_.on_time();
   local_calls_.on_time();
 }
 
@@ -255,9 +251,8 @@ void Node::on(LinkDown&& event) {
   paths_.on_link_down(event.peer);
   dial_tests_.on_link_down(event.peer);
   joining_.on_link_down(event.peer);
-  // Someone waits for the result of these.
+  // Someone waits for the result of a comparison.
   compares_.on_link_down(event.peer);
-  key_reports_.on_link_down(event.peer);
   if (!event.may_return) return on(LinkEnded{event.peer});
   sessions_.on_link_paused(event.peer);
   rumours_.on_link_paused(event.peer);
@@ -290,7 +285,7 @@ void Node::on(AwaitEquality&&) {
     const auto* const known = heartbeats_.peer(peer);
     return known != nullptr && known->covered_at != core::Cut{};
   };
-  const bool needs_survey = neighbours_.is_large() || exchange_.has_unproven_member(true) ||
+  const bool needs_survey = neighbours_.needs_forwarding() || exchange_.has_saturated_link() ||
                             std::ranges::any_of(shared_.links.up(), needs_repairs);
   if (needs_survey && exchange_.may_send_roots())
     surveys_.ask_for_root(exchange_.recent_heartbeat());
@@ -339,13 +334,8 @@ core::Result<void> Node::on_body(core::NodeId peer, gossip::FullHeartbeat&& full
   return {};
 }
 
-core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatRequest&& request) {
-  exchange_.on_request(peer, request);
-  return {};
-}
-
-core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatReply&& reply) {
-  exchange_.on_reply(peer, reply);
+core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatRequest&&) {
+  exchange_.on_request(peer);
   return {};
 }
 
@@ -355,14 +345,6 @@ core::Result<void> Node::on_body(core::NodeId peer, reconcile::Message&& message
 
 core::Result<void> Node::on_body(core::NodeId peer, diff::Message&& message) {
   return compares_.on_message(peer, std::move(message));
-}
-
-core::Result<void> Node::on_body(core::NodeId peer, WhyRequest&& request) {
-  return key_reports_.on_request(peer, std::move(request));
-}
-
-core::Result<void> Node::on_body(core::NodeId peer, WhyReply&& reply) {
-  return key_reports_.on_reply(peer, reply);
 }
 
 void Node::on(DiskMeasured&& event) {
@@ -488,8 +470,10 @@ void Node::on_new_cut() {
   survey_unproven();
 }
 
-// While writes go on, a member without a link may never have the root of this node.
+// Only a survey shows WAIT what distant members hold. The proof for a neighbour with a saturated
+// link may have to come through other members, too.
 void Node::survey_unproven() {
+  if (neighbours_.is_large() || shared_.is_frozen()) return;
   const auto newest = storage_.index.newest_cut().second;
   const bool is_busy =
       core::cut_of(storage_.index.largest_hlc()).second + gossip::limits::proof_counts_cuts >
@@ -497,8 +481,13 @@ void Node::survey_unproven() {
   const bool is_due =
       rumours_.has_waits() || (is_busy && newest % limits::survey_interval_cuts ==
                                               options_.id.value % limits::survey_interval_cuts);
-  if (is_due && !shared_.is_frozen() && exchange_.has_unproven_member(rumours_.has_waits())) {
-    surveys_.ask_for_root(exchange_.recent_heartbeat());
+  const auto ours = exchange_.recent_heartbeat();
+  const auto is_awaited = [&](core::NodeId id) {
+    return is_unlinked_member(id) && rumours_.waits().awaits(id, ours.cut);
+  };
+  if (is_due &&
+      (exchange_.has_saturated_link() || std::ranges::any_of(members_.alive_peers(), is_awaited))) {
+    surveys_.ask_for_root(ours);
   }
 }
 
@@ -534,10 +523,7 @@ void Node::send_condition() {
   if (neighbours_.is_large() && condition_sent_at_ &&
       now < *condition_sent_at_ + limits::condition_pause)
     return;
-  // Even a small cluster must hear of a full disk: the node cannot take its last report back.
-  const auto present = neighbours_.is_large()    ? condition()
-                       : storage_.disk.is_full() ? membership::condition::disk_full
-                                                 : membership::Condition{};
+  const auto present = condition();
   if (present == members_.self().condition) return;
   condition_sent_at_ = now;
   membership::Effects effects;

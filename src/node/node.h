@@ -166,7 +166,6 @@ class Node {
     return take({}, peer, datagram);
   }
   core::Result<void> on_body(core::NodeId peer, gossip::HeartbeatRequest&& request);
-  core::Result<void> on_body(core::NodeId peer, gossip::HeartbeatReply&& reply);
   core::Result<void> on_body(core::NodeId peer, gossip::BoundsRequest&& request) {
     bounds_.on_request(peer, std::move(request));
     return {};
@@ -191,8 +190,6 @@ class Node {
   }
   core::Result<void> on_body(core::NodeId peer, reconcile::Message&& message);
   core::Result<void> on_body(core::NodeId peer, diff::Message&& message);
-  core::Result<void> on_body(core::NodeId peer, WhyRequest&& request);
-  core::Result<void> on_body(core::NodeId peer, WhyReply&& reply);
   core::Result<void> on_body(core::NodeId peer, Publication&& message) {
     publications_.on_publication(peer, std::move(message));
     return {};
@@ -211,7 +208,7 @@ class Node {
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, gossip::NewHorizon&& news) {
-    tracker_.on_heartbeat(peer, {.horizon = news.horizon, .roster_hash = news.roster_hash});
+    exchange_.on_horizon(peer, news);
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, LinkUse&& use) {

@@ -32,6 +32,7 @@ core::Duration Node::age_of_proof(core::NodeId id) const {
 
 core::Duration Node::unproven_for(const membership::Member& member) const {
   auto since = member.present_since;
+  // A neighbour in a large cluster may have been distant until now.
   if (neighbours_.is_large()) since = std::max(since, neighbours_.linked_since(member.id));
   return std::min(age_of_proof(member.id), clock_.instant() - since);
 }

@@ -191,9 +191,6 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.version = shared_.links.version_of(id);
   }
   row.heard_ago = now - member.heard_at;
-  if (!row.is_linked && member.helper && !member.is_gone()) {
-    row.reached_through = name_of(member.helper);
-  }
   row.is_udp_blocked = paths_.is_blocked(id);
   row.is_tcp_blocked = paths_.has_only_datagrams(id, now);
   row.offset_ms = clock_guard_.wall_offset_ms(id);
@@ -207,7 +204,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
   row.site = member.site;
   row.role = member.role;
   row.condition = member.condition;
-  row.is_distant = neighbours_.is_large() && row.is_in_roster && !row.is_linked;
+  row.is_distant = row.is_in_roster && !row.is_linked;
   if (row.is_distant) {
     row.is_frozen = (member.condition & membership::condition::frozen) != 0;
     row.differs = (member.condition & membership::condition::differs) != 0;
@@ -265,10 +262,7 @@ void Node::add_members(Status& status) {
   for (const auto& member : members_.members().rows()) {
     auto row = status_of(member);
     add_age(row, member, trusts_reports);
-    // In a large cluster nobody probes a node outside the roster.
-    const bool is_there =
-        row.is_linked || (row.state == membership::MemberState::alive && !neighbours_.is_large());
-    if (row.is_in_roster || is_there) status.members.push_back(std::move(row));
+    if (row.is_in_roster || row.is_linked) status.members.push_back(std::move(row));
   }
   for (const auto& [id, contact] : roster.contacts()) {
     if (id == status.id || members_.members().find(id) != nullptr) continue;
@@ -354,7 +348,7 @@ void Node::watch_horizon() {
 }
 
 PairHindrance Node::hindrance_of(const membership::Member& member) const {
-  // Members of a small cluster announce no tight disk, but repairs show it.
+  // Repairs may show a tight disk before the member announces it.
   if ((member.condition & (membership::condition::disk_tight | membership::condition::disk_full)) !=
           0 ||
       sessions_.obstacle_of(member.id) == Obstacle::no_room_there) {

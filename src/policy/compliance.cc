@@ -27,6 +27,9 @@ std::int64_t unequal_ms(const MemberStatus& member, core::WallTime now) {
 
 Measured staleness_to(const MemberStatus& member, core::WallTime now) {
   if (member.state != MemberState::alive) return {};
+  // The last survey of a distant member may be weeks older than the difference that it reports.
+  if (member.is_distant && member.differs && member.unproven_for > core::Duration{})
+    return {ms_of(member.unproven_for), "to " + member.name, member.id};
   if (member.is_outdated && !(member.differs && member.equal_at)) {
     if (member.unproven_for <= node::limits::equality_counts_for) return {};
     return {ms_of(member.unproven_for), "to " + member.name, member.id};

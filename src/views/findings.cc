@@ -56,20 +56,6 @@ std::string called(const MemberStatus& member, const Status& status) {
   return namesakes == 1 && is_word ? member.name : core::to_text(member.id);
 }
 
-// Two nodes must be linked to be compared, so a third one may have to do it.
-std::string diff_command(const MemberStatus& member, const Status& status) {
-  if (!member.is_linked && !member.is_distant && member.reached_through.empty()) {
-    return "it has no link to this node: see starling members";
-  }
-  std::string command = "starling diff ";
-  if (!member.reached_through.empty()) {
-    const auto from =
-        std::ranges::find(status.members, member.reached_through, &MemberStatus::name);
-    if (from != status.members.end()) command += called(*from, status) + " ";
-  }
-  return command + called(member, status);
-}
-
 HealthFinding writes(const Status& status) {
   if (status.forgotten_by) {
     // This node cannot tell which side the operator regards as the cluster.
@@ -109,7 +95,7 @@ bool reaches_majority(const Status& status) {
   std::map<core::NodeId, bool> reached;
   for (const auto& member : status.members) {
     if (!member.is_in_roster) continue;
-    const bool is_proven = member.is_linked || !member.reached_through.empty() || member.is_equal();
+    const bool is_proven = member.is_linked || member.is_equal();
     reached[member.id] = member.is_self || (member.state == MemberState::alive && is_proven);
     lead += reached[member.id] ? 1 : -1;
   }
@@ -223,8 +209,9 @@ void network(const Status& status, Findings& findings) {
                             "200 bytes a second more",
                         ""});
   }
-  const auto far = names_of_those(
-      status, [](const MemberStatus& member) { return !member.reached_through.empty(); });
+  const auto far = names_of_those(status, [&](const MemberStatus& member) {
+    return !status.is_large && member.is_distant && member.state == MemberState::alive;
+  });
   if (!far.empty()) {
     findings.push_back({"network", Level::ok, "other members connect this node with " + far, ""});
   }
@@ -235,7 +222,7 @@ void network(const Status& status, Findings& findings) {
 // What to do about a living member that is not equal.
 std::string advice_about_unequal(const MemberStatus& member, const Status& status) {
   const auto there = "on " + called(member, status) + ": ";
-  const auto diff = diff_command(member, status);
+  const auto diff = "starling diff " + called(member, status);
   if (member.is_frozen) return there + "starling thaw; the keys: " + diff;
   if (member.obstacle == node::Obstacle::no_room) return "free space on the disk of data_dir";
   if (member.obstacle == node::Obstacle::no_room_there)
@@ -297,7 +284,11 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
   if (!shown.empty()) return;
   const auto some =
       std::to_string(equal) + " of " + plural(others, "member", "members") + " that are alive";
-  auto text = status.is_large ? some + " are equal with their neighbours" : "equal with " + some;
+  const bool has_distant = std::ranges::any_of(status.members, [](const MemberStatus& member) {
+    return member.is_distant && member.is_equal();
+  });
+  auto text = status.is_large || has_distant ? some + " are equal with their neighbours"
+                                             : "equal with " + some;
   if (equal < others) text += "; " + std::to_string(others - equal) + " not compared yet";
   findings.push_back(
       {"data", Level::ok, others == 0 ? "there is no other member to compare with" : text});
@@ -562,7 +553,8 @@ std::string advice_about_holder(const Status& status) {
   if (is_away(member)) return advice_about_absent(member, status);
   if (member.is_frozen) return "on " + name + ": starling thaw";
   if (member.is_tcp_blocked) return "let TCP pass between the two hosts";
-  if (member.differs) return diff_command(member, status) + "; on that host: starling doctor";
+  if (member.differs)
+    return "starling diff " + called(member, status) + "; on that host: starling doctor";
   return "on that host: starling doctor";
 }
 

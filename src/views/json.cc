@@ -100,7 +100,6 @@ Json member_json(const node::MemberStatus& member) {
             {"linked", member.is_linked},
             {"distant", member.is_distant},
             {"problems", problems_of(member)},
-            {"reached_through", member.reached_through},
             {"udp_blocked", member.is_udp_blocked},
             {"tcp_blocked", member.is_tcp_blocked},
             {"key_exchange", member.protection.key_exchange},

@@ -70,19 +70,7 @@ void fields(auto& pass, Is<gossip::BoundsReply> auto& reply) {
   pass(FIELD(Cut), reply.cut);
 }
 
-void fields(auto& pass, Is<gossip::HeartbeatRequest> auto& request) {
-  pass(FIELD(Members), request.members, AtMost{gossip::heartbeats_asked_max, "members"});
-  pass(FIELD(Since), request.since);
-}
-
-void fields(auto& pass, Is<gossip::HeartbeatReply> auto& reply) {
-  pass(FIELD(Heard), reply.heard, AtMost{gossip::heartbeats_asked_max, "heartbeats"});
-}
-
-void fields(auto& pass, Is<gossip::HeardHeartbeat> auto& heard) {
-  pass(FIELD(Member), heard.member);
-  pass(FIELD(Heartbeat), heard.heartbeat);
-}
+void fields(auto&, Is<gossip::HeartbeatRequest> auto&) {}
 
 void fields(auto& pass, Is<gossip::Rumours> auto& rumours) {
   // So that adding the length of a message cannot wrap around.

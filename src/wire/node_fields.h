@@ -41,12 +41,11 @@ void fields(auto& pass, Is<node::Frame> auto& frame) {
 
 void fields(auto& pass, Is<node::StreamBody> auto& body) {
   pass.one_of(body, FIELD(Introduction), FIELD(Rumours), FIELD(RumourAck), FIELD(FullHeartbeat),
-              FIELD(HeartbeatRequest), FIELD(HeartbeatReply), FIELD(Reconcile), FIELD(Diff),
-              FIELD(WhyRequest), FIELD(WhyReply), FIELD(Datagram), FIELD(Publication),
-              FIELD(PublicationAck), FIELD(HasSubscribers), FIELD(Claims), FIELD(TreeUpdate),
-              FIELD(NewHorizon), FIELD(LinkUse), FIELD(Survey), FIELD(SurveyReply),
-              FIELD(RumourEcho), FIELD(Covered), FIELD(DialTest), FIELD(BoundsRequest),
-              FIELD(BoundsReply));
+              FIELD(HeartbeatRequest), FIELD(Reconcile), FIELD(Diff), FIELD(Datagram),
+              FIELD(Publication), FIELD(PublicationAck), FIELD(HasSubscribers), FIELD(Claims),
+              FIELD(TreeUpdate), FIELD(NewHorizon), FIELD(LinkUse), FIELD(Survey),
+              FIELD(SurveyReply), FIELD(RumourEcho), FIELD(Covered), FIELD(DialTest),
+              FIELD(BoundsRequest), FIELD(BoundsReply));
 }
 
 void fields(auto& pass, Is<node::LinkUse> auto& use) {
@@ -64,17 +63,6 @@ void fields(auto& pass, Is<node::DialTest> auto& test) {
 }
 
 // ---- key reports --------------------------------------------------------------------------------
-
-void fields(auto& pass, Is<node::WhyRequest> auto& request) {
-  pass(FIELD(Number), request.number);
-  pass(FIELD(Key), request.key, encoded_key);
-  pass(FIELD(Member), request.member, or_none);
-}
-
-void fields(auto& pass, Is<node::WhyReply> auto& reply) {
-  pass(FIELD(Number), reply.number);
-  fields(pass, reply.finding);
-}
 
 void fields(auto& pass, Is<node::KeyFinding> auto& finding) {
   using enum node::Holding;

@@ -234,8 +234,7 @@ inline std::vector<NamedFrame> frames() {
   add("node/datagram", datagram);
   add("gossip/bounds_request", gossip::BoundsRequest{{core::Stamp{{72}, {73}}}});
   add("gossip/bounds_reply", gossip::BoundsReply{{core::Stamp{{74}, {73}}}, {1'700'000'005}});
-  add("gossip/heartbeat_request", gossip::HeartbeatRequest{{{70}, {71}}, {1'700'000'004}});
-  add("gossip/heartbeat_reply", gossip::HeartbeatReply{{{{72}, *datagram.heartbeat}}});
+  add("gossip/heartbeat_request", gossip::HeartbeatRequest{});
   say("reconcile/probe", reconcile::Probe{.session = session,
                                           .basis = basis,
                                           .root = {19, {20, 21}},
@@ -304,8 +303,6 @@ inline std::vector<NamedFrame> frames() {
   compare("diff/page", page());
   compare("diff/cancel", diff::Cancel{59});
   compare("diff/declined", diff::Declined{diff::Declined::Reason::no_link});
-  add("node/why_request", node::WhyRequest{61, records()[0].key, {63}});
-  add("node/why_reply", node::WhyReply{62, finding()});
   add("node/publication", node::Publication{"news", "63", true});
   add("node/publication_ack", node::PublicationAck{64});
   add("node/interest", node::Interest{true});

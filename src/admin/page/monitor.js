@@ -307,7 +307,6 @@ function keys_that_differ(member) {
 function why_not_repaired(member) {
   if (member.frozen === true) return "It is frozen, so nothing is repaired until someone types starling thaw there.";
   if (member.distant === true) return "It is no neighbour of this node. Its own neighbours repair it.";
-  if (member.linked === false && member.reached_through) return "Other members carry the data between it and this node.";
   if (member.linked === false) return "There is no link to it, so nothing can be repaired.";
   return "";
 }
@@ -544,7 +543,7 @@ function problems_of(member) {
 
 function state_text(member) {
   const state = text(member.state) ?? "?";
-  const is_cut = member.linked === false && state === "alive" && !member.reached_through && !member.distant;
+  const is_cut = member.linked === false && state === "alive" && !member.distant;
   const remarks = [...problems_of(member), is_cut && "no link"].filter(Boolean);
   return [make("span", {class: state === "alive" ? "" : state === "left" ? "quiet" : "bad"}, escaped(state)),
           remarks.length > 0 && make("span", {class: "warning"}, `, ${remarks.join(", ")}`)];

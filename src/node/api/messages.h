@@ -40,20 +40,6 @@ struct Datagram {
   friend bool operator==(const Datagram&, const Datagram&) = default;
 };
 
-// Asks which version of a key the receiver holds, or a member that only the receiver may reach.
-// Answered by one WhyReply, unless that member cannot be reached.
-struct WhyRequest {
-  std::uint64_t number = 0;  // Identifies the request on this link; chosen by the sender.
-  core::Bytes key;           // Encoded.
-  core::NodeId member{};     // Zero: the receiver.
-  friend bool operator==(const WhyRequest&, const WhyRequest&) = default;
-};
-struct WhyReply {
-  std::uint64_t number = 0;
-  KeyFinding finding{};
-  friend bool operator==(const WhyReply&, const WhyReply&) = default;
-};
-
 // A Pub/Sub message of an application. It has no reply; PublicationAck provides flow control.
 struct Publication {
   core::Bytes channel;
@@ -139,13 +125,12 @@ struct SurveyReply {
 
 // One frame of a link. A Datagram in it has neither sender nor clock reading: those of the frame
 // count.
-using StreamBody =
-    std::variant<membership::Introduction, gossip::Rumours, gossip::RumourAck,
-                 gossip::FullHeartbeat, gossip::HeartbeatRequest, gossip::HeartbeatReply,
-                 reconcile::Message, diff::Message, WhyRequest, WhyReply, Datagram, Publication,
-                 PublicationAck, Interest, membership::Claims, gossip::TreeUpdate,
-                 gossip::NewHorizon, LinkUse, Survey, SurveyReply, gossip::RumourEcho,
-                 gossip::Covered, DialTest, gossip::BoundsRequest, gossip::BoundsReply>;
+using StreamBody = std::variant<membership::Introduction, gossip::Rumours, gossip::RumourAck,
+                                gossip::FullHeartbeat, gossip::HeartbeatRequest, reconcile::Message,
+                                diff::Message, Datagram, Publication, PublicationAck, Interest,
+                                membership::Claims, gossip::TreeUpdate, gossip::NewHorizon, LinkUse,
+                                Survey, SurveyReply, gossip::RumourEcho, gossip::Covered, DialTest,
+                                gossip::BoundsRequest, gossip::BoundsReply>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

@@ -117,8 +117,6 @@ struct MemberStatus {
   PeerVersion version{};        // Likewise.
   bool is_frozen = false;
   std::optional<core::Duration> heard_ago{};
-  // The member through which this one was reached last; empty: it answers itself, or is not alive.
-  std::string reached_through{};
   bool is_udp_blocked = false;              // Its link carries what datagrams would carry.
   bool is_tcp_blocked = false;              // Its datagrams arrive, but no link comes up.
   std::optional<core::Cut> equal_at{};      // The newest cut up to which both hold the same.
@@ -129,7 +127,7 @@ struct MemberStatus {
   core::Bytes key{};  // SHA-256 of its public key; empty while it is not known.
   std::string site{};
   membership::Condition condition = 0;
-  // A member of a large cluster that is no neighbour. This node has no link to it and needs none.
+  // A member to which this node has no link. Other members carry its data and its reports.
   // `equal_at` is that of the last survey; `differs` also if the member says so of its neighbours.
   bool is_distant = false;
 

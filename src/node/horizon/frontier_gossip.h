@@ -1,15 +1,18 @@
 #pragma once
-// Decides which neighbours get a full heartbeat in a large cluster. An ordinary heartbeat shows
+// Decides which neighbours get a full heartbeat, and what it says. An ordinary heartbeat shows
 // only what a neighbour holds. Full heartbeats gossip the frontiers of all members, as member sets.
 //
-// Nodes send full heartbeats only while some member needs them, to purge or to become current. That
+// Nodes gossip only while some member needs them, to purge or to become current. That
 // member names a cut. All nodes pass the cut on, and stop sending when it has passed.
+//
+// A metered link gets no extra messages for this: its periodic heartbeats carry the sets.
 //
 // While a survey wants frontiers, nodes of any cluster send them to all linked members, in detail.
 
 #include <algorithm>
 #include <map>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "core/ids.h"
@@ -50,6 +53,28 @@ class FrontierGossip {
                      is_surveyed(cut) ? detailed_step : stability.step_seconds());
   }
 
+  // Rounds the cuts down to steps of the horizon, except for the least ones.
+  static gossip::FullHeartbeat rounded(gossip::FullHeartbeat full,
+                                       const stability::Stability& stability) {
+    if (stability.member_count() > gossip::levels_max) return full;  // See levels_of().
+    for (auto* const levels : {&full.frontier, &full.acknowledgements}) {
+      *levels = gossip::levels_of(gossip::cuts_of(*levels, stability.member_count()),
+                                  stability.step_seconds());
+    }
+    return full;
+  }
+  // Leaves out what is not worth its bytes on a metered link. `links`: how many this node has.
+  void shorten(gossip::FullHeartbeat& full, const stability::Stability& stability,
+               std::size_t links) const {
+    const auto members = stability.member_count();
+    if (is_surveyed(full.heartbeat.cut)) return;
+    full = rounded(std::move(full), stability);
+    if (full.heartbeat.cut < needed_until_ && members > 2) return;
+    full.acknowledgements = {};
+    full.needed_until = {};
+    if (links < 2 || members > limits::small_cluster_members_max) full.frontier = {};
+  }
+
   // Returns the next neighbours for which `full` has news. Call it once for each cut. Usually it
   // returns one neighbour; a hub with links to all hosts gets more, so that its round takes no
   // longer. A frontier counts only if the roots are equal, so unchanged ones are resent at times.
@@ -63,18 +88,28 @@ class FrontierGossip {
     for (auto tries = neighbours.size();
          tries > 0 && receivers.size() * round_cuts < neighbours.size(); --tries) {
       const auto peer = neighbours[turns_++ % neighbours.size()];
-      if (sent_[peer] == full && !resends) continue;
-      sent_[peer] = full;
+      if (sent_[peer].news == full && !resends) continue;
+      sent_[peer].news = full;
       receivers.push_back(peer);
     }
     return receivers;
   }
+  void on_sent(core::NodeId peer, core::Cut newest) { sent_[peer].at = newest; }
+  core::Cut sent_at(core::NodeId peer) const {
+    const auto sent = sent_.find(peer);
+    return sent == sent_.end() ? core::Cut{} : sent->second.at;
+  }
   void on_link_ended(core::NodeId peer) { sent_.erase(peer); }
 
  private:
+  struct Sent {
+    gossip::FullHeartbeat news;
+    core::Cut at;  // When the peer last got a full heartbeat, for any reason.
+  };
+
   core::Cut needed_until_;
   core::Cut surveyed_until_;
-  std::map<core::NodeId, gossip::FullHeartbeat> sent_;
+  std::map<core::NodeId, Sent> sent_;
   std::size_t turns_ = 0;
 };
 

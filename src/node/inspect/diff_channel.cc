@@ -42,7 +42,6 @@ core::NodeId DiffChannel::next_hop() const {
   if (is_way(relay_)) return relay_;
   const auto* const known = parts_.members.members().find(member_);
   if (known == nullptr || known->is_gone()) return {};
-  if (is_way(known->helper)) return known->helper;
   for (const auto peer : links.up()) {
     if (is_way(peer)) return peer;
   }
@@ -87,10 +86,10 @@ void DiffChannel::on_link_moved(core::NodeId peer) {
   }
 }
 
-// A link that was there may return. In a large cluster, a link is made when it is needed.
+// A link that was there may return. A link to a distant member is made when it is needed.
 bool DiffChannel::may_get_link() const {
   const auto* const known = parts_.members.members().find(member_);
-  return has_answered_ || (parts_.neighbours.is_large() && known != nullptr && !known->is_gone() &&
+  return has_answered_ || (known != nullptr && !known->is_gone() &&
                            parts_.host.instant() < opened_at_ + limits::neighbour_timeout);
 }
 
@@ -104,8 +103,7 @@ std::optional<std::string> DiffChannel::advance() {
     return failure();
   }
   parts_.neighbours.visit(member_);
-  if (link != member_ && parts_.neighbours.is_large() && now >= opened_at_ + call_after &&
-      !std::exchange(has_called_, true)) {
+  if (link != member_ && now >= opened_at_ + call_after && !std::exchange(has_called_, true)) {
     parts_.surveys.call(member_);
   }
   for (auto& [number, question] : questions_) {

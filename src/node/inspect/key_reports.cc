@@ -5,7 +5,6 @@
 #include <tuple>
 #include <utility>
 
-#include "core/assert.h"
 #include "core/limits.h"
 #include "diff/excerpts.h"
 #include "diff/key_reader.h"
@@ -15,11 +14,6 @@ namespace starling::node {
 namespace {
 
 using Contact = WhyRow::Contact;
-
-bool is_complete(const WhyReport& report) {
-  return std::ranges::none_of(report.rows,
-                              [](const WhyRow& row) { return row.contact == Contact::asked; });
-}
 
 }
 
@@ -34,7 +28,6 @@ void KeyReports::on_why(LocalWhy call) {
   const auto serial = ++serials_;
   reports_.emplace(serial, KeyReport{call.reply_to,
                                      {call.key, storage_.stability.horizon(), rows_of_members()}});
-  if (!joining_.is_large()) return ask_members(serial, reports_.at(serial).report);
   to_survey_.push_back(serial);
   if (to_survey_.size() == 1) survey_next();
 }
@@ -72,7 +65,8 @@ void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeI
       row.contact = Contact::omitted;
     } else {
       const auto* member = members_.members().find(row.id);
-      const bool is_there = row.is_self || (member != nullptr && !member->is_gone());
+      const bool is_there =
+          row.is_self || (member != nullptr && !member->is_gone() && !shared_.links.up().empty());
       row.contact = is_there ? Contact::silent : Contact::unlinked;
     }
   }
@@ -94,116 +88,9 @@ std::vector<WhyRow> KeyReports::rows_of_members() const {
   return rows;
 }
 
-// One question goes to this node and to all linked members. Each other member needs its own.
-void KeyReports::ask_members(std::uint64_t serial, WhyReport& report) {
-  const auto now = clock_.instant();
-  std::set<core::NodeId> direct{options_.id};
-  for (const auto& row : report.rows) {
-    if (shared_.links.is_up(row.id)) direct.insert(row.id);
-  }
-  const auto number = questions_.open({serial}, direct, now);
-  for (auto& row : report.rows) {
-    if (row.is_self) continue;
-    if (direct.contains(row.id)) {
-      send(row.id, WhyRequest{number, report.key});
-    } else if (const auto through = way_to(row.id)) {
-      const auto detour = questions_.open({serial, row.id}, {through}, now);
-      send(through, WhyRequest{detour, report.key, row.id});
-    } else {
-      row.contact = Contact::unlinked;
-    }
-  }
-  look_up(report.key, [this, number](KeyFinding finding) {
-    static_cast<void>(on_reply(options_.id, {number, std::move(finding)}));  // It was asked.
-  });
-}
-
-core::NodeId KeyReports::way_to(core::NodeId id) const {
-  const auto* member = members_.members().find(id);
-  if (member == nullptr || member->state != membership::MemberState::alive) return {};
-  if (shared_.links.is_up(member->helper)) return member->helper;
-  const auto linked = shared_.links.up();
-  const auto found = std::ranges::find_if(
-      linked, [this](core::NodeId peer) { return joining_.roster().contains(peer); });
-  return found == linked.end() ? core::NodeId{} : *found;
-}
-
-core::Result<void> KeyReports::on_reply(core::NodeId peer, const WhyReply& reply) {
-  const auto purpose = questions_.purpose_of(reply.number, peer);
-  if (!purpose) return std::unexpected{purpose.error()};
-  if (*purpose == nullptr) return {};
-  settle(**purpose, peer, Contact::answered, reply.finding);
-  questions_.on_answered(reply.number, peer);
-  return {};
-}
-
-void KeyReports::settle(const Purpose& purpose, core::NodeId peer, Contact contact,
-                        const KeyFinding& finding) {
-  const auto at = reports_.find(purpose.serial);
-  if (at == reports_.end()) {
-    // Without an answer to pass back, the peer gives up by itself.
-    if (contact == Contact::answered) answer(purpose.serial, finding);
-    requests_.erase(purpose.serial);
-    return;
-  }
-  auto& [reply_to, report] = at->second;
-  const auto row =
-      std::ranges::find(report.rows, purpose.member ? purpose.member : peer, &WhyRow::id);
-  STARLING_ASSERT(row != report.rows.end());
-  row->contact = contact;
-  row->finding = finding;
-  if (!is_complete(report)) return;
-  out_.at_once(Reply{reply_to.answer, std::move(report)});
-  reports_.erase(at);
-}
-
 void KeyReports::on_client_gone(ClientId client) {
   std::erase_if(reports_,
                 [client](const auto& one) { return one.second.reply_to.client == client; });
-  close_needless_questions();
-}
-
-void KeyReports::close_needless_questions() {
-  questions_.close_if([this](std::uint64_t, const Purpose& purpose) {
-    return !reports_.contains(purpose.serial) && !requests_.contains(purpose.serial);
-  });
-}
-
-// ---- requests of peers --------------------------------------------------------------------------
-
-core::Result<void> KeyReports::on_request(core::NodeId peer, WhyRequest request) {
-  std::size_t of_peer = 0;
-  for (const auto& [serial, other] : requests_) {
-    if (other.peer != peer) continue;
-    if (other.number == request.number) {
-      return core::fail(core::Errc::unexpected, "a second request with the same number");
-    }
-    ++of_peer;
-  }
-  if (of_peer >= limits::key_reports_max) {
-    send(peer, WhyReply{request.number, {.holding = Holding::busy}});
-    return {};
-  }
-  const bool is_for_other = request.member && request.member != options_.id;
-  if (is_for_other && !shared_.links.is_up(request.member)) return {};
-  const auto serial = ++serials_;
-  requests_.emplace(serial, Request{peer, request.number});
-  if (is_for_other) {
-    const auto number = questions_.open({serial}, {request.member}, clock_.instant());
-    send(request.member, WhyRequest{number, std::move(request.key)});
-  } else {
-    look_up(std::move(request.key), [this, serial](KeyFinding found) { answer(serial, found); });
-  }
-  return {};
-}
-
-void KeyReports::answer(std::uint64_t serial, const KeyFinding& finding) {
-  const auto request = requests_.extract(serial);
-  if (!request.empty()) send(request.mapped().peer, WhyReply{request.mapped().number, finding});
-}
-
-void KeyReports::send(core::NodeId peer, StreamBody body) {
-  out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(body)}});
 }
 
 // ---- looking up a key ---------------------------------------------------------------------------
@@ -344,23 +231,6 @@ KeyFinding KeyReports::finding_of(const ports::ReadResult& stored) const {
       break;
   }
   return finding;
-}
-
-// ---- links and time -----------------------------------------------------------------------------
-
-void KeyReports::on_link_down(core::NodeId peer) {
-  std::erase_if(requests_, [peer](const auto& one) { return one.second.peer == peer; });
-  close_needless_questions();
-  questions_.on_link_down(
-      peer, [&](const Purpose& purpose) { settle(purpose, peer, Contact::unlinked); });
-}
-
-void KeyReports::on_time() {
-  const auto give_up = [this](std::uint64_t, const Purpose& purpose, core::NodeId peer) {
-    const bool is_linked = shared_.links.is_up(purpose.member ? purpose.member : peer);
-    settle(purpose, peer, is_linked ? Contact::silent : Contact::unlinked);
-  };
-  questions_.on_time(clock_.instant(), give_up);
 }
 
 }

@@ -27,8 +27,17 @@ constexpr core::Duration metrics_kept_for = 5s;
 
 // ---- asking -------------------------------------------------------------------------------------
 
+bool Surveys::may_ask_for_root(core::Cut cut) const {
+  if (!root_asked_at_ || instant() >= *root_asked_at_ + between_surveys) return true;
+  const auto& last = open_.at({shared_.options.id, Topic::root});
+  const auto& roster = shared_.replica.storage.stability.membership_history();
+  return !neighbours_.is_large() && last.heartbeat.cut < cut && !last.has_news &&
+         last.found.different.bits.empty() && have_all_answered(last, roster.members());
+}
+
 void Surveys::ask_for_root(const gossip::Heartbeat& ours) {
-  if (root_asked_at_ && instant() < *root_asked_at_ + between_surveys) return;
+  if (!may_ask_for_root(ours.cut)) return;
+  has_root_all_writes_ = shared_.replica.writer.has_stored_up_to(core::end_of(ours.cut));
   root_asked_at_ = instant();
   open({}, {.requester = shared_.options.id,
             .number = neighbours_.next_number(),
@@ -128,18 +137,7 @@ void Surveys::answer(const Survey& survey) {
   SurveyReply ours{survey.requester, survey.number};
   switch (survey.topic) {
     case Topic::root:
-      if (const auto is_equal = callbacks_.has_root(survey.heartbeat)) {
-        (*is_equal ? ours.equal : ours.different) = self;
-      }
-      if (survey.wants_frontiers && (!neighbours_.is_large() || !ours.equal.contains(place))) {
-        const auto cut = survey.heartbeat.cut;
-        const auto frontier =
-            std::min(cut, stability.frontier_of(survey.requester).value_or(core::Cut{}));
-        const auto age = cut.second - frontier.second;
-        if (std::in_range<std::uint32_t>(age))
-          ours.frontiers = {{place, static_cast<std::uint32_t>(age)}};
-      }
-      return on_reply(ours);
+      return answer_root(survey, place);
     case Topic::metrics:
       ours.metrics.emplace_back(callbacks_.measure()).place = place;
       return on_reply(ours);
@@ -152,6 +150,25 @@ void Surveys::answer(const Survey& survey) {
         on_reply(ours);
       });
   }
+}
+
+void Surveys::answer_root(const Survey& survey, std::uint32_t place) {
+  SurveyReply ours{survey.requester, survey.number};
+  const auto is_equal = callbacks_.has_root(survey.heartbeat);
+  if (is_equal) (*is_equal ? ours.equal : ours.different).insert(place);
+  if (!survey.wants_frontiers || (is_equal == true && neighbours_.is_large()))
+    return on_reply(ours);
+  if (is_equal == true) {
+    // After a sync, this node holds durably all that the requester held at the cut.
+    ours.frontiers = {{place, 0}};
+    return shared_.out.after_synced([this, ours] { on_reply(ours); });
+  }
+  const auto cut = survey.heartbeat.cut;
+  const auto frontier = shared_.replica.storage.stability.frontier_of(survey.requester);
+  const auto age = cut.second - std::min(cut, frontier.value_or(core::Cut{})).second;
+  if (std::in_range<std::uint32_t>(age))
+    ours.frontiers = {{place, static_cast<std::uint32_t>(age)}};
+  on_reply(ours);
 }
 
 // ---- collecting ---------------------------------------------------------------------------------
@@ -226,19 +243,24 @@ void Surveys::send_replies() {
   }
 }
 
+bool Surveys::have_all_answered(const Open& own, const std::vector<core::NodeId>& roster) const {
+  return std::ranges::all_of(std::views::enumerate(roster), [&](const auto& numbered) {
+    const auto& [place, id] = numbered;
+    if (own.answered.contains(static_cast<std::size_t>(place))) return true;
+    // This node does not answer its own question for a root.
+    if (id == shared_.options.id) return own.heartbeat.cut != core::Cut{};
+    const auto* const member = members_.members().find(id);
+    return member == nullptr || member->is_gone() || shared_.links.up().empty();
+  });
+}
+
 void Surveys::end_awaited() {
   for (const auto topic : {Topic::key, Topic::metrics}) {
     const auto awaited = awaited_.find(topic);
     if (awaited == awaited_.end()) continue;
     const auto own = open_.find({shared_.options.id, topic});
-    const auto is_missing = [&](const auto& numbered) {
-      const auto& [place, id] = numbered;
-      if (own->second.answered.contains(static_cast<std::size_t>(place))) return false;
-      const auto* const member = members_.members().find(id);
-      return id == shared_.options.id || (member != nullptr && !member->is_gone());
-    };
     if (instant() < awaited->second.until &&
-        std::ranges::any_of(std::views::enumerate(awaited->second.roster), is_missing)) {
+        !have_all_answered(own->second, awaited->second.roster)) {
       continue;
     }
     auto [roster, until, done] = std::move(awaited_.extract(awaited).mapped());
@@ -263,7 +285,7 @@ void Surveys::note_roots(Open& own) {
     if (place >= members.size() || age >= own.heartbeat.cut.second) continue;
     const core::Cut cut{own.heartbeat.cut.second - age};
     answered_[members[place]].covers_us = cut;
-    callbacks_.on_covered_by(members[place], cut);
+    if (has_root_all_writes_) callbacks_.on_covered_by(members[place], cut);
   }
 }
 

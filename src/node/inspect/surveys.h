@@ -96,6 +96,9 @@ class Surveys {
   void open(core::NodeId parent, const Survey& survey);
   void pass_on(const Survey& survey, core::NodeId except);
   void answer(const Survey& survey);
+  void answer_root(const Survey& survey, std::uint32_t place);
+  bool have_all_answered(const Open& own, const std::vector<core::NodeId>& roster) const;
+  bool may_ask_for_root(core::Cut cut) const;
   void add(Open& open, const SurveyReply& reply) const;
   void send_replies();
   void note_roots(Open& own);
@@ -112,6 +115,7 @@ class Surveys {
   std::map<Topic, Awaited> awaited_;
 
   std::optional<core::Instant> root_asked_at_;
+  bool has_root_all_writes_ = false;  // The tree lacks writes that the store has not taken yet.
   core::Instant wants_frontiers_until_{};
   std::map<core::NodeId, Answered> answered_;
 

@@ -64,8 +64,7 @@ void BoundExchange::on_cut(core::Cut newest) {
   for (auto& [peer, link] : links_) answer(peer, link);
   // An idle peer seldom sends its root unasked.
   for (const auto& [peer, reply] : replies_) {
-    if (newest.second == reply.cut.second + 1)
-      send(peer, gossip::HeartbeatRequest{{peer}, reply.cut});
+    if (newest.second == reply.cut.second + 1) send(peer, gossip::HeartbeatRequest{});
   }
   if (readiness_.is_in_first_sync()) return;
   if (const auto gaps = lasting_gaps(newest); !gaps.empty()) ask(gaps);

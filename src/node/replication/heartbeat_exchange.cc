@@ -7,8 +7,7 @@
 #include "gossip/limits.h"
 
 namespace starling::node {
-HeartbeatExchange::HeartbeatExchange(Shared& shared, Peers peers, Consumers consumers,
-                                     core::Prng prng)
+HeartbeatExchange::HeartbeatExchange(Shared& shared, Peers peers, Consumers consumers)
     : shared_{shared},
       members_{peers.members},
       neighbours_{peers.neighbours},
@@ -19,8 +18,7 @@ HeartbeatExchange::HeartbeatExchange(Shared& shared, Peers peers, Consumers cons
       rumours_{consumers.rumours},
       sessions_{consumers.sessions},
       joining_{consumers.joining},
-      readiness_{consumers.readiness},
-      relay_{heartbeats_, shared.links, prng} {}
+      readiness_{consumers.readiness} {}
 
 // ---- messages of peers --------------------------------------------------------------------------
 
@@ -46,26 +44,13 @@ void HeartbeatExchange::on_full_heartbeat(core::NodeId peer, const gossip::FullH
   }
 }
 
-void HeartbeatExchange::on_request(core::NodeId peer, const gossip::HeartbeatRequest& request) {
-  if (!joining_.hears(peer)) return;
-  if (std::ranges::contains(request.members, shared_.options.id)) send_root_to(peer);
-  if (auto reply = relay_.reply_to(request); !reply.heard.empty()) {
-    router_.send_frame(peer, std::move(reply));
-  }
-  ask(relay_.passed_on(request, shared_.options.id, storage_.index.newest_cut()));
+void HeartbeatExchange::on_request(core::NodeId peer) {
+  if (joining_.hears(peer)) send_root_to(peer);
 }
 
-void HeartbeatExchange::on_reply(core::NodeId peer, const gossip::HeartbeatReply& reply) {
-  if (!joining_.hears(peer)) return;
-  const auto now = clock_.instant();
-  const auto now_ms = clock_.hlc().ms();
-  for (const auto& [id, heartbeat] : reply.heard) {
-    if (id == shared_.options.id || !joining_.roster().contains(id)) continue;
-    // The member was alive at the end of the cut, whoever has heard it.
-    const auto end_ms = std::min(core::end_of(heartbeat.cut).ms(), now_ms);
-    members_.on_heard(id, now - std::chrono::milliseconds{now_ms - end_ms});
-    on_heartbeat(id, heartbeat);
-  }
+void HeartbeatExchange::on_horizon(core::NodeId peer, const gossip::NewHorizon& news) {
+  horizon_heard_ = {news.horizon, peer};
+  tracker_.on_heartbeat(peer, {.horizon = news.horizon, .roster_hash = news.roster_hash});
 }
 
 void HeartbeatExchange::on_link_ended(core::NodeId peer) {
@@ -93,8 +78,9 @@ void HeartbeatExchange::collect_roots() {
   for (const auto& [peer, heartbeat] : heartbeats_.take_due(sent_cut_))
     compare_root(peer, heartbeat);
   if (rumours_.take_has_late()) compare_again();
-  neighbours_.is_large() ? send_frontiers(sent_cut_) : ask_for_roots(sent_cut_);
-  if (rumours_.needs_holders() && !shared_.is_frozen()) ask_for_roots_after_gaps(sent_cut_);
+  ask_for_roots(sent_cut_);
+  send_frontiers(sent_cut_);
+  exchange_frontiers(sent_cut_);
   if (frontier_gossip_.is_surveyed(sent_cut_) && sent_cut_.second % 2 == 0) send_frontiers_to_all();
 }
 
@@ -153,7 +139,7 @@ void HeartbeatExchange::send_root(core::Cut cut) {
     if (!heartbeat) return send_root(cut);
     tracker_.on_own_cut(cut);
     const bool is_large = neighbours_.is_large();
-    const auto peers = is_large ? neighbours_.linked() : members_.alive_peers();
+    const auto peers = neighbours_.linked();
     for (const auto peer : heartbeats_.partners(*heartbeat, peers, is_large)) {
       const auto* member = members_.members().find(peer);
       if (member == nullptr) continue;
@@ -180,41 +166,36 @@ void HeartbeatExchange::send_heartbeat(core::NodeId peer, const membership::Addr
       heartbeat.cut, [=, this] { router_.send(peer, to, {.heartbeat = heartbeat}, by_link); });
 }
 
-// In a small cluster every node compares its root with those of all others.
-void HeartbeatExchange::ask_for_roots(core::Cut newest) {
-  auto alive = members_.alive_peers();
-  std::erase_if(alive, [this](core::NodeId id) { return !joining_.roster().contains(id); });
-  // Members without a link to this node show only by their roots what they hold.
-  const bool is_waiting =
-      rumours_.has_waits() &&
-      std::ranges::any_of(alive, [this](core::NodeId id) { return !shared_.links.is_up(id); });
-  if (is_waiting) relay_.on_someone_waits(clock_.instant());
-  ask(relay_.on_cut(newest, alive, clock_.instant()));
-  // Together with the heartbeats of an idle node, so that one lease covers both.
-  if (newest.second % gossip::limits::idle_heartbeat_cuts == 0 && tracker_.wants_frontiers()) {
-    const std::vector<core::NodeId> linked{shared_.links.up().begin(), shared_.links.up().end()};
-    if (!linked.empty()) send_full_heartbeat(heartbeats_.pick(linked), cut_reached_by_all(), true);
-  }
+void HeartbeatExchange::on_someone_waits() {
+  constexpr std::chrono::seconds client_asks_again_within{3};
+  hurries_until_ = clock_.instant() + client_asks_again_within;
 }
 
-// A neighbour that has missed rumours confirms no write until roots were compared. Its datagrams
-// may not arrive here, and a hub sends them to its spokes in turn.
-void HeartbeatExchange::ask_for_roots_after_gaps(core::Cut newest) {
-  const core::Cut since{newest.second - 1};
+// Asks the neighbours whose roots are needed sooner than they would come.
+void HeartbeatExchange::ask_for_roots(core::Cut newest) {
+  const bool is_hurried = clock_.instant() < hurries_until_;
+  const bool needs_holders = rumours_.needs_holders() && !shared_.is_frozen();
+  constexpr auto idle_cuts = gossip::limits::idle_heartbeat_cuts;
+  const bool checks_silence = !neighbours_.is_large() && newest.second % idle_cuts == idle_cuts / 2;
+  if (!is_hurried && !needs_holders && !checks_silence) return;
+  const auto is_needed = [&](core::NodeId peer) {
+    const auto* const known = heartbeats_.peer(peer);
+    const auto is_older_than = [&](std::uint64_t cuts) {
+      return known == nullptr || !known->heard || known->heard->cut.second + cuts < newest.second;
+    };
+    if (is_hurried && is_older_than(2)) return true;
+    // Datagrams may pass in one direction only.
+    if (checks_silence && !shared_.links.is_metered(peer) && is_older_than(2 * idle_cuts))
+      return true;
+    // A neighbour that has missed rumours confirms no write until roots were compared.
+    return needs_holders && shared_.rumours.has_gap(peer) && !sessions_.is_stalled(peer) &&
+           (known == nullptr || !known->is_frozen) && is_older_than(1);
+  };
   std::size_t asked = 0;
   for (const auto peer : shared_.links.up()) {
-    if (!shared_.rumours.has_gap(peer) || sessions_.is_stalled(peer)) continue;
-    const auto* const known = heartbeats_.peer(peer);
-    if (known != nullptr && (known->is_frozen || (known->heard && known->heard->cut >= since)))
-      continue;
-    router_.send_frame(peer, gossip::HeartbeatRequest{{peer}, since});
+    if (!is_needed(peer)) continue;
+    router_.send_frame(peer, gossip::HeartbeatRequest{});
     if (++asked == core::limits::small_cluster_peers_max) return;
-  }
-}
-
-void HeartbeatExchange::ask(HeartbeatRelay::Requests requests) {
-  for (auto& [peer, request] : requests) {
-    router_.send_frame(peer, std::move(request));
   }
 }
 
@@ -242,19 +223,41 @@ void HeartbeatExchange::send_full_heartbeat(core::NodeId peer, core::Cut cut, bo
 }
 
 void HeartbeatExchange::send_frontiers(core::Cut newest) {
-  if (tracker_.has_use()) frontier_gossip_.on_need(newest, storage_.stability.step_seconds());
-  if (newest >= frontier_gossip_.needed_until()) return;
+  const auto step = storage_.stability.step_seconds();
+  // With links to all members, ordinary heartbeats usually suffice.
+  if (neighbours_.needs_forwarding() ? tracker_.has_use() : tracker_.wants_frontiers())
+    frontier_gossip_.on_need(newest, step);
+  if (newest >= frontier_gossip_.needed_until() || storage_.stability.member_count() <= 2) return;
+  auto peers = neighbours_.linked();
+  // The heartbeats of a metered link carry the frontiers, unless steps are shorter than their
+  // pauses.
+  std::erase_if(peers, [&](core::NodeId peer) {
+    return shared_.links.is_metered(peer) &&
+           frontier_gossip_.sent_at(peer).second + step > newest.second;
+  });
+  if (peers.empty()) return;
   // An idle node saves a sync by sending a cut that its lease covers, if peers still keep that cut.
   auto cut = cut_reached_by_all();
   const core::Cut leased{clock_.lease().ms() / 1000};
   if (leased < cut && leased >= storage_.first_sendable() &&
       storage_.index.is_kept({leased.second - 1}))
     cut = leased;
-  with_full_heartbeat(cut, [this](gossip::FullHeartbeat full) {
-    for (const auto peer : frontier_gossip_.receivers_of(full, neighbours_.linked())) {
+  with_full_heartbeat(cut, [this, peers](const gossip::FullHeartbeat& full) {
+    const auto news = FrontierGossip::rounded(full, storage_.stability);
+    for (const auto peer : frontier_gossip_.receivers_of(news, peers)) {
       send_full(peer, full);
     }
   });
+}
+
+// A small cluster keeps the frontiers of distant members moving, because they bound the gaps of the
+// history. One clock lease covers these messages and the heartbeats of an idle node.
+void HeartbeatExchange::exchange_frontiers(core::Cut newest) {
+  if (newest.second % gossip::limits::idle_heartbeat_cuts != 0) return;
+  if (neighbours_.is_large() || !neighbours_.needs_forwarding()) return;
+  for (const auto peer : neighbours_.linked()) {
+    if (!shared_.links.is_metered(peer)) send_full_heartbeat(peer, cut_reached_by_all(), true);
+  }
 }
 
 void HeartbeatExchange::send_frontiers_to_all() {
@@ -269,6 +272,9 @@ void HeartbeatExchange::send_frontiers_to_all() {
 }
 
 void HeartbeatExchange::send_full(core::NodeId peer, gossip::FullHeartbeat full) {
+  if (shared_.links.is_metered(peer))
+    frontier_gossip_.shorten(full, storage_.stability, neighbours_.linked().size());
+  frontier_gossip_.on_sent(peer, sent_cut_);
   full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
   ++shared_.counters.heartbeats_sent;
   const auto cut = full.heartbeat.cut;
@@ -279,10 +285,12 @@ void HeartbeatExchange::send_full(core::NodeId peer, gossip::FullHeartbeat full)
 
 void HeartbeatExchange::send_horizon() {
   const auto& stability = storage_.stability;
-  if (!neighbours_.is_large() || stability.horizon() == horizon_sent_) return;
+  if (stability.horizon() == horizon_sent_) return;
   horizon_sent_ = stability.horizon();
   const gossip::NewHorizon news{horizon_sent_, stability.roster_hash()};
-  for (const auto peer : neighbours_.linked()) router_.send_frame(peer, news);
+  for (const auto peer : neighbours_.linked()) {
+    if (horizon_heard_ != core::Stamp{horizon_sent_, peer}) router_.send_frame(peer, news);
+  }
 }
 
 }

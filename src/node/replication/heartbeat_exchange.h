@@ -18,7 +18,6 @@
 #include <vector>
 
 #include "core/limits.h"
-#include "core/prng.h"
 #include "gossip/heartbeats.h"
 #include "membership/membership.h"
 #include "node/context/shared.h"
@@ -26,7 +25,6 @@
 #include "node/horizon/horizon_tracker.h"
 #include "node/overlay/neighbours.h"
 #include "node/overlay/router.h"
-#include "node/replication/heartbeat_relay.h"
 #include "node/replication/rumour_traffic.h"
 #include "node/replication/sessions.h"
 #include "node/roster/joining.h"
@@ -54,14 +52,13 @@ class HeartbeatExchange {
   };
 
   // All references outlive this.
-  HeartbeatExchange(Shared& shared, Peers peers, Consumers consumers, core::Prng prng);
+  HeartbeatExchange(Shared& shared, Peers peers, Consumers consumers);
 
   // ---- messages of peers ------------------------------------------------------------------------
   void on_heartbeat(core::NodeId sender, const gossip::Heartbeat& heartbeat);
   void on_full_heartbeat(core::NodeId peer, const gossip::FullHeartbeat& full);
-  // The peer asks for heartbeats of members that it cannot hear, or passes such heartbeats on.
-  void on_request(core::NodeId peer, const gossip::HeartbeatRequest& request);
-  void on_reply(core::NodeId peer, const gossip::HeartbeatReply& reply);
+  void on_request(core::NodeId peer);
+  void on_horizon(core::NodeId peer, const gossip::NewHorizon& news);
   void on_link_ended(core::NodeId peer);
 
   // ---- steps of a turn, in this order -----------------------------------------------------------
@@ -71,18 +68,15 @@ class HeartbeatExchange {
   bool send_new_root();
   // After a new root: compares the heartbeats that came too early, and asks for missing ones.
   void collect_roots();
-  // In a large cluster, sends a horizon that has moved to all neighbours.
+  // Sends a horizon that has moved to all neighbours.
   void send_horizon();
   // When the next cut settles. That is at most a second away.
   core::Instant next_deadline() const;
 
   // ---- for operators and surveys ----------------------------------------------------------------
-  // A client waits for equality, so relayed heartbeats are requested at every cut for a while.
-  void on_someone_waits() { relay_.on_someone_waits(clock_.instant()); }
-  // Whether a member of a small cluster is alive and has not had our root lately, and the proof may
-  // have to come through others: it has no link, or a full one.
-  // `is_awaited`: by `check` or WAIT.
-  bool has_unproven_member(bool is_awaited) const;
+  // A client waits for equality, so this node asks its neighbours for their roots for a while.
+  void on_someone_waits();
+  bool has_saturated_link() const;
   // False while the index is loading or between two horizons: its roots then prove nothing.
   bool may_send_roots() const;
   // This node's heartbeat at a cut that all members have reached. Its root may not be durable yet.
@@ -108,12 +102,11 @@ class HeartbeatExchange {
   void send_heartbeat(core::NodeId peer, const membership::Address& to,
                       const gossip::Heartbeat& heartbeat, bool by_link);
   void ask_for_roots(core::Cut newest);
-  void ask_for_roots_after_gaps(core::Cut newest);
-  void ask(HeartbeatRelay::Requests requests);
 
   void with_full_heartbeat(core::Cut cut, std::function<void(gossip::FullHeartbeat)> use);
   void send_full_heartbeat(core::NodeId peer, core::Cut cut, bool wants_answer);
   void send_frontiers(core::Cut newest);
+  void exchange_frontiers(core::Cut newest);
   void send_frontiers_to_all();
   void send_full(core::NodeId peer, gossip::FullHeartbeat full);
 
@@ -130,11 +123,12 @@ class HeartbeatExchange {
   Sessions& sessions_;
   Joining& joining_;
   ReadinessTracker& readiness_;
-  HeartbeatRelay relay_;
   core::Cut sent_cut_;  // The newest cut whose root was sent, or waits for its sync.
   // The time from the end of a cut until it settles. It is longer if a member syncs later.
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
   core::Hlc horizon_sent_;
+  core::Stamp horizon_heard_;  // The last NewHorizon, and the peer that has sent it.
+  core::Instant hurries_until_{};
 };
 
 }

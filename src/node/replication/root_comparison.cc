@@ -58,19 +58,9 @@ void HeartbeatExchange::compare_again() {
   }
 }
 
-bool HeartbeatExchange::has_unproven_member(bool is_awaited) const {
-  // In cuts: see heartbeat_relay.cc, which hurries only over two hops.
-  const std::uint64_t relayed_within = is_awaited ? 4 : 20;
-  return !neighbours_.is_large() &&
-         std::ranges::any_of(members_.alive_peers(), [&](core::NodeId id) {
-           if (!joining_.roster().contains(id)) return false;
-           if (shared_.links.is_up(id)) return rumours_.is_saturated(id);
-           const auto* const known = heartbeats_.peer(id);
-           if (known == nullptr) return true;
-           const auto equal_at = known->equal_at.value_or(core::Cut{});
-           return !known->is_frozen && (!known->unmatched.empty() ||
-                                        equal_at.second + relayed_within < sent_cut_.second);
-         });
+bool HeartbeatExchange::has_saturated_link() const {
+  return std::ranges::any_of(neighbours_.linked(),
+                             [this](core::NodeId id) { return rumours_.is_saturated(id); });
 }
 
 // A repair is unnecessary if rumours on their way bring all missing records. But if the two nodes

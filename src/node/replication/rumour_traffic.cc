@@ -236,6 +236,7 @@ void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
   const auto bound = core::end_of(cut);
   if (!replica_.writer.has_stored_up_to(bound)) return;
   log_.on_equal(peer, bound);
+  waits_.on_held(peer, bound);
   has_news_ = true;
 }
 

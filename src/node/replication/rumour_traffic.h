@@ -77,6 +77,7 @@ class RumourTraffic {
   bool take_has_late() { return std::exchange(has_late_, false); }
 
   void on_wait(const LocalWait& wait);
+  const Waits& waits() const { return waits_; }
   bool has_waits() const { return waits_.size() > 0 || second_holders_.is_waiting(); }
   // A client waits for other hosts, or may do so at any moment.
   bool needs_holders() const { return has_waits() || second_holders_.is_in_use(); }

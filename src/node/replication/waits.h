@@ -1,6 +1,7 @@
 #pragma once
 // Pending WAIT calls: each waits until enough peers durably hold the client's writes.
 
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -21,6 +22,11 @@ class Waits {
 
   void on_wait(LocalWait wait);
   void on_cancel(ClientId client);
+  // The member durably holds this node's writes up to `bound`. Unlike the rumour log, this also
+  // counts members without a link.
+  void on_held(core::NodeId member, core::Hlc bound);
+  // Whether a client waits for a write up to this cut that the member is not known to hold.
+  bool awaits(core::NodeId member, core::Cut cut) const;
   // Answers the waits that are fulfilled. Called when peers hold more, or the roster has changed.
   void review();
   void on_time();
@@ -28,6 +34,8 @@ class Waits {
   std::size_t size() const { return waits_.size(); }
 
  private:
+  bool holds(core::NodeId member, core::Hlc written) const;
+  std::size_t holders_of(core::Hlc written) const;
   bool is_over(const LocalWait& wait) const;
   void answer(const LocalWait& wait);
 
@@ -37,6 +45,7 @@ class Waits {
   Outgoing& out_;
   gossip::RumourLog& log_;
   std::vector<LocalWait> waits_;
+  std::map<core::NodeId, core::Hlc> held_;
 };
 
 }

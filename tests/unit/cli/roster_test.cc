@@ -38,8 +38,8 @@ TEST_CASE("a member that differs now is equal only with a proof for the requeste
   CHECK(verdict.doubts.at(0).next == "starling diff edge-b");
   member.is_linked = false;
   CHECK(verdict_on({member}).doubts.at(0).next == "starling doctor");
-  member.reached_through = "edge-c";
-  CHECK(verdict_on({member}).doubts.at(0).next == "starling diff edge-c edge-b");
+  member.is_distant = true;
+  CHECK(verdict_on({member}).doubts.at(0).next == "starling diff edge-b");
 }
 
 TEST_CASE("frozen members come first, and those that have not answered last") {

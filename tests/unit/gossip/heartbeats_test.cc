@@ -11,7 +11,7 @@ constexpr core::NodeId peer{9};
 
 struct Fixture {
   merkle::Index index{merkle::DigestKey{"secret"}, 1 << 20};
-  Heartbeats heartbeats{core::Prng{1}};
+  Heartbeats heartbeats;
 
   Fixture() {
     index.load({core::encode_key("k"), {{core::Hlc::from_ms(500), {1}}, 7}});

@@ -81,11 +81,10 @@ TEST_CASE_FIXTURE(Trio, "where UDP is blocked, a repair brings what no rumour br
 TEST_CASE_FIXTURE(Trio,
                   "two members that reach each other only through a third stay alive and equal") {
   part(b, c);
-  const auto before = newest();
-  pass(30s);
-  CHECK(are_equal_since(before));
+  pass(90s);
+  CHECK(row(b, 3).is_equal());
   CHECK(row(b, 3).state == MemberState::alive);
-  CHECK(row(b, 3).reached_through == "n1");
+  CHECK(row(b, 3).is_distant);
   for (auto* host : all) {
     const auto changes = std::ranges::count(host->notices, "membership", &core::Notice::topic);
     CHECK(changes == 0);

@@ -200,21 +200,11 @@ TEST_CASE("blocked UDP is information, blocked TCP is a fault with a remedy") {
   CHECK(network().level == Level::ok);
   CHECK(network().text.contains("UDP does not pass to edge-b"));
   from.node.members[1].is_udp_blocked = false;
-  from.node.members[2].reached_through = "edge-b";
+  from.node.members[2].is_distant = true;
   CHECK(network().text == "other members connect this node with edge-c");
   from.node.members[2].is_tcp_blocked = true;
   CHECK(network().level == Level::warning);
   CHECK(network().fix.contains("TCP port 7381"));
-}
-
-TEST_CASE("a member without a link is compared by the one through which it is reached") {
-  auto from = healthy();
-  from.node.members[2].differs = true;
-  from.node.members[2].is_linked = false;
-  from.node.members[2].reached_through = "edge-b";
-  const auto findings = findings_of(from, {}, now);
-  CHECK(std::ranges::find(findings, "data", &HealthFinding::topic)->fix ==
-        "starling diff edge-b edge-c");
 }
 
 TEST_CASE("each reason to refuse writes has a remedy that concerns it") {

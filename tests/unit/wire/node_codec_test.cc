@@ -205,7 +205,8 @@ TEST_CASE("a page of a comparison has valid keys, and bounded texts and lists") 
 }
 
 TEST_CASE("a head that includes its value is refused") {
-  auto bytes = encode_frame({{1}, node::WhyReply{1, golden::finding()}});
+  auto bytes = encode_frame(
+      {{1}, node::SurveyReply{.requester = {1}, .versions = {{golden::finding()}}}});
   const auto head = core::encode_record({.head = *golden::finding().head, .is_bare = true});
   const auto at = bytes.find(head);
   REQUIRE(at != std::string::npos);
@@ -220,10 +221,10 @@ TEST_CASE("a key report has a record exactly when it says found") {
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
   const auto with = [&](node::Holding holding, bool has_head) {
-    node::WhyReply reply{1, golden::finding()};
-    reply.finding.holding = holding;
-    if (!has_head) reply.finding.head.reset();
-    return refusal_of(reply);
+    auto finding = golden::finding();
+    finding.holding = holding;
+    if (!has_head) finding.head.reset();
+    return refusal_of(node::SurveyReply{.requester = {1}, .versions = {{finding}}});
   };
   CHECK_FALSE(with(node::Holding::found, true));
   CHECK(with(node::Holding::found, false) == Errc::malformed);
@@ -233,7 +234,9 @@ TEST_CASE("a key report has a record exactly when it says found") {
   CHECK_FALSE(with(node::Holding::corrupt, false));
   CHECK(with(node::Holding::busy, true) == Errc::malformed);
   CHECK(with(static_cast<node::Holding>(5), false) == Errc::malformed);
-  CHECK(refusal_of(node::WhyRequest{1, "no key"}) == Errc::malformed);
+  CHECK(refusal_of(
+            node::Survey{.requester = {1}, .topic = node::Survey::Topic::key, .key = "no key"}) ==
+        Errc::malformed);
 }
 
 TEST_CASE("a hello has its own, smaller size limit") {

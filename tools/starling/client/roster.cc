@@ -37,7 +37,6 @@ Member member_of(const Json& row) {
           .is_self = is_true(row, "self"),
           .is_in_roster = !row.contains("in_roster") || is_true(row, "in_roster"),
           .is_linked = is_true(row, "linked"),
-          .reached_through = text_field(row, "reached_through"),
           .is_udp_blocked = is_true(row, "udp_blocked"),
           .is_tcp_blocked = is_true(row, "tcp_blocked"),
           .is_frozen = is_true(row, "frozen"),
@@ -87,10 +86,8 @@ std::string next_step_for(const Member& member) {
 }
 
 std::string diff_command(const Member& member) {
-  if (!member.is_linked && !member.is_distant && member.reached_through.empty())
-    return "starling doctor";
-  const auto from = member.is_linked ? "" : member.reached_through;
-  return "starling diff " + (from.empty() ? "" : escaped(from) + " ") + escaped(member.name);
+  if (!member.is_linked && !member.is_distant) return "starling doctor";
+  return "starling diff " + escaped(member.name);
 }
 
 const Member* Roster::self() const {

@@ -20,7 +20,6 @@ struct Member {
   bool is_self = false;
   bool is_in_roster = true;
   bool is_linked = false;
-  std::string reached_through{};  // The member that relays, if there is no direct link.
   bool is_udp_blocked = false;
   bool is_tcp_blocked = false;
   bool is_frozen = false;
@@ -35,7 +34,7 @@ struct Member {
   std::string release{};  // The version of its daemon; empty without a link.
   std::string site{};
   std::string role{};                   // "hub", "spoke" or "unknown".
-  bool is_distant = false;              // Not a neighbour in a large cluster; needs no link.
+  bool is_distant = false;              // It has no link to this node.
   std::vector<std::string> problems{};  // Reported by the member itself.
   bool is_metered = false;
   std::optional<std::uint64_t> bytes_in{};  // None: there has been no traffic with it.

@@ -58,8 +58,7 @@ std::string link_of(const Member& member) {
            (member.is_udp_blocked ? ", UDP blocked" : "");
   }
   if (member.is_tcp_blocked) return "down, TCP blocked";
-  if (member.is_distant) return "no neighbour";
-  if (!member.reached_through.empty()) return "through " + escaped(member.reached_through);
+  if (member.is_distant && member.state == "alive") return "no neighbour";
   return "down";
 }
 
