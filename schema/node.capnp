@@ -87,6 +87,7 @@ struct Frame {
     dialTest @24 :DialTest;
     boundsRequest @25 :Gossip.BoundsRequest;
     boundsReply @26 :Gossip.BoundsReply;
+    meteringUpdate @27 :MeteringUpdate;
   }
   clockLead @11 :UInt64;
   # In milliseconds: how far `hlc` is ahead of the sender's wall clock.
@@ -115,6 +116,19 @@ struct DialTest {
   # "Dial me, although we have a link." Answered when a handshake has shown the asker, or after 15 s.
   isAnswer @0 :Bool;
   hasPassed @1 :Bool;
+}
+
+struct MeteringUpdate {
+  # The sender's opinion on whether this link is metered. Sent when that changes; at first it is `lan`.
+  # The larger opinion of the two ends applies. With `wan` or `always`, the link is metered.
+  metering @0 :Metering;
+}
+
+enum Metering {
+  lan @0;
+  wan @1;
+  never @2;
+  always @3;
 }
 
 struct Publication {

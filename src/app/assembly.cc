@@ -618,6 +618,7 @@ void Assembly::Inside::make_node() {
   options.pairs = {settings.resp.ack, std::chrono::milliseconds{settings.resp.ack_timeout_ms},
                    settings.resp.answers_alone};
   options.role = settings.peers.role;
+  options.metering = settings.peers.metering;
   options.release = version;
   options.serves_while_loading = settings.resp.serve_while_loading || is_backup_reader;
   options.conflict_alarm = settings.conflict_alarm;
@@ -856,6 +857,9 @@ Outlets Assembly::Inside::outlets() {
   outlets.drop_link = [this](node::DropLink&& effect) {
     if (effect.is_forgotten) secure_peers->channels().close(effect.peer);
     links->drop(effect.peer, effect.reason);
+  };
+  outlets.set_metered = [this](node::SetMetered effect) {
+    links->set_metered(effect.peer, effect.is_metered);
   };
   outlets.restart_process = [this](node::RestartProcess&& effect) {
     restart_process("identity", effect.reason, effect.severity);

@@ -32,6 +32,7 @@ struct Outlets {
   std::function<void(node::Undial&&)> undial;
   std::function<void()> beacon;
   std::function<void(node::DropLink&&)> drop_link;
+  std::function<void(node::SetMetered)> set_metered;
   std::function<void(node::RestartProcess&&)> restart_process;
   std::function<void()> key_in_force;
   std::function<void(node::AnswersDue&&)> answers_due;
@@ -88,6 +89,7 @@ class Driver {
   void perform(node::Undial&& effect) { outlets_.undial(std::move(effect)); }
   void perform(node::SendBeacon&&) { outlets_.beacon(); }
   void perform(node::DropLink&& effect) { outlets_.drop_link(std::move(effect)); }
+  void perform(node::SetMetered&& effect) { outlets_.set_metered(effect); }
   void perform(node::RestartProcess&& effect) { outlets_.restart_process(std::move(effect)); }
   void perform(node::KeyInForce&&) { outlets_.key_in_force(); }
   static void perform(node::Reply&& effect) { effect.answer(std::move(effect.reply)); }

@@ -378,6 +378,15 @@ constexpr std::array table{
               to.peers.role = value.text == "hub" ? hub : value.text == "spoke" ? spoke : unknown;
               return to.peers.role != unknown || value.text == "auto";
             }},
+    Setting{"peers", "metered", Shape::text, "auto", "\"auto\", \"all\" or \"none\"",
+            "Which links save traffic at the price of latency; \"auto\": those that leave the "
+            "local network",
+            [](const Written& value, Settings& to) {
+              to.peers.metering.reset();
+              if (value.text == "all") to.peers.metering = node::Metering::always;
+              if (value.text == "none") to.peers.metering = node::Metering::never;
+              return to.peers.metering || value.text == "auto";
+            }},
     Setting{"peers", "compression", Shape::boolean, "true", "true or false",
             "Compress the records that this node sends to its peers",
             [](const Written& value, Settings& to) {

@@ -16,6 +16,7 @@
 #include "net/address.h"
 #include "net/proxy.h"
 #include "node/api/local_api.h"
+#include "node/api/metering.h"
 #include "policy/pop_rights.h"
 
 namespace starling::config {
@@ -64,7 +65,8 @@ struct PeerOptions {
   std::string site;
   membership::Role role = membership::Role::unknown;  // Unknown: "auto".
   std::uint64_t repair_bytes_per_second = 0;
-  std::size_t sketch_cells = 0;  // 0: no sketch is kept.
+  std::size_t sketch_cells = 0;            // 0: no sketch is kept.
+  std::optional<node::Metering> metering;  // None: "auto".
   bool compression = true;
 };
 

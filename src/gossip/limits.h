@@ -56,5 +56,13 @@ inline constexpr std::uint64_t proof_counts_cuts = 45;
 // A root that has not changed is sent once in this many cuts. Each time costs an idle node one
 // sync.
 inline constexpr std::uint64_t idle_heartbeat_cuts = 8;
+// A metered link compares roots once in this many cuts, also under writes. NAT routers may forget a
+// connection after 30 s, and a proof of equality counts for a minute.
+inline constexpr std::uint64_t quiet_heartbeat_cuts = 20;
+// The end that usually answers waits this much longer: for the other's sync, and for a lost packet.
+inline constexpr std::uint64_t quiet_follower_cuts = 3;
+// After this many heartbeats without an answer, a shorter interval would only fill the link's
+// queue.
+inline constexpr std::uint64_t quiet_unanswered_max = 8;
 
 }

@@ -135,6 +135,10 @@ bool MemberTable::may_remind(core::NodeId id, core::Instant now, core::Duration 
   return true;
 }
 
+void MemberTable::set_quiet(core::NodeId id, bool is_quiet) {
+  if (auto* row = row_of(id)) row->is_quiet = is_quiet;
+}
+
 void MemberTable::measured(core::NodeId id, core::Duration rtt) {
   if (auto* row = row_of(id)) row->rtt = row->rtt ? (*row->rtt * 7 + rtt) / 8 : rtt;
 }

@@ -24,7 +24,7 @@ std::string describe(const Member& member) {
 }
 
 bool is_heard_now(const Member& member, core::Instant now) {
-  return now < member.heard_at + heard_now;
+  return now < member.heard_at + (member.is_quiet ? quiet_silence : heard_now);
 }
 
 core::Notice notice_of(const Member& member, std::optional<MemberState> before) {
@@ -436,6 +436,9 @@ std::optional<core::NodeId> Membership::next_target(core::Instant now) {
 }
 
 bool Membership::needs_probe(const Member& member, core::Instant now) const {
+  // The first probe measures the round trip.
+  if (member.is_quiet && member.rtt && member.state == MemberState::alive)
+    return !is_heard_now(member, now);
   // Its helper probes it, too. Each probe of ours puts two more messages on the line of that hub.
   const auto* const helper = helper_of(member);
   const bool is_watched = helper != nullptr && helper->state == MemberState::alive;

@@ -72,6 +72,8 @@ class Membership {
   core::Result<void> add(const MemberUpdate& update, core::Instant now, Effects& effects) {
     return add({&update, 1}, now, effects);
   }
+  // A quiet member sends little on purpose, so it is probed only after `quiet_silence`.
+  void set_quiet(core::NodeId id, bool is_quiet) { table_.set_quiet(id, is_quiet); }
   // Removes the member for good: its row is deleted, and what it sends or others say about it is
   // ignored from now on. The number of forgotten ids is bounded by the roster.
   void forget(core::NodeId id);

@@ -345,6 +345,12 @@ std::optional<core::Duration> ByteStream::round_trip() const {
   return std::chrono::microseconds{kernel->tcpi_rtt};
 }
 
+std::optional<core::Duration> ByteStream::least_round_trip() const {
+  const auto kernel = inside_->ask_kernel();
+  if (!kernel || kernel->least_round_trip == UINT32_MAX) return std::nullopt;
+  return std::chrono::microseconds{kernel->least_round_trip};
+}
+
 bool ByteStream::is_stuck() const {
   constexpr int repetitions = 3;
   const auto kernel = inside_->ask_kernel();

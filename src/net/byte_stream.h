@@ -89,6 +89,8 @@ class ByteStream {
   std::string local() const;
   // Measured by the kernel; none for unix sockets.
   std::optional<core::Duration> round_trip() const;
+  // The shortest one of the last five minutes.
+  std::optional<core::Duration> least_round_trip() const;
   // True if the kernel has retransmitted data at least three times without an acknowledgement. It
   // doubles the wait each time, so this can last long after the network works again.
   bool is_stuck() const;

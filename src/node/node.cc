@@ -162,9 +162,21 @@ void Node::watch() {
   dial_tests_.poll(effects);
   perform(std::move(effects));
   send_condition();
+  metered_links_.poll();
+  mark_quiet_members();
   router_.try_datagrams();
   second_holders_.on_members_changed();
   log_missing_links();
+}
+
+// Clients wait for the partner, so it is probed as on a LAN.
+void Node::mark_quiet_members() {
+  const auto partner = second_holders_.is_in_use() ? second_holders_.partner() : core::NodeId{};
+  for (const auto peer : shared_.links.up()) {
+    const bool is_metered = shared_.links.is_metered(peer);
+    if (is_metered) paths_.stop_testing(peer);
+    members_.set_quiet(peer, is_metered && peer != partner);
+  }
 }
 
 void Node::on(DatagramReceived&& event) {
@@ -218,6 +230,8 @@ void Node::on(DialAnswered&& event) {
 
 void Node::on(LinkUp&& event) {
   if (auto notice = link_news_.on_up(event.peer, event.name)) out_.at_once(*std::move(notice));
+  shared_.links.on_up(event);
+  metered_links_.on_link_up(event);
   neighbours_.on_link_up(event.peer, event.continues);
   if (!event.continues) forwarding_.on_link_up(event.peer);
   refused_peers_.on_link_up(event.address);
@@ -228,7 +242,7 @@ void Node::on(LinkUp&& event) {
   event.continues ? bounds_.on_frames_dropped(event.peer) : bounds_.on_link_ended(event.peer);
   heartbeats_.on_link_up(event.peer);
   sessions_.on_link_up(event.peer, event.continues);
-  shared_.links.on_up(event);
+  exchange_.on_link_up(event.peer);
   paths_.on_link_up(event.peer);
   joining_.on_link_up(event);
   readiness_.on_link_up(event.peer);
@@ -247,6 +261,7 @@ void Node::on(LinkDown&& event) {
     link_news_.on_down(event.peer, event.reason, clock_.instant());
   }
   shared_.links.on_down(event.peer);
+  members_.set_quiet(event.peer, false);
   second_holders_.on_members_changed();
   paths_.on_link_down(event.peer);
   dial_tests_.on_link_down(event.peer);
@@ -261,6 +276,7 @@ void Node::on(LinkDown&& event) {
 
 void Node::on(LinkEnded&& event) {
   out_.on_link_down(event.peer);
+  metered_links_.on_link_ended(event.peer);
   sessions_.on_link_down(event.peer);
   rumours_.on_link_down(event.peer);
   publications_.on_link_down(event.peer);
@@ -271,6 +287,7 @@ void Node::on(LinkEnded&& event) {
 }
 
 void Node::on(LinkDrained&& event) {
+  metered_links_.on_frames_dropped(event.peer);
   publications_.on_link_drained(event.peer);
   neighbours_.on_link_drained(event.peer);
   forwarding_.trees().on_frames_dropped(event.peer);
@@ -292,6 +309,7 @@ void Node::on(AwaitEquality&&) {
 }
 
 void Node::on(LinkMoved&& event) {
+  if (shared_.links.is_metered(event.peer)) members_.on_heard(event.peer, clock_.instant());
   paths_.on_heard_by_link(event.peer);
   sessions_.on_link_moved(event.peer);
   compares_.on_link_moved(event.peer);

@@ -34,6 +34,7 @@
 #include "node/overlay/datagram_paths.h"
 #include "node/overlay/dial_tests.h"
 #include "node/overlay/link_news.h"
+#include "node/overlay/metered_links.h"
 #include "node/overlay/neighbours.h"
 #include "node/overlay/refused_peers.h"
 #include "node/overlay/router.h"
@@ -124,6 +125,7 @@ class Node {
   void on(LinkDown&& event);
   void on(LinkEnded&& event);
   void on(LinkMoved&& event);
+  void on(LinkMeasured&& event) { metered_links_.on_measured(event); }
   void on(FrameReceived&& event);
   void on(LinkDrained&& event);
   void on(LoadMeasured&& event) { sessions_.on_load(event); }
@@ -220,6 +222,10 @@ class Node {
     dial_tests_.on_message(peer, test);
     return {};
   }
+  core::Result<void> on_body(core::NodeId peer, MeteringUpdate&& update) {
+    metered_links_.on_update(peer, update);
+    return {};
+  }
   core::Result<void> on_body(core::NodeId peer, Survey&& survey) {
     surveys_.on_survey(peer, survey);
     return {};
@@ -233,6 +239,7 @@ class Node {
                           const Datagram& datagram);
   void perform(membership::Effects effects);
   void watch();
+  void mark_quiet_members();
   void log_missing_links();
   void on_new_cut();
   void survey_unproven();
@@ -269,6 +276,7 @@ class Node {
   membership::Membership members_;
   Neighbours neighbours_;
   DialTests dial_tests_;
+  MeteredLinks metered_links_{shared_, members_};
   Forwarding forwarding_;
   Surveys surveys_;
   gossip::Heartbeats heartbeats_;

@@ -58,6 +58,10 @@ inline constexpr auto link_ping_interval = 5s;  // Sent on an idle link.
 // A peer whose link is silent for this long is dialled again. Until then the connection may recover
 // by itself, which is cheaper than a new one.
 inline constexpr auto link_dial_silence = 25s;
+// A metered link carries a heartbeat every 20 s, so it normally needs no keepalive. This and the
+// two timeouts of silence are this much longer there. NAT routers may forget a connection after 30
+// s.
+inline constexpr auto link_metered_extra = 22s;
 // A link that is down keeps its state for this long: the next connection continues it, and nothing
 // is sent twice. Vehicles and ships have contacts of seconds with minutes between them.
 inline constexpr auto link_resume_timeout = 5min;
@@ -68,6 +72,9 @@ inline constexpr std::size_t link_part_bytes_least = 2 * 1024;
 // The receiver confirms after this many bytes, or after a second. The sender keeps unconfirmed
 // frames.
 inline constexpr std::size_t link_confirm_bytes = 256 * 1024;
+// On a metered link, fewer bytes of whole messages are confirmed only together with other frames.
+// So confirmations add less than 1 %.
+inline constexpr std::size_t link_metered_confirm_bytes = 16 * 1024;
 // Bytes queued between a link and the kernel. A hello with vouchers must fit.
 inline constexpr std::size_t connection_queue_bytes_max = 256 * 1024;
 // A short outage heals at once. A long one costs four attempts a minute.

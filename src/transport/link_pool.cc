@@ -407,7 +407,8 @@ struct LinkPool::Inside final : LinkOwner {
                       link.inviter(),
                       met_at(link),
                       continues,
-                      {link.peer().release, link.version()}});
+                      {link.peer().release, link.version()},
+                      link.path()});
   }
 
   // The source address is not the peer's if it has come through an HTTP proxy, or through a relay
@@ -440,6 +441,10 @@ struct LinkPool::Inside final : LinkOwner {
   void on_moved(PeerLink& link) override { sink(node::LinkMoved{link.peer().node}); }
 
   void on_traffic(core::NodeId member, core::Traffic bytes) override { traffic[member] += bytes; }
+
+  void on_measured(PeerLink& link) override {
+    sink(node::LinkMeasured{link.peer().node, link.path()});
+  }
 
   void on_drained(PeerLink& link) override { sink(node::LinkDrained{link.peer().node}); }
 
@@ -739,6 +744,11 @@ bool LinkPool::send(core::NodeId peer, const node::Frame& frame) {
     return false;
   }
   return true;
+}
+
+void LinkPool::set_metered(core::NodeId peer, bool is_metered) {
+  const auto found = inside_->up.find(peer);
+  if (found != inside_->up.end()) found->second->set_metered(is_metered);
 }
 
 void LinkPool::drop(core::NodeId peer, const std::string& reason) {

@@ -82,6 +82,8 @@ class LinkPool {
   // False, and counted, if there is no link or its queue is full. After a full queue LinkDrained
   // follows. For a link that is asleep, the frame waits.
   bool send(core::NodeId peer, const node::Frame& frame);
+  // See node::SetMetered.
+  void set_metered(core::NodeId peer, bool is_metered);
   // LinkDown follows.
   void drop(core::NodeId peer, const std::string& reason);
   // Closes all links and dials again: the peers must see a new key.

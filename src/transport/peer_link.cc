@@ -169,7 +169,7 @@ void PeerLink::close() {
 }
 
 bool PeerLink::is_stuck() const {
-  const auto sign_due_at = heard_at_ + terms_.times.ping_interval * 3 / 2;
+  const auto sign_due_at = heard_at_ + terms_.times.ping_interval * 3 / 2 + extra_silence();
   return stream().is_stuck() || loop_.now().instant >= sign_due_at;
 }
 
@@ -193,16 +193,35 @@ void PeerLink::on_bytes(core::BytesView bytes) {
   if (state_ == State::closed) return;
   heard_at_ = loop_.now().instant;
   signs_lasted_ = {};
+  stuck_since_.reset();
   if (std::exchange(is_silent_, false)) {
     has_told_silence_ = false;
     owner_.on_heard_again(*this);
     confirm_frames();  // The peer has heard nothing either.
     arm();
   }
+  if (state_ == State::up) measure_path();
   const auto taken =
       reader_.read(bytes, [this](core::BytesView payload) { return on_payload(payload); });
   if (taken) return;
   fail_by_peer(taken.error());
+}
+
+// Only the minimum counts: a queue, or a radio that sleeps, makes single round trips long.
+void PeerLink::measure_path() {
+  if (!is_metered_ || heard_at_ < measured_at_ + look_interval) return;
+  measured_at_ = heard_at_;
+  const auto least = stream().least_round_trip();
+  if (!least || *least >= path_.least_round_trip) return;
+  path_.least_round_trip = *least;
+  owner_.on_measured(*this);
+}
+
+void PeerLink::set_metered(bool is_metered) {
+  if (std::exchange(is_metered_, is_metered) == is_metered || state_ != State::up) return;
+  // The silence so far was allowed.
+  if (!is_metered && !is_silent_) heard_at_ = loop_.now().instant;
+  arm();
 }
 
 // The link is not continued.
@@ -285,8 +304,10 @@ core::Result<void> PeerLink::on_frame(core::BytesView payload) {
   });
   if (!good || !buffer_ || state_ != State::up) return good;
   const auto unconfirmed = buffer_->unconfirmed_bytes();
-  const bool is_due =
-      unconfirmed >= limits::link_part_bytes_least && now >= confirmed_at_ + confirm_interval;
+  // Within a large message, confirmations are the sender's only sign of progress.
+  const bool may_wait = is_metered_ && reader_.kind() != FrameKind::part;
+  const auto least = may_wait ? limits::link_metered_confirm_bytes : limits::link_part_bytes_least;
+  const bool is_due = unconfirmed >= least && now >= confirmed_at_ + confirm_interval;
   if (is_due || unconfirmed >= limits::link_confirm_bytes) confirm_frames();
   return {};
 }
@@ -509,6 +530,8 @@ void PeerLink::become_up() {
   }
   reader_.limit_payload(limits::link_part_bytes_max);
   was_full_ = buffer_->is_full();
+  path_ = {stream().least_round_trip().value_or(core::Duration{}),
+           stream().is_tunnel() || peer_.is_tunnelled};
   state_ = State::up;
   began_at_ = loop_.now().instant;
   arm();
@@ -526,12 +549,15 @@ void PeerLink::on_time() {
     ++counters_.handshakes_timed_out;
     return fail("handshake timed out");
   }
-  if (now >= silent_at()) {
+  if (stays_unacknowledged() || now >= silent_at()) {
+    // The peer may not notice the outage, but it answers a keepalive when the network is back.
+    if (is_metered_ && !is_silent_) write({});
+    silent_since_ = now;
     // The kernel repeats our last keepalives by itself.
     if (std::exchange(is_silent_, true)) has_told_silence_ = true;
     owner_.on_silent(*this);
     if (state_ != State::up) return;
-  } else if (!is_silent_ && now >= sent_at_ + terms_.times.ping_interval) {
+  } else if (!is_silent_ && now >= ping_at()) {
     // Queued data will show the peer that we are alive, once it gets through.
     if (stream().queued_bytes() == 0) confirm_frames();
     sent_at_ = now;
@@ -541,13 +567,37 @@ void PeerLink::on_time() {
 
 // When the owner must learn of the silence, for the first or the second time.
 core::Instant PeerLink::silent_at() const {
-  return heard_at_ + (is_silent_ ? terms_.times.dial_silence : terms_.times.silence_max);
+  const auto& times = terms_.times;
+  if (is_silent_) return silent_since_ + (times.dial_silence - times.silence_max);
+  return heard_at_ + times.silence_max + extra_silence();
+}
+
+core::Instant PeerLink::ping_at() const {
+  return sent_at_ + terms_.times.ping_interval + extra_silence();
+}
+
+core::Duration PeerLink::extra_silence() const {
+  return is_metered_ ? terms_.times.metered_extra : core::Duration{};
+}
+
+// Whether the kernel has retransmitted in vain for a whole ping interval. Asking it costs no
+// traffic.
+bool PeerLink::stays_unacknowledged() {
+  if (!is_metered_ || is_silent_ || !stream().is_stuck()) {
+    stuck_since_.reset();
+    return false;
+  }
+  const auto now = loop_.now().instant;
+  if (!stuck_since_) stuck_since_ = now;
+  return now >=
+         std::max(*stuck_since_ + terms_.times.ping_interval, heard_at_ + terms_.times.silence_max);
 }
 
 void PeerLink::arm() {
   const auto& times = terms_.times;
   if (state_ != State::up) return timer_.arm(began_at_ + times.handshake_timeout);
-  if (!is_silent_) return timer_.arm(std::min(silent_at(), sent_at_ + times.ping_interval));
+  const auto look_at = loop_.now().instant + times.ping_interval;
+  if (!is_silent_) return timer_.arm(std::min({silent_at(), ping_at(), look_at}));
   has_told_silence_ ? timer_.disarm() : timer_.arm(silent_at());
 }
 

@@ -10,7 +10,8 @@
 //   any state ──error, refusal or close by the peer──▶ closed: on_closed, once
 //
 // A link that has sent nothing for a while sends an empty frame. The owner learns when a link has
-// received nothing for longer.
+// received nothing for longer. A metered link waits longer for both, unless the kernel retransmits
+// data in vain.
 //
 // A link outlives its connection: link_buffer.h has what the next one must still carry. The end
 // that dialled names the link in its hello and says how much has arrived there. If the other end
@@ -36,6 +37,7 @@
 #include "net/event_loop.h"
 #include "net/watches.h"
 #include "node/api/greeting.h"
+#include "node/api/metering.h"
 #include "transport/counters.h"
 #include "transport/framing.h"
 #include "transport/limits.h"
@@ -52,6 +54,7 @@ struct LinkTimes {
   core::Duration silence_max = core::limits::link_silence_max;
   core::Duration dial_silence = limits::link_dial_silence;
   core::Duration resume_timeout = limits::link_resume_timeout;
+  core::Duration metered_extra = limits::link_metered_extra;
 };
 
 // Shared by all links of one pool; outlives them.
@@ -96,6 +99,8 @@ class LinkOwner {
   // the peer. Called at most once a second.
   virtual void on_moved(PeerLink& link) = 0;
   virtual void on_traffic(core::NodeId member, core::Traffic bytes) = 0;
+  // PeerLink::path() has changed.
+  virtual void on_measured(PeerLink& link) = 0;
   virtual void on_drained(PeerLink& link) = 0;
   // Nothing has arrived for silence_max, and again after dial_silence. The connection stays open.
   virtual void on_silent(PeerLink& link) = 0;
@@ -122,6 +127,8 @@ class PeerLink {
   // A client at either end waits for a write on this link. For a short time, the link spends extra
   // packets to detect a loss sooner.
   void note_waiting_client();
+  // See node::SetMetered.
+  void set_metered(bool is_metered);
 
   // Replies to an invitation and ends the connection.
   void answer(const wire::Welcome& welcome);
@@ -140,6 +147,8 @@ class PeerLink {
   std::uint64_t number() const { return number_; }
   State state() const { return state_; }
   Side side() const { return side_; }
+  // Valid once the link is up.
+  const node::LinkPath& path() const { return path_; }
   // The peer's hello, once received.
   const wire::Hello& peer() const { return peer_; }
   // The newest protocol version that both hellos allow.
@@ -202,6 +211,10 @@ class PeerLink {
   void write(core::BytesView payload);
   void fail(const std::string& reason);
   void fail_by_peer(const core::Error& error);
+  void measure_path();
+  bool stays_unacknowledged();
+  core::Duration extra_silence() const;
+  core::Instant ping_at() const;
   core::Instant silent_at() const;
   void arm();
 
@@ -231,6 +244,10 @@ class PeerLink {
   core::Instant sign_at_{};
   core::Duration signs_lasted_{};
   std::uint32_t packets_received_ = 0;  // At the last sign.
+  bool is_metered_ = false;
+  std::optional<core::Instant> stuck_since_;  // Of a metered link; see stays_unacknowledged().
+  node::LinkPath path_;
+  core::Instant measured_at_{};
   core::Instant confirmed_at_{};
   core::Instant moved_at_{};
   core::Instant looked_at_{};  // When `is_network_lossy_` was last updated.
@@ -239,6 +256,7 @@ class PeerLink {
   net::Timer follow_up_;
   core::Instant began_at_{};
   core::Instant heard_at_{};
+  core::Instant silent_since_{};  // The last call of on_silent.
   core::Instant sent_at_{};
   net::Timer timer_;
   identity::SecureStream stream_;

@@ -45,7 +45,7 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(Publication), FIELD(PublicationAck), FIELD(HasSubscribers), FIELD(Claims),
               FIELD(TreeUpdate), FIELD(NewHorizon), FIELD(LinkUse), FIELD(Survey),
               FIELD(SurveyReply), FIELD(RumourEcho), FIELD(Covered), FIELD(DialTest),
-              FIELD(BoundsRequest), FIELD(BoundsReply));
+              FIELD(BoundsRequest), FIELD(BoundsReply), FIELD(MeteringUpdate));
 }
 
 void fields(auto& pass, Is<node::LinkUse> auto& use) {
@@ -60,6 +60,10 @@ void fields(auto& pass, Is<node::LinkUse> auto& use) {
 void fields(auto& pass, Is<node::DialTest> auto& test) {
   pass(FIELD(IsAnswer), test.is_answer);
   pass(FIELD(HasPassed), test.has_passed);
+}
+
+void fields(auto& pass, Is<node::MeteringUpdate> auto& update) {
+  pass(FIELD(Metering), update.metering, UpTo{node::Metering::always});
 }
 
 // ---- key reports --------------------------------------------------------------------------------

@@ -212,6 +212,7 @@ inline std::vector<NamedFrame> frames() {
       membership::Introduction{
           .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90});
   add("node/link_use", node::LinkUse{true, 1, {98}, true, {{102}}});
+  add("node/metering_update", node::MeteringUpdate{node::Metering::always});
   add("node/dial_test", node::DialTest{true, true});
   add("node/survey",
       node::Survey{{91}, 92, {.cut = {1'700'000'002}, .root = {93, {94, 95}}}, {96}});

@@ -333,7 +333,8 @@ void Fleet::report_up(std::size_t host, std::size_t peer, bool continues) {
                              .name = std::format("n{}", peer),
                              .keys = {other.key()},
                              .met_at = other.place(),
-                             .continues = continues});
+                             .continues = continues,
+                             .path = network_.path_between(host, peer)});
 }
 
 void Fleet::on_link_paused(std::size_t host, std::size_t peer) {
@@ -370,6 +371,10 @@ void Fleet::on_undial(std::size_t host, const node::Undial& effect) {
   const auto there = host_of_address_.at(effect.address);
   dials_[host].erase(dials_[host].find(there));
   if (!dials_[host].contains(there)) network_.undial(host, there);
+}
+
+void Fleet::on_metered(std::size_t host, node::SetMetered effect) {
+  network_.set_metered(host, host_of_id_.at(effect.peer), effect.is_metered);
 }
 
 void Fleet::on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) {

@@ -130,6 +130,7 @@ class Fleet final : private Receiver, private Surroundings {
   void on_undial(std::size_t host, const node::Undial& effect) override;
   void on_beacon(std::size_t) override {}
   void on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) override;
+  void on_metered(std::size_t host, node::SetMetered effect) override;
   void on_new_key(std::size_t) override {}
   void on_reply(std::size_t, node::ClientId, std::uint64_t, node::LocalReply&& reply) override {
     replies.push_back(std::move(reply));

@@ -35,6 +35,7 @@ class Surroundings {
   virtual void on_undial(std::size_t host, const node::Undial& effect) = 0;
   virtual void on_beacon(std::size_t host) = 0;
   virtual void on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) = 0;
+  virtual void on_metered(std::size_t host, node::SetMetered effect) = 0;
   // Its links must be made again with the new key.
   virtual void on_new_key(std::size_t host) = 0;
   // `client` and `ticket`: of the asker, see Host::reply_to.
@@ -247,6 +248,7 @@ class Host {
   void perform(node::Undial&& effect) { around_.on_undial(options_.index, effect); }
   void perform(node::SendBeacon&&) { around_.on_beacon(options_.index); }
   void perform(node::DropLink&& effect);
+  void perform(node::SetMetered&& effect) { around_.on_metered(options_.index, effect); }
   void perform(node::KeyInForce&&) {
     keys_.end_change();
     around_.on_new_key(options_.index);

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "node/limits.h"
 #include "transport/limits.h"
 
 namespace starling::sim {
@@ -41,6 +42,15 @@ core::Duration Network::delay(std::size_t from, std::size_t to) {
     if (const auto queue = queues_.find(way); queue != queues_.end()) queued += queue->second;
   }
   return distance + queued + between(knobs_.delay_min, knobs_.delay_min + knobs_.delay_spread);
+}
+
+node::LinkPath Network::path_between(std::size_t one, std::size_t other) const {
+  if (one % knobs_.lans == other % knobs_.lans) return {};
+  return {.least_round_trip = node::limits::metered_round_trip};
+}
+
+core::Duration Network::extra_silence(const Pair& pair) {
+  return link_of(pair).is_metered ? transport::limits::link_metered_extra : 0s;
 }
 
 bool Network::path_works(const Pair& pair) const {
@@ -198,7 +208,8 @@ void Network::cut_off(std::size_t host, bool is_noticed) {
     if ((pair.first != host && pair.second != host) || !link.is_up || link.is_cut_off) continue;
     link.is_cut_off = true;
     for (const auto end : {pair.first, pair.second}) {
-      const auto notices = end == host && is_noticed ? core::Duration{1s} : core::Duration{15s};
+      const auto notices =
+          end == host && is_noticed ? core::Duration{1s} : 15s + extra_silence(pair);
       timeline_.after(between(0ms, notices), [this, end, pair, epoch = link.epoch] {
         if (link_of(pair).is_cut_off && link_of(pair).epoch == epoch) report_paused(end, pair);
       });
@@ -393,11 +404,12 @@ void Network::stall(const Pair& pair) {
   const auto stall = ++link.stalls;
   // Keep-alives are blocked too, so the two sides notice. Some networks also forget the connection.
   const bool is_kept = prng_.chance(2, 3);
-  timeline_.after(between(3s, 15s), [this, pair, stall, is_kept, epoch = link.epoch] {
-    const auto& stalled = link_of(pair);
-    if (stalled.stalls != stall || stalled.epoch != epoch || carries(pair)) return;
-    is_kept ? pause(pair) : close(pair, "silence", 5s);
-  });
+  timeline_.after(between(3s, 15s + extra_silence(pair)),
+                  [this, pair, stall, is_kept, epoch = link.epoch] {
+                    const auto& stalled = link_of(pair);
+                    if (stalled.stalls != stall || stalled.epoch != epoch || carries(pair)) return;
+                    is_kept ? pause(pair) : close(pair, "silence", 5s);
+                  });
   timeline_.after(between(20s, 5min), [this, pair, stall, epoch = link.epoch] {
     const auto& stalled = link_of(pair);
     if (stalled.stalls != stall || stalled.epoch != epoch || carries(pair)) return;
@@ -453,7 +465,8 @@ void Network::host_down(std::size_t host, bool is_noticed_at_once) {
     link.believed.erase(host);
     link.paused.erase(host);
     if (link.is_up && prng_.chance(1, 2)) leave_on_the_way(host, pair);
-    close(pair, "connection lost", is_noticed_at_once ? core::Duration{50ms} : core::Duration{5s});
+    close(pair, "connection lost",
+          is_noticed_at_once ? core::Duration{50ms} : 5s + extra_silence(pair));
   }
 }
 

@@ -18,6 +18,7 @@
 
 #include "core/bytes.h"
 #include "core/prng.h"
+#include "node/api/metering.h"
 #include "pacing/token_bucket.h"
 #include "sim/plan.h"
 #include "sim/timeline.h"
@@ -61,6 +62,11 @@ class Network {
   void undial(std::size_t from, std::size_t to);
   bool has_dialled(std::size_t from, std::size_t to) const { return dialled_.contains({from, to}); }
   void drop_link(std::size_t from, std::size_t to, const std::string& reason);
+  node::LinkPath path_between(std::size_t one, std::size_t other) const;
+  // The hosts notice the silence of a metered link later.
+  void set_metered(std::size_t from, std::size_t to, bool is_metered) {
+    link_of(pair_of(from, to)).is_metered = is_metered;
+  }
 
   bool is_path_open(std::size_t one, std::size_t other) const {
     return path_works(pair_of(one, other));
@@ -130,6 +136,7 @@ class Network {
     bool is_up = false;
     std::uint64_t epoch = 0;  // Number of the connection; frames of earlier ones are dropped.
     bool is_trying = false;
+    bool is_metered = false;
     int failed_tries = 0;
     std::uint64_t stalls = 0;           // Number of times the path was blocked.
     std::map<std::size_t, Lane> lanes;  // By sender.
@@ -156,6 +163,7 @@ class Network {
   bool is_wanted(const Pair& pair) const;
   bool is_redialled(const Pair& pair) const;
   core::Duration delay(std::size_t from, std::size_t to);
+  core::Duration extra_silence(const Pair& pair);
   void stall(const Pair& pair);
   void end_stall(const Pair& pair);
   core::Duration between(core::Duration low, core::Duration high);

@@ -672,6 +672,11 @@ Plan make_plan(const PlanOptions& options) {
   if (options.has_history)
     plan.knobs.history = history_knobs(core::Prng{options.seed}.fork("history"), plan.hosts);
   plan.knobs.has_streams = options.has_streams;
+  if (options.is_metered) {
+    const bool has_two_lans =
+        !options.is_star && core::Prng{options.seed}.fork("lans").chance(1, 2);
+    plan.knobs.lans = has_two_lans ? 2 : SIZE_MAX;
+  }
   if (options.has_pairs) {
     auto dice = core::Prng{options.seed}.fork("pairs");
     plan.knobs.pairs = {true, dice.chance(1, 4), dice.chance(1, 2)};
@@ -697,8 +702,9 @@ std::optional<std::size_t> Plan::fixed_hub() const {
 std::string Plan::command() const {
   return std::format("tools/dev sim --seed {} --nodes {}{}{}{}{}{}{}", seed, hosts,
                      profile ? std::format(" --faults {}", name_of(*profile)) : "",
-                     is_star ? " --star" : "", steady ? " --steady" : "",
-                     knobs.pairs.is_on ? " --pairs" : "", knobs.has_streams ? " --streams" : "",
+                     std::string{is_star ? " --star" : ""} + (knobs.lans > 1 ? " --metered" : ""),
+                     steady ? " --steady" : "", knobs.pairs.is_on ? " --pairs" : "",
+                     knobs.has_streams ? " --streams" : "",
                      knobs.history.is_on ? "" : " --no-history");
 }
 

@@ -133,6 +133,8 @@ struct Knobs {
   PairKnobs pairs{};
   // A few hundred records are enough for streams, and to fill the filter of stored keys.
   bool has_streams = false;
+  // Host i is on the LAN i % lans. Links between LANs are metered, whatever their delay.
+  std::size_t lans = 1;
 };
 
 struct PlanOptions {
@@ -146,6 +148,7 @@ struct PlanOptions {
   bool has_history = false;  // Its batches shift the timing, so a seed has another run with it.
   bool has_pairs = false;    // Likewise.
   bool has_streams = false;  // Likewise.
+  bool is_metered = false;   // Some or all links are. Otherwise the seed decides.
   // None: a mixed plan, with any number of accidents. Tests pin the seeds of such plans.
   std::optional<Profile> profile{};
 };

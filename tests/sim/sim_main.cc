@@ -61,6 +61,7 @@ int usage() {
       "                    [--steady]: writers never pause, and progress is judged meanwhile\n"
       "                    [--star]: two offices, and sites of one to three hosts behind routers\n"
       "                    [--pairs]: a third of the writes wait for a second host\n"
+      "                    [--metered]: the hosts are on two LANs, or each on its own\n"
       "                    [--streams]: small ranges are streamed, and stored keys have a filter\n"
       "                    [--no-history]: hosts keep none, and nothing is undone\n"
       "                    [--show EXEMPTION]: also prints the runs that use it\n"
@@ -275,6 +276,10 @@ int main(int count, char** arguments) {
     }
     if (name == "--votes" || name == "--queues") {
       run_apart = name == "--votes" ? run_votes : run_queues;
+      continue;
+    }
+    if (name == "--metered") {
+      options.is_metered = true;
       continue;
     }
     if (name == "--streams") {

@@ -810,6 +810,7 @@ void World::on_link_up(std::size_t host, std::size_t peer, std::uint64_t connect
   if (!at(host).is_up()) return;
   node::LinkUp up{heard->node, heard->address, heard->name};
   up.met_at = at(peer).place();
+  up.path = network_.path_between(host, peer);
   open_channel(host, peer, connection);
   up.keys = proven_keys_[{host, peer}];
   at(host).deliver(std::move(up));
@@ -846,6 +847,7 @@ void World::on_link_resumed(std::size_t host, std::size_t peer) {
   up.met_at = at(peer).place();
   up.keys = proven_keys_[{host, peer}];
   up.continues = true;
+  up.path = network_.path_between(host, peer);
   at(host).deliver(std::move(up));
 }
 
@@ -940,6 +942,11 @@ void World::connect_late(const Fault& fault) {
     });
   }
   partition(fault, false);
+}
+
+void World::on_metered(std::size_t host, node::SetMetered effect) {
+  const auto link = links_[host].find(effect.peer);
+  if (link != links_[host].end()) network_.set_metered(host, link->second, effect.is_metered);
 }
 
 void World::on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) {

@@ -119,6 +119,7 @@ class World final : private Receiver, private Surroundings {
   void on_undial(std::size_t host, const node::Undial& effect) override;
   void on_beacon(std::size_t host) override;
   void on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) override;
+  void on_metered(std::size_t host, node::SetMetered effect) override;
   void on_new_key(std::size_t host) override;
   void on_reply(std::size_t host, node::ClientId client, std::uint64_t ticket,
                 node::LocalReply&& reply) override;

@@ -49,6 +49,12 @@ struct DropLink {
   // whether it has a link or not.
   bool is_forgotten = false;
 };
+// Tells the transport whether the link is metered, and so may be silent for long. Follows each
+// LinkUp and each change.
+struct SetMetered {
+  core::NodeId peer;
+  bool is_metered = false;
+};
 
 // Requests to the store.
 using replica::FetchRecords;
@@ -121,10 +127,10 @@ struct Reply {
   LocalReply reply;
 };
 
-using Effect =
-    std::variant<SendDatagram, SendFrame, Dial, Undial, SendBeacon, DropLink, WriteBatch, SyncStore,
-                 FetchRecords, ListRange, ListPurgeable, ListKept, ListPast, RestartProcess,
-                 KeyInForce, Reply, AnswersDue, Published, KeysChanged, core::Notice>;
+using Effect = std::variant<SendDatagram, SendFrame, Dial, Undial, SendBeacon, DropLink, SetMetered,
+                            WriteBatch, SyncStore, FetchRecords, ListRange, ListPurgeable, ListKept,
+                            ListPast, RestartProcess, KeyInForce, Reply, AnswersDue, Published,
+                            KeysChanged, core::Notice>;
 using Effects = std::vector<Effect>;
 
 }

@@ -44,6 +44,12 @@ struct LinkUp {
   // The link resumes after a LinkDown with `may_return`. No frame was lost.
   bool continues = false;
   PeerVersion version{};
+  LinkPath path{};
+};
+// The link has had a shorter round trip than was reported before.
+struct LinkMeasured {
+  core::NodeId peer;
+  LinkPath path;
 };
 // The addresses of this host have changed. Other nodes reach this node at `address` from now on.
 struct AddressChanged {
@@ -189,10 +195,10 @@ using replica::Written;
 using Event =
     std::variant<TimePassed, DatagramReceived, LinkUp, AddressChanged, BeaconReceived, DialAnswered,
                  PeerRefused, CopyFound, HostLetIn, LinkDown, LinkEnded, LinkMoved, FrameReceived,
-                 LinkDrained, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
-                 LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalAwait,
-                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalMeet,
-                 LocalFollowClock, WallClockChecked, Welcomed, KeyRotated, LoadMeasured,
+                 LinkDrained, LinkMeasured, Written, Synced, StoreRead, DiskMeasured, LocalCall,
+                 LocalScan, LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait,
+                 LocalAwait, LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget,
+                 LocalMeet, LocalFollowClock, WallClockChecked, Welcomed, KeyRotated, LoadMeasured,
                  ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish, Listen,
                  LocalPast, HistoryRules, ApprovedTtls>;
 

@@ -15,6 +15,7 @@
 #include "membership/messages.h"
 #include "node/api/key_report.h"
 #include "node/api/member_metrics.h"
+#include "node/api/metering.h"
 #include "reconcile/common/messages.h"
 
 namespace starling::node {
@@ -83,6 +84,12 @@ struct DialTest {
   friend bool operator==(const DialTest&, const DialTest&) = default;
 };
 
+// Sent when the sender's opinion changes. A new link starts with `lan` at both ends.
+struct MeteringUpdate {
+  Metering metering = Metering::lan;
+  friend bool operator==(const MeteringUpdate&, const MeteringUpdate&) = default;
+};
+
 // A question to all members (node/inspect/surveys.h).
 struct Survey {
   enum class Topic : std::uint8_t { root, key, metrics };
@@ -130,7 +137,7 @@ using StreamBody = std::variant<membership::Introduction, gossip::Rumours, gossi
                                 diff::Message, Datagram, Publication, PublicationAck, Interest,
                                 membership::Claims, gossip::TreeUpdate, gossip::NewHorizon, LinkUse,
                                 Survey, SurveyReply, gossip::RumourEcho, gossip::Covered, DialTest,
-                                gossip::BoundsRequest, gossip::BoundsReply>;
+                                gossip::BoundsRequest, gossip::BoundsReply, MeteringUpdate>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

@@ -16,6 +16,7 @@
 #include "core/time.h"
 #include "membership/messages.h"
 #include "membership/roster.h"
+#include "node/api/metering.h"
 #include "node/api/pairing.h"
 #include "node/limits.h"
 #include "ports/store.h"
@@ -40,6 +41,7 @@ struct NodeOptions : replica::Options {
   std::string site;                                   // See membership::MemberUpdate.
   std::string release;                                // Likewise.
   membership::Role role = membership::Role::unknown;  // Unknown: tests decide.
+  std::optional<Metering> metering{};                 // None: each link is measured.
   // A node with a new id waits this long for a member that it knows, then starts a roster of its
   // own.
   core::Duration first_start_timeout = std::chrono::seconds{10};

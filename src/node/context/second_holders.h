@@ -54,6 +54,7 @@ class SecondHolders {
   bool is_waiting() const;
   // The setting, or a client of this process, has asked for a second host.
   bool is_in_use() const;
+  core::NodeId partner() const { return partner_; }
   // Whether the peer should sync this node's rumours at once.
   bool awaits(core::NodeId peer) const;
   // The oldest write for which awaits() has turned true since the last call.

@@ -38,6 +38,8 @@ class DatagramPaths {
     linked_.erase(peer);
     unheard_.erase(peer);
   }
+  // The link carries all messages for this peer, so it does not matter whether datagrams pass.
+  void stop_testing(core::NodeId peer) { linked_.erase(peer); }
   // These two count the datagram messages sent over the link since anything arrived over it.
   void on_sent_by_link(core::NodeId peer) { ++unheard_[peer]; }
   void on_heard_by_link(core::NodeId peer) { unheard_.erase(peer); }

@@ -10,7 +10,8 @@ void Router::send(core::NodeId peer, const membership::Address& to, Datagram dat
   // An answer to a datagram is one, too. Otherwise the peer could not find out that they pass.
   const bool is_answer = std::holds_alternative<membership::Ack>(datagram.membership.question);
   datagram.is_unanswered = paths_.is_unanswered(peer);
-  const bool is_for_link = by_link || (paths_.is_blocked(peer) && !is_answer);
+  const bool avoids_datagrams = paths_.is_blocked(peer) || shared_.links.is_metered(peer);
+  const bool is_for_link = by_link || (avoids_datagrams && !is_answer);
   if (is_linked && is_for_link && (is_answer || paths_.does_link_carry(peer))) {
     if (!is_answer) paths_.on_sent_by_link(peer);
     send_frame(peer, std::move(datagram));

@@ -16,8 +16,8 @@ class Router {
   Router(Shared& shared, const membership::Membership& members, DatagramPaths& paths)
       : shared_{shared}, members_{members}, paths_{paths} {}
 
-  // Sends the datagram to the address `to`, or over the peer's link if datagrams do not pass or
-  // `by_link` asks for that. Without a working way, the datagram is lost.
+  // Sends the datagram to the address `to`, or over the peer's link if that is metered, datagrams
+  // do not pass or `by_link` asks for that. Without a working way, the datagram is lost.
   void send(core::NodeId peer, const membership::Address& to, Datagram datagram,
             bool by_link = false);
   // Sends a message that only a link can carry.

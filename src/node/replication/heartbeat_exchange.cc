@@ -36,6 +36,10 @@ void HeartbeatExchange::on_full_heartbeat(core::NodeId peer, const gossip::FullH
   compare_root(peer, full.heartbeat, gossip::cuts_of(full.frontier, members));
   frontier_gossip_.on_needed(full.needed_until, storage_.index.newest_cut(),
                              stability.step_seconds());
+  if (auto* const schedule = schedule_of(peer)) {
+    schedule->on_heard();
+    if (schedule->has_sent(heartbeat_at(full.heartbeat.cut))) return;
+  }
   if (full.wants_answer) {
     // The peer may have our root at this cut only.
     const auto cut = full.heartbeat.cut;
@@ -55,6 +59,7 @@ void HeartbeatExchange::on_horizon(core::NodeId peer, const gossip::NewHorizon& 
 
 void HeartbeatExchange::on_link_ended(core::NodeId peer) {
   frontier_gossip_.on_link_ended(peer);
+  schedules_.erase(peer);
   if (neighbours_.is_large()) heartbeats_.forget(peer);
 }
 
@@ -71,6 +76,7 @@ bool HeartbeatExchange::send_new_root() {
   sent_cut_ = newest;
   cut_settle_ms_ = core::limits::cut_settle_ms + members_.sync_later_ms();
   send_root(newest);
+  send_metered_heartbeats();
   return true;
 }
 
@@ -139,7 +145,8 @@ void HeartbeatExchange::send_root(core::Cut cut) {
     if (!heartbeat) return send_root(cut);
     tracker_.on_own_cut(cut);
     const bool is_large = neighbours_.is_large();
-    const auto peers = neighbours_.linked();
+    auto peers = neighbours_.linked();
+    std::erase_if(peers, [this](core::NodeId id) { return shared_.links.is_metered(id); });
     for (const auto peer : heartbeats_.partners(*heartbeat, peers, is_large)) {
       const auto* member = members_.members().find(peer);
       if (member == nullptr) continue;
@@ -275,6 +282,7 @@ void HeartbeatExchange::send_full(core::NodeId peer, gossip::FullHeartbeat full)
   if (shared_.links.is_metered(peer))
     frontier_gossip_.shorten(full, storage_.stability, neighbours_.linked().size());
   frontier_gossip_.on_sent(peer, sent_cut_);
+  if (auto* const schedule = schedule_of(peer)) schedule->on_sent(full.heartbeat);
   full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
   ++shared_.counters.heartbeats_sent;
   const auto cut = full.heartbeat.cut;

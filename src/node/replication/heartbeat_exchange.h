@@ -19,6 +19,7 @@
 
 #include "core/limits.h"
 #include "gossip/heartbeats.h"
+#include "gossip/quiet_schedule.h"
 #include "membership/membership.h"
 #include "node/context/shared.h"
 #include "node/horizon/frontier_gossip.h"
@@ -59,6 +60,7 @@ class HeartbeatExchange {
   void on_full_heartbeat(core::NodeId peer, const gossip::FullHeartbeat& full);
   void on_request(core::NodeId peer);
   void on_horizon(core::NodeId peer, const gossip::NewHorizon& news);
+  void on_link_up(core::NodeId peer);
   void on_link_ended(core::NodeId peer);
 
   // ---- steps of a turn, in this order -----------------------------------------------------------
@@ -110,6 +112,14 @@ class HeartbeatExchange {
   void send_frontiers_to_all();
   void send_full(core::NodeId peer, gossip::FullHeartbeat full);
 
+  // metered_heartbeats.cc
+  void send_metered_heartbeats();
+  // In cuts: how often this node wants to compare roots on all metered links, and on one.
+  std::uint64_t common_interval();
+  std::uint64_t interval_for(core::NodeId peer, bool lacks_its_writes) const;
+  // Null unless the link is metered.
+  gossip::QuietSchedule* schedule_of(core::NodeId peer);
+
   Shared& shared_;
   replica::Storage& storage_ = shared_.replica.storage;
   replica::Clock& clock_ = shared_.clock;
@@ -127,6 +137,9 @@ class HeartbeatExchange {
   // The time from the end of a cut until it settles. It is longer if a member syncs later.
   std::uint64_t cut_settle_ms_ = core::limits::cut_settle_ms;
   core::Hlc horizon_sent_;
+  core::IdMap<gossip::QuietSchedule> schedules_;
+  std::uint64_t irregular_records_ = 0;  // See common_interval().
+  core::Cut hurries_until_;
   core::Stamp horizon_heard_;  // The last NewHorizon, and the peer that has sent it.
   core::Instant hurries_until_{};
 };

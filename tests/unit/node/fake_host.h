@@ -84,6 +84,7 @@ class FakeHost {
   std::vector<std::string> dialled;
   std::vector<Dial> dials;  // For whom; `dialled` has each address once.
   int beacons = 0;
+  bool is_metered = false;  // As in the last SetMetered.
   std::vector<DropLink> dropped;
   std::vector<RestartProcess> starts_anew;
   std::deque<WriteBatch> stalled;
@@ -109,6 +110,7 @@ class FakeHost {
   void perform(Undial& effect);
   void perform(SendBeacon&) { ++beacons; }
   void perform(DropLink& effect) { dropped.push_back(std::move(effect)); }
+  void perform(SetMetered& effect) { is_metered = effect.is_metered; }
   void perform(KeyInForce&) { ++keys_in_force; }
   void perform(RestartProcess& effect) { starts_anew.push_back(std::move(effect)); }
   void perform(WriteBatch& effect);

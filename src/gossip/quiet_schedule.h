@@ -1,0 +1,56 @@
+#pragma once
+// Decides at which cuts a metered link carries a heartbeat. Each heartbeat asks for an answer, so
+// either end can shorten the interval without telling the other.
+//
+//   cut         20                    40          43
+//   leader      ──▶ heartbeat         (none)      ──▶ answer
+//   follower    ◀── answer                        ◀── heartbeat
+//
+// All links use the same cuts, so that an idle node needs one clock lease for all of them.
+
+#include <cstdint>
+
+#include "gossip/limits.h"
+#include "gossip/messages.h"
+
+namespace starling::gossip {
+
+class QuietSchedule {
+ public:
+  QuietSchedule() = default;
+  // Exactly one end of a link leads.
+  explicit QuietSchedule(bool leads) : leads_{leads} {}
+
+  // Whether to send `ours` now, if this end wants to compare roots every `interval` cuts.
+  bool is_due(const Heartbeat& ours, std::uint64_t interval) const {
+    if (ours.cut <= sent_.cut) return false;
+    if (has_news(ours)) return true;
+    if (unanswered_ >= limits::quiet_unanswered_max) interval = limits::quiet_heartbeat_cuts;
+    const bool follows = !leads_ && interval == limits::quiet_heartbeat_cuts;
+    const auto next = (sent_.cut.second / interval + 1) * interval;
+    return ours.cut.second >= next + (follows ? limits::quiet_follower_cuts : 0);
+  }
+  // Whether this was the last heartbeat sent. Two equal ones that cross need no answers.
+  bool has_sent(const Heartbeat& ours) const {
+    return ours.cut == sent_.cut && ours.root == sent_.root && ours.horizon == sent_.horizon &&
+           !has_news(ours);
+  }
+
+  void on_sent(const Heartbeat& ours) {
+    if (ours.cut >= sent_.cut) sent_ = ours;
+    ++unanswered_;
+  }
+  void on_heard() { unanswered_ = 0; }
+
+ private:
+  bool has_news(const Heartbeat& ours) const {
+    return ours.roster_hash != sent_.roster_hash || ours.keys_hash != sent_.keys_hash ||
+           ours.frozen != sent_.frozen || ours.unready != sent_.unready;
+  }
+
+  bool leads_ = false;
+  Heartbeat sent_{};
+  std::uint64_t unanswered_ = 0;
+};
+
+}

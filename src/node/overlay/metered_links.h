@@ -1,0 +1,45 @@
+#pragma once
+// Decides which links are metered, and stores the result in Shared::links. Each end of a link forms
+// an opinion from its setting or from the path, and sends it to the other. The larger opinion
+// applies, so both ends agree one message after any change.
+
+#include "core/id_map.h"
+#include "membership/membership.h"
+#include "node/context/shared.h"
+
+namespace starling::node {
+
+class MeteredLinks {
+ public:
+  // The references outlive this.
+  MeteredLinks(Shared& shared, const membership::Membership& members)
+      : shared_{shared}, members_{members} {}
+
+  // Call it after Links::on_up.
+  void on_link_up(const LinkUp& event);
+  void on_link_ended(core::NodeId peer) { links_.erase(peer); }
+  void on_frames_dropped(core::NodeId peer);
+  void on_measured(const LinkMeasured& event);
+  void on_update(core::NodeId peer, MeteringUpdate update);
+  // Follows changes of roles. Call it about once a second.
+  void poll();
+
+ private:
+  struct Link {
+    LinkPath path;
+    bool is_translated = false;     // The peer was not met at the address that it announces.
+    Metering ours = Metering::lan;  // As last sent.
+    Metering theirs = Metering::lan;
+  };
+
+  Metering opinion_on(core::NodeId peer, const Link& link) const;
+  // Returns whether it has emitted SetMetered.
+  bool decide(core::NodeId peer, Link& link);
+  void send(core::NodeId peer, Metering ours);
+
+  Shared& shared_;
+  const membership::Membership& members_;
+  core::IdMap<Link> links_;  // Also those that are down, but may resume.
+};
+
+}
