@@ -2,12 +2,10 @@
 # Membership: SWIM (Das, Gupta, Motivala 2002) with Lifeguard (Dadgar, Phillips, Currey 2018) by
 # datagrams; introductions, and the rosters that result from them, over links.
 #
-#   A ── Ping ──▶ B ── Ack ──▶ A                                  each period, one member at random
-#   A ── PingRequest ──▶ C ── Ping ──▶ B ── Ack ──▶ C ── Ack ──▶ A      when B did not answer
+#   A ── Ping ──▶ B ── Ack ──▶ A    each period, one neighbour; repeated over the link
 #
 # A member that answers neither way becomes suspect, and dead if the suspicion is not refuted in
-# time. Only the member itself refutes a claim, by raising its incarnation. Dead members are still
-# probed.
+# time. Only the member itself refutes a claim, by raising its incarnation.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema");
@@ -61,7 +59,7 @@ struct MemberUpdate {
 }
 
 struct Claims {
-  # In a large cluster claims travel over links: each new one once over every link. No answer.
+  # Claims travel over links: each new one once over every link. No answer.
   updates @0 :List(MemberUpdate);
   # At most 5121.
   parts @1 :List(UInt64);
@@ -70,15 +68,11 @@ struct Claims {
 }
 
 enum Question {
-  # What a datagram asks or answers (node.capnp). Its `sequence` is drawn by the node that asks first,
-  # which forgets it after eight periods.
+  # What a datagram asks or answers (node.capnp). Its `sequence` is drawn by the node that asks first.
   none @0;
   ping @1;
   # Answered by an ack with the same sequence.
   ack @2;
-  pingRequest @3;
-  # "Ping the target for me, and send me an ack with this sequence when it answers." Otherwise there is
-  # no answer. A helper that reaches the target only through another one passes the request on.
 }
 
 struct RosterEntry {
@@ -148,18 +142,16 @@ struct Introduction {
   # hlc of the newest record with the receiver's id that the sender ever held; 0: none. If the
   # receiver does not remember a stamp that new, it is running on an old copy of its store.
   wantsAnswer @6 :Bool;
-  members @7 :List(MemberUpdate);
-  # In an answer within a small cluster: all other members that the sender knows, at most 5120.
-  forgotten @8 :List(MembershipInterval);
+  forgotten @7 :List(MembershipInterval);
   # In order of ids, at most 32768.
-  parts @9 :List(UInt64);
+  parts @8 :List(UInt64);
   # None or 64 hashes; part i covers the entries and keys of the ids that are i modulo 64. With them,
   # `roster` and `forgotten` have only the parts that `partsSent` names. The receiver takes all others
   # from its own roster. If one of them has another hash, it sends an introduction with these parts.
-  partsSent @10 :UInt64;
+  partsSent @9 :UInt64;
   # Bit i: part i.
-  removals @11 :List(Removal);
+  removals @10 :List(Removal);
   # For at most 256 ids of `forgotten`.
-  formerId @12 :UInt64;
+  formerId @11 :UInt64;
   # The id that the sender's store had before; 0: none.
 }

@@ -35,21 +35,17 @@ struct Datagram {
   target @7 :UInt64;
   # The id of the node that is probed; 0 in an ack. Another node that now has the address does not
   # answer a ping. 0 in a sealed ping: the receiver.
-  targetAddress @8 :Text;
-  # In a ping request only.
-  updates @9 :List(Membership.MemberUpdate);
-  # At most 32, in the space that is left.
-  heartbeat @10 :Gossip.Heartbeat;
+  updates @8 :List(Membership.MemberUpdate);
+  # At most 2: an accusation of the receiver, and the claim of the sender.
+  heartbeat @9 :Gossip.Heartbeat;
   # Null: none.
-  clockLead @11 :UInt64;
-  isClockConfirmed @12 :Bool;
-  isClockSynchronised @15 :Bool;
+  clockLead @10 :UInt64;
+  isClockConfirmed @11 :Bool;
+  isClockSynchronised @13 :Bool;
   # All three as in Frame.
-  isUnanswered @13 :Bool;
+  isUnanswered @12 :Bool;
   # The receiver has answered none of the sender's last questions by datagram. So it should send over
   # the link, as the sender does.
-  hops @14 :UInt8;
-  # In a ping request only: how many helpers have passed it on.
 }
 
 struct Frame {

@@ -98,9 +98,8 @@ inline constexpr std::size_t entries_per_message_max = 64 * 1024;  // Fingerprin
 inline constexpr std::size_t listing_bytes_max = 64 * 1024;        // One chunk of a listing.
 
 // ---- membership -------------------------------------------------------------------------------
-// Membership updates in one datagram. This is more than membership_part_bytes_max
-// (membership/limits.h) has room for.
-inline constexpr std::size_t part_updates_max = 32;
+// Claims in one datagram: an accusation of its receiver, and the claim of its sender.
+inline constexpr std::size_t part_updates_max = 2;
 
 // ---- sessions ---------------------------------------------------------------------------------
 // A session ends if its peer is silent for this long. A slow link that still carries data is not

@@ -11,10 +11,4 @@ inline constexpr std::size_t roster_forgotten_max = 16 * 1024;
 // For this many recently forgotten nodes, a roster also says who has forgotten them.
 inline constexpr std::size_t roster_removals_max = 256;
 
-// The share of membership updates in a datagram. The rest is reserved for the header and the
-// heartbeat.
-inline constexpr std::size_t membership_part_bytes_max = 700;
-// Pings that this node relays for other members at the same time.
-inline constexpr std::size_t probe_relays_max = 256;
-
 }

@@ -121,11 +121,14 @@ bool MemberTable::erase(core::NodeId id) {
 }
 
 void MemberTable::heard(core::NodeId id, core::Instant at) {
-  if (auto* row = row_of(id)) row->heard_at = std::max(row->heard_at, at);
+  if (auto* row = row_of(id)) {
+    row->heard_at = std::max(row->heard_at, at);
+    row->is_reachable = true;
+  }
 }
 
-void MemberTable::reached_through(core::NodeId id, core::NodeId helper) {
-  if (auto* row = row_of(id)) row->helper = helper;
+void MemberTable::missed(core::NodeId id) {
+  if (auto* row = row_of(id)) row->is_reachable = false;
 }
 
 bool MemberTable::may_remind(core::NodeId id, core::Instant now, core::Duration pause) {
@@ -147,14 +150,6 @@ void MemberTable::told(core::NodeId id, std::uint64_t incarnation) {
   if (auto* row = row_of(id)) row->told_incarnation = incarnation;
 }
 
-core::Instant MemberTable::heard_longest_ago() const {
-  auto earliest = core::Instant::max();
-  for (const auto& member : rows()) {
-    if (!member.is_gone()) earliest = std::min(earliest, member.heard_at);
-  }
-  return earliest;
-}
-
 const Member* MemberTable::find(core::NodeId id) const {
   const auto row = rows_.find(id);
   return row == rows_.end() ? nullptr : row->second.get();
@@ -169,14 +164,6 @@ std::vector<core::NodeId> MemberTable::alive() const {
     if (!member.is_gone()) ids.push_back(member.id);
   }
   return ids;
-}
-
-std::optional<core::NodeId> MemberTable::next_gone(core::NodeId after) const {
-  if (alive_count_ == rows_.size()) return std::nullopt;
-  for (auto row = rows_.lower_bound({after.value + 1});; ++row) {
-    if (row == rows_.end()) row = rows_.begin();
-    if (row->second->is_gone()) return row->first;
-  }
 }
 
 }

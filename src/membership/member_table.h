@@ -42,8 +42,8 @@ struct Member {
   bool is_gone() const { return state == MemberState::dead || state == MemberState::left; }
 
   core::NodeId accuser;  // The node that claimed the state suspect or dead.
-  // The member through which this one was reached last. Zero: it has answered itself since.
-  core::NodeId helper{};
+  // A packet has come from the member, and no probe of this node has failed since.
+  bool is_reachable = false;
   std::uint16_t sync_later_ms = 0;  // These five as in MemberUpdate.
   Condition condition = 0;
   std::string site{};
@@ -75,9 +75,10 @@ class MemberTable {
   bool put(const MemberUpdate& update, core::Instant now);
   // False when there was no such row.
   bool erase(core::NodeId id);
-  // A packet came from the member, or it was heard by others at that time.
+  // A packet came from the member.
   void heard(core::NodeId id, core::Instant at);
-  void reached_through(core::NodeId id, core::NodeId helper);
+  // The member has not answered a probe.
+  void missed(core::NodeId id);
   // Whether this node may now send the member the accusation against it. True at most once per
   // `pause`; a call that returns true starts the next pause.
   bool may_remind(core::NodeId id, core::Instant now, core::Duration pause);
@@ -102,11 +103,6 @@ class MemberTable {
   }
   // The hashes of the claims in all rows.
   const PartHashes& parts() const { return parts_; }
-  // The oldest `heard_at` of the members that are neither dead nor left. Requires such a member.
-  core::Instant heard_longest_ago() const;
-  // The next dead or left member after `after` in order of ids, starting over at the end. None when
-  // there is no such member.
-  std::optional<core::NodeId> next_gone(core::NodeId after) const;
 
  private:
   Member* row_of(core::NodeId id);

@@ -2,12 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <iterator>
 #include <utility>
 
 #include "core/assert.h"
 #include "core/limits.h"
-#include "membership/limits.h"
 
 namespace starling::membership {
 namespace {
@@ -34,14 +32,9 @@ core::Notice notice_of(const Member& member, std::optional<MemberState> before) 
   return {severity, "membership", describe(member) + ": " + change + name_of(member.state)};
 }
 
-// Adds a claim to the message that was sent last, if there is room. Members that reach each other
-// only through a few others would rarely hear of each other's claims, which are spread at random.
-void add_claim(const MemberUpdate& claim, Effects& effects) {
-  auto& part = std::get<Send>(effects.back()).part;
-  auto bytes = bytes_of(part.question) + bytes_of(claim);
-  for (const auto& update : part.updates) bytes += bytes_of(update);
-  const bool is_there = std::ranges::contains(part.updates, claim.id, &MemberUpdate::id);
-  if (!is_there && bytes <= limits::membership_part_bytes_max) part.updates.push_back(claim);
+// An unreachable member that has refuted our suspicion has other neighbours, which probe it.
+bool is_probed(const Member& member) {
+  return member.state == MemberState::suspect || (!member.is_gone() && member.is_reachable);
 }
 
 core::Result<void> check_part(const Part& part, core::NodeId sender) {
@@ -51,11 +44,6 @@ core::Result<void> check_part(const Part& part, core::NodeId sender) {
   }
   for (const auto& update : part.updates) {
     if (auto fine = check(update); !fine) return fine;
-  }
-  const auto* request = std::get_if<PingRequest>(&part.question);
-  if (request != nullptr && (!request->target || request->target_address.empty() ||
-                             request->target_address.size() > core::limits::address_bytes_max)) {
-    return core::fail(core::Errc::malformed, "a ping request without a target");
   }
   return {};
 }
@@ -76,7 +64,6 @@ Membership::Membership(MembershipOptions options, Identity self, core::Prng prng
             std::move(self.release),
             self.role},
       prng_{prng.fork("membership")},
-      order_{prng.fork("probe order")},
       sequence_{static_cast<std::uint32_t>(prng_.next())} {
   STARLING_ASSERT(check(self_).has_value());
   STARLING_ASSERT(options_.ack_timeout < options_.period);
@@ -86,10 +73,11 @@ void Membership::start(core::Instant now, Effects& effects) {
   STARLING_ASSERT(state_ == State::resting);
   state_ = State::running;
   effects.push_back(PersistIncarnation{self_.incarnation});
-  spread_.offer(self_);
+  spread(self_);
   // A random start keeps nodes that were started together from probing at the same time.
   const auto period = static_cast<std::uint64_t>(options_.period.count());
   next_period_ = now + core::Duration{static_cast<std::int64_t>(prng_.below(period))};
+  neighbours_probed_ = prng_.below(core::limits::roster_members_max);
 }
 
 void Membership::move(const Address& address, Effects& effects) {
@@ -98,25 +86,30 @@ void Membership::move(const Address& address, Effects& effects) {
   if (state_ == State::running) raise_incarnation(self_.incarnation, effects);
 }
 
-void Membership::leave(Effects& effects) {
+void Membership::leave() {
   if (state_ != State::running) return;
   state_ = State::left;
   self_.state = MemberState::left;
-  spread_.offer(self_);
-  probe_.end();
-  if (neighbours_) return;
-  for (const auto id : order_.pick(table_, core::limits::small_cluster_peers_max, {})) {
-    spread_.offer(self_);  // Offered again, because sending may have dropped it.
-    send(id, table_.find(id)->address, {}, effects);
-  }
+  spread(self_);
 }
 
-// ---- large clusters -----------------------------------------------------------------------------
-
-void Membership::watch(std::optional<std::vector<core::NodeId>> neighbours) {
+void Membership::watch(std::vector<core::NodeId> neighbours) {
   neighbours_ = std::move(neighbours);
   // Its link was closed on purpose, so it may not answer.
-  if (neighbours_ && !std::ranges::contains(*neighbours_, probe_.target())) probe_.end();
+  if (probe_ && !std::ranges::contains(neighbours_, probe_->target)) probe_.reset();
+}
+
+// ---- claims -------------------------------------------------------------------------------------
+
+void Membership::spread(const MemberUpdate& claim) {
+  if (news_.size() > core::limits::roster_members_max) news_.erase(news_.begin());
+  news_.insert_or_assign(claim.id, claim);
+}
+
+std::vector<MemberUpdate> Membership::take_news() {
+  std::vector<MemberUpdate> claims;
+  for (auto& [id, claim] : std::exchange(news_, {})) claims.push_back(std::move(claim));
+  return claims;
 }
 
 PartHashes Membership::parts() const {
@@ -199,7 +192,7 @@ void Membership::forget(core::NodeId id) {
   if (id == self_.id || !forgotten_.insert(id).second) return;
   table_.erase(id);
   suspicions_.erase(id);
-  spread_.forget(id);
+  news_.erase(id);
 }
 
 void Membership::apply(MemberUpdate update, core::Instant now, Effects& effects) {
@@ -227,13 +220,10 @@ void Membership::apply(MemberUpdate update, core::Instant now, Effects& effects)
   if (!table_.put(update, now)) return;
   suspicions_.erase(update.id);
   if (update.state == MemberState::suspect) {
-    const auto group =
-        neighbours_ ? std::min(group_size(), suspicion_group_over_links) : group_size();
-    const auto terms = suspicion_for(group, options_);
+    const auto terms = suspicion_for(std::min(group_size(), suspicion_group_over_links), options_);
     suspicions_.emplace(update.id, Suspicion{update.accuser, terms, now});
   }
-  if (!before && !neighbours_ && !table_.find(update.id)->is_gone()) order_.insert(update.id);
-  spread_.offer(update);
+  spread(update);
   if (before == update.state && !has_new_contact) return;
   effects.push_back(Changed{update.id, before, update.state});
   const auto& member = *table_.find(update.id);
@@ -243,8 +233,7 @@ void Membership::apply(MemberUpdate update, core::Instant now, Effects& effects)
   const bool is_return = was_gone && !member.is_gone() && now < gone_since + short_absence;
   const bool has_changed = has_news || (was_gone != member.is_gone() && !is_return);
   // After each start all members are new. A large cluster would fill the log with them.
-  const bool logs_new_members = !neighbours_;
-  if (before ? has_changed : logs_new_members) effects.push_back(notice_of(member, before));
+  if (before ? has_changed : is_small()) effects.push_back(notice_of(member, before));
 }
 
 void Membership::confirm(const MemberUpdate& update, const Member& member) {
@@ -257,7 +246,7 @@ void Membership::confirm(const MemberUpdate& update, const Member& member) {
   if (!suspicion->second.confirm(update.accuser)) return;
   auto news = member.claim();
   news.accuser = update.accuser;  // So that all members learn of this witness.
-  spread_.offer(std::move(news));
+  spread(news);
 }
 
 void Membership::on_claim_about_self(const MemberUpdate& update, core::Instant now,
@@ -266,7 +255,7 @@ void Membership::on_claim_about_self(const MemberUpdate& update, core::Instant n
   must_object_ = must_object_ || update.state != MemberState::alive;
   if (is_newer(self_.incarnation, update.incarnation)) {
     // Refuted already, but not every member has received the refutation.
-    if (update.state != MemberState::alive) spread_.offer(self_);
+    if (update.state != MemberState::alive) spread(self_);
     return;
   }
   if (update.state != MemberState::alive) {
@@ -287,7 +276,7 @@ void Membership::on_claim_about_self(const MemberUpdate& update, core::Instant n
 void Membership::raise_incarnation(std::uint64_t above, Effects& effects) {
   self_.incarnation = above + 1;
   effects.push_back(PersistIncarnation{self_.incarnation});
-  spread_.offer(self_);
+  spread(self_);
 }
 
 // Two processes with copies of one store would otherwise raise the incarnation against each other
@@ -308,55 +297,19 @@ void Membership::on_question(const Address& from, core::NodeId sender, const Que
     answer(sender, from, Ack{ping->sequence}, effects);
     static_cast<void>(table_.may_remind(sender, now, {}));
   } else if (const auto* ack = std::get_if<Ack>(&question)) {
-    on_ack(*ack, sender, now, effects);
-  } else if (const auto* request = std::get_if<PingRequest>(&question)) {
-    on_ping_request(from, sender, *request, now, effects);
+    on_ack(*ack, sender, now);
   }
 }
 
-void Membership::on_ack(const Ack& ack, core::NodeId sender, core::Instant now, Effects& effects) {
-  if (probe_.is_waiting_for(ack.sequence)) {
-    const bool is_direct = sender == probe_.target();
-    if (is_direct) {
-      table_.measured(sender, now - probe_.begun_at());
-      table_.told(sender, self_.incarnation);
-    }
-    table_.reached_through(probe_.target(), is_direct ? core::NodeId{} : sender);
-    table_.heard(probe_.target(), now);  // The answer may have come through a helper.
-    probe_.end();
-    change_health(-1);
-    // Poor health stretches the period while answers are missing. This one came, so return to the
-    // normal period.
-    next_period_ = std::min(next_period_, now + options_.period);
-  } else if (const auto relay = relays_.take(ack.sequence)) {
-    if (now >= relay->until) return;
-    if (relay->asker == self_.id) {
-      table_.reached_through(relay->target, sender == relay->target ? core::NodeId{} : sender);
-      return table_.heard(relay->target, now);
-    }
-    answer(relay->asker, relay->address, Ack{relay->sequence}, effects);
-    // With it, the member refutes what the asker may believe.
-    if (const auto* target = table_.find(relay->target)) add_claim(target->claim(), effects);
-  }
-}
-
-void Membership::on_ping_request(const Address& from, core::NodeId sender,
-                                 const PingRequest& request, core::Instant now, Effects& effects) {
-  relays_.expire(now);
-  const auto sequence = next_sequence();
-  const auto until = now + round_trip_max();
-  if (!relays_.add(sequence, {sender, from, request.sequence, until, request.target})) return;
-  const auto* known = table_.find(request.target);
-  const auto& address = known != nullptr ? known->address : request.target_address;
-  // The asker's datagram has not arrived there, so the link is the better way.
-  send(request.target, address, Ping{sequence, request.target}, effects, true);
-  // The target may hold an old claim about the asker, and have no other way to hear the new one.
-  if (const auto* asker = table_.find(sender)) add_claim(asker->claim(), effects);
-  const auto* const next = known != nullptr ? helper_of(*known) : nullptr;
-  if (next != nullptr && next->id != sender &&
-      request.hops < core::limits::small_cluster_peers_max) {
-    ask_helper(*next, *known, sequence, static_cast<std::uint8_t>(request.hops + 1), effects);
-  }
+void Membership::on_ack(const Ack& ack, core::NodeId sender, core::Instant now) {
+  if (!probe_ || probe_->sequence != ack.sequence || probe_->target != sender) return;
+  table_.measured(sender, now - probe_->begun_at);
+  table_.told(sender, self_.incarnation);
+  probe_.reset();
+  change_health(-1);
+  // Poor health stretches the period while answers are missing. This one came, so return to the
+  // normal period.
+  next_period_ = std::min(next_period_, now + options_.period);
 }
 
 // ---- probing ------------------------------------------------------------------------------------
@@ -368,22 +321,22 @@ void Membership::on_time(core::Instant now, Effects& effects) {
   if (now >= next_period_) {
     conclude_probe(now, effects);
     begin_period(now, effects);
-  } else if (probe_.next_deadline() && now >= *probe_.next_deadline()) {
-    ask_helpers(now, effects);
+  } else if (probe_ && probe_->repeat_at && now >= *probe_->repeat_at) {
+    repeat_probe(effects);
   }
 }
 
 std::optional<core::Instant> Membership::next_deadline() const {
   if (state_ != State::running) return std::nullopt;
   auto next = next_period_;
-  if (const auto deadline = probe_.next_deadline()) next = std::min(next, *deadline);
+  if (probe_ && probe_->repeat_at) next = std::min(next, *probe_->repeat_at);
   for (const auto& [id, suspicion] : suspicions_) next = std::min(next, suspicion.deadline());
   return next;
 }
 
 // This process was stopped or very slow. The missing answers may be waiting in our own inbox.
 void Membership::restart_after_sleep(core::Instant now) {
-  probe_.end();
+  probe_.reset();
   for (auto& [id, suspicion] : suspicions_) suspicion.restart(now);
   change_health(+1);
 }
@@ -394,25 +347,14 @@ void Membership::begin_period(core::Instant now, Effects& effects) {
   const auto jitter = static_cast<std::uint64_t>(period.count() / 8);
   const auto pause = period - core::Duration{static_cast<std::int64_t>(prng_.below(jitter))};
   next_period_ = now + pause;
-  const auto target = neighbours_ ? next_neighbour(now) : next_target(now);
-  if (!target && !neighbours_ && table_.alive_count() > 0) {
-    const auto due = table_.heard_longest_ago() + silence_allowed() - (period - pause);
+  if (const auto* const target = next_target(now)) {
+    probe_ = {target->id, next_sequence(), now, now + stretched(options_.ack_timeout)};
+    send(target->id, target->address, Ping{sequence_, target->id}, effects);
+  } else {
+    const auto due = heard_longest_ago(now) + silence_allowed() - (period - pause);
     if (due > now) next_period_ = due;
   }
-  if (target) {
-    probe_.begin({*target, next_sequence(), stretched(options_.ack_timeout)}, now);
-    send(*target, table_.find(*target)->address, Ping{sequence_, *target}, effects);
-  }
-  if (neighbours_) return;  // The node dials dead members now and then.
-  // Also ping one dead or left member. No answer is awaited: an answer would refute the claim.
-  if (const auto gone = table_.next_gone(gone_probed_)) {
-    gone_probed_ = *gone;
-    const auto& member = *table_.find(*gone);
-    send(*gone, member.address, Ping{next_sequence(), *gone}, effects);
-    // Seldom, because a member may be gone for months.
-    const auto* const helper = helper_of(member);
-    if (helper != nullptr && prng_.chance(1, 4)) ask_helper(*helper, member, sequence_, 0, effects);
-  }
+  ping_unreachable(effects);
 }
 
 // Every datagram of a member shows that it is alive, so a member is probed only after this silence.
@@ -424,111 +366,76 @@ core::Duration Membership::silence_allowed() const {
          std::min<std::int64_t>(2, static_cast<std::int64_t>(table_.alive_count()));
 }
 
-std::optional<core::NodeId> Membership::next_target(core::Instant now) {
-  for (auto tries = table_.alive_count(); tries > 0; --tries) {
-    const auto target = order_.next(table_);
-    if (!target) break;
-    if (needs_probe(*table_.find(*target), now)) return target;
+core::Instant Membership::heard_longest_ago(core::Instant now) const {
+  auto earliest = now;
+  for (const auto id : neighbours_) {
+    const auto* const member = table_.find(id);
+    if (member != nullptr && is_probed(*member)) earliest = std::min(earliest, member->heard_at);
   }
-  // A new round may have begun, and have named the same members again. A suspect is always probed.
-  if (!suspicions_.empty()) return suspicions_.begin()->first;
-  return std::nullopt;
+  return earliest;
 }
 
 bool Membership::needs_probe(const Member& member, core::Instant now) const {
+  if (!is_probed(member)) return false;
+  if (member.state == MemberState::suspect) return true;
   // The first probe measures the round trip.
-  if (member.is_quiet && member.rtt && member.state == MemberState::alive)
-    return !is_heard_now(member, now);
-  // Its helper probes it, too. Each probe of ours puts two more messages on the line of that hub.
-  const auto* const helper = helper_of(member);
-  const bool is_watched = helper != nullptr && helper->state == MemberState::alive;
-  const bool was_just_heard = now < member.heard_at + silence_allowed() * 3 / (is_watched ? 1 : 4);
-  return !member.is_gone() && (member.state != MemberState::alive || !was_just_heard);
+  if (member.is_quiet && member.rtt) return !is_heard_now(member, now);
+  return now >= member.heard_at + silence_allowed() * 3 / 4;
 }
 
-std::optional<core::NodeId> Membership::next_neighbour(core::Instant now) {
+const Member* Membership::next_target(core::Instant now) {
   const auto is_due = [&](core::NodeId id) {
-    const auto* member = table_.find(id);
+    const auto* const member = table_.find(id);
     return member != nullptr && needs_probe(*member, now);
   };
-  if (std::ranges::contains(*neighbours_, doubted_) && is_due(doubted_)) return doubted_;
+  if (std::ranges::contains(neighbours_, doubted_) && is_due(doubted_))
+    return table_.find(doubted_);
   doubted_ = {};
-  for (auto tries = neighbours_->size(); tries > 0; --tries) {
-    const auto id = (*neighbours_)[neighbours_probed_++ % neighbours_->size()];
-    if (is_due(id)) return id;
+  for (auto tries = neighbours_.size(); tries > 0; --tries) {
+    const auto id = neighbours_[neighbours_probed_++ % neighbours_.size()];
+    if (is_due(id)) return table_.find(id);
   }
-  return std::nullopt;
+  return nullptr;
 }
 
-void Membership::ask_helpers(core::Instant now, Effects& effects) {
-  const auto* target = table_.find(probe_.target());
-  if (target == nullptr) return probe_.end();
-  const auto helpers = pick_helpers(*target);
-  probe_.ask(helpers, now);
-  // The datagram was lost, and others may be, too.
-  send(target->id, target->address, Ping{probe_.sequence(), target->id}, effects, true);
-  for (const auto helper : helpers) {
-    ask_helper(*table_.find(helper), *target, probe_.sequence(), 0, effects);
+// When a partition heals, a datagram shows that sooner than the next attempt to dial.
+void Membership::ping_unreachable(Effects& effects) {
+  for (auto tries = neighbours_.size(); tries > 0; --tries) {
+    const auto* const member = table_.find(neighbours_[neighbours_pinged_++ % neighbours_.size()]);
+    if (member == nullptr || is_probed(*member)) continue;
+    return send(member->id, member->address, Ping{next_sequence(), member->id}, effects);
   }
 }
 
-void Membership::ask_helper(const Member& helper, const Member& target, std::uint32_t sequence,
-                            std::uint8_t hops, Effects& effects) {
-  send(helper.id, helper.address, PingRequest{sequence, target.id, target.address, hops}, effects,
-       true);
-  if (target.state != MemberState::alive) add_claim(target.claim(), effects);
-}
-
-const Member* Membership::helper_of(const Member& target) const {
-  const auto* const helper = neighbours_ ? nullptr : table_.find(target.helper);
-  return helper != nullptr && !helper->is_gone() ? helper : nullptr;
-}
-
-// Random members, and the one that has reached the target before: perhaps no other can.
-std::vector<core::NodeId> Membership::pick_helpers(const Member& target) {
-  if (neighbours_) return {};
-  auto helpers = order_.pick(table_, options_.helpers, target.id);
-  const auto* const proven = helper_of(target);
-  if (proven == nullptr || std::ranges::contains(helpers, proven->id)) return helpers;
-  if (helpers.size() == options_.helpers) helpers.pop_back();
-  helpers.push_back(proven->id);
-  return helpers;
+// The datagram was lost, and others may be, too.
+void Membership::repeat_probe(Effects& effects) {
+  probe_->repeat_at.reset();
+  if (const auto* const target = table_.find(probe_->target)) {
+    send(target->id, target->address, Ping{probe_->sequence, target->id}, effects, true);
+  }
 }
 
 void Membership::conclude_probe(core::Instant now, Effects& effects) {
-  if (probe_.state() == Probe::State::resting) return;
-  const bool was_left_alone = were_helpers_silent();
-  probe_.end();
-  const auto* target = table_.find(probe_.target());
-  if (target == nullptr || target->is_gone() || target->heard_at >= probe_.begun_at()) return;
-  relays_.expire(now);
-  relays_.add(probe_.sequence(),
-              {self_.id, {}, 0, probe_.begun_at() + round_trip_max(), target->id});
-  // An answer over several links is often late. If the member is dead, its helper notices that.
-  const auto* const helper = helper_of(*target);
-  const auto round = options_.period * static_cast<std::int64_t>(group_size());
-  if (helper != nullptr && helper->state == MemberState::alive &&
-      target->state == MemberState::alive &&
-      now < target->heard_at + 2 * round + round_trip_max()) {
-    return;
-  }
-  // Without helpers, one lost packet on the link would be enough. So a neighbour is asked twice.
-  if (neighbours_ && target->state == MemberState::alive &&
+  const auto probe = std::exchange(probe_, std::nullopt);
+  if (!probe) return;
+  const auto* const target = table_.find(probe->target);
+  if (target == nullptr || !is_probed(*target) || target->heard_at >= probe->begun_at) return;
+  // A false suspicion crosses every link, so a large cluster asks twice.
+  if (!is_small() && target->state == MemberState::alive &&
       std::exchange(doubted_, target->id) != target->id) {
     return;
   }
   doubted_ = {};
-  if (was_left_alone) change_health(+1);
+  if (are_others_silent(*probe)) change_health(+1);
   accuse(*target, now, effects);
+  if (target->state == MemberState::suspect) table_.missed(target->id);
 }
 
-// When no helper gives a keepalive either, the fault is probably ours.
-bool Membership::were_helpers_silent() const {
-  // Neighbours are not asked, but some of them send something in every few seconds.
-  const auto since = neighbours_ ? probe_.begun_at() - heard_now : probe_.asked_at();
-  return std::ranges::none_of(neighbours_ ? *neighbours_ : probe_.helpers(), [&](core::NodeId id) {
-    const auto* helper = table_.find(id);
-    return helper != nullptr && helper->heard_at >= since;
+// Some neighbour sends something every few seconds. If none does, the fault is probably ours.
+bool Membership::are_others_silent(const Probe& probe) const {
+  return std::ranges::none_of(neighbours_, [&](core::NodeId id) {
+    const auto* const other = table_.find(id);
+    return id != probe.target && other != nullptr && is_heard_now(*other, probe.begun_at);
   });
 }
 
@@ -584,32 +491,21 @@ std::uint32_t Membership::next_sequence() {
 
 void Membership::send(core::NodeId to, const Address& address, Question question, Effects& effects,
                       bool by_link) {
-  auto room = limits::membership_part_bytes_max - bytes_of(question);
   const bool is_ping = std::holds_alternative<Ping>(question);
   Part part{.question = std::move(question), .updates = {}};
-  std::vector<core::NodeId> said;
-  const auto say = [&](const MemberUpdate& update) {
-    if (bytes_of(update) > room) return;
-    room -= bytes_of(update);
-    said.push_back(update.id);
-    part.updates.push_back(update);
-  };
   // A member that is accused learns it from every node that writes to it; otherwise it could not
   // object.
   const auto* member = table_.find(to);
-  if (member != nullptr && member->state != MemberState::alive) say(member->claim());
+  if (member != nullptr && member->state != MemberState::alive)
+    part.updates.push_back(member->claim());
   // A ping introduces its sender, unless the receiver has answered one that did.
   const bool is_introduced = member != nullptr && member->told_incarnation == self_.incarnation;
-  if (is_ping && !is_introduced) say(self_);
-  if (!neighbours_) {
-    std::ranges::move(spread_.take(room, transmissions_max(), said),
-                      std::back_inserter(part.updates));
-  }
+  if (is_ping ? !is_introduced : must_object_) part.updates.push_back(self_);
   effects.push_back(Send{to, address, std::move(part), by_link});
 }
 
-std::size_t Membership::transmissions_max() const {
-  return transmission_multiplier * log10_ceiling(group_size() + 1);
+bool Membership::is_small() const {
+  return table_.rows().size() <= core::limits::small_cluster_peers_max;
 }
 
 void Membership::change_health(std::int64_t worse) {

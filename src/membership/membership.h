@@ -1,16 +1,10 @@
 #pragma once
-// The failure detector: SWIM with Lifeguard. Each period one member is probed, and other members
-// are asked to probe it when it does not answer. Updates are piggybacked on the same datagrams. A
+// The failure detector: SWIM with Lifeguard, among neighbours. Each period one of them is probed by
+// datagram, and over its link if it does not answer. The caller passes claims on over all links. A
 // member is declared dead only after it had a chance to object. Not here: which nodes are taken
 // into the roster (node/ decides), and whose records count (roster.h).
 //
 //   resting ──start──▶ running ──leave──▶ left
-//
-// In a large cluster a node probes only its neighbours, and asks no helpers: it shares keys for
-// datagrams with few members. Claims then travel over links; see watch().
-//
-// Parts: member_table (beliefs) · probe_order, probe, relays (probing) · suspicion (how long a
-// member is suspected) · spread (passing claims on).
 
 #include <algorithm>
 #include <cstdint>
@@ -28,10 +22,6 @@
 #include "membership/member_table.h"
 #include "membership/messages.h"
 #include "membership/options.h"
-#include "membership/probe.h"
-#include "membership/probe_order.h"
-#include "membership/relays.h"
-#include "membership/spread.h"
 #include "membership/suspicion.h"
 
 namespace starling::membership {
@@ -58,15 +48,9 @@ class Membership {
   // the way that its question came. An error changes nothing.
   core::Result<void> on_part(const Address& from, core::NodeId sender, const Part& part,
                              core::Instant now, Effects& effects);
-  // Any other packet from a member also shows that it is alive, and so does one that other members
-  // received at that time.
+  // Any other packet from a member also shows that it is alive.
   void on_heard(core::NodeId id, core::Instant at) { table_.heard(id, at); }
-  // The member's own link carries data, so it needs no helper.
-  void on_frame(core::NodeId id, core::Instant now) {
-    table_.heard(id, now);
-    table_.reached_through(id, {});
-  }
-  // Applies the claims of a peer's Introduction. An error changes nothing.
+  // Applies claims that came over a link. An error changes nothing.
   core::Result<void> add(std::span<const MemberUpdate> updates, core::Instant now,
                          Effects& effects);
   core::Result<void> add(const MemberUpdate& update, core::Instant now, Effects& effects) {
@@ -80,14 +64,14 @@ class Membership {
   // Others reach this node at another address from now on.
   void move(const Address& address, Effects& effects);
   // Announces to other members that this node leaves. Afterwards it answers nothing.
-  void leave(Effects& effects);
+  void leave();
 
-  // ---- large clusters ---------------------------------------------------------------------------
-  // Probes only `neighbours` from now on, or all members again if none is passed. While neighbours
-  // are set, datagrams carry no news: the caller sends the result of take_news() over all links.
-  void watch(std::optional<std::vector<core::NodeId>> neighbours);
-  bool has_news() const { return spread_.size() > 0; }
-  std::vector<MemberUpdate> take_news() { return spread_.take_all(); }
+  // Probes only `neighbours` from now on. Those that are gone or not reachable are pinged, but a
+  // missing answer has no consequence.
+  void watch(std::vector<core::NodeId> neighbours);
+  // The claims that the caller has yet to send over all links.
+  bool has_news() const { return !news_.empty(); }
+  std::vector<MemberUpdate> take_news();
   // The hashes of all claims that this node holds, its own included.
   PartHashes parts() const;
   std::vector<MemberUpdate> claims_in(PartSet parts) const;
@@ -115,6 +99,14 @@ class Membership {
   std::int64_t poor_health() const { return poor_health_; }
 
  private:
+  struct Probe {
+    core::NodeId target;
+    std::uint32_t sequence = 0;
+    core::Instant begun_at;
+    std::optional<core::Instant> repeat_at;  // None: it was repeated over the link.
+  };
+
+  void spread(const MemberUpdate& claim);
   void apply(MemberUpdate update, core::Instant now, Effects& effects);
   void confirm(const MemberUpdate& update, const Member& member);
   void on_claim_about_self(const MemberUpdate& update, core::Instant now, Effects& effects);
@@ -124,23 +116,17 @@ class Membership {
   void speak_up(const Address& from, core::NodeId sender, core::Instant now, Effects& effects);
   void on_question(const Address& from, core::NodeId sender, const Question& question,
                    core::Instant now, Effects& effects);
-  void on_ack(const Ack& ack, core::NodeId sender, core::Instant now, Effects& effects);
-  void on_ping_request(const Address& from, core::NodeId sender, const PingRequest& request,
-                       core::Instant now, Effects& effects);
+  void on_ack(const Ack& ack, core::NodeId sender, core::Instant now);
 
   void begin_period(core::Instant now, Effects& effects);
   core::Duration silence_allowed() const;
-  std::optional<core::NodeId> next_target(core::Instant now);
-  std::optional<core::NodeId> next_neighbour(core::Instant now);
+  core::Instant heard_longest_ago(core::Instant now) const;
   bool needs_probe(const Member& member, core::Instant now) const;
-  void ask_helpers(core::Instant now, Effects& effects);
-  void ask_helper(const Member& helper, const Member& target, std::uint32_t sequence,
-                  std::uint8_t hops, Effects& effects);
-  // The living member through which the last answer of `target` came; null: none.
-  const Member* helper_of(const Member& target) const;
+  const Member* next_target(core::Instant now);
+  void ping_unreachable(Effects& effects);
+  void repeat_probe(Effects& effects);
   void conclude_probe(core::Instant now, Effects& effects);
-  std::vector<core::NodeId> pick_helpers(const Member& target);
-  bool were_helpers_silent() const;
+  bool are_others_silent(const Probe& probe) const;
   void accuse(const Member& member, core::Instant now, Effects& effects);
   void declare_overdue_dead(core::Instant now, Effects& effects);
   void restart_after_sleep(core::Instant now);
@@ -149,9 +135,7 @@ class Membership {
   void send(core::NodeId to, const Address& address, Question question, Effects& effects,
             bool by_link = false);
   std::uint32_t next_sequence();
-  std::size_t transmissions_max() const;
-  // Beyond this, nobody waits for the answer to a ping.
-  core::Duration round_trip_max() const { return options_.period * health_multiplier_max; }
+  bool is_small() const;
   std::size_t group_size() const { return table_.alive_count() + 1; }
   core::Duration stretched(core::Duration duration) const { return duration * (poor_health_ + 1); }
   void change_health(std::int64_t worse);
@@ -161,21 +145,19 @@ class Membership {
   core::Prng prng_;
   State state_ = State::resting;
   MemberTable table_;
-  Spread spread_;
-  ProbeOrder order_;
-  Probe probe_;
-  Relays relays_;
+  std::map<core::NodeId, MemberUpdate> news_;
+  std::optional<Probe> probe_;
   std::map<core::NodeId, Suspicion> suspicions_;  // One for each member in state suspect.
   std::uint32_t sequence_;
-  core::NodeId gone_probed_;  // The dead or left member that was probed last.
   core::Instant next_period_;
   std::int64_t poor_health_ = 0;  // 0 to health_multiplier_max - 1.
   bool must_object_ = false;      // The part being handled accuses this node.
   // When this node last corrected a claim that it has another address.
   std::optional<core::Instant> corrected_at_;
   std::set<core::NodeId> forgotten_;
-  std::optional<std::vector<core::NodeId>> neighbours_;  // See watch().
+  std::vector<core::NodeId> neighbours_;  // See watch().
   std::size_t neighbours_probed_ = 0;
+  std::size_t neighbours_pinged_ = 0;
   core::NodeId doubted_;  // The neighbour that has missed its last probe, but not the one before.
 };
 

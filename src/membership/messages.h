@@ -73,7 +73,7 @@ struct MemberUpdate {
   friend bool operator==(const MemberUpdate&, const MemberUpdate&) = default;
 };
 
-// Claims over a link, as large clusters pass them on.
+// Claims over a link.
 struct Claims {
   std::vector<MemberUpdate> updates{};
   // The hashes of all the sender's claims, or empty. The receiver answers with its own claims of
@@ -91,16 +91,8 @@ struct Ack {
   std::uint32_t sequence = 0;
   friend bool operator==(const Ack&, const Ack&) = default;
 };
-// Asks the receiver to ping the target, and to send an Ack with this sequence when it answers.
-struct PingRequest {
-  std::uint32_t sequence = 0;
-  core::NodeId target;
-  Address target_address;
-  std::uint8_t hops = 0;  // How many helpers have passed it on.
-  friend bool operator==(const PingRequest&, const PingRequest&) = default;
-};
 
-using Question = std::variant<std::monostate, Ping, Ack, PingRequest>;
+using Question = std::variant<std::monostate, Ping, Ack>;
 
 // The membership part of one datagram.
 struct Part {
@@ -166,8 +158,6 @@ struct Introduction {
   RosterContents roster{};
   core::Hlc seen{};  // The newest stamp of the receiver's id that the sender ever held; 0 if none.
   bool wants_answer = false;
-  // In an answer within a small cluster: all other members that the sender knows.
-  std::vector<MemberUpdate> members{};
   // The hashes of the sender's whole roster, or empty. If they are set, `roster` has only the
   // entries of `parts_sent`.
   PartHashes parts{};

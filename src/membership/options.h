@@ -13,10 +13,9 @@ struct MembershipOptions {
   // One member is probed per period, and all other times follow from it. A shorter period detects
   // failures sooner and costs more datagrams.
   core::Duration period = std::chrono::seconds{1};
-  // How long to wait for a direct answer. For the rest of the period helpers are asked. Must be
+  // How long to wait for an answer by datagram, before asking again over the link. Must be
   // above the slowest round trip in the group and below `period`.
   core::Duration ack_timeout = std::chrono::milliseconds{500};
-  std::size_t helpers = 3;
   // The shortest time that a member is suspected, whatever the size of the group: a process that
   // was stopped for five seconds is slow, not dead.
   core::Duration suspicion_floor = std::chrono::seconds{5};
@@ -31,7 +30,6 @@ inline constexpr std::int64_t suspicion_multiplier = 4;
 inline constexpr std::int64_t suspicion_stretch =
     6;  // Without witnesses it lasts this many times longer.
 inline constexpr std::size_t witnesses_wanted = 2;  // With these the shortest time suffices.
-inline constexpr std::size_t transmission_multiplier = 4;
 inline constexpr std::int64_t health_multiplier_max = 8;
 // Over links, an objection reaches all members within a second or two, however many they are. So a
 // member of a large cluster is suspected no longer than in a group of this size.

@@ -22,12 +22,6 @@ std::int64_t log2_fixed(std::uint64_t n) {
   return result;
 }
 
-std::size_t log10_ceiling(std::uint64_t n) {
-  std::size_t exponent = 0;
-  for (std::uint64_t power = 1; power < n && exponent < 19; power *= 10) ++exponent;
-  return exponent;
-}
-
 SuspicionOptions suspicion_for(std::size_t members, const MembershipOptions& options) {
   const auto log_members = log2_fixed(std::max<std::uint64_t>(members, 10));
   const auto scaled = options.period * suspicion_multiplier * log_members / log2_fixed(10);

@@ -17,8 +17,6 @@ namespace starling::membership {
 
 // log2(n) in units of 2^-16; `n` must be above 0.
 std::int64_t log2_fixed(std::uint64_t n);
-// The smallest d with 10^d ≥ n.
-std::size_t log10_ceiling(std::uint64_t n);
 
 struct SuspicionOptions {
   core::Duration shortest;

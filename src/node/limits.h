@@ -128,6 +128,9 @@ inline constexpr std::size_t links_default = 6;
 inline constexpr auto neighbour_timeout = 15s;
 // It tries a skipped member again after this time.
 inline constexpr auto neighbour_skipped_for = 10min;
+// Dialling a host behind a router for `neighbour_timeout` costs about 1 kB. With this pause, trying
+// all members of a small cluster adds 2 % to the traffic of an idle spoke.
+inline constexpr auto futile_dial_pause = 4h;
 // A node redials at most this many neighbours whose links were lost, for `neighbour_skipped_for`.
 inline constexpr std::size_t neighbours_lost_max = 16;
 // A link that neither side wants stays for this time: most members that vanish only restart.

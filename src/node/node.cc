@@ -25,7 +25,6 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 role_at_start(options, persisted)},
                prng.fork("membership")},
       neighbours_{shared_, members_, persisted, prng.fork("neighbours")},
-      dial_tests_{shared_, members_, neighbours_},
       forwarding_{shared_, members_, neighbours_},
       surveys_{
           shared_,
@@ -43,6 +42,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                         forwarding_.trees().has_pruned(peer, requester);
                }}},
       router_{shared_, members_, paths_},
+      dial_tests_{shared_, members_, neighbours_, router_},
       tracker_{shared_},
       second_holders_{shared_, members_, heartbeats_, persisted,
                       std::bind_front(&Node::hindrance_of, this)},
@@ -325,7 +325,7 @@ void Node::on(FrameReceived&& event) {
   }
   paths_.on_heard_by_link(event.peer);
   sessions_.on_heard(event.peer);
-  members_.on_frame(event.peer, clock_.instant());
+  members_.on_heard(event.peer, clock_.instant());
   const auto result = std::visit([&](auto& body) { return on_body(event.peer, std::move(body)); },
                                  event.frame.body);
   if (result) return;
@@ -432,9 +432,7 @@ void Node::on(LocalAdmin&& event) {
       return;
     }
     case LocalAdmin::Act::stop: {
-      membership::Effects effects;
-      members_.leave(effects);
-      perform(std::move(effects));
+      members_.leave();
       neighbours_.send_claims();
       rumours_.on_stopping();
       replica_.begin_stopping(

@@ -275,13 +275,13 @@ class Node {
   const NodeOptions& options_ = shared_.options;
   membership::Membership members_;
   Neighbours neighbours_;
-  DialTests dial_tests_;
   MeteredLinks metered_links_{shared_, members_};
   Forwarding forwarding_;
   Surveys surveys_;
   gossip::Heartbeats heartbeats_;
   DatagramPaths paths_;
   Router router_;
+  DialTests dial_tests_;
   LinkNews link_news_;
   HorizonTracker tracker_;
   SecondHolders second_holders_;

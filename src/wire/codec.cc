@@ -28,8 +28,7 @@ constexpr bool are_equal(auto last_of_schema, auto last) {
   return static_cast<int>(last_of_schema) == static_cast<int>(last);
 }
 static_assert(are_equal(schema::MemberState::LEFT, membership::MemberState::left));
-static_assert(are_equal(schema::Question::PING_REQUEST,
-                        std::variant_size_v<membership::Question> - 1));
+static_assert(are_equal(schema::Question::ACK, std::variant_size_v<membership::Question> - 1));
 static_assert(are_equal(schema::Verdict::STALLED, reconcile::Verdict::stalled));
 static_assert(are_equal(schema::Role::SPOKE, membership::Role::spoke));
 static_assert(are_equal(schema::diff::Type::STREAM, types::Type::stream));

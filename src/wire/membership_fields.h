@@ -49,13 +49,6 @@ void fields(auto& pass, Is<membership::Ping> auto& ping) {
 
 void fields(auto& pass, Is<membership::Ack> auto& ack) { pass(FIELD(Sequence), ack.sequence); }
 
-void fields(auto& pass, Is<membership::PingRequest> auto& request) {
-  pass(FIELD(Sequence), request.sequence);
-  pass(FIELD(Target), request.target);
-  pass(FIELD(TargetAddress), request.target_address, address);
-  pass(FIELD(Hops), request.hops);
-}
-
 void fields(auto& pass, Is<membership::RosterEntry> auto& entry) {
   pass(FIELD(Id), entry.interval.id);
   pass(FIELD(Name), entry.name, node_name);
@@ -98,7 +91,6 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
        AtMost{membership::forgotten_held_max, "forgotten ids"});
   pass(FIELD(Seen), ours.seen);
   pass(FIELD(WantsAnswer), ours.wants_answer);
-  pass(FIELD(Members), ours.members, AtMost{members_max, "members"});
   part_hashes(pass, FIELD(Parts), ours.parts);
   pass(FIELD(PartsSent), ours.parts_sent);
   pass.optional(FIELD(Removals), ours.roster.removals,

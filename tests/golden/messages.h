@@ -150,12 +150,9 @@ inline std::vector<NamedDatagram> datagrams() {
   ping.membership = {membership::Ping{11, {12}}, {update()}};
   auto acknowledgement = heartbeat;
   acknowledgement.membership.question = membership::Ack{13};
-  auto ping_request = head;
-  ping_request.membership.question = membership::PingRequest{14, {15}, "10.0.0.3:7381"};
   return {{"gossip/heartbeat", heartbeat},
           {"membership/ping", ping},
-          {"membership/ack", acknowledgement},
-          {"membership/ping_request", ping_request}};
+          {"membership/ack", acknowledgement}};
 }
 
 inline std::vector<NamedFrame> frames() {
@@ -174,8 +171,7 @@ inline std::vector<NamedFrame> frames() {
                                                           .reach = {17},
                                                           .roster = roster(),
                                                           .seen = {65},
-                                                          .wants_answer = true,
-                                                          .members = {update(), update()}});
+                                                          .wants_answer = true});
   add("gossip/rumours", gossip::Rumours{18, records(), true});
   add("gossip/full_heartbeat", gossip::FullHeartbeat{.heartbeat = {.cut = {1'700'000'001},
                                                                    .root = {5, {6, 7}},

@@ -63,7 +63,7 @@ struct Interest {
   friend bool operator==(const Interest&, const Interest&) = default;
 };
 
-// What the sender, a node of a large cluster, needs this link for. Sent when that changes.
+// What the sender needs this link for. Sent when that changes.
 struct LinkUse {
   static constexpr std::size_t dependants_max = 64;  // The hosts of a large site.
 

@@ -16,10 +16,9 @@ using namespace std::chrono_literals;
 using membership::Role;
 
 constexpr core::Duration between_test_dials = 3s;
-// A failure counts only if the peer was heard this recently. Otherwise the network is down.
-constexpr core::Duration tested_heard_within = 5s;
+// A longer silence of the peer voids its test: the network is down.
+constexpr core::Duration tested_heard_within = 8s;
 constexpr core::Duration test_repeated_least = 1min;
-constexpr core::Duration test_repeated_most = 1h;
 
 }
 
@@ -45,7 +44,10 @@ void DialTests::on_message(core::NodeId peer, DialTest test) {
     can_dial_us_[peer] = test.has_passed;
     may_ask_at_ = {};
     if (test.has_passed) return;
-    repeat_pause_ = std::clamp(4 * repeat_pause_, test_repeated_least, test_repeated_most);
+    const bool is_in_doubt = !shared_.links.is_metered(peer) || members_.self().role == Role::hub ||
+                             std::ranges::contains(std::views::values(can_dial_us_), true);
+    const core::Duration most = limits::futile_dial_pause;
+    repeat_pause_ = is_in_doubt ? std::clamp(4 * repeat_pause_, test_repeated_least, most) : most;
     repeat_at_ = instant() + repeat_pause_;
   } else if (!attempts_.contains(peer)) {
     std::set addresses{member->address, shared_.links.met_at(peer)};
@@ -68,7 +70,7 @@ void DialTests::on_address_changed() {
 
 void DialTests::poll(membership::Effects& effects) {
   const bool has_found_spoke = continue_attempts();
-  if (!neighbours_.is_large() || shared_.options.role != Role::unknown) return;
+  if (shared_.options.role != Role::unknown) return;
   ask();
   auto role = tested_role();
   // A spoke may have spokes of its own, behind a second router. It stands in if no hub is left.
@@ -86,29 +88,30 @@ void DialTests::poll(membership::Effects& effects) {
       core::Severity::info, "role",
       role == Role::hub
           ? "other members can dial this node: it is a hub, and forwards for spokes"
-          : "a member cannot dial this node: it is a spoke, and links to two hubs at most"});
+          : "a member cannot dial this node: it is a spoke, and reaches other sites through hubs"});
 }
 
 // ---- tests for peers ----------------------------------------------------------------------------
 
 bool DialTests::continue_attempts() {
   std::vector<core::NodeId> ended;
+  bool has_failed = false;
   for (auto& [peer, attempt] : attempts_) {
-    if (instant() >= attempt.until) {
+    const auto* const member = members_.members().find(peer);
+    if (member == nullptr || instant() > member->heard_at + tested_heard_within) {
       ended.push_back(peer);
+    } else if (member->heard_at >= attempt.until) {
+      ended.push_back(peer);
+      send(peer, {.is_answer = true});
+      has_failed = true;
     } else if (instant() >= attempt.dial_at) {
       attempt.dial_at = instant() + between_test_dials;
       for (const auto& address : attempt.addresses) shared_.out.at_once(Dial{address, {}, true});
+      // An idle peer may have nothing else to say.
+      router_.send(peer, {}, {.membership = {membership::Ping{0, peer}, {}}}, true);
     }
   }
-  bool has_failed = false;
-  for (const auto peer : ended) {
-    end_attempt(peer);
-    const auto* const member = members_.members().find(peer);
-    if (member == nullptr || instant() > member->heard_at + tested_heard_within) continue;
-    send(peer, {.is_answer = true});
-    has_failed = true;
-  }
+  for (const auto peer : ended) end_attempt(peer);
   return has_failed;
 }
 

@@ -16,6 +16,7 @@
 #include "membership/membership.h"
 #include "node/context/shared.h"
 #include "node/overlay/neighbours.h"
+#include "node/overlay/router.h"
 
 namespace starling::node {
 
@@ -25,8 +26,9 @@ membership::Role role_at_start(const NodeOptions& options, const Persisted& pers
 class DialTests {
  public:
   // The references outlive this.
-  DialTests(Shared& shared, membership::Membership& members, const Neighbours& neighbours)
-      : shared_{shared}, members_{members}, neighbours_{neighbours} {}
+  DialTests(Shared& shared, membership::Membership& members, const Neighbours& neighbours,
+            Router& router)
+      : shared_{shared}, members_{members}, neighbours_{neighbours}, router_{router} {}
 
   void on_dial_answered(const DialAnswered& answer);
   void on_message(core::NodeId peer, DialTest test);
@@ -56,6 +58,7 @@ class DialTests {
   Shared& shared_;
   membership::Membership& members_;
   const Neighbours& neighbours_;
+  Router& router_;
   std::map<core::NodeId, Attempt> attempts_;
   std::map<core::NodeId, bool> can_dial_us_;  // For linked peers.
   core::Instant may_ask_at_{};

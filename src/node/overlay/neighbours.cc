@@ -35,47 +35,35 @@ Neighbours::Neighbours(Shared& shared, membership::Membership& members, const Pe
 // ---- events -------------------------------------------------------------------------------------
 
 void Neighbours::on_roster(const membership::Roster& roster) {
+  if (roster_ == nullptr) linked_at_ = instant();
   roster_ = &roster;
   ++version_;
-  const bool was_large =
-      std::exchange(is_large_, roster.size() > limits::small_cluster_members_max);
-  if (is_large_) {
-    rings_ = {shared_.options.id, roster.ids(), shared_.options.links / 2};
-    hub_rings_.reset();
-    if (!was_large) {
-      dialled_ = links_.kept();
-      linked_at_ = instant();
-      // The other members may not know yet that they must forward.
-      for (auto& [id, peer] : peers_) {
-        peer.was_wanted = true;
-        peer.wanted_at = instant();
-      }
-      // All nodes may be about to stop probing a member that has just died.
-      for (const auto id : dialled_) {
-        const bool is_missed = members_.members().find(id) != nullptr && !links_.is_up(id);
-        if (is_missed && !is_gone(id)) watched_.emplace(id, instant() + watched_without_link);
-      }
-    }
-    return update();
-  }
-  if (!was_large) return;
-  members_.watch(std::nullopt);
-  chosen_.clear();
-  dialled_.clear();
-  for (const auto id : roster.ids()) {
-    if (id != shared_.options.id) dial(id);
-  }
+  is_large_ = roster.size() > limits::small_cluster_members_max;
+  rings_ = {shared_.options.id, roster.ids(), shared_.options.links / 2};
+  hub_rings_.reset();
+  std::erase_if(skipped_, [&](const auto& one) { return !roster.contains(one.first); });
+  update();
 }
 
 void Neighbours::on_address(core::NodeId id, const membership::Address& told) {
-  if (!is_large_ || dialled_.contains(id)) links_.keep(id, told);
+  if (dialled_.contains(id)) links_.keep(id, told);
 }
 
 void Neighbours::on_changed(const membership::Changed& change) {
   using enum membership::MemberState;
   const bool was_gone = change.before == dead || change.before == left;
   const bool is_back = was_gone && !is_gone(change.id);
-  if (is_back) skipped_.erase(change.id);
+  // In a small cluster a spoke that restarts dials all members itself.
+  if (is_back && (is_large_ || role_of(change.id) != Role::spoke)) skipped_.erase(change.id);
+  if (!is_large_) {
+    must_update_ = true;
+    if (!change.before) {
+      core::take_earlier(unwatched_due_at_,
+                         std::optional{instant() + limits::spokes_return_within});
+    } else if (is_gone(change.id) && (peers_.contains(change.id) || lost_.contains(change.id))) {
+      core::take_earlier(unwatched_due_at_, std::optional{instant() + limits::neighbour_timeout});
+    }
+  }
   if (is_gone(change.id) && watched_.erase(change.id) > 0) must_update_ = true;
   note_role(change);
   const bool may_be_chosen = is_back && (role_of(change.id) != Role::spoke || is_isolated_);
@@ -85,7 +73,7 @@ void Neighbours::on_changed(const membership::Changed& change) {
 }
 
 void Neighbours::recall(core::NodeId id) {
-  if (is_large_) lose(id);
+  if (is_large_ || std::ranges::contains(reached_, id)) lose(id);
 }
 
 void Neighbours::lose(core::NodeId id) {
@@ -103,17 +91,20 @@ void Neighbours::on_link_up(core::NodeId peer, bool continues) {
   link.wanted_at = link.up_at = instant();
   if (!continues) link.began_at = instant();
   // This node was isolated. Its failure to reach others says nothing about them.
-  if (is_isolated_) skipped_.clear();
+  if (is_isolated_) {
+    std::erase_if(skipped_,
+                  [this](const auto& one) { return is_large_ || one.second > linked_at_; });
+  }
   for (auto* const members : {&skipped_, &lost_, &watched_}) members->erase(peer);
   must_update_ = true;
 }
 
 bool Neighbours::on_link_down(core::NodeId id) {
   const auto peer = peers_.find(id);
-  if (!is_large_ || peer == peers_.end()) return true;
+  if (peer == peers_.end() || (!is_large_ && !is_member(id))) return true;
   must_update_ = true;
-  if (peer->second.ours.is_wanted) lose(id);
-  if (!peer->second.ours.is_wanted && !peer->second.theirs.is_wanted) {
+  if (!is_large_ || peer->second.ours.is_wanted) lose(id);
+  if (is_large_ && !peer->second.ours.is_wanted && !peer->second.theirs.is_wanted) {
     // Otherwise the transport would keep its frames for some minutes.
     shared_.out.at_once(DropLink{id, unwanted_link});
     return false;
@@ -129,7 +120,7 @@ void Neighbours::on_link_ended(core::NodeId peer) {
 
 void Neighbours::on_link_drained(core::NodeId id) {
   const auto peer = peers_.find(id);
-  if (!is_large_ || peer == peers_.end()) return;
+  if (peer == peers_.end() || !is_member(id)) return;
   send(id, peer->second.ours);
   send(id, membership::Claims{members_.claims_in(membership::all_parts)});
 }
@@ -146,7 +137,6 @@ void Neighbours::on_link_use(core::NodeId id, LinkUse use) {
 }
 
 void Neighbours::visit(core::NodeId id) {
-  if (!is_large_) return;
   if (visited_.insert_or_assign(id, instant() + limits::link_unwanted_for).second)
     must_update_ = true;
 }
@@ -182,12 +172,13 @@ core::Result<void> Neighbours::on_claims(core::NodeId id, membership::Claims cla
 // After a start, all claims are news to this node, but not to its neighbours. Their hashes show it.
 // Another witness of a suspicion changes no hash.
 void Neighbours::send_claims() {
-  if (!is_large_ || !members_.has_news()) return;
+  if (!members_.has_news()) return;
   claims_sent_at_ = instant();
   const auto news = members_.take_news();
   const auto ours = members_.parts();
   const auto sources = std::exchange(claim_sources_, {});
   for (const auto& [id, peer] : peers_) {
+    if (!is_member(id)) continue;
     const auto parts = peer.parts.empty() ? membership::all_parts
                                           : membership::parts_that_differ(ours, peer.parts);
     membership::Claims claims;
@@ -205,6 +196,14 @@ void Neighbours::send_claims() {
 bool Neighbours::is_gone(core::NodeId id) const {
   const auto* member = members_.members().find(id);
   return member != nullptr && member->is_gone();
+}
+
+bool Neighbours::is_distant(core::NodeId id) const {
+  if (id == shared_.options.id || !is_member(id) || links_.is_up(id)) return false;
+  if (is_large_ || !dialled_.contains(id)) return true;
+  const auto* const member = members_.members().find(id);
+  return member != nullptr && !member->is_gone() && !watched_.contains(id) &&
+         (member->state == membership::MemberState::alive || !lost_.contains(id));
 }
 
 Fit Neighbours::fit_of(core::NodeId id) const {
@@ -235,7 +234,14 @@ bool Neighbours::misses_neighbour() const {
   });
 }
 
-void Neighbours::choose() {
+Neighbours::Choices Neighbours::choices() const {
+  if (!is_large_) {
+    Choices all;
+    for (const auto id : roster_->ids()) {
+      if (id != shared_.options.id && !skipped_.contains(id)) all.push_back({id, false});
+    }
+    return all;
+  }
   const bool has_role = role_ == Role::hub || acts_as_spoke_;
   auto choices = has_role ? choose_hubs() : Choices{};
   const auto leaves_site = [&] {
@@ -244,8 +250,12 @@ void Neighbours::choose() {
   };
   if (!has_role || (is_isolated_ && !leaves_site())) choices = choose_among_all(false);
   if ((!has_role || is_isolated_) && !leaves_site()) choices = choose_among_all(true);
+  return choices;
+}
+
+void Neighbours::choose() {
   const auto former = std::exchange(chosen_, {});
-  for (const auto& [id, follows_gone] : choices) {
+  for (const auto& [id, follows_gone] : choices()) {
     auto& chosen = chosen_[id];
     chosen.follows_gone = chosen.follows_gone || follows_gone;
     const auto before = former.find(id);
@@ -257,7 +267,7 @@ void Neighbours::choose() {
 
 std::set<core::NodeId> Neighbours::wanted_links() const {
   std::set<core::NodeId> wanted;
-  if (shared_.options.links == 0) {
+  if (!is_large_ || shared_.options.links == 0) {
     std::ranges::copy(roster_->ids(), std::inserter(wanted, wanted.end()));
     wanted.erase(shared_.options.id);
     return wanted;
@@ -288,6 +298,31 @@ std::set<core::NodeId> Neighbours::wanted_links() const {
   return wanted;
 }
 
+std::set<core::NodeId> Neighbours::choose_dialled(std::set<core::NodeId> wanted) const {
+  if (!is_large_) {
+    std::erase_if(wanted, [this](core::NodeId id) { return !is_worth_dialling(id); });
+    return wanted;
+  }
+  for (const auto id : missing_hubs()) wanted.insert(id);
+  for (const auto id : std::views::keys(lost_)) wanted.insert(id);
+  // A member that has restarted can read no probe until there is a new link.
+  for (const auto id : std::views::keys(watched_)) {
+    if (role_ != Role::hub || role_of(id) != Role::spoke) wanted.insert(id);
+  }
+  return wanted;
+}
+
+std::vector<core::NodeId> Neighbours::choose_probed() const {
+  auto probed = linked_;
+  for (const auto id : std::views::keys(watched_)) probed.push_back(id);
+  if (is_large_ || (acts_as_spoke_ && !is_isolated_)) return probed;
+  // Datagrams may pass where TCP does not, or before the next dial.
+  std::ranges::copy_if(dialled_, std::back_inserter(probed), [this](core::NodeId id) {
+    return !links_.is_up(id) && !watched_.contains(id);
+  });
+  return probed;
+}
+
 void Neighbours::update() {
   must_update_ = false;
   const auto is_no_member = [this](core::NodeId id) { return !roster_->contains(id); };
@@ -299,14 +334,9 @@ void Neighbours::update() {
       std::ranges::none_of(linked_, [this](core::NodeId id) { return leads_out(id); }));
   if (!is_isolated_ || !was_isolated) linked_at_ = instant();
   choose();
-  auto dialled = wanted_links();
-  send_link_uses(dialled);
-  for (const auto id : missing_hubs()) dialled.insert(id);
-  for (const auto id : std::views::keys(lost_)) dialled.insert(id);
-  // A member that has restarted can read no probe until there is a new link.
-  for (const auto id : std::views::keys(watched_)) {
-    if (role_ != Role::hub || role_of(id) != Role::spoke) dialled.insert(id);
-  }
+  auto wanted = wanted_links();
+  send_link_uses(wanted);
+  auto dialled = choose_dialled(std::move(wanted));
   std::erase_if(dialled, is_no_member);
   for (const auto id : dialled_) {
     if (!dialled.contains(id)) links_.give_up(id);
@@ -314,17 +344,15 @@ void Neighbours::update() {
   for (const auto id : dialled) {
     if (!dialled_.contains(id)) dial(id);
   }
-  if (dialled != dialled_ || linked_ != were_linked) ++version_;
+  if (!is_large_ || dialled != dialled_ || linked_ != were_linked) ++version_;
   dialled_ = std::move(dialled);
-  auto watched = linked_;
-  for (const auto id : std::views::keys(watched_)) watched.push_back(id);
-  members_.watch(std::move(watched));
+  members_.watch(choose_probed());
 }
 
 void Neighbours::send_link_uses(const std::set<core::NodeId>& wanted) {
   const auto relays = choose_relays();
   for (auto& [id, peer] : peers_) {
-    if (!links_.is_up(id)) continue;
+    if (!links_.is_up(id) || !is_member(id)) continue;
     LinkUse use{
         .is_wanted = wanted.contains(id), .hops = hops_, .wants_relay = relays.contains(id)};
     if (acts_as_spoke_ && hubs_.contains(id) && linked_hubs_.size() > 1) {
@@ -358,7 +386,6 @@ bool Neighbours::needs_forwarding() const {
 }
 
 bool Neighbours::may_forward_to(core::NodeId id) const {
-  if (!is_large_) return links_.is_up(id);
   const auto peer = peers_.find(id);
   return links_.is_up(id) && peer != peers_.end() && peer->second.was_wanted;
 }
@@ -376,33 +403,35 @@ core::Instant Neighbours::linked_since(core::NodeId id) const {
 
 std::vector<core::NodeId> Neighbours::receivers() const {
   std::vector<core::NodeId> ids;
-  if (is_large_) {
-    // Also links that are down: one that goes on brings acknowledgements of what was sent on it.
-    std::ranges::set_union(std::views::keys(peers_), dialled_, std::back_inserter(ids));
-    std::erase_if(ids, [this](core::NodeId id) { return !roster_->contains(id); });
-  } else if (roster_ != nullptr) {
-    ids = roster_->ids();
-    std::erase(ids, shared_.options.id);
-  }
+  // Also links that are down: one that goes on brings acknowledgements of what was sent on it.
+  std::ranges::set_union(std::views::keys(peers_), dialled_, std::back_inserter(ids));
+  std::erase_if(ids, [this](core::NodeId id) {
+    return !is_member(id) ||
+           (!is_large_ && !peers_.contains(id) && skipped_.contains(id) && is_distant(id));
+  });
   return ids;
 }
 
 // ---- time ---------------------------------------------------------------------------------------
 
 void Neighbours::poll(membership::Effects& effects) {
-  if (!is_large_) return;
+  if (roster_ == nullptr) return;
   const auto end = [this](Deadlines& members) {
     if (std::erase_if(members, [this](const auto& one) { return instant() >= one.second; }) > 0) {
       must_update_ = true;
     }
   };
-  for (auto* const members : {&skipped_, &visited_}) end(*members);
+  must_update_ |= std::erase_if(skipped_, [this](const auto& one) {
+                    return instant() >= one.second + skip_time_of(one.first);
+                  }) > 0;
+  end(visited_);
   if (!is_isolated_) end(lost_);
   end_watches(effects);
-  suspect_missing_spokes(effects);
+  suspect_unwatched(effects);
   save_reached();
   skip_unreachable(effects);
   close_unwanted();
+  if (!is_large_) return;
   try_dead_member();
   look_for_current_member();
   look_for_other_site();
@@ -419,7 +448,7 @@ void Neighbours::end_watches(membership::Effects& effects) {
   const auto ended = std::erase_if(watched_, [&](const auto& watch) {
     const auto& [id, until] = watch;
     if (instant() < until) return false;
-    if ((role_ != Role::hub && role_of(id) != Role::spoke) || !is_alive(id)) return true;
+    if (!is_alive(id)) return true;
     if (may_suspect) members_.suspect(id, instant(), effects);
     const bool is_suspected = !is_alive(id);
     may_suspect = is_suspected;
@@ -435,12 +464,12 @@ void Neighbours::skip_unreachable(membership::Effects& effects) {
     if (links_.is_up(id)) continue;
     if (!chosen.unlinked_since) chosen.unlinked_since = instant();
     if (instant() < *chosen.unlinked_since + limits::neighbour_timeout) continue;
-    skipped_.insert_or_assign(id, instant() + limits::neighbour_skipped_for);
+    skipped_.insert_or_assign(id, instant());
     if (chosen.follows_gone && !is_isolated_ && !acts_as_spoke_ && role_of(id) != Role::spoke)
       members_.suspect(id, instant(), effects);
     must_update_ = true;
   }
-  if (chosen_.empty() && is_isolated_ && !skipped_.empty()) {
+  if (is_large_ && chosen_.empty() && is_isolated_ && !skipped_.empty()) {
     skipped_.clear();
     must_update_ = true;
   }
@@ -556,13 +585,12 @@ void Neighbours::look_for_other_site() {
 }
 
 void Neighbours::end_turn() {
-  if (!is_large_) return;
-  if (must_update_ || role_ != members_.self().role) update();
+  if (roster_ != nullptr && (must_update_ || role_ != members_.self().role)) update();
   if (instant() >= claims_sent_at_ + limits::claims_pause) send_claims();
 }
 
 std::optional<core::Instant> Neighbours::next_deadline() const {
-  if (!is_large_ || !members_.has_news()) return std::nullopt;
+  if (!members_.has_news()) return std::nullopt;
   return claims_sent_at_ + limits::claims_pause;
 }
 

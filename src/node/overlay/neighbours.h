@@ -1,8 +1,8 @@
 #pragma once
 // Maintains the overlay network: decides to which members this node keeps a link. In a small
-// cluster it links to all. In a large one it links to the members that the rings choose
-// (membership/rings.h), and to those that have chosen this node. Every linked member is a
-// neighbour: it gets rumours, claims, probes and heartbeats.
+// cluster it chooses all, and a skip only stops dials that the roles show to be futile. In a large
+// one the rings choose (membership/rings.h). Every linked member is a neighbour: it gets rumours,
+// claims, probes and heartbeats. In a large cluster:
 //
 //   chosen ──link up──▶ linked ──neither side wants it for a minute──▶ closed
 //     │                   └──link lost──▶ dialled for 10 min, also when the member is dead
@@ -58,9 +58,15 @@ class Neighbours {
   void send_claims();
 
   bool is_large() const { return is_large_; }
+  // Whether this node dials every member to which it has no link.
+  bool dials_all() const {
+    return roster_ == nullptr || (!is_large_ && dialled_.size() + 1 == roster_->size());
+  }
+  // Whether this is a member without a link, and no link is expected soon.
+  bool is_distant(core::NodeId id) const;
   // Whether other members must forward what this node sends to all.
   bool needs_forwarding() const;
-  // The members to which there is a link, in order of ids. Only in a large cluster.
+  // The members to which there is a link, in order of ids.
   const std::vector<core::NodeId>& linked() const { return linked_; }
   // False if neither side has ever wanted this link. Many such links appear when addresses change,
   // and the first message of each origin would travel over all of them.
@@ -76,7 +82,7 @@ class Neighbours {
   bool acts_as_spoke() const { return acts_as_spoke_; }
   // No member has a role, and none has been out of reach lately.
   bool seems_meshed() const;
-  // Whether a member next to this node in a ring is gone or has no link. Only in a large cluster.
+  // Whether a chosen member is gone or has no link.
   bool misses_neighbour() const;
   // Whether the link to this neighbour leads to the rest of the cluster, not only into a site.
   bool leads_out(core::NodeId peer) const;
@@ -85,10 +91,11 @@ class Neighbours {
   // The members for which this node keeps its writes, and a number that changes with them.
   std::vector<core::NodeId> receivers() const;
   std::uint64_t version() const { return version_; }
-  // Since when this node, in a large cluster, has had no link that leads out. It hears nothing of
+  // Since when this node has had no link that leads out. It hears nothing of
   // other members then.
   std::optional<core::Instant> isolated_since() const {
-    return is_large_ && is_isolated_ ? std::optional{linked_at_} : std::nullopt;
+    return is_isolated_ && roster_ != nullptr && roster_->size() > 1 ? std::optional{linked_at_}
+                                                                     : std::nullopt;
   }
   // Returns a number for a message to all members, larger than any that this node has used.
   std::uint64_t next_number();
@@ -112,13 +119,17 @@ class Neighbours {
   using Choices = std::vector<membership::Rings::Choice>;
 
   core::Instant instant() const { return shared_.clock.instant(); }
+  bool is_member(core::NodeId id) const { return roster_ != nullptr && roster_->contains(id); }
   bool is_gone(core::NodeId id) const;
   membership::Rings::Fit fit_of(core::NodeId id) const;
   bool is_of_site(core::NodeId id) const;
   // `takes_any`: also members that probably cannot be dialled.
   Choices choose_among_all(bool takes_any) const;
+  Choices choices() const;
   void choose();
   std::set<core::NodeId> wanted_links() const;
+  std::set<core::NodeId> choose_dialled(std::set<core::NodeId> wanted) const;
+  std::vector<core::NodeId> choose_probed() const;
   void update();
   void send_link_uses(const std::set<core::NodeId>& wanted);
   void dial(core::NodeId id);
@@ -138,8 +149,10 @@ class Neighbours {
   std::vector<core::NodeId> missing_hubs() const;
   std::set<core::NodeId> choose_relays() const;
   std::vector<core::NodeId> dependants() const;
+  bool is_worth_dialling(core::NodeId id) const;
+  core::Duration skip_time_of(core::NodeId id) const;
   void save_reached();
-  void suspect_missing_spokes(membership::Effects& effects);
+  void suspect_unwatched(membership::Effects& effects);
 
   Shared& shared_;
   Links& links_;
@@ -158,10 +171,10 @@ class Neighbours {
   core::Instant
       linked_at_;  // When this node was last seen with a link that leads out, or the start.
   std::set<core::NodeId> dialled_;
-  Deadlines skipped_;    // Unreachable: not chosen.
-  Deadlines lost_;       // Their link was lost: dialled.
-  Deadlines watched_;    // Probed without a link.
-  Deadlines visited_;    // Dialled for a command, or for a try.
+  std::map<core::NodeId, core::Instant> skipped_;  // When they were found unreachable.
+  Deadlines lost_;                                 // Their link was lost: dialled.
+  Deadlines watched_;                              // Probed without a link.
+  Deadlines visited_;                              // Dialled for a command, or for a try.
   core::NodeId giver_;   // A current member, while this node and all its neighbours are behind.
   core::NodeId bridge_;  // A member at another site, while no other link leaves this site.
   Deadlines failed_bridges_;
@@ -180,7 +193,7 @@ class Neighbours {
   std::uint8_t hops_ = 0;              // As in LinkUse.
   std::vector<core::NodeId> reached_;  // Dialled with success; the newest is last.
   bool is_reached_saved_ = true;
-  std::optional<core::Instant> spokes_due_at_;  // By then all living spokes have a link again.
+  std::optional<core::Instant> unwatched_due_at_;  // See suspect_unwatched().
 };
 
 }

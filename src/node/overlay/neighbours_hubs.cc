@@ -5,6 +5,8 @@
 //   spoke   spoke   spoke      A spoke links to two hubs. It passes messages from one to the other
 //                     │        only if that hub asks for a relay.
 //                   spoke      Spokes of one network keep the links that they have to each other.
+//
+// In a small cluster all links that come up are kept, and roles only decide whom to dial.
 
 #include <algorithm>
 #include <ranges>
@@ -27,7 +29,12 @@ bool Neighbours::is_remote_spoke(core::NodeId id) const {
 }
 
 bool Neighbours::seems_meshed() const {
-  return role_ == Role::unknown && hubs_.empty() && skipped_.empty();
+  if (role_ != Role::unknown || !hubs_.empty()) return false;
+  if (is_large_ || std::ranges::any_of(linked_, [this](auto id) { return links_.is_metered(id); }))
+    return skipped_.empty();
+  // On a LAN, dialling a host that is off costs nothing.
+  return std::ranges::none_of(std::views::keys(skipped_),
+                              [this](auto id) { return is_distant(id); });
 }
 
 bool Neighbours::leads_out(core::NodeId id) const {
@@ -47,11 +54,12 @@ void Neighbours::note_role(const membership::Changed& change) {
   const bool is_hub = role_of(change.id) == Role::hub;
   if (is_hub ? hubs_.insert(change.id).second : hubs_.erase(change.id) > 0) {
     hub_rings_.reset();
+    if (is_hub && !is_large_) skipped_.erase(change.id);
     must_update_ = true;
   }
   must_update_ |= is_hub || links_.is_up(change.id);
   if (!is_gone(change.id)) return;
-  if (is_hub) spokes_due_at_ = instant() + limits::spokes_return_within;
+  if (is_hub) unwatched_due_at_ = instant() + limits::spokes_return_within;
   // Nobody else would notice if these have died with it.
   const auto orphans = dependants_of_.extract(change.id);
   if (orphans.empty()) return;
@@ -69,7 +77,7 @@ void Neighbours::update_hubs() {
     hub_rings_.emplace(shared_.options.id, ids, shared_.options.links / 2);
   }
   if (std::exchange(role_, members_.self().role) != role_ || is_isolated_) {
-    spokes_due_at_ = instant() + limits::spokes_return_within;
+    unwatched_due_at_ = instant() + limits::spokes_return_within;
   }
   linked_hubs_.clear();
   std::ranges::set_intersection(linked_, hubs_, std::back_inserter(linked_hubs_));
@@ -148,6 +156,23 @@ std::vector<core::NodeId> Neighbours::dependants() const {
   return ids;
 }
 
+// Only for small clusters. Each member gets a try, because two spokes may share a network. Hosts
+// that are set up side by side and then shipped to their sites must give each other up.
+bool Neighbours::is_worth_dialling(core::NodeId id) const {
+  if (!skipped_.contains(id) || visited_.contains(id) || shared_.options.links == 0) return true;
+  const bool was_reached = std::ranges::contains(reached_, id);
+  if (role_of(id) == Role::spoke) return was_reached && lost_.contains(id);
+  return was_reached || role_ != Role::spoke || is_isolated_;
+}
+
+core::Duration Neighbours::skip_time_of(core::NodeId id) const {
+  const bool is_cut_off = is_isolated_ && instant() >= linked_at_ + limits::neighbour_skipped_for;
+  // A hub that seems dead may have no other way to the cluster than through this node.
+  if (is_large_ || is_cut_off || (hubs_.contains(id) && is_gone(id)))
+    return limits::neighbour_skipped_for;
+  return limits::futile_dial_pause;
+}
+
 void Neighbours::on_dialled(core::NodeId id) {
   if (id == shared_.options.id) return;
   is_reached_saved_ &= std::erase(reached_, id) > 0;
@@ -168,15 +193,18 @@ void Neighbours::save_reached() {
 
 // A spoke may have died while its hubs were away. This hub expects those that it has met, and all
 // if there are so few hubs that each spoke links to each.
-void Neighbours::suspect_missing_spokes(membership::Effects& effects) {
-  if (role_ != Role::hub || is_isolated_ || !spokes_due_at_ || instant() < *spokes_due_at_) return;
-  spokes_due_at_.reset();
+// In a small cluster any member without a link may have been behind a neighbour that is gone.
+void Neighbours::suspect_unwatched(membership::Effects& effects) {
+  const bool is_responsible = is_large_ ? role_ == Role::hub : role_ != Role::spoke;
+  if (!is_responsible || is_isolated_ || !unwatched_due_at_ || instant() < *unwatched_due_at_)
+    return;
+  unwatched_due_at_.reset();
   const auto others =
       std::ranges::count_if(hubs_, [this](core::NodeId id) { return !is_gone(id); });
   for (const auto id : members_.alive_peers()) {
     const bool is_expected =
         std::cmp_less(others, limits::spoke_links) || !links_.met_at(id).empty();
-    if (is_expected && !links_.is_up(id) && role_of(id) != Role::hub)
+    if (!links_.is_up(id) && (!is_large_ || (is_expected && role_of(id) != Role::hub)))
       watched_.emplace(id, instant());
   }
   end_watches(effects);

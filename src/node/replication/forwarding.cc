@@ -123,7 +123,7 @@ void Forwarding::send_tree_updates() {
       (!neighbours_.is_large() || neighbours_.acts_as_spoke())) {
     for (const auto peer : shared_.links.up()) {
       const auto* const member = members_.members().find(peer);
-      if (member != nullptr && member->helper) {
+      if (member != nullptr && !member->is_reachable) {
         trees_.on_peer_silent(peer);  // The link is cut, and needs half a minute to notice.
       } else if (member == nullptr || member->state == membership::MemberState::alive) {
         trees_.on_direct(peer);

@@ -180,11 +180,11 @@ PeerTrust Joining::trust_of(core::NodeId id, core::BytesView key) const {
 }
 
 // The other side may have ended a link long ago, while nothing got through. So the member must be
-// alive, too. In a large cluster the link may lead through other members.
+// alive, too. The link to a distant member leads through others.
 bool Joining::is_linked_to(core::BytesView key) const {
-  const bool reaches_all = is_large() && !neighbours_.linked().empty();
   return std::ranges::any_of(rosters_.committed().ids(), [&](core::NodeId peer) {
-    if ((!reaches_all && !links_.is_up(peer)) || apart_.contains(peer)) return false;
+    const bool is_behind_others = neighbours_.is_distant(peer) && !neighbours_.linked().empty();
+    if ((!is_behind_others && !links_.is_up(peer)) || apart_.contains(peer)) return false;
     const auto* const contact = rosters_.committed().find(peer);
     const auto* const member = members_.members().find(peer);
     return contact != nullptr && contact->key == key && member != nullptr &&
@@ -261,8 +261,6 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
   if (is_large()) {
     ours.parts = rosters_.parts();
     ours.parts_sent = parts;
-  } else if (!wants_answer) {
-    for (const auto& member : members_.members().rows()) ours.members.push_back(member.claim());
   }
   out_.at_once(SendFrame{peer, {clock_.hlc(), std::move(ours)}});
 }
@@ -353,11 +351,11 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
         return fine;
     }
   }
-  auto news = theirs.members;
-  news.insert(news.begin(), theirs.self);
-  // In a large cluster nobody would probe the nodes of another roster, so they would stay alive.
-  if (met.relation == Relation::separate) news.clear();
-  if (auto added = members_.add(news, clock_.instant(), effects); !added) return added;
+  // Nobody would probe a node of another roster, so it would stay alive.
+  if (met.relation != Relation::separate) {
+    if (auto added = members_.add(theirs.self, clock_.instant(), effects); !added) return added;
+    members_.on_heard(peer, clock_.instant());
+  }
 
   // Every check has passed. From here on nothing can fail.
   if (met.relation == Relation::we_renew) {
@@ -559,7 +557,6 @@ void Joining::on_committed() {
   const auto now = clock_.instant();
   discovery_.hurry(now);
   if (!save_places_at_) save_places_at_ = now + save_places_after;
-  if (!is_large()) return;
   // Heartbeats would take some seconds for each step from neighbour to neighbour.
   for (const auto peer : neighbours_.linked()) {
     const auto theirs = parts_of_peers_.find(peer);
@@ -572,7 +569,7 @@ void Joining::end_turn() {
   if (tracker_.has_found_copy()) on_copy_found();
   if (storage_.is_renewing()) return;
   if (storage_.has_lost() && clock_.instant() >= next_loss_at_) note_loss();
-  if (is_large() && !rejoin_.is_searching()) rejoin_.stop_dialling();
+  if (!neighbours_.dials_all() && !rejoin_.is_searching()) rejoin_.stop_dialling();
   if (!tracker_.wants_history_id() || is_growing()) return;
   rosters_.newest().begin();
   commit();

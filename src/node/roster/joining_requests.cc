@@ -86,8 +86,9 @@ bool Joining::may_be_alive(core::NodeId id) const {
   const auto* member = members_.members().find(id);
   if (member == nullptr || member->is_gone()) return false;
   // No member reaches a suspect. Where few are left to confirm that, it is declared dead late.
-  // In a large cluster only its neighbours have heard it before.
-  const auto heard_at = is_large() ? std::max(member->heard_at, member->since) : member->heard_at;
+  // Only its neighbours have heard a distant member before.
+  const auto heard_at =
+      neighbours_.is_distant(id) ? std::max(member->heard_at, member->since) : member->heard_at;
   const auto silent = clock_.instant() - heard_at;
   if (member->state == membership::MemberState::suspect &&
       silent >= core::limits::link_silence_max) {

@@ -551,8 +551,10 @@ TEST_CASE("what members say about this node's address does not prove that its st
   host.start();
   host.deliver(LinkUp{{2}, "host-2:1", "n2"});
   auto theirs = introduction(2, {{1}, {entry(1), entry(2)}}, moved);
-  theirs.members = {{{1}, membership::MemberState::alive, 7, "elsewhere:1", "n1", {}}};
   hear(host, theirs);
+  const membership::MemberUpdate claim{{1}, membership::MemberState::alive, 7, "elsewhere:1", "n1",
+                                       {}};
+  host.deliver(FrameReceived{{2}, {{}, membership::Claims{{claim}}}});
   CHECK(answer(host.set("k", "w")) == "OK");
   host.pass(10s);
   CHECK(host.starts_anew.empty());

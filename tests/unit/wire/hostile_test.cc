@@ -263,8 +263,8 @@ TEST_CASE("many parts of minimal size take at most three times the size of the i
   const reconcile::SessionId session;
   const std::vector<node::StreamBody> bodies{
       gossip::Rumours{1, std::vector<ports::KeyedRecord>(many, record)},
-      membership::Introduction{
-          .self = update, .roster = {{}, {many, {{.id = {1}}}}}, .members = {many, update}},
+      membership::Introduction{.self = update, .roster = {{}, {many, {{.id = {1}}}}}},
+      membership::Claims{.updates = {many, update}},
       reconcile::Message{reconcile::Descend{session, {}, 1, {many, division}, {many, smallest}}},
       reconcile::Message{
           reconcile::DescendReply{session, 1, false, {}, {many, {smallest, {reconcile::Item{}}}}}},

@@ -90,24 +90,21 @@ TEST_CASE("a roster may reach its limit, not exceed it") {
   CHECK(refusal_of(with({{{.id = {1}}, "n", "host :1"}})) == Errc::malformed);
 }
 
-TEST_CASE("an introduction may list every member, not more") {
+TEST_CASE("claims may list every member, not more") {
   const auto with = [](std::size_t members) {
-    return Introduction{.self = golden::update(),
-                        .members = std::vector<MemberUpdate>(members, golden::update())};
+    return membership::Claims{std::vector<MemberUpdate>(members + 1, golden::update())};
   };
   CHECK_FALSE(refusal_of(with(core::limits::roster_members_max)));
   CHECK(refusal_of(with(core::limits::roster_members_max + 1)) == Errc::over_limit);
 }
 
-TEST_CASE("a datagram may be full of updates, and a ping request needs a target") {
-  const auto part_of = [](std::size_t updates) {
-    membership::Part part;
-    part.updates.resize(updates, MemberUpdate{.id = {1}, .address = {}, .name = {}, .accuser = {}});
-    return part;
-  };
-  const auto fits = (wire::limits::datagram_bytes_max - 96 - 24) / 80 - 1;
-  CHECK_FALSE(refusal_of(part_of(fits)));
-  CHECK(refusal_of(membership::Part{membership::PingRequest{1, {}, "h:1"}, {}}) == Errc::malformed);
+TEST_CASE("a datagram has room for two of the largest claims, and may not have more") {
+  auto largest = golden::update();
+  largest.address.assign(core::limits::address_bytes_max, 'a');
+  largest.name.assign(core::limits::node_name_bytes_max, 'n');
+  largest.site = largest.release = std::string(core::limits::site_bytes_max, 's');
+  CHECK_FALSE(refusal_of(membership::Part{membership::Ping{1, {2}}, {2, largest}}));
+  CHECK(refusal_of(membership::Part{{}, {3, golden::update()}}) == Errc::over_limit);
 }
 
 }
