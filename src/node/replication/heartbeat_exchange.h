@@ -139,7 +139,7 @@ class HeartbeatExchange {
   core::Hlc horizon_sent_;
   core::IdMap<gossip::QuietSchedule> schedules_;
   std::uint64_t irregular_records_ = 0;  // See common_interval().
-  core::Cut hurries_until_;
+  core::Cut irregular_until_;
   core::Stamp horizon_heard_;  // The last NewHorizon, and the peer that has sent it.
   core::Instant hurries_until_{};
 };

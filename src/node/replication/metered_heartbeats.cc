@@ -53,9 +53,9 @@ std::uint64_t HeartbeatExchange::common_interval() {
                            ? 1
                            : gossip::limits::idle_heartbeat_cuts;
   if (std::exchange(irregular_records_, irregular) != irregular)
-    hurries_until_ = {sent_cut_.second + limits::metered_hurry_cuts + hurried - 1};
+    irregular_until_ = {sent_cut_.second + limits::metered_hurry_cuts + hurried - 1};
   if (shared_.is_frozen()) return gossip::limits::quiet_heartbeat_cuts;
-  if (sent_cut_ < hurries_until_ || readiness_.is_in_first_sync()) return hurried;
+  if (sent_cut_ < irregular_until_ || readiness_.is_in_first_sync()) return hurried;
   return storage_.stability.is_current() ? gossip::limits::quiet_heartbeat_cuts
                                          : gossip::limits::idle_heartbeat_cuts;
 }
