@@ -72,6 +72,7 @@ class Fleet final : private Receiver, private Surroundings {
   core::Instant now() const { return timeline_.time(); }
   std::size_t size() const { return hosts_.size(); }
   Host& host(std::size_t number) { return *hosts_[number]; }
+  bool dials(std::size_t host, std::size_t other) const { return dials_[host].contains(other); }
   // The hosts that are up, and for which `holds` is true.
   std::size_t count(const std::function<bool(Host&)>& holds);
   // Whether each host that is up has a link, and takes all that are for alive and no other.

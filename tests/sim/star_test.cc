@@ -78,6 +78,86 @@ TEST_CASE_FIXTURE(Star, "hosts find their roles, and keep them over a restart") 
   }
 }
 
+TEST_CASE("the shops of a small star dial only their office, also while one of them is off") {
+  for (const std::size_t hosts : {3U, 5U, 9U}) {
+    CAPTURE(hosts);
+    Fleet fleet{{.hosts = hosts, .offices = 1}};
+    const auto has_futile_dial = [&] {
+      return std::ranges::any_of(std::views::iota(1UZ, hosts), [&](std::size_t shop) {
+        return fleet.dials(0, shop) || fleet.dials(1, shop);
+      });
+    };
+    fleet.found(hosts - 1);
+    fleet.run_for(5s);
+    fleet.invite(hosts - 1);
+    fleet.run_for(45s);
+    CHECK_FALSE(has_futile_dial());
+    CHECK_FALSE(fleet.dials(hosts - 1, 1));
+    CHECK(fleet.knows_who_is_alive());
+    fleet.lose_power(2);
+    CHECK_FALSE(fleet.run_until([&] { return fleet.dials(1, 2); }, 12min));
+    CHECK(fleet.knows_who_is_alive());
+    // Afterwards nobody knows the role of the shop that is off.
+    for (std::size_t host = 0; host < hosts; ++host) {
+      if (host != 2) fleet.lose_power(host);
+    }
+    for (const std::size_t host : {0U, 1U}) fleet.start(host);
+    fleet.run_for(45s);
+    CHECK_FALSE(fleet.run_until([&] { return fleet.dials(1, 2); }, 12min));
+  }
+}
+
+TEST_CASE("a shop that returns to a small star has suspected no other shop") {
+  Star star{{.hosts = 5, .offices = 1}};
+  auto& fleet = star.fleet;
+  const auto incarnation = [&] {
+    return fleet.host(0).node().members().find(fleet.host(1).id())->incarnation;
+  };
+  const auto before = incarnation();
+  fleet.split(4);
+  CHECK_FALSE(fleet.run_until([&] { return fleet.dials(4, 1); }, 3min));
+  CHECK(star.view(4, 1).state == membership::MemberState::suspect);
+  fleet.split(0);
+  CHECK_FALSE(fleet.run_until([&] { return fleet.dials(4, 1); }, 2min));
+  CHECK(fleet.knows_who_is_alive());
+  CHECK(incarnation() == before);
+}
+
+TEST_CASE("hosts that were set up on one network give each other up in their shops") {
+  Star star{{.hosts = 3}};
+  auto& fleet = star.fleet;
+  for (const std::size_t shop : {1U, 2U}) {
+    fleet.lose_power(shop);
+    fleet.network().shut(0, shop);
+    fleet.network().shut(3 - shop, shop);
+  }
+  for (const std::size_t shop : {1U, 2U}) fleet.start(shop);
+  fleet.run_for(11min);
+  CHECK_FALSE((fleet.dials(1, 2) || fleet.dials(2, 1)));
+  CHECK(fleet.knows_who_is_alive());
+}
+
+TEST_CASE("a LAN that has been a chain finds its dead, links again, and has no roles") {
+  Star lan{{.hosts = 5}};
+  auto& fleet = lan.fleet;
+  const auto hosts = std::views::iota(0UZ, fleet.size());
+  const auto pairs = std::views::cartesian_product(hosts, hosts);
+  for (const auto [one, other] : pairs) {
+    if (one > other + 1 || other > one + 1) fleet.network().block(one, other);
+  }
+  fleet.run_for(12min);
+  CHECK(fleet.false_deaths.empty());
+  for (const std::size_t host : {3U, 4U}) fleet.lose_power(host);
+  CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 90s));
+  for (const auto [one, other] : pairs) fleet.network().unblock(one, other);
+  for (const std::size_t host : {3U, 4U}) fleet.start(host);
+  fleet.run_for(20s);
+  for (const auto [one, other] : pairs) {
+    CHECK((one == other || lan.view(one, other).is_linked));
+    CHECK(lan.view(one, other).role == Role::unknown);
+  }
+}
+
 TEST_CASE("a new shop gets the old keys from a new office, although another shop is off") {
   Fleet fleet{{.hosts = 4, .offices = 2}};
   fleet.found(3);

@@ -40,10 +40,12 @@ TEST_CASE("loss in one direction between two nodes gets no node declared dead") 
   for (std::uint64_t seed = 0; seed < 10; ++seed) {
     CAPTURE(seed);
     Group group{5, seed};
+    group.run(5s);
     group.passes = [](std::size_t from, std::size_t to) { return from != 0 || to != 1; };
     group.run(10min);
     CHECK(group.count(MemberState::dead) == 0);
-    CHECK(group.count(MemberState::suspect) == 0);
+    // Each of the two suspects the other once, and four nodes hear of it.
+    CHECK(group.count(MemberState::suspect) <= 2 * 4);
   }
 }
 
@@ -54,11 +56,11 @@ TEST_CASE(
     CAPTURE(seed);
     Group group{10, seed};
     group.passes = [](std::size_t from, std::size_t to) { return from < 3 || to < 3; };
-    group.run(1min);  // Until each has found helpers that reach the others.
+    group.run(1min);  // Until each has found out whom it reaches.
     group.changes.clear();
     group.run(10min);
     CHECK(group.count(MemberState::dead) == 0);
-    CHECK(group.count(MemberState::suspect) <= 3);
+    CHECK(group.count(MemberState::suspect) == 0);
   }
 }
 

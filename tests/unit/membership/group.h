@@ -1,6 +1,6 @@
 #pragma once
 // A group of Memberships in virtual time: every datagram takes a random delay and passes a
-// filter that the test may replace.
+// filter that the test may replace. News goes to all nodes that the filter passes both ways.
 
 #include <algorithm>
 #include <chrono>
@@ -37,7 +37,7 @@ class Group {
     MemberState after;
   };
 
-  Group(std::size_t size, std::uint64_t seed) : prng_{seed} {
+  Group(std::size_t size, std::uint64_t seed) : size_{size}, prng_{seed} {
     for (std::size_t i = 0; i < size; ++i) start(i, 1);
     for (std::size_t i = 0; i < size; ++i) introduce(i);
   }
@@ -48,6 +48,9 @@ class Group {
                         incarnation};
     nodes_[index] = std::make_unique<Membership>(MembershipOptions{}, self,
                                                  prng_.fork(self.name + std::to_string(starts_++)));
+    std::vector<core::NodeId> all;
+    for (std::size_t i = 0; i < size_; ++i) all.push_back(id_of(i));
+    nodes_[index]->watch(std::move(all));
     perform(index, [&](Effects& effects) { nodes_[index]->start(now_, effects); });
   }
   void introduce(std::size_t index) {
@@ -57,6 +60,9 @@ class Group {
         (void)nodes_[index]->add(nodes_[other]->self(), now_, effects);
       });
     }
+  }
+  void leave(std::size_t index) {
+    perform(index, [&](Effects&) { nodes_[index]->leave(); });
   }
   void crash(std::size_t index) { nodes_[index].reset(); }
   // The node neither receives nor acts for a while; datagrams wait until it does.
@@ -96,6 +102,7 @@ class Group {
   struct Arrival {
     std::size_t from, to;
     Part part;
+    bool is_news = false;
   };
 
   bool step(core::Instant end) {
@@ -130,7 +137,13 @@ class Group {
       in_flight_.emplace(std::pair{asleep_until_[arrival.to], ++sent_}, arrival);
       return;
     }
+    if (arrival.is_news && !(passes(arrival.from, arrival.to) && passes(arrival.to, arrival.from)))
+      return;
     perform(arrival.to, [&](Effects& effects) {
+      if (arrival.is_news) {
+        (void)nodes_[arrival.to]->add(arrival.part.updates, now_, effects);
+        return nodes_[arrival.to]->on_heard(id_of(arrival.from), now_);
+      }
       (void)nodes_[arrival.to]->on_part(address_of(arrival.from), id_of(arrival.from), arrival.part,
                                         now_, effects);
     });
@@ -139,6 +152,12 @@ class Group {
   void perform(std::size_t index, const std::function<void(Effects&)>& act) {
     Effects effects;
     act(effects);
+    const auto news = nodes_[index]->take_news();
+    for (std::size_t to = 0; to < size_ && !news.empty(); ++to) {
+      if (to != index)
+        in_flight_.emplace(std::pair{now_ + delay_min, ++sent_},
+                           Arrival{index, to, {{}, news}, true});
+    }
     for (auto& effect : effects) {
       if (auto* send = std::get_if<Send>(&effect)) post(index, std::move(*send));
       if (auto* change = std::get_if<Changed>(&effect)) {
@@ -161,6 +180,7 @@ class Group {
     }
   }
 
+  std::size_t size_;
   core::Prng prng_;
   core::Instant now_ = noon;
   std::map<std::size_t, std::unique_ptr<Membership>> nodes_;

@@ -42,16 +42,11 @@ TEST_CASE("the time of a state changes with the state, not with the incarnation"
   CHECK(table.find(id_of(1))->since == noon + 6s);
 }
 
-TEST_CASE("dead and left members are visited in turn, again and again") {
+TEST_CASE("dead and left members do not count as alive") {
   MemberTable table;
-  CHECK_FALSE(table.next_gone({}).has_value());
   REQUIRE(table.put(claim_of(1), noon));
-  CHECK_FALSE(table.next_gone({}).has_value());
   REQUIRE(table.put(claim_of(2, MemberState::dead), noon));
   REQUIRE(table.put(claim_of(3, MemberState::left), noon));
-  CHECK(table.next_gone({}) == id_of(2));
-  CHECK(table.next_gone(id_of(2)) == id_of(3));
-  CHECK(table.next_gone(id_of(3)) == id_of(2));
   CHECK(table.alive() == std::vector{id_of(1)});
   CHECK(table.alive_count() == 1);
 }

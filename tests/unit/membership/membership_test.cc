@@ -6,7 +6,6 @@
 #include <limits>
 
 #include "core/limits.h"
-#include "membership/limits.h"
 #include "unit/membership/group.h"
 
 namespace starling::membership::membership_test {
@@ -21,6 +20,7 @@ struct Alone {
 
   Alone() {
     node.start(noon, effects);
+    node.watch({id_of(1), id_of(2)});
     effects.clear();
   }
   core::Result<void> hears(std::size_t sender, Part part, core::Instant now = noon) {
@@ -87,9 +87,6 @@ TEST_CASE("a suspect that is heard from learns of the accusation at once, and re
     Alone accused;
     const auto member = claim_of(1, MemberState::alive, 1);
     CHECK(accused.node.add({&member, 1}, noon, accused.effects).has_value());
-    // Nothing from the start is left to be passed on.
-    for (std::uint32_t i = 0; i < 9; ++i)
-      CHECK(accused.hears(2, {Ping{i, id_of(0)}, {}}).has_value());
     accused.effects.clear();
     const auto claim = claim_of(0, MemberState::suspect, incarnation, id_of(1));
     CHECK(accused.hears(1, {{}, {claim}}).has_value());
@@ -215,7 +212,6 @@ TEST_CASE("a malformed part changes nothing") {
   }
   const Part crowd{{}, std::vector(core::limits::part_updates_max + 1, claim_of(1))};
   CHECK_FALSE(alone.hears(2, crowd).has_value());
-  CHECK_FALSE(alone.hears(2, {PingRequest{1, {}, "x"}, {}}).has_value());
   CHECK_FALSE(alone.node.on_part("x", {}, {}, noon, alone.effects).has_value());
   CHECK(alone.effects.empty());
   CHECK(alone.node.members().rows().empty());
@@ -232,9 +228,7 @@ TEST_CASE("a part always stays within its size limit and has at most one answer"
               .has_value());
     const auto sent = alone.taken<Send>();
     REQUIRE(sent.size() == 1);
-    std::size_t bytes = bytes_of(sent[0].part.question);
-    for (const auto& update : sent[0].part.updates) bytes += bytes_of(update);
-    CHECK(bytes <= membership::limits::membership_part_bytes_max);
+    CHECK(sent[0].part.updates.size() <= core::limits::part_updates_max);
   }
   CHECK(alone.node.members().rows().size() <= core::limits::roster_members_max);
 }
@@ -270,20 +264,9 @@ TEST_CASE("a question that came over the link is answered over the link") {
 TEST_CASE("a node that leaves announces it and is not suspected") {
   Group group{4, 3};
   group.run(5s);
-  Effects farewell;
-  group.node(2).leave(farewell);
+  group.leave(2);
   CHECK_FALSE(group.node(2).next_deadline().has_value());
-  for (const auto& effect : farewell) {
-    if (const auto* send = std::get_if<Send>(&effect)) {
-      for (const std::size_t to : {0u, 1u, 3u}) {
-        if (address_of(to) != send->to) continue;
-        Effects ignored;
-        CHECK(group.node(to)
-                  .on_part(address_of(2), id_of(2), send->part, group.time(), ignored)
-                  .has_value());
-      }
-    }
-  }
+  group.run(100ms);
   group.changes.clear();
   group.run(60s);
   CHECK(group.all_see(2, MemberState::left));
@@ -294,7 +277,7 @@ TEST_CASE("a node that has left accepts a second witness of a suspicion") {
   Alone alone;
   const auto suspect = claim_of(1, MemberState::suspect, 1, id_of(2));
   REQUIRE(alone.node.add(suspect, noon, alone.effects));
-  alone.node.leave(alone.effects);
+  alone.node.leave();
   CHECK(alone.node.add(claim_of(1, MemberState::suspect, 1, id_of(3)), noon, alone.effects));
   CHECK_FALSE(alone.node.next_deadline());
 }
@@ -332,7 +315,9 @@ TEST_CASE("a silent member is declared dead, although the others were heard just
     node.start(noon, effects);
     for (const std::size_t member : {1, 2, 3}) {
       REQUIRE(node.add(claim_of(member), noon, effects));
+      node.on_heard(id_of(member), noon);
     }
+    node.watch({id_of(1), id_of(2), id_of(3)});
     auto now = noon;
     while (node.members().find(id_of(3))->state != MemberState::dead) {
       REQUIRE(*node.next_deadline() >= now);
@@ -344,25 +329,19 @@ TEST_CASE("a silent member is declared dead, although the others were heard just
   }
 }
 
-TEST_CASE("a failed probe counts against the node's own health only if no helper answered either") {
-  for (const bool helper_is_heard : {false, true}) {
+TEST_CASE("a failed probe counts against the node's own health only if all others are silent") {
+  for (const bool is_other_heard : {false, true}) {
     Alone alone;
-    CHECK(alone.node.add(claim_of(1), noon, alone.effects).has_value());
-    CHECK(alone.node.add(claim_of(2), noon, alone.effects).has_value());
-    const auto is_suspected = [&](std::size_t index) {
-      return alone.node.members().find(id_of(index))->state == MemberState::suspect;
-    };
-    while (!is_suspected(1) && !is_suspected(2)) {
+    REQUIRE(alone.node.add(claim_of(2), noon - 1min, alone.effects));
+    REQUIRE(alone.hears(1, {{}, {claim_of(1)}}));
+    while (alone.node.members().find(id_of(1))->state == MemberState::alive) {
       const auto now = *alone.node.next_deadline();
-      alone.effects.clear();
+      REQUIRE(now < noon + 5s);
+      if (is_other_heard) alone.node.on_heard(id_of(2), now);
       alone.node.on_time(now, alone.effects);
-      for (const auto& send : alone.taken<Send>()) {
-        const bool is_helper = std::holds_alternative<PingRequest>(send.part.question);
-        const auto helper = send.to == address_of(1) ? id_of(1) : id_of(2);
-        if (is_helper && helper_is_heard) alone.node.on_heard(helper, now);
-      }
     }
-    CHECK(alone.node.poor_health() == (helper_is_heard ? 0 : 1));
+    CHECK(std::ranges::count(alone.taken<Send>(), true, &Send::by_link) == 1);
+    CHECK(alone.node.poor_health() == (is_other_heard ? 0 : 1));
   }
 }
 

@@ -16,11 +16,6 @@ TEST_CASE("fixed-point logarithms are exact to the last bit") {
   CHECK(log2_fixed(10) == 217705);  // 3.32193 * 65536
   CHECK(log2_fixed(std::uint64_t{1} << 40) == 40 << 16);
   CHECK(log2_fixed(~std::uint64_t{0}) == (64 << 16) - 1);
-  CHECK(log10_ceiling(1) == 0);
-  CHECK(log10_ceiling(10) == 1);
-  CHECK(log10_ceiling(11) == 2);
-  CHECK(log10_ceiling(1251) == 4);
-  CHECK(log10_ceiling(~std::uint64_t{0}) == 19);
 }
 
 TEST_CASE("with 1,250 members the durations are those of memberlist") {
