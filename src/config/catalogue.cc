@@ -371,7 +371,7 @@ constexpr std::array table{
                                          [](char byte) { return byte >= ' ' && byte <= '~'; });
             }},
     Setting{"peers", "role", Shape::text, "auto", "\"auto\", \"hub\" or \"spoke\"",
-            "In a large cluster, hubs link with each other and forward for spokes; \"auto\" tests "
+            "Hubs link with each other and forward for spokes; \"auto\" tests "
             "whether this host can be dialled",
             [](const Written& value, Settings& to) {
               using enum membership::Role;
