@@ -378,8 +378,7 @@ core::Instant Membership::heard_longest_ago(core::Instant now) const {
 bool Membership::needs_probe(const Member& member, core::Instant now) const {
   if (!is_probed(member)) return false;
   if (member.state == MemberState::suspect) return true;
-  // The first probe measures the round trip.
-  if (member.is_quiet && member.rtt) return !is_heard_now(member, now);
+  if (member.is_quiet) return !is_heard_now(member, now);
   return now >= member.heard_at + silence_allowed() * 3 / 4;
 }
 

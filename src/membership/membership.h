@@ -58,6 +58,8 @@ class Membership {
   }
   // A quiet member sends little on purpose, so it is probed only after `quiet_silence`.
   void set_quiet(core::NodeId id, bool is_quiet) { table_.set_quiet(id, is_quiet); }
+  // A round trip that was measured without a probe.
+  void on_round_trip(core::NodeId id, core::Duration rtt) { table_.measured(id, rtt); }
   // Removes the member for good: its row is deleted, and what it sends or others say about it is
   // ignored from now on. The number of forgotten ids is bounded by the roster.
   void forget(core::NodeId id);

@@ -175,7 +175,9 @@ void Node::mark_quiet_members() {
   for (const auto peer : shared_.links.up()) {
     const bool is_metered = shared_.links.is_metered(peer);
     if (is_metered) paths_.stop_testing(peer);
-    members_.set_quiet(peer, is_metered && peer != partner);
+    const bool is_quiet = is_metered && peer != partner;
+    members_.set_quiet(peer, is_quiet);
+    if (is_quiet) members_.on_round_trip(peer, metered_links_.path_to(peer).least_round_trip);
   }
 }
 

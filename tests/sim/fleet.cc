@@ -35,6 +35,7 @@ Knobs knobs_of_fleet(const FleetOptions& options) {
   knobs.delay_min = 5ms;
   knobs.distance_spread = 75ms;
   knobs.delay_spread = 2ms;
+  if (options.is_metered) knobs.lans = SIZE_MAX;
   knobs.link_queue_bytes_max = transport::limits::link_queue_bytes_max;
   knobs.work_spread = 2ms;
   knobs.history.is_on = options.has_history;

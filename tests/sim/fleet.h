@@ -30,6 +30,7 @@ struct FleetOptions {
   std::size_t offices = 0;
   bool has_history = false;
   std::uint64_t misses_per_1000 = 0;  // Of reads from a store's memory.
+  bool is_metered = false;            // All links are.
 };
 
 class Fleet final : private Receiver, private Surroundings {

@@ -148,7 +148,7 @@ struct PlanOptions {
   bool has_history = false;  // Its batches shift the timing, so a seed has another run with it.
   bool has_pairs = false;    // Likewise.
   bool has_streams = false;  // Likewise.
-  bool is_metered = false;   // Some or all links are. Otherwise the seed decides.
+  bool is_metered = false;   // Some or all links are.
   // None: a mixed plan, with any number of accidents. Tests pin the seeds of such plans.
   std::optional<Profile> profile{};
 };

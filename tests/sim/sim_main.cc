@@ -279,7 +279,7 @@ int main(int count, char** arguments) {
       continue;
     }
     if (name == "--metered") {
-      options.is_metered = true;
+      options.is_metered = of_scene.is_metered = true;
       continue;
     }
     if (name == "--streams") {

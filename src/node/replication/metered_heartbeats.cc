@@ -63,7 +63,8 @@ std::uint64_t HeartbeatExchange::common_interval() {
 std::uint64_t HeartbeatExchange::interval_for(core::NodeId peer, bool lacks_its_writes) const {
   const auto* const known = heartbeats_.peer(peer);
   if (known == nullptr) return 1;
-  const bool was_equal = known->heard && (known->early || known->equal_at >= known->heard->cut);
+  const bool was_equal =
+      known->heard && (known->early == known->heard || known->equal_at >= known->heard->cut);
   const bool is_in_step = was_equal && !lacks_its_writes && !shared_.rumours.has_gap(peer);
   if (is_in_step || known->is_frozen || shared_.is_frozen())
     return gossip::limits::quiet_heartbeat_cuts;

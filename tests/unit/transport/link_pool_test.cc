@@ -513,6 +513,49 @@ TEST_CASE("an idle link stays up through empty frames, a silent link is down unt
   CHECK(b.story == "up 1 ");
 }
 
+TEST_CASE("a metered link sends no keepalive, and allows a longer silence") {
+  net::EventLoop loop;
+  auto options = options_for(1);
+  options.times.ping_interval = 20ms;
+  options.times.silence_max = 100ms;
+  Node a{loop, options};
+  Talker silent{loop, 9, a.text(), hello_of(9)};
+  REQUIRE(run_until(loop, [&] { return a.is_linked(); }));
+  a.pool.set_metered({9}, true);
+  REQUIRE(run_until(loop, [&] { return silent.heard.ends_with(make_frame("")); }));
+  pass(loop, 20ms);
+  silent.heard.clear();
+  pass(loop, 200ms);
+  CHECK(silent.heard.empty());
+  CHECK(a.story == "up 9 ");
+
+  // A peer that has taken the link for silent asks in this way whether it works again.
+  CHECK(silent.stream->write(make_frame("")));
+  CHECK(run_until(loop, [&] { return !silent.heard.empty(); }));
+  a.pool.set_metered({9}, false);
+  CHECK(run_until(loop, [&] { return a.story == "up 9 down 9 "; }));
+}
+
+TEST_CASE("a metered link confirms small messages only together with other frames") {
+  net::EventLoop loop;
+  auto options = options_for(1);
+  options.queue.messages_max = 8;
+  Node a{loop, options};
+  Node b{loop, 2};
+  Relay relay{loop, b.address};
+  a.pool.dial(relay.text());
+  REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
+  b.pool.set_metered(a.id, true);
+  for (std::size_t sent = 1; sent <= options.queue.messages_max; ++sent) {
+    a.pool.send(b.id, frame_of(800));
+    REQUIRE(run_until(loop, [&] { return b.frames.size() == sent; }));
+    if (sent == 1) relay.turns = 0;
+  }
+  CHECK(relay.turns == 0);
+  b.pool.send(a.id, frame_of(0));
+  CHECK(run_until(loop, [&] { return a.drained == 1; }));
+}
+
 TEST_CASE("a link that receives nothing is closed early if datagrams of the peer arrive") {
   net::EventLoop loop;
   auto options = options_for(1);

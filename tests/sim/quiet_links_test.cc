@@ -1,0 +1,99 @@
+// Metered links: what they carry when idle, and what must still happen in time.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <variant>
+
+#include "sim/fleet.h"
+
+namespace starling::sim::quiet_links_test {
+namespace {
+
+using namespace std::chrono_literals;
+using membership::MemberState;
+
+// Host 0 is the office.
+struct QuietFleet {
+  explicit QuietFleet(std::size_t hosts = 3, std::size_t offices = 1, std::uint64_t loss = 0)
+      : fleet{{.hosts = hosts, .loss_per_1000 = loss, .offices = offices, .is_metered = true}} {
+    fleet.found(hosts);
+    fleet.run_for(3min);
+    REQUIRE(fleet.knows_who_is_alive());
+  }
+  node::MemberStatus view(std::size_t host, std::size_t of) {
+    const auto members = fleet.host(host).status()->members;
+    return *std::ranges::find(members, fleet.host(of).id(), &node::MemberStatus::id);
+  }
+
+  Fleet fleet;
+};
+
+TEST_CASE("a quiet link carries one heartbeat every 20 s, also under writes, and no datagram") {
+  for (const std::size_t hosts : {2U, 5U, 12U}) {
+    CAPTURE(hosts);
+    QuietFleet star{hosts};
+    int heartbeats = 0;
+    int others = 0;
+    int datagrams = 0;
+    star.fleet.alter_datagram = [&](std::size_t, node::Datagram&) { ++datagrams; };
+    star.fleet.alter_frame = [&](std::size_t to, node::Frame& frame) {
+      if (to == 1)
+        ++(std::holds_alternative<gossip::FullHeartbeat>(frame.body) ? heartbeats : others);
+    };
+    CHECK_FALSE(star.fleet.run_until([&] { return !star.view(1, 0).is_equal(); }, 2min));
+    CHECK(heartbeats == 6);
+    CHECK(others == 0);
+    for (std::size_t key = 0; key < 200; ++key) {
+      star.fleet.write(key % hosts, key);
+      star.fleet.run_for(300ms);
+    }
+    CHECK(heartbeats == 9);
+    CHECK(datagrams == 0);
+  }
+}
+
+TEST_CASE("a silent host on a quiet link is suspected within 35 s, and dead within a minute") {
+  for (const std::size_t hosts : {2U, 5U, 12U}) {
+    for (const std::size_t offices : {0U, 1U}) {
+      CAPTURE(hosts);
+      CAPTURE(offices);
+      QuietFleet quiet{hosts, offices};
+      const auto last = hosts - 1;
+      const auto sent = quiet.fleet.traffic[last].bytes;
+      // The worst moment is right after its heartbeat.
+      REQUIRE(quiet.fleet.run_until([&] { return quiet.fleet.traffic[last].bytes > sent; }, 21s));
+      quiet.fleet.run_for(500ms);
+      quiet.fleet.split(last);
+      const auto state = [&] { return quiet.view(0, last).state; };
+      const auto took = quiet.fleet.run_until([&] { return state() != MemberState::alive; }, 35s);
+      REQUIRE(took);
+      CHECK(quiet.fleet.run_until([&] { return state() == MemberState::dead; }, 60s - *took));
+    }
+  }
+}
+
+TEST_CASE("quiet links that lose 5 % of their packets cause no suspicion") {
+  QuietFleet star{9, 1, 50};
+  star.fleet.false_suspicions.clear();
+  star.fleet.run_for(20min);
+  CHECK(star.fleet.false_suspicions.empty());
+  CHECK(star.fleet.false_deaths.empty());
+}
+
+TEST_CASE_FIXTURE(QuietFleet, "repaired records cross two quiet links without waiting for 20 s") {
+  for (std::size_t round = 0; round < 3; ++round) {
+    fleet.split(2);
+    for (std::size_t key = 0; key < 500; ++key) fleet.write(2, key);
+    fleet.run_for(62s);
+    fleet.kill(2);  // Its rumours are lost.
+    fleet.split(0);
+    fleet.start(2);
+    REQUIRE(fleet.run_until([&] { return view(0, 2).is_linked; }, 30s));
+    CHECK(fleet.run_until([&] { return fleet.is_equal(); }, 10s));
+  }
+}
+
+}
+}
