@@ -844,10 +844,10 @@ core::Result<void> Assembly::Inside::open_admin() {
 Outlets Assembly::Inside::outlets() {
   Outlets outlets;
   outlets.datagram = [this](node::SendDatagram&& effect) { datagrams->send(effect); };
-  outlets.frame = [this](node::SendFrame&& effect) {
-    // If this returns false, the frame was dropped and counted. Heartbeats later reveal a lost
+  outlets.frames = [this](core::NodeId peer, std::span<const node::Frame> frames) {
+    // If this returns false, a frame was dropped and counted. Heartbeats later reveal a lost
     // rumour, and a session that lost a frame times out.
-    static_cast<void>(links->send(effect.peer, effect.frame));
+    static_cast<void>(links->send(peer, frames));
   };
   outlets.dial = [this](node::Dial&& effect) {
     effect.is_test ? links->test(effect.address) : links->dial(effect.address, effect.peer);

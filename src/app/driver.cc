@@ -51,13 +51,25 @@ bool Driver::end_turn() {
     report_written();
     auto effects = node_.end_turn(loop_.now());
     if (effects.empty()) break;
-    for (auto& effect : effects) {
-      std::visit([this](auto& one) { this->perform(std::move(one)); }, effect);
-    }
+    perform_all(std::move(effects));
   }
   if (const auto deadline = node_.next_deadline()) timer_.arm(*deadline);
   outlets_.turn_ended();
   return false;
+}
+
+void Driver::perform_all(node::Effects effects) {
+  const auto receiver_at = [&](std::size_t at) -> std::optional<core::NodeId> {
+    const auto* send = at < effects.size() ? std::get_if<node::SendFrame>(&effects[at]) : nullptr;
+    return send != nullptr ? std::optional{send->peer} : std::nullopt;
+  };
+  for (std::size_t at = 0; at < effects.size(); ++at) {
+    const auto peer = receiver_at(at);
+    std::visit([this](auto& one) { this->perform(std::move(one)); }, effects[at]);
+    if (!peer || peer == receiver_at(at + 1)) continue;
+    outlets_.frames(*peer, frames_);
+    frames_.clear();
+  }
 }
 
 void Driver::perform(node::WriteBatch&& effect) {

@@ -13,8 +13,10 @@
 #include <functional>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "net/event_loop.h"
 #include "net/watches.h"
@@ -27,7 +29,8 @@ namespace starling::app {
 // Performs the effects that do not concern the store.
 struct Outlets {
   std::function<void(node::SendDatagram&&)> datagram;
-  std::function<void(node::SendFrame&&)> frame;
+  // Consecutive SendFrame effects for one peer.
+  std::function<void(core::NodeId, std::span<const node::Frame>)> frames;
   std::function<void(node::Dial&&)> dial;
   std::function<void(node::Undial&&)> undial;
   std::function<void()> beacon;
@@ -83,8 +86,9 @@ class Driver {
       return replica::answer_to(std::move(effect), std::move(found));
     });
   }
+  void perform_all(node::Effects effects);
   void perform(node::SendDatagram&& effect) { outlets_.datagram(std::move(effect)); }
-  void perform(node::SendFrame&& effect) { outlets_.frame(std::move(effect)); }
+  void perform(node::SendFrame&& effect) { frames_.push_back(std::move(effect.frame)); }
   void perform(node::Dial&& effect) { outlets_.dial(std::move(effect)); }
   void perform(node::Undial&& effect) { outlets_.undial(std::move(effect)); }
   void perform(node::SendBeacon&&) { outlets_.beacon(); }
@@ -111,6 +115,7 @@ class Driver {
   ports::Store& store_;
   node::Node& node_;
   Outlets outlets_;
+  std::vector<node::Frame> frames_;  // Collected for one call of Outlets::frames.
   net::Timer timer_;
   std::uint64_t batch_turn_ = 0;          // The turn that ended with the newest batch.
   std::optional<node::Written> written_;  // See report_written().

@@ -15,6 +15,10 @@ using namespace std::chrono_literals;
 // The headers of TCP and IPv6 have 60 bytes.
 inline constexpr int segment_bytes_max = core::limits::packet_bytes_max - 60;
 
+// Consecutive rumours travel in bundles of up to this size. Larger ones hardly compress better.
+inline constexpr std::size_t bundle_bytes_max = 64 * 1024;
+inline constexpr std::size_t bundle_frames_max = 256;
+
 // ---- compression ------------------------------------------------------------------------------
 // A smaller message has too little repetition to gain anything.
 inline constexpr std::size_t compressible_bytes_least = 256;

@@ -9,10 +9,12 @@
 
 #include "core/assert.h"
 #include "core/limits.h"
+#include "gossip/rumours.h"
 #include "identity/invitation.h"
 #include "net/listener.h"
 #include "pacing/token_bucket.h"
 #include "transport/admission.h"
+#include "transport/bundle.h"
 #include "transport/compression.h"
 #include "transport/limits.h"
 #include "wire/codec.h"
@@ -37,6 +39,18 @@ bool is_awaited_by_client(const node::StreamBody& body) {
   return rumours != nullptr && rumours->is_awaited;
 }
 
+// The frames at the front that travel as one message: several rumours, or any single frame.
+std::span<const node::Frame> first_bundle(std::span<const node::Frame> frames) {
+  std::size_t count = 0;
+  for (std::size_t bytes = 0; count < std::min(frames.size(), limits::bundle_frames_max); ++count) {
+    const auto* const rumours = std::get_if<gossip::Rumours>(&frames[count].body);
+    if (rumours == nullptr || rumours->records->empty()) break;
+    bytes += gossip::size_of(rumours->records);
+    if (bytes > limits::bundle_bytes_max) break;
+  }
+  return frames.first(std::max<std::size_t>(count, 1));
+}
+
 // Converts between frames and the messages of links that are up. Compresses only records.
 class MessageCodec {
  public:
@@ -47,48 +61,74 @@ class MessageCodec {
                         .burst = limits::compressed_rumour_bytes_per_second},
                        loop.now().instant} {}
 
-  core::Result<node::Frame> decode(core::BytesView message, std::uint16_t version) {
-    if (!is_compressed(message)) return wire::decode_link_frame(message, version);
-    const auto plain = compressor_.decompress(message);
-    if (!plain) return std::unexpected(plain.error());
-    return wire::decode_link_frame(*plain, version);
+  // Passes the frames of the message to `take`, up to the first invalid one.
+  core::Result<void> decode(core::BytesView message, std::uint16_t version,
+                            core::FunctionRef<void(node::Frame&)> take) {
+    core::Result<core::Bytes> plain;
+    if (is_compressed(message)) {
+      plain = compressor_.decompress(message);
+      if (!plain) return std::unexpected(plain.error());
+      message = *plain;
+    }
+    const auto parts = split_bundle(message);
+    if (!parts) return std::unexpected(parts.error());
+    for (const auto part : *parts) {
+      auto frame = wire::decode_link_frame(part, version);
+      if (!frame) return std::unexpected(frame.error());
+      take(*frame);
+    }
+    return {};
   }
 
   // Rumours go to all peers. Their links share one encoded message, however large it is.
-  LinkBuffer::Message encode(const node::Frame& frame, std::uint16_t version) {
-    const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
-    // An empty message has the sequence of the next one, whose list may get the same address.
-    if (rumours == nullptr || rumours->records->empty()) return make(frame, version);
-    std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
-    for (const auto& [route, first, is_awaited, thinned, records, spoken, message] : recent_) {
-      if (route == rumours->route && first == rumours->first_sequence &&
-          is_awaited == rumours->is_awaited && records == rumours->records.identity() &&
-          thinned == rumours->thinned && spoken == version) {
-        return message.lock();
-      }
+  LinkBuffer::Message encode(std::span<const node::Frame> frames, std::uint16_t version) {
+    std::vector<RumoursId> ids;
+    for (const auto& frame : frames) {
+      const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
+      // An empty message has the sequence of the next one, whose list may get the same address.
+      if (rumours == nullptr || rumours->records->empty()) return make(frames, version);
+      ids.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited, rumours->thinned,
+                     rumours->records.identity()});
     }
-    auto message = make(frame, version);
+    std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
+    for (auto one = recent_.begin(); one != recent_.end(); ++one) {
+      if (one->ids != ids || one->version != version) continue;
+      std::rotate(one, one + 1, recent_.end());
+      return recent_.back().message.lock();
+    }
+    auto message = make(frames, version);
     if (recent_.size() >= recent_max) recent_.erase(recent_.begin());
-    recent_.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited,
-                       rumours->thinned, rumours->records.identity(), version, message});
+    recent_.push_back({std::move(ids), version, message});
     return message;
   }
 
  private:
   static constexpr std::size_t recent_max = 16;
-  struct Recent {
+  struct RumoursId {
     gossip::Route route;
     std::uint64_t first;
     bool is_awaited;
     std::optional<gossip::Thinned> thinned;
     const void* records;  // Sequences are never used again, so an old address does no harm.
+    bool operator==(const RumoursId&) const = default;
+  };
+  struct Recent {
+    std::vector<RumoursId> ids;
     std::uint16_t version;
     std::weak_ptr<const core::Bytes> message;
   };
 
-  LinkBuffer::Message make(const node::Frame& frame, std::uint16_t version) {
-    auto bytes = wire::encode_link_frame(frame, version);
-    if (may_compress(frame.body, bytes.size())) {
+  LinkBuffer::Message make(std::span<const node::Frame> frames, std::uint16_t version) {
+    core::Bytes bytes;
+    for (const auto& frame : frames) {
+      auto encoded = wire::encode_link_frame(frame, version);
+      if (frames.size() == 1) {
+        bytes = std::move(encoded);
+      } else {
+        append_to_bundle(bytes, encoded);
+      }
+    }
+    if (may_compress(frames.front().body, bytes.size())) {
       if (auto compressed = compressor_.compress(bytes)) bytes = *std::move(compressed);
     }
     return std::make_shared<const core::Bytes>(std::move(bytes));
@@ -105,7 +145,7 @@ class MessageCodec {
   const bool compresses_;
   Compressor compressor_;
   pacing::TokenBucket rumour_budget_;
-  std::vector<Recent> recent_;
+  std::vector<Recent> recent_;  // The least recently used comes first.
 };
 
 }
@@ -429,13 +469,13 @@ struct LinkPool::Inside final : LinkOwner {
   }
 
   void on_message(PeerLink& link, core::BytesView message) override {
-    auto frame = codec.decode(message, link.version());
-    if (!frame) {
-      ++counters.hostile_frames;
-      return lose(link.peer().node, frame.error().detail);
-    }
-    if (is_awaited_by_client(frame->body)) link.note_waiting_client();
-    sink(node::FrameReceived{link.peer().node, std::move(*frame)});
+    const auto good = codec.decode(message, link.version(), [&](node::Frame& frame) {
+      if (is_awaited_by_client(frame.body)) link.note_waiting_client();
+      sink(node::FrameReceived{link.peer().node, std::move(frame)});
+    });
+    if (good) return;
+    ++counters.hostile_frames;
+    lose(link.peer().node, good.error().detail);
   }
 
   void on_moved(PeerLink& link) override { sink(node::LinkMoved{link.peer().node}); }
@@ -724,7 +764,7 @@ void LinkPool::undial(const membership::Address& address, core::NodeId peer) {
   if (link != nullptr && link->state() != PeerLink::State::up) in.bury(in.take(*link));
 }
 
-bool LinkPool::send(core::NodeId peer, const node::Frame& frame) {
+bool LinkPool::send(core::NodeId peer, std::span<const node::Frame> frames) {
   auto& in = *inside_;
   PeerLink* link = nullptr;
   if (const auto found = in.up.find(peer); found != in.up.end()) link = found->second.get();
@@ -732,18 +772,26 @@ bool LinkPool::send(core::NodeId peer, const node::Frame& frame) {
     link = found->second.link.get();
   }
   if (link == nullptr) {
-    ++in.counters.dropped_no_link;
+    in.counters.dropped_no_link += frames.size();
     return false;
   }
-  auto message = in.codec.encode(frame, link->version());
-  if (message->size() > core::limits::frame_bytes_max) return false;
-  const auto priority = priority_of(frame.body, message->size());
-  if (is_awaited_by_client(frame.body)) link->note_waiting_client();
-  if (!link->send(std::move(message), priority)) {
-    ++in.counters.dropped_queue_full;
-    return false;
+  for (const auto& frame : frames) {
+    if (is_awaited_by_client(frame.body)) link->note_waiting_client();
   }
-  return true;
+  bool has_sent_all = true;
+  while (!frames.empty()) {
+    const auto bundle = first_bundle(frames);
+    frames = frames.subspan(bundle.size());
+    auto message = in.codec.encode(bundle, link->version());
+    const auto priority = priority_of(bundle.front().body, message->size());
+    if (message->size() > core::limits::frame_bytes_max) {
+      has_sent_all = false;
+    } else if (!link->send(std::move(message), priority)) {
+      in.counters.dropped_queue_full += bundle.size();
+      has_sent_all = false;
+    }
+  }
+  return has_sent_all;
 }
 
 void LinkPool::set_metered(core::NodeId peer, bool is_metered) {

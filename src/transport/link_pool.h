@@ -16,6 +16,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -81,7 +82,11 @@ class LinkPool {
   void undial(const membership::Address& address, core::NodeId peer = {});
   // False, and counted, if there is no link or its queue is full. After a full queue LinkDrained
   // follows. For a link that is asleep, the frame waits.
-  bool send(core::NodeId peer, const node::Frame& frame);
+  bool send(core::NodeId peer, const node::Frame& frame) {
+    return send(peer, std::span{&frame, 1});
+  }
+  // Consecutive rumours are compressed together. False if any frame was dropped.
+  bool send(core::NodeId peer, std::span<const node::Frame> frames);
   // See node::SetMetered.
   void set_metered(core::NodeId peer, bool is_metered);
   // LinkDown follows.
