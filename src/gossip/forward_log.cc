@@ -21,7 +21,6 @@ constexpr std::size_t bytes_per_receiver = 56;
 std::size_t ForwardLog::add(const Rumours& message, std::vector<core::NodeId> receivers) {
   if (receivers.empty()) return 0;
   const auto number = ++numbers_;
-  for (const auto peer : receivers) links_[peer].queue.insert(number);
   LoggedRumours logged{.follows = message.follows,
                        .oldest = newest_of(message),
                        .newest = newest_of(message),
@@ -30,6 +29,13 @@ std::size_t ForwardLog::add(const Rumours& message, std::vector<core::NodeId> re
   for (const auto& one : *message.records) {
     logged.oldest = std::min(logged.oldest, one.record.head.made().hlc);
   }
+  for (const auto peer : receivers) {
+    auto& link = links_[peer];
+    if (link.queue.empty() || logged.oldest < link.oldest_queued)
+      link.oldest_queued = logged.oldest;
+    link.queue.insert(number);
+  }
+  added_bytes_ += size_of(message.records);
   const auto bytes = size_of(message);
   bytes_ += bytes + receivers.size() * bytes_per_receiver;
   compaction_.on_added(bytes);
@@ -113,6 +119,12 @@ std::optional<Rumours> ForwardLog::take(core::NodeId peer, core::Instant now,
     if (auto message = pack(peer, link, now)) return message;
   }
   return std::nullopt;
+}
+
+void ForwardLog::thin_backlog(core::NodeId peer, core::Hlc run_end) {
+  const auto found = links_.find(peer);
+  if (found != links_.end() && found->second.run.left.empty())
+    begin_run(peer, found->second, run_end);
 }
 
 void ForwardLog::begin_run(core::NodeId peer, Link& link, core::Hlc end) {
@@ -207,12 +219,10 @@ void ForwardLog::on_link_ended(core::NodeId peer) {
   links_.erase(found);
 }
 
-void ForwardLog::give_up_silent(core::Instant bound) {
-  std::vector<core::NodeId> silent;
-  for (const auto& [peer, link] : links_) {
-    if (!link.on_its_way.empty() && link.moved_at < bound) silent.push_back(peer);
-  }
-  for (const auto peer : silent) on_link_ended(peer);
+void ForwardLog::give_up_if_silent(core::NodeId peer, core::Instant bound) {
+  const auto found = links_.find(peer);
+  if (found == links_.end()) return;
+  if (!found->second.on_its_way.empty() && found->second.moved_at < bound) on_link_ended(peer);
 }
 
 // ---- what is known ------------------------------------------------------------------------------
@@ -230,6 +240,20 @@ bool ForwardLog::has_unsent(core::NodeId peer, std::uint64_t number) const {
   return (!link.run.left.empty() && link.run.first <= number) ||
          (!link.thinned_from.empty() && link.thinned_from.begin()->second <= number) ||
          (!link.queue.empty() && *link.queue.begin() <= number);
+}
+
+std::optional<core::Hlc> ForwardLog::oldest_unsent(core::NodeId peer) const {
+  const auto found = links_.find(peer);
+  if (found == links_.end()) return std::nullopt;
+  const auto& link = found->second;
+  if (!link.run.left.empty()) return std::min(link.run.oldest, link.oldest_queued);
+  return link.queue.empty() ? std::nullopt : std::optional{link.oldest_queued};
+}
+
+bool ForwardLog::has_long_queue(core::NodeId peer) const {
+  const auto found = links_.find(peer);
+  return found != links_.end() && found->second.queue.size() * links_.size() * bytes_per_receiver >=
+                                      limits::rumour_log_bytes_max / 4;
 }
 
 bool ForwardLog::is_behind(core::NodeId peer, core::Hlc bound) const {

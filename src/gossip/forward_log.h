@@ -30,6 +30,8 @@ class ForwardLog {
   // The next message for this peer, or none. `run_end`: as in RumourLog::take.
   std::optional<Rumours> take(core::NodeId peer, core::Instant now,
                               std::optional<core::Hlc> run_end = std::nullopt);
+  // See RumourLog::thin_backlog.
+  void thin_backlog(core::NodeId peer, core::Hlc run_end);
   // The peer has handled all messages up to this number.
   void on_ack(core::NodeId peer, std::uint64_t through, core::Instant now);
   // The peer holds the writes of all members up to this reading, so a run need not send them.
@@ -37,8 +39,8 @@ class ForwardLog {
   // The link carries data.
   void on_link_moved(core::NodeId peer, core::Instant now);
   void on_link_ended(core::NodeId peer);
-  // Gives up on links that have been silent since `bound`: their frames may have been dropped.
-  void give_up_silent(core::Instant bound);
+  // Gives up on the link if it has been silent since `bound`: its frames may have been dropped.
+  void give_up_if_silent(core::NodeId peer, core::Instant bound);
 
   // The peer must acknowledge messages before it gets the next one.
   bool is_window_full(core::NodeId peer) const;
@@ -48,6 +50,12 @@ class ForwardLog {
   std::uint64_t newest() const { return numbers_; }
   // A message up to this number, or a successor of its records, waits to be sent to the peer.
   bool has_unsent(core::NodeId peer, std::uint64_t number) const;
+  // No record that waits for the peer is older. None: nothing waits.
+  std::optional<core::Hlc> oldest_unsent(core::NodeId peer) const;
+  // If all links had a queue as long as this one, they would take a good part of the log.
+  bool has_long_queue(core::NodeId peer) const;
+  // The size of all records that were ever added.
+  std::uint64_t added_bytes() const { return added_bytes_; }
   std::size_t bytes() const { return bytes_; }
 
  private:
@@ -72,6 +80,7 @@ class ForwardLog {
   struct Link {
     Run run;
     std::set<std::uint64_t> queue;  // The numbers of the messages that wait beside the run.
+    core::Hlc oldest_queued;        // Since the queue was last empty.
     // A compaction has removed records from this number on. Their successors are in the queue
     // until a run reaches the reading.
     std::map<core::Hlc, std::uint64_t> thinned_from;
@@ -90,6 +99,7 @@ class ForwardLog {
 
   std::map<std::uint64_t, Waiting> waiting_;  // By number.
   std::size_t bytes_ = 0;
+  std::uint64_t added_bytes_ = 0;
   std::uint64_t numbers_ = 0;
   std::map<core::NodeId, Link> links_;
   CompactionSchedule compaction_;

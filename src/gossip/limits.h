@@ -39,6 +39,8 @@ inline constexpr auto thinning_most = 64s;
 // Runs of a saturated link end only at multiples of this many cuts. They skip more, and all links
 // of a host end their runs together, so that roots can be equal there. This adds as much lag.
 inline constexpr std::uint64_t long_run_cuts = 4;
+// For this long after a timely echo, small bursts with pauses between them need no further echo.
+inline constexpr auto echo_trusted_for = 60s;
 // An echo is sent again after this time: a full queue may have dropped it.
 inline constexpr auto echo_timeout = 5s;
 // After a network outage delayed rumours arrive, and until then roots differ. Repair waits until no
@@ -52,6 +54,19 @@ inline constexpr std::uint64_t awaited_cuts = 4;
 // A peer that lags counts as equal for this many cuts after the one that was proven. That leaves
 // time for the next proof, also over several hops.
 inline constexpr std::uint64_t proof_counts_cuts = 45;
+
+// On a metered link, rumours wait at most this long. A packet costs more than a small write.
+inline constexpr auto batch_interval = 1s;
+// Own writes leave at most this long after the end of their cut. Its last write is synced by then.
+inline constexpr std::uint64_t own_after_cut_ms = 50;
+// A hub has the batches of the writers by then, and over a second remains until the cut settles.
+inline constexpr std::uint64_t forwarded_after_cut_ms = 400;
+// A larger batch would hardly compress better.
+inline constexpr std::size_t batch_bytes_max = 32 * 1024;
+// An acknowledgement waits for the next heartbeat, which is normally due sooner than this.
+inline constexpr auto ack_delay_max = 22s;
+// It does not wait once it covers this much. That bounds the sender's memory for each link.
+inline constexpr std::size_t delayed_ack_bytes_max = 64 * 1024;
 
 // A root that has not changed is sent once in this many cuts. Each time costs an idle node one
 // sync.

@@ -179,6 +179,7 @@ void RumourLog::append(ports::KeyedRecord record) {
   chunk.newest = stamp;
   chunk.bytes += bytes;
   bytes_ += bytes;
+  added_bytes_ += bytes;
   compaction_.on_added(bytes);
   ++records_;
   ++end_;
@@ -287,6 +288,15 @@ std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::I
   auto message = packer.message();
   note_sent(peer, message, oldest, std::prev(chunk)->end(), now);
   return message;
+}
+
+void RumourLog::thin_backlog(core::NodeId id, core::Hlc run_end) {
+  const auto oldest = oldest_unsent(id);
+  if (!oldest || *oldest > run_end) return;
+  auto& peer = peers_.at(id);
+  if (*oldest <= peer.run_end) return;
+  peer.run_end = run_end;
+  find_successors(peer.next, run_end);
 }
 
 // Gives the message the peer's sequences up to `end`, and the successors that are still to come.
@@ -401,6 +411,12 @@ bool RumourLog::has_unsent(core::NodeId id, core::Hlc bound) const {
                                               : chunk->oldest) <= bound;
 }
 
+std::optional<core::Hlc> RumourLog::oldest_unsent(core::NodeId id) const {
+  const auto found = peers_.find(id);
+  if (found == peers_.end() || found->second.next == end_) return std::nullopt;
+  return chunk_at(found->second.next)->oldest;
+}
+
 bool RumourLog::has_overflowed(core::NodeId id, core::Hlc bound) const {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return false;
@@ -448,12 +464,12 @@ std::optional<core::Hlc> RumourLog::oldest_not_held() const {
   return oldest;
 }
 
-std::optional<core::NodeId> RumourLog::silent_since(core::Instant bound) const {
-  for (const auto& [id, peer] : peers_) {
-    if (peer.on_its_way.empty() || !linked_.contains(id)) continue;
-    if (std::max(peer.on_its_way.front().sent_at, peer.moved_at) < bound) return id;
-  }
-  return std::nullopt;
+bool RumourLog::is_silent_since(core::NodeId id, core::Instant bound) const {
+  const auto found = peers_.find(id);
+  if (found == peers_.end() || !linked_.contains(id)) return false;
+  const auto& peer = found->second;
+  return !peer.on_its_way.empty() &&
+         std::max(peer.on_its_way.front().sent_at, peer.moved_at) < bound;
 }
 
 // ---- invariants ---------------------------------------------------------------------------------

@@ -86,6 +86,8 @@ class RumourLog {
   // the last cut and not in the future. Later writes wait.
   std::optional<Rumours> take(core::NodeId peer, core::Hlc bound, core::Instant now,
                               std::optional<core::Hlc> run_end = std::nullopt);
+  // Sends the backlog up to this reading as one run, unless a run is in progress.
+  void thin_backlog(core::NodeId peer, core::Hlc run_end);
   // The peer must acknowledge rumours before it gets the next message.
   bool is_window_full(core::NodeId peer) const;
   // Returns an empty message that asks the peer to sync the rumours in flight. Returns none if no
@@ -108,6 +110,7 @@ class RumourLog {
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
   // Such a record, or its successor, still waits to be sent to the peer.
   bool has_unsent(core::NodeId peer, core::Hlc bound) const;
+  std::optional<core::Hlc> oldest_unsent(core::NodeId peer) const;
   // The log has dropped such a record while the peer was linked, and no equal root has followed.
   bool has_overflowed(core::NodeId peer, core::Hlc bound) const;
   // The records that the peer has not acknowledged, and will get from the log.
@@ -118,11 +121,13 @@ class RumourLog {
   bool has_gap(core::NodeId peer) const;
   // The oldest write that some peer is not known to hold; none when there is no such write.
   std::optional<core::Hlc> oldest_not_held() const;
-  // A linked peer whose oldest unacknowledged message was sent before `bound`, and whose link has
+  // The peer is linked, its oldest unacknowledged message was sent before `bound`, and its link has
   // not moved since.
-  std::optional<core::NodeId> silent_since(core::Instant bound) const;
+  bool is_silent_since(core::NodeId peer, core::Instant bound) const;
 
   std::size_t bytes() const { return bytes_; }
+  // The size of all records that were ever appended.
+  std::uint64_t added_bytes() const { return added_bytes_; }
   // The sequence that the next record will get.
   std::uint64_t end() const { return end_; }
   const RumourCounts& counts() const { return counts_; }
@@ -195,6 +200,7 @@ class RumourLog {
   std::uint64_t end_ = 1;
   std::size_t records_ = 0;
   std::size_t bytes_ = 0;
+  std::uint64_t added_bytes_ = 0;
   core::Hlc gone_;  // The newest stamp that has left the log.
   std::map<core::NodeId, Peer> peers_;
   std::set<core::NodeId> linked_;  // May contain nodes that are not peers yet.

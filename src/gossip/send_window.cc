@@ -44,6 +44,11 @@ RumourEcho SendWindow::ask(core::Instant now) {
 }
 
 std::optional<RumourEcho> SendWindow::on_sent(std::size_t bytes, core::Instant now) {
+  // The last burst was too small for an echo, so even a slow link has carried it by now.
+  if (asked_.empty() && now < trusted_until_ && now >= sent_at_ + limits::behind_after) {
+    arrived_ = sent_;
+  }
+  sent_at_ = now;
   sent_ += bytes;
   if (unasked() >= window_ / 4 || (asked_.empty() && must_measure(now))) return ask(now);
   return std::nullopt;
@@ -85,6 +90,7 @@ void SendWindow::on_answer(const RumourEcho& echo, core::Instant now) {
       std::clamp<std::uint64_t>(took > allowed_delay() ? carried : std::max(carried, window_),
                                 limits::send_window_least, 2 * core::limits::rumour_window_bytes);
   STARLING_ASSERT(arrived_ <= asked->number && asked->number <= sent_);
+  trusted_until_ = took > allowed_delay() ? now : now + limits::echo_trusted_for;
   arrived_ = asked->number;
   asked_.erase(asked_.begin(), asked + 1);
 }

@@ -8,6 +8,7 @@
 //        ▲                                      │
 //        └────────2 to 64 s without that────────┘
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -34,6 +35,12 @@ class SendWindow {
   // The link was down. That time says nothing about its rate.
   void on_resumed(core::Instant now);
 
+  // A burst of this size does not make the link look full.
+  std::uint64_t batch_bytes() const {
+    return std::min<std::uint64_t>(window_ / 2, limits::batch_bytes_max);
+  }
+  // The last burst has filled the window, or the link has fallen behind.
+  bool is_busy(core::Instant now) const { return full_since_ || is_thinning(now); }
   bool is_thinning(core::Instant now) const { return now < thins_until_; }
 
  private:
@@ -55,6 +62,8 @@ class SendWindow {
   std::uint64_t arrived_ = 0;
   std::uint64_t window_ = limits::send_window_start;
   std::vector<Asked> asked_;
+  core::Instant sent_at_{};
+  core::Instant trusted_until_{};
   core::Instant repeated_at_{};
   std::optional<core::Duration> round_trip_;
   core::Instant measured_at_{};

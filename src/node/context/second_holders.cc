@@ -110,7 +110,10 @@ void SecondHolders::measure_writes() {
   const auto* const partner = members_.members().find(partner_);
   const std::chrono::milliseconds later{partner != nullptr ? partner->sync_later_ms : 0};
   const auto syncs = shared_.options.sync_delay + core::limits::sync_delay_default + later;
-  meter_.on_written(others, newest, deadline + syncs);
+  const auto delays = shared_.links.is_metered(partner_)
+                          ? gossip::limits::batch_interval + gossip::limits::ack_delay_max
+                          : core::Duration{};
+  meter_.on_written(others, newest, deadline + syncs + delays);
 }
 
 // ---- the partner --------------------------------------------------------------------------------

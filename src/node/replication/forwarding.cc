@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "gossip/limits.h"
 #include "gossip/rumours.h"
 #include "node/limits.h"
 
@@ -88,20 +89,23 @@ void Forwarding::add(const gossip::Rumours& message, std::vector<core::NodeId> r
   shared_.counters.rumours_not_forwarded += log_.add(message, std::move(receivers));
 }
 
-// Nobody waits for these acknowledgements. They only open the window, and show a cut later that
+// Nobody waits for these acknowledgements. They only open the window, and show later that
 // nothing is on its way.
 void Forwarding::on_handled(core::NodeId from, std::uint64_t number, std::size_t bytes) {
   if (!shared_.links.is_up(from)) return;
   auto& waiting = unacknowledged_[from];
+  if (waiting.bytes == 0) waiting.since = instant();
   waiting.through = std::max(waiting.through, number);
   waiting.bytes += bytes;
-  if (waiting.bytes < core::limits::rumour_window_bytes / 4) return;
-  acknowledge(from, waiting.through);
-  unacknowledged_.erase(from);
+  const auto bytes_max = shared_.links.is_metered(from) ? gossip::limits::delayed_ack_bytes_max
+                                                        : core::limits::rumour_window_bytes / 4;
+  if (waiting.bytes >= bytes_max) acknowledge(from);
 }
 
-void Forwarding::acknowledge(core::NodeId peer, std::uint64_t through) {
-  const gossip::RumourAck ack{.through = through, .is_of_forwarded = true};
+void Forwarding::acknowledge(core::NodeId peer) {
+  if (!unacknowledged_.contains(peer)) return;
+  const gossip::RumourAck ack{.through = unacknowledged_[peer].through, .is_of_forwarded = true};
+  unacknowledged_.erase(peer);
   shared_.out.at_once(SendFrame{peer, {shared_.clock.hlc(), ack}});
 }
 
@@ -109,11 +113,11 @@ void Forwarding::on_cut(core::Cut newest) {
   if (std::exchange(cut_, newest) == newest) return;
   repaired_ = 0;
   must_prune_ = true;
-  for (const auto& [peer, waiting] : std::exchange(unacknowledged_, {})) {
-    acknowledge(peer, waiting.through);
+  for (const auto& [peer, waiting] : auto{unacknowledged_}) {
+    const bool is_due = instant() >= waiting.since + gossip::limits::ack_delay_max;
+    if (is_due || !shared_.links.is_metered(peer)) acknowledge(peer);
   }
   for (const auto peer : shared_.links.up()) trees_.set_closing(peer, neighbours_.is_closing(peer));
-  log_.give_up_silent(instant() - limits::rumour_answer_timeout);
 }
 
 void Forwarding::send_tree_updates() {

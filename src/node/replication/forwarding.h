@@ -1,7 +1,7 @@
 #pragma once
 // Forwards other members' rumours along broadcast trees (Plumtree) to the members that
-// have no link to the writer. gossip/trees.h chooses the receivers. A message is forwarded as
-// soon as it arrives: its records are durable at their writer, and every receiver applies the rules
+// have no link to the writer. gossip/trees.h chooses the receivers. A message need not wait
+// for a sync: its records are durable at their writer, and every receiver applies the rules
 // for rumours itself.
 //
 //   Rumours ──▶ Trees ──new──▶ ForwardLog ──▶ neighbours that want this origin ──▶ RumourAck
@@ -45,6 +45,12 @@ class Forwarding {
                                                   const gossip::Rumours& message);
   // The records of a forwarded message with this number and size have been merged or refused.
   void on_handled(core::NodeId from, std::uint64_t number, std::size_t bytes);
+  // Sends the acknowledgement that waits for this peer, if any.
+  void acknowledge(core::NodeId peer);
+  void give_up_if_silent(core::NodeId peer, core::Instant bound) {
+    log_.give_up_if_silent(peer, bound);
+  }
+  void thin_backlog(core::NodeId peer, core::Hlc run_end) { log_.thin_backlog(peer, run_end); }
   void on_ack(core::NodeId peer, std::uint64_t through) { log_.on_ack(peer, through, instant()); }
   void on_complete(core::NodeId peer, core::Hlc bound) { log_.on_complete(peer, bound); }
   // Picks the records of a repair that are recent, so that neighbours may have missed them, too.
@@ -71,11 +77,11 @@ class Forwarding {
   struct Unacknowledged {
     std::uint64_t through = 0;
     std::size_t bytes = 0;
+    core::Instant since{};
   };
 
   core::Instant instant() const { return shared_.clock.instant(); }
   void add(const gossip::Rumours& message, std::vector<core::NodeId> receivers);
-  void acknowledge(core::NodeId peer, std::uint64_t through);
 
   Shared& shared_;
   const membership::Membership& members_;

@@ -39,6 +39,8 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
     log_.on_link_up(peer);
     intake_.on_link_up(peer);
   }
+  links_[peer].has_returned = true;
+  if (continues && is_awaited(peer)) hurry();
   links_[peer].may_warn_at = clock_.instant() + limits::backlog_warned_after;
   catch_up_.on_sign(clock_.instant());
 }
@@ -63,6 +65,9 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   if (!arrival) return std::unexpected{arrival.error()};
   counters_.rumours_missed += arrival->missed;
   const auto count = rumours.records->size();
+  const bool is_backlog = count > 0 && is_late(rumours.records->front().record.head.made().hlc);
+  links_[peer].ack.on_rumours(rumours, rumours.is_awaited || is_backlog);
+  if (rumours.is_awaited) has_heard_awaited_ = may_push_ = true;
   if (count == 0) {
     storage_.outbox.sync_soon();
     intake_.on_kept(arrival->receipt, 0);
@@ -73,7 +78,7 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
          if (is_refused) return intake_.on_kept(receipt, refused);
          storage_.outbox.after_sync_of_written([this, receipt, refused] {
            intake_.on_kept(receipt, refused);
-           acknowledge();
+           collect_acks();
          });
          if (intake_.is_awaited(receipt)) storage_.outbox.sync_soon();
        });
@@ -213,7 +218,8 @@ core::Result<void> RumourTraffic::on_ack(core::NodeId peer, const gossip::Rumour
   auto good = log_.on_ack(peer, ack);
   if (!good) return good;
   log_.on_link_moved(peer, clock_.instant());
-  if (was_behind) catch_up_.on_sign(clock_.instant());
+  // On a metered link, timely rumours are acknowledged late, too.
+  if (was_behind && !shared_.links.is_metered(peer)) catch_up_.on_sign(clock_.instant());
   has_news_ = may_push_ = true;
   return {};
 }
@@ -241,6 +247,7 @@ void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
 }
 
 void RumourTraffic::on_differs(core::NodeId peer) {
+  acknowledge(peer);  // A repair waits for unacknowledged rumours.
   const auto newest = core::end_of(storage_.index.newest_cut());
   if (log_.is_behind(peer, newest)) catch_up_.on_sign(clock_.instant());
   if (is_saturated(peer)) {
@@ -281,13 +288,17 @@ bool RumourTraffic::is_bringing(core::NodeId peer) const {
 }
 
 void RumourTraffic::poll() {
-  const auto bound = clock_.instant() - limits::rumour_answer_timeout;
-  if (const auto peer = log_.silent_since(bound)) {
-    log_.on_link_down(*peer);
-    out_.at_once(DropLink{*peer, "the peer has not acknowledged any rumour for too long"});
-  }
+  const auto now = clock_.instant();
   for (auto& [peer, link] : links_) {
+    auto bound = now - limits::rumour_answer_timeout;
+    if (shared_.links.is_metered(peer)) bound -= gossip::limits::ack_delay_max;
+    forwarding_.give_up_if_silent(peer, bound);
+    if (log_.is_silent_since(peer, bound)) {
+      log_.on_link_down(peer);
+      out_.at_once(DropLink{peer, "the peer has not acknowledged any rumour for too long"});
+    }
     if (!shared_.links.is_up(peer)) continue;
+    if (link.ack.is_due(now)) acknowledge(peer);
     send(peer, link.window.poll(clock_.instant()));
     warn_of_backlog(peer, link);
   }
@@ -307,7 +318,7 @@ void RumourTraffic::warn_of_backlog(core::NodeId peer, Link& link) {
 
 std::optional<core::Instant> RumourTraffic::next_deadline() const {
   auto earliest = waits_.next_deadline();
-  core::take_earlier(earliest, next_run_at_);
+  core::take_earlier(earliest, next_push_at_);
   core::take_earlier(earliest, second_holders_.next_deadline());
   return earliest;
 }
@@ -322,6 +333,8 @@ void RumourTraffic::review_gaps() {
 }
 
 void RumourTraffic::on_stopping() {
+  may_push_ = true;
+  for (const auto peer : shared_.links.up()) acknowledge(peer);
   gaps_due_at_ = {};
   review_gaps();
   storage_.records.recorder().save_ledger();
@@ -331,15 +344,15 @@ void RumourTraffic::end_turn() {
   update_peers();
   review_gaps();
   forwarding_.send_tree_updates();
-  if (next_run_at_ && clock_.instant() >= *next_run_at_) {
-    next_run_at_.reset();
+  if (next_push_at_ && clock_.instant() >= *next_push_at_) {
+    next_push_at_.reset();
     may_push_ = true;
   }
   second_holders_.review(has_news_);
   // Rumours that have not been sent yet carry the request themselves.
   if (const auto urgent = second_holders_.take_urgent(); urgent && *urgent < pushed_below_) hurry();
   if (!shared_.is_frozen()) push();
-  acknowledge();
+  collect_acks();
   if (!std::exchange(has_news_, false)) return;
   waits_.review();
   if (log_.peers().size() + 1 >= storage_.stability.member_count()) {
@@ -386,8 +399,37 @@ void RumourTraffic::push() {
   pushed_end_ = log_.end();
   pushed_forwarded_ = forwarding_.log().newest();
   for (auto& [peer, link] : links_) {
-    if (shared_.links.is_up(peer)) push_to(peer, link);
+    if (!shared_.links.is_up(peer)) continue;
+    if (std::exchange(link.has_returned, false) && shared_.links.is_metered(peer)) {
+      // After an outage, each key is sent once.
+      log_.thin_backlog(peer, gossip::last_cut_end(clock_.hlc()));
+      forwarding_.thin_backlog(peer, gossip::last_cut_end(clock_.hlc()));
+    }
+    const auto until = delayed_until(peer, link);
+    core::take_earlier(next_push_at_, until);
+    if (!until) push_to(peer, link);
   }
+  has_heard_awaited_ = false;
+}
+
+bool RumourTraffic::may_delay(core::NodeId peer) const {
+  return shared_.links.is_metered(peer) && storage_.lifecycle() == replica::Lifecycle::serving;
+}
+
+std::optional<core::Instant> RumourTraffic::delayed_until(core::NodeId peer,
+                                                          const Link& link) const {
+  const auto now = clock_.instant();
+  if (!may_delay(peer) || link.window.is_busy(now)) return std::nullopt;
+  const gossip::Batch batch{.previous_at = link.batch_sent_at,
+                            .oldest_own = log_.oldest_unsent(peer),
+                            .oldest_forwarded = forwarding_.log().oldest_unsent(peer)};
+  const bool is_empty = !batch.oldest_own && !batch.oldest_forwarded;
+  const bool is_urgent = is_awaited(peer) || (has_heard_awaited_ && batch.oldest_forwarded);
+  const bool is_full = added_bytes() - link.batch_begin >= link.window.batch_bytes() ||
+                       forwarding_.log().has_long_queue(peer);
+  if (is_empty || is_urgent || is_full) return std::nullopt;
+  const auto deadline = gossip::deadline_of(batch, clock_.hlc(), now);
+  return deadline > now ? std::optional{deadline} : std::nullopt;
 }
 
 void RumourTraffic::push_to(core::NodeId peer, Link& link) {
@@ -395,16 +437,21 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
   while (link.window.has_room(now)) {
     auto rumours = next_for(peer, link);
     if (!rumours) break;
+    link.batch_sent_at = now;
     const auto bytes = gossip::size_of(rumours->records) + limits::rumour_frame_bytes;
     link.own_lead +=
         static_cast<std::int64_t>(bytes) * (rumours->route == gossip::Route::own ? 1 : -1);
     out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
     send(peer, link.window.on_sent(bytes, now));
   }
+  // A batch that could not leave before its sync stays full.
+  if (link.batch_sent_at == now || (may_delay(peer) && !log_.oldest_unsent(peer)))
+    link.batch_begin = added_bytes();
   const bool is_blocked = log_.is_window_full(peer) || forwarding_.log().is_window_full(peer);
   send(peer, link.window.on_burst_ended(is_blocked, now));
-  if (link.window.is_thinning(now) && !next_run_at_) {
-    next_run_at_ = now + std::chrono::milliseconds{1001 - clock_.hlc().ms() % 1000};
+  if (link.window.is_thinning(now)) {
+    const core::Instant next_run = now + std::chrono::milliseconds{1001 - clock_.hlc().ms() % 1000};
+    core::take_earlier(next_push_at_, std::optional{next_run});
   }
 }
 
@@ -431,10 +478,21 @@ std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& 
   return own;
 }
 
-void RumourTraffic::acknowledge() {
+void RumourTraffic::collect_acks() {
   for (const auto& [peer, ack] : intake_.take_acks()) {
-    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{ack}}});
+    auto& delayed = links_.at(peer).ack;
+    delayed.add(ack, clock_.instant());
+    if (!may_delay(peer) || delayed.is_due(clock_.instant())) acknowledge(peer);
   }
+}
+
+void RumourTraffic::acknowledge(core::NodeId peer) {
+  const auto link = links_.find(peer);
+  if (link == links_.end()) return;
+  if (const auto ack = link->second.ack.take()) {
+    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*ack}}});
+  }
+  if (shared_.links.is_metered(peer)) forwarding_.acknowledge(peer);
 }
 
 }

@@ -5,7 +5,8 @@
 //
 //   RumourLog ──take──▶ Rumours ──▶ peer ──merge, sync──▶ RumourAck ──▶ RumourLog ──▶ Waits
 //
-// Own and forwarded rumours share the send window of a link in equal parts.
+// Own and forwarded rumours share the send window of a link in equal parts. On a metered link,
+// rumours and acknowledgements are delayed to save packets (gossip/batching.h).
 
 #include <cstdint>
 #include <deque>
@@ -13,6 +14,7 @@
 #include <set>
 #include <utility>
 
+#include "gossip/batching.h"
 #include "gossip/catch_up.h"
 #include "gossip/heartbeats.h"
 #include "gossip/rumour_chain.h"
@@ -52,6 +54,8 @@ class RumourTraffic {
   core::Result<void> on_rumours(core::NodeId peer, gossip::Rumours rumours);
   core::Result<void> on_ack(core::NodeId peer, const gossip::RumourAck& ack);
   void on_echo(core::NodeId peer, const gossip::RumourEcho& echo);
+  // Sends the delayed acknowledgements. Call it before a heartbeat, whose packet they then share.
+  void acknowledge(core::NodeId peer);
   // The step runs when the records of all rumours that have arrived so far can be read.
   void after_arrived(Outgoing::Continuation step);
   // The peer holds durably all that this node held at `cut`, or successors.
@@ -91,6 +95,7 @@ class RumourTraffic {
   void end_turn();
 
   // Saves how far each writer was heard, so that a gap of the next process begins no earlier.
+  // Nothing is delayed from now on.
   void on_stopping();
   // Fills in the fields and counters about rumours.
   void fill_status(Status& status) const;
@@ -102,13 +107,17 @@ class RumourTraffic {
   struct Link {
     gossip::SendWindow window;
     std::int64_t own_lead = 0;  // Bytes of own rumours minus forwarded ones, while both wait.
+    gossip::DelayedAck ack;
+    core::Instant batch_sent_at{};
+    std::uint64_t batch_begin = 0;  // added_bytes() when the present batch began.
+    bool has_returned = false;      // The link has come up since the last push.
     core::Instant heard_thinned_until{};
     core::Instant may_warn_at{};
     core::Instant has_long_runs_until{};
   };
 
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it
-  // carries nothing, RumourLog::silent_since() ends that.
+  // carries nothing, poll() ends that.
   bool is_bringing(core::NodeId peer) const;
   void warn_of_backlog(core::NodeId peer, Link& link);
   core::Result<void> on_forwarded(core::NodeId peer, gossip::Rumours rumours);
@@ -127,10 +136,14 @@ class RumourTraffic {
   void hurry();
   void review_gaps();
   void push();
+  // When the rumours for this link must leave. None: they need not wait.
+  std::optional<core::Instant> delayed_until(core::NodeId peer, const Link& link) const;
+  bool may_delay(core::NodeId peer) const;
+  std::uint64_t added_bytes() const { return log_.added_bytes() + forwarding_.log().added_bytes(); }
   void push_to(core::NodeId peer, Link& link);
   std::optional<gossip::Rumours> next_for(core::NodeId peer, Link& link);
   void send(core::NodeId peer, const std::optional<gossip::RumourEcho>& echo);
-  void acknowledge();
+  void collect_acks();
   bool is_late(core::Hlc stamp) const;
 
   Shared& shared_;
@@ -159,9 +172,10 @@ class RumourTraffic {
   bool has_news_ = false;            // Peers may hold more than before: waits must be reviewed.
   bool may_push_ = false;            // A link or a window has opened since rumours were last sent.
   core::Hlc pushed_below_;
-  std::uint64_t pushed_end_ = 0;              // RumourLog::end() then.
-  std::uint64_t pushed_forwarded_ = 0;        // ForwardLog::newest() then.
-  std::optional<core::Instant> next_run_at_;  // While some link skips versions.
+  std::uint64_t pushed_end_ = 0;               // RumourLog::end() then.
+  std::uint64_t pushed_forwarded_ = 0;         // ForwardLog::newest() then.
+  std::optional<core::Instant> next_push_at_;  // When the next run or batch is due.
+  bool has_heard_awaited_ = false;             // Since the last push: a client of a peer waits.
   bool has_late_ = false;
   core::Cut gaps_due_at_;
 };

@@ -384,16 +384,16 @@ TEST_CASE("the oldest write that some peer may lack is known") {
 
 TEST_CASE("a peer that acknowledges nothing for too long is reported") {
   Story story;
-  CHECK_FALSE(story.log.silent_since(noon + 1h));
+  CHECK_FALSE(story.log.is_silent_since(near, noon + 1h));
   story.write();
   const auto first = story.take();
-  CHECK_FALSE(story.log.silent_since(noon));
-  CHECK(story.log.silent_since(noon + 1ns) == near);
+  CHECK_FALSE(story.log.is_silent_since(near, noon));
+  CHECK(story.log.is_silent_since(near, noon + 1ns));
   story.log.on_link_moved(near, noon + 1s);  // A large value may take minutes.
-  CHECK_FALSE(story.log.silent_since(noon + 1s));
-  CHECK(story.log.silent_since(noon + 1s + 1ns) == near);
+  CHECK_FALSE(story.log.is_silent_since(near, noon + 1s));
+  CHECK(story.log.is_silent_since(near, noon + 1s + 1ns));
   REQUIRE(story.log.on_ack(near, {first->through(), 0}));
-  CHECK_FALSE(story.log.silent_since(noon + 1h));
+  CHECK_FALSE(story.log.is_silent_since(near, noon + 1h));
 }
 
 TEST_CASE("after a pause of the link nothing is sent again, and new records follow") {
@@ -401,7 +401,7 @@ TEST_CASE("after a pause of the link nothing is sent again, and new records foll
   story.write();
   const auto first = story.take();
   story.log.on_link_paused(near);
-  CHECK_FALSE(story.log.silent_since(noon + 1h));
+  CHECK_FALSE(story.log.is_silent_since(near, noon + 1h));
   CHECK_FALSE(story.log.hurry(near));  // Each WAIT would fill the queue of the link.
   story.write();
   CHECK_FALSE(story.take());

@@ -142,7 +142,7 @@ TEST_CASE("a neighbour that acknowledges nothing costs no more than the log hold
   CHECK(dropped > 0);
   CHECK(log.is_behind(a, core::Hlc::from_ms(5)));
   CHECK_FALSE(log.is_behind(a, core::Hlc::from_ms(4)));
-  log.give_up_silent(noon + 1s);
+  log.give_up_if_silent(a, noon + 1s);
   CHECK_FALSE(log.is_behind(a, core::Hlc::from_ms(5)));
   CHECK(log.bytes() == 0);
 }
