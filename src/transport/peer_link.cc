@@ -117,10 +117,11 @@ void PeerLink::pump() {
 }
 
 // If the network loses the last packet, the kernel notices it only when a timer ends, after several
-// round trips. A small packet behind it tells after one.
+// round trips. A small packet behind it tells after one. A metered link pays for that only while a
+// client waits.
 void PeerLink::follow_up_soon() {
   const auto now = loop_.now().instant;
-  if (now >= follows_up_until_) return;
+  if (is_metered_ && now >= follows_up_until_) return;
   look_at_network();
   if (is_network_lossy_) follow_up_.arm(now + follow_up_after);
 }

@@ -287,6 +287,7 @@ void HeartbeatExchange::send_full(core::NodeId peer, gossip::FullHeartbeat full)
   ++shared_.counters.heartbeats_sent;
   const auto cut = full.heartbeat.cut;
   shared_.replica.writer.after_leased(cut, [this, peer, full = std::move(full)]() mutable {
+    rumours_.acknowledge(peer);
     router_.send_frame(peer, std::move(full));
   });
 }
