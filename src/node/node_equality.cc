@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "gossip/limits.h"
 #include "node/limits.h"
 #include "node/node.h"
 
@@ -63,6 +64,22 @@ bool Node::is_uncompared() const {
 void Node::add_age(MemberStatus& row, const membership::Member& member, bool trusts_reports) const {
   row.is_outdated = age_of_proof(row.id) > limits::equality_counts_for;
   if (row.is_distant) {
+    // The member may be alive and equal within a group that exchanges no records with this one. In
+    // a small cluster its frontier shows that. Each further hop may delay it by one heartbeat.
+    if (row.is_outdated && !neighbours_.is_large()) {
+      const auto& stability = storage_.stability;
+      const auto hops = stability.member_count() - neighbours_.linked().size() - 1;
+      const std::chrono::seconds transit{
+          row.is_tcp_blocked ? 0 : hops * gossip::limits::quiet_heartbeat_cuts};
+      const auto frontier = std::min(stability.frontier_of(row.id).value_or(core::Cut{}), cut_);
+      const std::chrono::seconds age{
+          std::min<std::uint64_t>(cut_.second - frontier.second, UINT32_MAX)};
+      if (age > transit + limits::equality_counts_for && !reports_no_proof(member)) {
+        trusts_reports = false;
+        row.unproven_for = std::max<core::Duration>(
+            std::min<core::Duration>(age, unproven_for(member)) - transit, {});
+      }
+    }
     row.is_outdated &= !trusts_reports || reports_no_proof(member);
     if (!reports_no_proof(member)) return;
     // A member reports that late.

@@ -204,7 +204,10 @@ MemberStatus Node::status_of(const membership::Member& member) const {
   row.site = member.site;
   row.role = member.role;
   row.condition = member.condition;
-  row.is_distant = row.is_in_roster && !row.is_linked;
+  row.is_distant = neighbours_.is_distant(id);
+  // Other members may have heard it long after this node did, until a minute before their claim.
+  if (!row.is_linked && member.state != membership::MemberState::alive)
+    row.heard_ago = std::min(now - member.heard_at, now - member.since + std::chrono::minutes{1});
   if (row.is_distant) {
     row.is_frozen = (member.condition & membership::condition::frozen) != 0;
     row.differs = (member.condition & membership::condition::differs) != 0;
@@ -213,7 +216,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.heard_ago = now - member.since;
     if (member.state == membership::MemberState::alive) {
       row.heard_ago.reset();
-      if (const auto since = neighbours_.isolated_since()) {
+      if (const auto since = neighbours_.isolated_since(); since && !row.is_tcp_blocked) {
         row.state = membership::MemberState::suspect;
         row.heard_ago = now - *since;
       }
@@ -330,6 +333,12 @@ void Node::watch_horizon() {
                                         .members = {}};
   if (!observation.is_waited_for) return horizon_watch_.look(observation, now);
   if (neighbours_.is_large() && observation.newest.second % core::limits::cuts_kept != 0) return;
+  // Frontiers take longer over metered links, which may also lie behind a neighbour.
+  const auto is_metered = [this](core::NodeId id) { return shared_.links.is_metered(id); };
+  if (std::ranges::any_of(neighbours_.linked(), is_metered) ||
+      (!neighbours_.is_large() && neighbours_.needs_forwarding())) {
+    observation.step_seconds *= 2;
+  }
   const auto frontier = stability.frontier();
   const auto acknowledged = stability.acknowledgements();
   const auto ids = joining_.roster().ids();  // In the same order as the two vectors above.

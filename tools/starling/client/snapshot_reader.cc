@@ -89,6 +89,11 @@ Outcome<void> SnapshotReader::finish() {
   auto deadline = std::chrono::steady_clock::now() + retry_timeout;
   for (int tries = 0; !postponed_.empty(); ++tries) {
     if (tries >= retries_min && std::chrono::steady_clock::now() > deadline) break;
+    // A replaced key waits for a comparison of roots, which a metered link makes sooner on request.
+    if ((tries + 1) % (std::chrono::seconds{2} / retry_pause) == 0) {
+      const auto asked = client_.ask_all({{"STARLING", "CHECK", "ANY"}});
+      if (!asked) return std::unexpected(asked.error());
+    }
     std::this_thread::sleep_for(retry_pause);
     const auto before = postponed_.size();
     if (auto done = read_once(std::exchange(postponed_, {})); !done) return done;
