@@ -313,7 +313,7 @@ void Node::on(AwaitEquality&&) {
 void Node::on(LinkMoved&& event) {
   if (shared_.links.is_metered(event.peer)) members_.on_heard(event.peer, clock_.instant());
   paths_.on_heard_by_link(event.peer);
-  sessions_.on_link_moved(event.peer);
+  sessions_.on_link_moved(event);
   compares_.on_link_moved(event.peer);
   rumours_.on_link_moved(event.peer);
   forwarding_.on_link_moved(event.peer);

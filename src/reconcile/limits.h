@@ -60,10 +60,10 @@ inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.
 // core::limits::session_timeout.
 inline constexpr std::size_t offer_heads_max = 512;
 inline constexpr auto session_deadline = 10min;  // A session ends if no record moves for this long.
-// Any traffic on the link postpones the other timeouts, because it may be part of a large record.
-// Only a session's own messages postpone this one, which does not run while the link is down. It
-// allows for core::limits::frame_bytes_max at 20 kbit/s.
-inline constexpr auto session_progress_timeout = 2h;
+// Any traffic on the link postpones core::limits::session_timeout. Only a session's own messages
+// and their parts postpone this one, which does not run while the link is down. It lets a message
+// wait behind a rumour of 1 MiB at 32 kbit/s.
+inline constexpr auto session_progress_timeout = 5min;
 // The work that one question may cause on the answering node: one second, and this many chunks
 // beyond the ranges that it names. Chunks in which every record is newer than the cut count as
 // well.

@@ -275,6 +275,13 @@ void Reconcile::on_link_moved(core::NodeId peer, core::Instant now) {
   }
 }
 
+void Reconcile::on_part_moved(core::NodeId peer, core::Instant now) {
+  responder_.on_part_moved(peer, now);
+  for (auto& [id, session] : sessions_) {
+    if (session->options().peer == peer) session->on_part_moved(now);
+  }
+}
+
 // ---- time -------------------------------------------------------------------------------------
 
 void Reconcile::on_time(core::Instant now, Effects& effects) {

@@ -76,6 +76,8 @@ class Reconcile {
   void on_link_up(core::NodeId peer, core::Instant now);
   // The link carries data, so the peer is not silent.
   void on_link_moved(core::NodeId peer, core::Instant now);
+  // A part of a large repair message has crossed the link, in either direction.
+  void on_part_moved(core::NodeId peer, core::Instant now);
 
   // Delivers the result of a request to its callback `done`.
   template <typename... Result>

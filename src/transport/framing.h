@@ -16,12 +16,13 @@ inline constexpr std::size_t frame_header_bytes = 4;
 enum class FrameKind : unsigned char {
   whole = 0,  // A message of the handshake, or a keepalive.
   // The following belong to links that are up: see link_buffer.h.
-  part = 1,      // A part of a message; more parts follow.
-  end = 2,       // The last part of a message.
-  urgent = 3,    // A whole small message. It may pass between the parts of a large one.
-  received = 4,  // How many frames of the three kinds above have arrived, in up to 8 bytes.
+  part = 1,         // A part of a message; more parts follow.
+  end = 2,          // The last part of a message.
+  urgent = 3,       // A whole small message. It may pass between the parts of a large one.
+  received = 4,     // How many parts, ends and urgent messages have arrived, in up to 8 bytes.
+  repair_part = 5,  // Like `part`, for a message of a repair.
 };
-inline constexpr auto frame_kind_last = FrameKind::received;
+inline constexpr auto frame_kind_last = FrameKind::repair_part;
 
 // `payload` preceded by its header. The payload is below 16 MiB.
 core::Bytes make_frame(core::BytesView payload, FrameKind kind = FrameKind::whole);

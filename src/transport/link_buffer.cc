@@ -18,7 +18,8 @@ bool LinkBuffer::push(Message message, Priority priority) {
     urgent_bytes_ += message->size();
     urgent_.push_back(std::move(message));
   } else {
-    waiting_.push_back({std::move(message)});
+    waiting_.push_back({std::move(message),
+                        priority == Priority::repair ? FrameKind::repair_part : FrameKind::part});
   }
   return true;
 }
@@ -30,10 +31,10 @@ std::optional<core::Bytes> LinkBuffer::take_frame(std::size_t payload_bytes_max)
       sent_.push_back({std::move(urgent_.front()), 0, size, FrameKind::urgent});
       urgent_.pop_front();
     } else if (!waiting_.empty()) {
-      auto& [message, taken] = waiting_.front();
+      auto& [message, part_kind, taken] = waiting_.front();
       const auto size = std::min(message->size() - taken, payload_bytes_max);
       const bool is_last = taken + size == message->size();
-      sent_.push_back({message, taken, size, is_last ? FrameKind::end : FrameKind::part});
+      sent_.push_back({message, taken, size, is_last ? FrameKind::end : part_kind});
       taken += size;
       if (is_last) waiting_.pop_front();
     } else {
@@ -82,7 +83,8 @@ void LinkBuffer::forget_before(std::uint64_t frames) {
     const auto& [message, begin, size, kind] = sent_.front();
     held_bytes_ -= size;
     if (kind == FrameKind::urgent) urgent_bytes_ -= size;
-    if (kind != FrameKind::part) --messages_;
+    if (kind == FrameKind::urgent || kind == FrameKind::end) --messages_;
+    has_repair_moved_ |= kind == FrameKind::repair_part;
     if (written_ > 0) {
       --written_;
     } else {
@@ -116,6 +118,7 @@ core::Result<void> LinkBuffer::on_frame(FrameKind kind, core::BytesView payload,
     return core::fail(core::Errc::over_limit, "a message of too many parts");
   }
   partial_ += payload;
+  has_repair_moved_ |= kind == FrameKind::repair_part && !payload.empty();
   if (kind == FrameKind::end) take(std::exchange(partial_, {}));
   return {};
 }

@@ -18,6 +18,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "core/bytes.h"
 #include "core/result.h"
@@ -35,12 +36,15 @@ class LinkBuffer {
  public:
   // Shared with the links to other peers that get the same message.
   using Message = std::shared_ptr<const core::Bytes>;
-  enum class Priority { normal, urgent };
+  // A message of a repair waits like a normal one, but both ends can follow its progress.
+  enum class Priority { normal, repair, urgent };
 
   // `number` names the link at both ends.
   LinkBuffer(std::uint64_t number, LinkQueueLimits limits) : number_{number}, limits_{limits} {}
 
   std::uint64_t number() const { return number_; }
+  // Whether a part of a repair's message has arrived at either end since the last call.
+  bool take_has_repair_moved() { return std::exchange(has_repair_moved_, false); }
 
   // ---- messages to the peer ---------------------------------------------------------------------
   // False if the queue is full. One that is not full takes a message of any size. Urgent messages
@@ -87,6 +91,7 @@ class LinkBuffer {
 
   struct Waiting {
     Message message;
+    FrameKind part_kind;
     std::size_t taken = 0;  // Bytes of it that are in `sent_`.
   };
   struct Sent {
@@ -98,6 +103,7 @@ class LinkBuffer {
 
   const std::uint64_t number_;
   const LinkQueueLimits limits_;
+  bool has_repair_moved_ = false;
   std::deque<Message> urgent_;
   std::deque<Waiting> waiting_;
   std::deque<Sent> sent_;

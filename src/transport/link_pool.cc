@@ -162,9 +162,10 @@ LinkBuffer::Priority priority_of(const node::StreamBody& body, std::size_t bytes
                    !std::holds_alternative<reconcile::Seek>(*message) &&
                    !std::holds_alternative<reconcile::CellsReply>(*message);
   }
-  return may_overtake && bytes <= core::limits::link_urgent_bytes_max
-             ? LinkBuffer::Priority::urgent
-             : LinkBuffer::Priority::normal;
+  if (may_overtake && bytes <= core::limits::link_urgent_bytes_max)
+    return LinkBuffer::Priority::urgent;
+  return std::holds_alternative<reconcile::Message>(body) ? LinkBuffer::Priority::repair
+                                                          : LinkBuffer::Priority::normal;
 }
 
 struct LinkPool::Inside final : LinkOwner {
@@ -478,7 +479,9 @@ struct LinkPool::Inside final : LinkOwner {
     lose(link.peer().node, good.error().detail);
   }
 
-  void on_moved(PeerLink& link) override { sink(node::LinkMoved{link.peer().node}); }
+  void on_moved(PeerLink& link, bool has_repair_moved) override {
+    sink(node::LinkMoved{link.peer().node, has_repair_moved});
+  }
 
   void on_traffic(core::NodeId member, core::Traffic bytes) override { traffic[member] += bytes; }
 

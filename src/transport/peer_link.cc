@@ -299,7 +299,7 @@ core::Result<void> PeerLink::on_frame(core::BytesView payload) {
     default:
       break;
   }
-  if (reader_.kind() == FrameKind::part) note_moved();
+  if (reader_.kind() == FrameKind::part || reader_.kind() == FrameKind::repair_part) note_moved();
   auto good = buffer_->on_frame(reader_.kind(), payload, [this](core::BytesView message) {
     owner_.on_message(*this, message);
   });
@@ -317,7 +317,7 @@ void PeerLink::note_moved() {
   const auto now = loop_.now().instant;
   if (now < moved_at_ + moved_interval) return;
   moved_at_ = now;
-  owner_.on_moved(*this);
+  owner_.on_moved(*this, buffer_->take_has_repair_moved());
 }
 
 // Also a keepalive.

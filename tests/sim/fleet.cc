@@ -303,7 +303,9 @@ void Fleet::on_send(std::size_t host, node::SendFrame&& effect) {
   traffic[to].bytes_received += forth;
   traffic[to].bytes += back;
   traffic[host].bytes_received += back;
-  network_.send_frame(host, to, std::move(bytes), false);
+  const bool is_repair = std::holds_alternative<reconcile::Message>(effect.frame.body);
+  network_.send_frame(host, to, std::move(bytes),
+                      is_repair ? Network::Priority::repair : Network::Priority::normal);
 }
 
 void Fleet::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
@@ -350,8 +352,8 @@ void Fleet::on_link_drained(std::size_t host, std::size_t peer) {
   deliver(host, node::LinkDrained{hosts_[peer]->id()});
 }
 
-void Fleet::on_link_moved(std::size_t host, std::size_t peer) {
-  deliver(host, node::LinkMoved{hosts_[peer]->id()});
+void Fleet::on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) {
+  deliver(host, node::LinkMoved{hosts_[peer]->id(), has_repair_moved});
 }
 
 void Fleet::on_dial(std::size_t host, const node::Dial& effect) {

@@ -124,7 +124,7 @@ class Fleet final : private Receiver, private Surroundings {
   void on_link_continued(std::size_t host, std::size_t peer, std::uint64_t) override {
     report_up(host, peer, true);
   }
-  void on_link_moved(std::size_t host, std::size_t peer) override;
+  void on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) override;
 
   void on_send(std::size_t host, node::SendDatagram&& effect) override;
   void on_send(std::size_t host, node::SendFrame&& effect) override;

@@ -274,7 +274,7 @@ void Network::drop_link(std::size_t from, std::size_t to, const std::string& rea
   close(pair_of(from, to), reason, 50ms);
 }
 
-void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, bool is_urgent) {
+void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, Priority priority) {
   ++frames_;
   auto& link = link_of(pair_of(from, to));
   if (!link.is_up) {
@@ -297,12 +297,12 @@ void Network::send_frame(std::size_t from, std::size_t to, core::Bytes bytes, bo
   if (!lane.queue.empty()) ready = std::max(ready, lane.queue.back().ready);
   lane.bytes += bytes.size();
   auto place = lane.queue.end();
-  if (is_urgent && is_thin(from, to)) {
+  if (priority == Priority::urgent && is_thin(from, to)) {
     place = std::ranges::find_if(lane.queue, [](const Waiting& one) {
-      return !one.is_urgent && one.sent < one.bytes.size();
+      return one.priority != Priority::urgent && one.sent < one.bytes.size();
     });
   }
-  lane.queue.insert(place, {ready, std::move(bytes), is_urgent});
+  lane.queue.insert(place, {ready, std::move(bytes), priority});
   move(from, to);
 }
 
@@ -356,11 +356,13 @@ void Network::end_part(std::size_t from, std::size_t to, std::size_t bytes) {
     const auto share = std::min(bytes, waiting->bytes.size() - waiting->sent);
     waiting->sent += share;
     bytes -= share;
+    link.has_repair_moved |= share > 0 && waiting->priority == Priority::repair;
   }
   if (timeline_.time() >= link.moved_at + 1s) {
     link.moved_at = timeline_.time();
-    receiver_.on_link_moved(from, to);
-    receiver_.on_link_moved(to, from);
+    const bool has_repair_moved = std::exchange(link.has_repair_moved, false);
+    receiver_.on_link_moved(from, to, has_repair_moved);
+    receiver_.on_link_moved(to, from, has_repair_moved);
   }
   move(from, to);
 }

@@ -22,6 +22,7 @@
 #include "pacing/token_bucket.h"
 #include "sim/plan.h"
 #include "sim/timeline.h"
+#include "transport/link_buffer.h"
 
 namespace starling::sim {
 
@@ -43,11 +44,13 @@ class Receiver {
   // The link goes on over a new connection.
   virtual void on_link_continued(std::size_t host, std::size_t peer, std::uint64_t connection) = 0;
   // The link carries data, but slowly. At most once a second.
-  virtual void on_link_moved(std::size_t host, std::size_t peer) = 0;
+  virtual void on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) = 0;
 };
 
 class Network {
  public:
+  using Priority = transport::LinkBuffer::Priority;
+
   static constexpr std::int64_t narrow_bytes_per_second = 100'000 / 8;
 
   // Every host is down until host_up().
@@ -57,7 +60,7 @@ class Network {
   void send_datagram(std::size_t from, std::size_t to, core::Bytes bytes);
   // Drops the frame if there is no link or its queue is full. On a thin link, urgent frames pass
   // between the parts of others.
-  void send_frame(std::size_t from, std::size_t to, core::Bytes bytes, bool is_urgent);
+  void send_frame(std::size_t from, std::size_t to, core::Bytes bytes, Priority priority);
   void dial(std::size_t from, std::size_t to);
   void undial(std::size_t from, std::size_t to);
   bool has_dialled(std::size_t from, std::size_t to) const { return dialled_.contains({from, to}); }
@@ -122,7 +125,7 @@ class Network {
   struct Waiting {
     core::Instant ready;
     core::Bytes bytes;
-    bool is_urgent = false;
+    Priority priority = Priority::normal;
     std::size_t sent = 0;  // Of `bytes`, over a thin link.
   };
   // One direction of a link.
@@ -141,10 +144,11 @@ class Network {
     std::uint64_t stalls = 0;           // Number of times the path was blocked.
     std::map<std::size_t, Lane> lanes;  // By sender.
     std::map<std::size_t, std::uint64_t>
-        believed;                  // By host: the connection it believes to be open.
-    std::set<std::size_t> paused;  // Hosts that know of the silence.
-    bool is_cut_off = false;       // The connection is dead, but the link may go on.
-    core::Instant moved_at{};      // The last on_link_moved().
+        believed;                   // By host: the connection it believes to be open.
+    std::set<std::size_t> paused;   // Hosts that know of the silence.
+    bool is_cut_off = false;        // The connection is dead, but the link may go on.
+    core::Instant moved_at{};       // The last on_link_moved().
+    bool has_repair_moved = false;  // Since then.
   };
   struct LinkTo {
     std::size_t other;

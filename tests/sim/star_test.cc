@@ -419,6 +419,22 @@ TEST_CASE("a large value crosses a slow link once, while records age") {
   CHECK(fleet.traffic[1].bytes_received < 3'000'000);
 }
 
+TEST_CASE("one repair brings a value that takes longer than the repair's timeouts") {
+  Star pair{{.hosts = 2}};
+  auto& fleet = pair.fleet;
+  fleet.lose_power(1);
+  fleet.write_large(0, 1, 8'000'000);
+  fleet.run_for(1s);
+  fleet.lose_power(0);
+  fleet.network().narrow(1);
+  fleet.traffic[1] = {};
+  for (const std::size_t host : {0U, 1U}) fleet.start(host);
+  CHECK(fleet.run_until([&] { return pair.holds(1, 1); }, 13min));
+  CHECK(fleet.traffic[1].bytes_received < 10'000'000);
+  for (const std::size_t host : {0U, 1U})
+    CHECK(fleet.host(host).status()->counters.sessions_failed == 0);
+}
+
 TEST_CASE("no message is lost between offices when their link is cut, or their relay freezes") {
   Star star{{.hosts = 12, .offices = 2}};
   auto& fleet = star.fleet;

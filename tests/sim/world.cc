@@ -710,8 +710,7 @@ void World::on_send(std::size_t host, node::SendFrame&& effect) {
   if (peer == links_[host].end()) return;
   auto bytes = wire::encode_frame(effect.frame);
   const auto priority = transport::priority_of(effect.frame.body, bytes.size());
-  network_.send_frame(host, peer->second, std::move(bytes),
-                      priority == transport::LinkBuffer::Priority::urgent);
+  network_.send_frame(host, peer->second, std::move(bytes), priority);
 }
 
 void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& bytes) {
@@ -856,8 +855,9 @@ void World::on_link_continued(std::size_t host, std::size_t peer, std::uint64_t 
   on_link_resumed(host, peer);
 }
 
-void World::on_link_moved(std::size_t host, std::size_t peer) {
-  if (const auto id = linked_as(host, peer)) at(host).deliver(node::LinkMoved{id});
+void World::on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) {
+  if (const auto id = linked_as(host, peer))
+    at(host).deliver(node::LinkMoved{id, has_repair_moved});
 }
 
 void World::on_link_drained(std::size_t host, std::size_t peer) {

@@ -111,7 +111,7 @@ class World final : private Receiver, private Surroundings {
   void on_link_down(std::size_t host, std::size_t peer, const std::string& reason) override;
   void on_link_drained(std::size_t host, std::size_t peer) override;
   void on_link_continued(std::size_t host, std::size_t peer, std::uint64_t connection) override;
-  void on_link_moved(std::size_t host, std::size_t peer) override;
+  void on_link_moved(std::size_t host, std::size_t peer, bool has_repair_moved) override;
 
   void on_send(std::size_t host, node::SendDatagram&& effect) override;
   void on_send(std::size_t host, node::SendFrame&& effect) override;

@@ -121,6 +121,7 @@ struct LinkEnded {
 // The link makes progress, perhaps within one large frame. Delivered at most once a second.
 struct LinkMoved {
   core::NodeId peer;
+  bool has_repair_moved = false;  // Some of that progress was within a message of a repair.
 };
 struct FrameReceived {
   core::NodeId peer;

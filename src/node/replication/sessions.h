@@ -38,7 +38,10 @@ class Sessions {
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
   void on_link_up(core::NodeId peer, bool continues);
   void on_frames_dropped(core::NodeId peer);
-  void on_link_moved(core::NodeId peer) { reconcile_.on_link_moved(peer, clock_.instant()); }
+  void on_link_moved(const LinkMoved& event) {
+    reconcile_.on_link_moved(event.peer, clock_.instant());
+    if (event.has_repair_moved) reconcile_.on_part_moved(event.peer, clock_.instant());
+  }
   void on_link_paused(core::NodeId peer);
   void on_link_down(core::NodeId peer);
   void on_time();

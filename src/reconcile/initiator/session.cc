@@ -309,8 +309,8 @@ void Session::go_on(core::Instant now) {
   heard_at_ = moved_at_ = now;
 }
 
-void Session::on_link_moved(core::Instant now) {
-  heard_at_ = now;
+void Session::on_part_moved(core::Instant now) {
+  progress_due_at_ = now + limits::session_progress_timeout;
   const auto sought = key_lookup_ ? key_lookup_->in_flight() : 0;
   if (pulls_.in_flight() + pushing_.size() + sought > 0) moved_at_ = now;
 }
@@ -354,7 +354,7 @@ void Session::leave_to_others(core::Instant now, Effects& effects) {
 
 void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, core::Instant now,
                   Effects& effects) {
-  // The peer's half would take hours to time out while the link carries other messages.
+  // The peer's half would take minutes to time out while the link carries other messages.
   const bool is_open_there = outcome == Outcome::refused && (has_walked_all_ || has_used_sketch_);
   if ((send_abort == SendAbort::yes && probes_ > 0) || is_open_there)
     say(Abort{options_.id}, now, effects);

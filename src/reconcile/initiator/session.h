@@ -73,7 +73,9 @@ class Session {
   bool is_paused() const { return is_paused_; }
   void go_on(core::Instant now);
   // The link carries data: an answer or a question may be on its way.
-  void on_link_moved(core::Instant now);
+  void on_link_moved(core::Instant now) { heard_at_ = now; }
+  // A part of a large answer or question has crossed the link.
+  void on_part_moved(core::Instant now);
   void on_time(core::Instant now, Effects& effects);
   std::optional<core::Instant> next_deadline() const;
   // Ends the session as failed.

@@ -220,6 +220,12 @@ void Responder::on_link_moved(core::NodeId peer, core::Instant now) {
   }
 }
 
+void Responder::on_part_moved(core::NodeId peer, core::Instant now) {
+  for (auto& one : askers_) {
+    if (one.peer == peer) one.asked_at = now;
+  }
+}
+
 void Responder::close_repairs(Effects& effects, core::NodeId peer) {
   const auto askers = askers_;
   for (const auto& one : askers) {

@@ -53,6 +53,7 @@ class Responder {
   void on_link_paused(core::NodeId peer);
   void on_link_up(core::NodeId peer, core::Instant now);
   void on_link_moved(core::NodeId peer, core::Instant now);
+  void on_part_moved(core::NodeId peer, core::Instant now);
 
   // Drops sessions whose peer has been silent, or has asked nothing, for too long.
   void on_time(core::Instant now);
@@ -71,7 +72,7 @@ class Responder {
     core::NodeId peer;
     SessionId session;
     core::Instant heard_at;  // The last question, or other traffic on the link.
-    core::Instant asked_at;  // The last question, plus the time that the link was down since.
+    core::Instant asked_at;  // The last question or part of a message, plus the downtime since.
     core::Instant began_at;
     bool is_small = false;  // Few records differ.
     stability::RepairTerms terms{};

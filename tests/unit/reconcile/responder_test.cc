@@ -424,16 +424,20 @@ TEST_CASE(
 TEST_CASE("other traffic on the link does not keep an abandoned session open") {
   Host host;
   REQUIRE(host.ask(host.probe()).verdict == Verdict::differ);
-  auto deadline = noon + 2h;
+  auto deadline = noon + 5min;
   SUBCASE("without further questions") {}
   SUBCASE("a question restarts the timeout") {
     REQUIRE(host.responder.on_message(peer, Push{.session = session}, noon + 10s, host.effects));
     deadline += 10s;
   }
+  SUBCASE("so does a part of a large message") {
+    host.responder.on_part_moved(peer, noon + 10s);
+    deadline += 10s;
+  }
   SUBCASE("an outage suspends the timeout") {
-    host.responder.on_link_moved(peer, noon + 1h);
+    host.responder.on_link_moved(peer, noon + 1min);
     host.responder.on_link_paused(peer);
-    host.responder.on_link_up(peer, noon + 1h + 5min);
+    host.responder.on_link_up(peer, noon + 1min + 5min);
     deadline += 5min;
   }
   host.responder.on_link_moved(peer, deadline - 1s);

@@ -248,29 +248,31 @@ TEST_CASE("a repair on a busy link waits for the largest value, but not forever"
   };
 
   SUBCASE("the answer is lost") {
-    CHECK(survives_traffic(2h - 1s));
-    CHECK(one.session.next_deadline() == noon + 2h);
+    CHECK(survives_traffic(5min - 1s));
+    CHECK(one.session.next_deadline() == noon + 5min);
     REQUIRE_FALSE(survives_traffic(1s));
     CHECK(one.ended().outcome == Outcome::failed);
     CHECK(sent<Abort>(one.effects).size() == 1);
   }
   SUBCASE("an outage suspends the timeout without restarting it") {
-    CHECK(survives_traffic(2h - 1min));
+    CHECK(survives_traffic(5min - 1min));
     one.session.pause();
     one.session.on_time(now += 5min, one.effects);
     one.session.go_on(now);
     CHECK(survives_traffic(59s));
     CHECK_FALSE(survives_traffic(1s));
   }
-  SUBCASE("the answer takes as long as the largest frame at 20 kbit/s") {
-    REQUIRE(survives_traffic(std::chrono::seconds{core::limits::frame_bytes_max / 2500}));
+  SUBCASE("the answer arrives in parts, for three hours") {
+    while (now < noon + 3h) {
+      REQUIRE(survives_traffic(1min));
+      one.session.on_part_moved(now);
+    }
     const auto record = testing::value_record(newer.hlc.value, 1, "newer");
     REQUIRE(
         one.hear(PullReply{.request = pull.request, .records = {{numbered_key(1), record}}}, now));
     const auto merge = only<Merge>(one.effects).at(0);
     merge.done(now, one.effects, 1);
-    REQUIRE(survives_traffic(9min));
-    REQUIRE(now > noon + 2h);
+    REQUIRE(survives_traffic(4min));
     REQUIRE(one.hear(ProbeReply{.session = {5}, .verdict = Verdict::equal}, now));
     CHECK(one.ended().outcome == Outcome::repaired);
   }

@@ -51,6 +51,21 @@ TEST_CASE("a small urgent message passes between the parts of a large one") {
   CHECK(a.buffer.held_bytes() == 0);
 }
 
+TEST_CASE("both ends notice the parts of a repair's message, and of no other") {
+  End a;
+  End b;
+  for (const auto priority : {Priority::normal, Priority::repair, Priority::normal}) {
+    CHECK(a.buffer.push(message("parts"), priority));
+    b.read(*a.buffer.take_frame(4));
+    CHECK(b.buffer.take_has_repair_moved() == (priority == Priority::repair));
+    CHECK_FALSE(a.buffer.take_has_repair_moved());
+    CHECK(a.buffer.on_confirmed(b.buffer.received()));
+    CHECK(a.buffer.take_has_repair_moved() == (priority == Priority::repair));
+    b.read(*a.buffer.take_frame(4));
+    CHECK(b.heard.back() == "parts");
+  }
+}
+
 TEST_CASE("messages wait without a copy for each link") {
   const auto large = message(std::string(1000, 'x'));
   LinkBuffer one{1, {}};
