@@ -24,6 +24,8 @@ TARGETS = {
     "commands": "resp/data/ resp/server/ resp/operator/ resp/dispatch/ node/calls/ replica/write/ types/",
     "frames": "node/replication/ node/roster/ node/overlay/ node/inspect/ node/horizon/ node/clock/ gossip/ reconcile/ membership/ "
               "replica/merge/ wire/ transport/compression.",
+    "records": "wire/record_list. transport/compression.",
+    "proxy": "net/proxy.",
     "stored": "core/record. core/key. core/by_space. store/stored_record. store/key_layout. store/conflict_row. store/listing. "
               "store/set_aside. merkle/saved_leaf. types/key_metadata. types/share. membership/roster. policy/member_report. "
               "app/identity. replica/jobs/",

@@ -8,6 +8,8 @@ namespace starling::fuzz {
 void fuzz_commands(std::string_view input);
 void fuzz_frames(std::string_view input);
 void fuzz_lua(std::string_view input);
+void fuzz_proxy(std::string_view input);
+void fuzz_records(std::string_view input);
 void fuzz_resp(std::string_view input);
 void fuzz_settings(std::string_view input);
 void fuzz_stored(std::string_view input);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/key.h"
+#include "merkle/hash.h"
 #include "node/api/messages.h"
 #include "wire/codec.h"
 
@@ -20,9 +21,10 @@ inline core::Range range(const char* begin, const char* end) {
 inline std::vector<ports::KeyedRecord> records() {
   return {{core::encode_key("cart:8123"),
            {.head = {.stamp = {{0x0192'0000'0001'0002}, {0x1111222233334444}},
-                     .value_hash = 0xABCDEF0123456789,
+                     .value_hash = merkle::value_hash("three apples"),
                      .expiry_ms = 1'800'000'000'000},
-            .value = "three apples"}},
+            .value = "three apples",
+            .context = {{{0x0192'0000'0000'0001}, {0x5555666677778888}}}}},
           {core::encode_key("cfg"),
            {.head = {.stamp = {{0x0192'0000'0002'0000}, {0x5555666677778888}},
                      .value_hash = 7,

@@ -8,6 +8,7 @@
 
 #include "core/key.h"
 #include "measures.h"
+#include "merkle/hash.h"
 #include "wire/codec.h"
 
 namespace {
@@ -45,6 +46,7 @@ void measure_rumours(std::size_t records) {
     list.push_back(
         {core::encode_key("customer/" + std::to_string(1'000'000'000 + i)),
          {.head = bench::head_at(1'700'000'000'000, i), .value = core::Bytes(100, 'v')}});
+    list.back().record.head.value_hash = merkle::value_hash(list.back().record.value);
   }
   const node::Frame frame{.hlc = {1}, .body = gossip::Rumours{1, std::move(list)}};
   const auto encoded = wire::encode_frame(frame);

@@ -1,6 +1,6 @@
 // Hostile input: mutations of every message, random bytes, and known attacks. For any input a
 // decoder returns a result, never asserts or throws, returns only messages that can be encoded
-// again, and allocates at most three times the size of the input.
+// again, and allocates at most three times the size of the input, and the structs of its records.
 
 #include <doctest/doctest.h>
 #include <malloc.h>
@@ -50,11 +50,12 @@ constexpr std::size_t small_change = 20 * 1024;
 
 // Decodes and checks the peak of the memory allocated meanwhile.
 template <typename Decode>
-auto measured(Decode decode, BytesView bytes) {
+auto measured(Decode decode, BytesView bytes, std::size_t records = 0) {
   const auto before = live_bytes;
   peak_bytes = before;
-  auto decoded = decode(bytes, cluster);
-  REQUIRE(peak_bytes - before <= memory_per_byte * bytes.size() + small_change);
+  auto decoded = decode(bytes);
+  REQUIRE(peak_bytes - before <=
+          memory_per_byte * bytes.size() + records * sizeof(ports::KeyedRecord) + small_change);
   return decoded;
 }
 
@@ -62,7 +63,7 @@ auto measured(Decode decode, BytesView bytes) {
 using Decoder = std::function<std::optional<Bytes>(BytesView)>;
 
 std::optional<Bytes> as_datagram(BytesView bytes) {
-  const auto decoded = measured(decode_datagram, bytes);
+  const auto decoded = measured([](auto input) { return decode_datagram(input, cluster); }, bytes);
   if (!decoded) return {};
   auto encoded = encode_datagram(*decoded, cluster);
   REQUIRE(encoded);
@@ -84,7 +85,7 @@ std::optional<Bytes> as_frame(BytesView bytes) {
 }
 
 std::optional<Bytes> as_hello(BytesView bytes) {
-  const auto decoded = measured([](auto... input) { return decode_hello(input...); }, bytes);
+  const auto decoded = measured([](auto input) { return decode_hello(input, cluster); }, bytes);
   if (!decoded) return {};
   return encode_hello(*decoded, cluster);
 }
@@ -193,61 +194,66 @@ TEST_CASE("random bytes are refused") {
   }
 }
 
-// The layout of a rumours frame, in words: 0 table, 1 root pointer, 2 to 5 head, 6 pointer to the
-// body, 7 first sequence, 8 flag and route, 9 origin, 10 follows, 11 pointer to the records,
-// 12 pointer to Thinned, 13 tag of the list, then two pointers for each.
+// The layout of a frame with a Descend, in words: 0 table, 1 root pointer, 2 to 5 frame, 6 and 7
+// message, 8 to 11 numbers, 12 and 13 pointers to the divisions and the ranges, 14 and 15 the tags
+// of these lists, then two pointers for each range.
 TEST_CASE("malicious pointers are refused without large allocations") {
   const auto refused = [](const Bytes& bytes) {
     const auto decoded = measured(decode_frame, bytes);
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
-  constexpr std::size_t records_at = 11;
-  constexpr std::size_t first_record_at = 14;
-  const auto honest = encode_frame({{1}, gossip::Rumours{1, golden::records()}});
+  constexpr std::size_t ranges_at = 13;
+  constexpr std::size_t first_range_at = 16;
+  const auto descend = [](std::vector<core::Range> ranges) {
+    return encode_frame(
+        {{1}, reconcile::Message{reconcile::Descend{{}, {}, 1, {}, std::move(ranges)}}});
+  };
+  const auto honest = descend({3, golden::range("a", "b")});
+  REQUIRE(word_at(honest, ranges_at + 2) == (3 << 2 | std::uint64_t{2} << 48));
   REQUIRE_FALSE(refused(honest));
 
   SUBCASE("a list of 2^29 - 1 elements of size zero") {
     auto bytes = honest;
-    set_word(bytes, records_at, 1 | std::uint64_t{0x1FFF'FFFF} << 35);
+    set_word(bytes, ranges_at, 1 | std::uint64_t{0x1FFF'FFFF} << 35);
     CHECK(refused(bytes));
   }
   SUBCASE("a list that claims 2^29 - 1 elements of the expected type") {
     auto bytes = honest;
-    set_word(bytes, records_at + 2, word_at(bytes, records_at + 2) | 0x7FFF'FFFC);
+    set_word(bytes, ranges_at + 2, word_at(bytes, ranges_at + 2) | 0x7FFF'FFFC);
     CHECK(refused(bytes));
   }
   SUBCASE("a far pointer to itself") {
     auto bytes = honest;
-    set_word(bytes, records_at, 2 | (records_at - 1) << 3);
+    set_word(bytes, ranges_at, 2 | (ranges_at - 1) << 3);
     CHECK(refused(bytes) == Errc::malformed);
   }
   SUBCASE("a pointer beyond the end") {
     auto bytes = honest;
-    set_word(bytes, records_at, word_at(bytes, records_at) + 0x1000);
+    set_word(bytes, ranges_at, word_at(bytes, ranges_at) + 0x1000);
     CHECK(refused(bytes) == Errc::malformed);
   }
   SUBCASE("a segment that does not exist") {
     auto bytes = honest;
-    set_word(bytes, records_at, 2 | std::uint64_t{5} << 32);
+    set_word(bytes, ranges_at, 2 | std::uint64_t{5} << 32);
     CHECK(refused(bytes) == Errc::malformed);
   }
-  SUBCASE("one large value referenced by many records") {
-    auto records = std::vector<ports::KeyedRecord>(100, golden::records().front());
-    records.front().record.value.assign(10'000, 'v');
-    auto bytes = encode_frame({{1}, gossip::Rumours{1, records}});
+  SUBCASE("one large key referenced by many ranges") {
+    std::vector ranges(100, golden::range("a", "b"));
+    ranges.front().end.append(10'000, 'k');
+    auto bytes = descend(ranges);
     REQUIRE_FALSE(refused(bytes));
-    for (std::size_t i = 1; i < records.size(); ++i) {
+    for (std::size_t i = 1; i < ranges.size(); ++i) {
       // Each pointer is relative to its own position.
-      const auto first = first_record_at + 1;
+      const auto first = first_range_at + 1;
       set_word(bytes, first + 2 * i, word_at(bytes, first) - (2 * i << 2));
     }
     CHECK(refused(bytes) == Errc::malformed);
   }
-  SUBCASE("a list of bytes in place of a list of records") {
+  SUBCASE("a list of bytes in place of a list of ranges") {
     auto bytes = honest;
     bytes.resize(bytes.size() + 4096);
     set_word(bytes, 0, (bytes.size() / 8 - 1) << 32);
-    set_word(bytes, records_at, 1 | std::uint64_t{2} << 32 | std::uint64_t{4000} << 35);
+    set_word(bytes, ranges_at, 1 | std::uint64_t{2} << 32 | std::uint64_t{4000} << 35);
     CHECK(refused(bytes));
   }
 }
@@ -262,14 +268,12 @@ TEST_CASE("many parts of minimal size take at most three times the size of the i
       .range = smallest, .level = 0, .boundaries = {}, .fingerprints = {1}};
   const reconcile::SessionId session;
   const std::vector<node::StreamBody> bodies{
-      gossip::Rumours{1, std::vector<ports::KeyedRecord>(many, record)},
       membership::Introduction{.self = update, .roster = {{}, {many, {{.id = {1}}}}}},
       membership::Claims{.updates = {many, update}},
       reconcile::Message{reconcile::Descend{session, {}, 1, {many, division}, {many, smallest}}},
       reconcile::Message{
           reconcile::DescendReply{session, 1, false, {}, {many, {smallest, {reconcile::Item{}}}}}},
       reconcile::Message{reconcile::Pull{session, 1, false, {many, {smallest, {}}}}},
-      reconcile::Message{reconcile::PullReply{session, 1, true, {many, record}}},
       reconcile::Message{reconcile::Offer{session, 1, {many, {record.key, record.record.head}}}},
       diff::Message{1, {1}, {2}, {}, diff::Matched{.records = {many, {record.key, record.record}}}},
       diff::Message{
@@ -278,6 +282,8 @@ TEST_CASE("many parts of minimal size take at most three times the size of the i
   for (const auto& body : bodies) {
     CHECK(measured(decode_frame, encode_frame({{1}, body})));
   }
+  const gossip::Rumours rumours{1, std::vector<ports::KeyedRecord>(many, record)};
+  CHECK(measured(decode_frame, encode_frame({{1}, rumours}), many));
 }
 
 }

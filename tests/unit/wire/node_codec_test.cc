@@ -104,10 +104,8 @@ TEST_CASE("bytes at an unaligned address decode too") {
 
 TEST_CASE("messages of another cluster are foreign") {
   const auto datagram = golden::datagrams().front().message;
-  const auto frame = golden::frames().front().message;
   CHECK(decode_datagram(*encode_datagram(datagram, another_cluster), cluster).error().code ==
         Errc::foreign);
-  CHECK(decode_frame(encode_frame(frame)).error().code == Errc::foreign);
   CHECK(decode_hello(encode_hello(golden::hello(), another_cluster), cluster).error().code ==
         Errc::foreign);
 }
