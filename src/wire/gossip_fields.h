@@ -33,8 +33,8 @@ void fields(auto& pass, Is<gossip::Level> auto& level) {
 void fields(auto& pass, Is<gossip::FullHeartbeat> auto& full) {
   constexpr AtMost levels{gossip::levels_max, "levels"};
   pass(FIELD(Heartbeat), full.heartbeat);
-  pass(FIELD(Frontier), full.frontier, levels);
-  pass(FIELD(Acknowledgements), full.acknowledgements, levels);
+  pass.optional(FIELD(Frontier), full.frontier, levels);
+  pass.optional(FIELD(Acknowledgements), full.acknowledgements, levels);
   pass(FIELD(WantsAnswer), full.wants_answer);
   pass(FIELD(NeededUntil), full.needed_until);
 }
