@@ -8,6 +8,7 @@
 #include "fuzz/cluster.h"
 #include "fuzz/field_editor.h"
 #include "fuzz/fuzzers.h"
+#include "transport/bundle.h"
 #include "transport/compression.h"
 #include "transport/limits.h"
 #include "wire/codec.h"
@@ -60,8 +61,11 @@ class Forgery {
  private:
   void patch_compressed(node::Frame frame, const Line& line) {
     wire::FieldEditor::edit(frame, {}, 0);
-    const auto plain = wire::encode_link_frame(frame);
-    expect(!transport::is_compressed(plain), "no plain message looks compressed");
+    const auto encoded = wire::encode_link_frame(frame);
+    expect(!transport::is_compressed(encoded), "no plain message looks compressed");
+    core::Bytes plain;
+    transport::append_to_bundle(plain, encoded);
+    transport::append_to_bundle(plain, encoded);
     const auto compressed = compressor_.compress(plain);
     if (!compressed) return;
     expect(compressor_.decompress(*compressed).value_or("") == plain, "compression loses nothing");
@@ -70,8 +74,12 @@ class Forgery {
     if (!expanded) return trace("refused by the decompressor", expanded.error().detail);
     expect(expanded->size() <= transport::limits::expansion_max * patched.size(),
            "a message expands only within the limit");
-    const auto decoded = wire::decode_link_frame(*expanded);
-    if (decoded) cluster_.carry(forger, receiver, *decoded);
+    const auto parts = transport::split_bundle(*expanded);
+    if (!parts) return;
+    for (const auto part : *parts) {
+      if (const auto decoded = wire::decode_link_frame(part))
+        cluster_.carry(forger, receiver, *decoded);
+    }
   }
 
   bool see(core::NodeId from, node::Frame& frame) {

@@ -23,7 +23,7 @@ TARGETS = {
     "lua": "resp/lua/",
     "commands": "resp/data/ resp/server/ resp/operator/ resp/dispatch/ node/calls/ replica/write/ types/",
     "frames": "node/replication/ node/roster/ node/overlay/ node/inspect/ node/horizon/ node/clock/ gossip/ reconcile/ membership/ "
-              "replica/merge/ wire/ transport/compression.",
+              "replica/merge/ wire/ transport/bundle. transport/compression.",
     "records": "wire/record_list. transport/compression.",
     "proxy": "net/proxy.",
     "stored": "core/record. core/key. core/by_space. store/stored_record. store/key_layout. store/conflict_row. store/listing. "
