@@ -685,6 +685,7 @@ core::Result<void> Assembly::Inside::open_peers() {
   options.cluster = secure_peers->cluster();
   options.self = hello();
   options.compresses = settings.peers.compression;
+  options.uncompressed_databases = settings.peers.uncompressed_databases;
   options.silent_connections_max = silent_connections_max();
   options.dial.proxy = proxy_options_of(settings.peers);
   options.on_proxy_error = [this](const std::string& text) {

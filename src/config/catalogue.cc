@@ -91,15 +91,20 @@ bool put_pop_prefixes(const Written& value, std::vector<std::string>& into) {
   return into.size() <= policy::pop_prefixes_max && std::ranges::all_of(into, fits);
 }
 
-bool put_pop_databases(const Written& value, Settings& to) {
-  auto& databases = to.resp.allow_pops.databases;
-  value.items.empty() ? databases.set() : databases.reset();
+bool put_databases(const Written& value, std::bitset<core::databases>& databases) {
+  databases.reset();
   for (const auto& item : value.items) {
     std::size_t database = 0;
     if (!put_between(parse_number(item), 0, core::databases - 1, database)) return false;
     databases.set(database);
   }
   return true;
+}
+
+bool put_pop_databases(const Written& value, Settings& to) {
+  auto& databases = to.resp.allow_pops.databases;
+  databases.set();
+  return value.items.empty() || put_databases(value, databases);
 }
 
 // Each row states the bounds twice: as text for users, and in code. Keep both equal.
@@ -391,6 +396,12 @@ constexpr std::array table{
             "Compress the records that this node sends to its peers",
             [](const Written& value, Settings& to) {
               return put_boolean(value, to.peers.compression);
+            }},
+    Setting{"peers", "uncompressed_databases", Shape::list, "",
+            "a list of databases in quotes, such as [\"0\", \"15\"]",
+            "Databases whose records this node never compresses; set it on every member",
+            [](const Written& value, Settings& to) {
+              return put_databases(value, to.peers.uncompressed_databases);
             }},
     Setting{"peers", "repair_rate", Shape::text, "auto",
             "auto, or a rate from 64KiB/s to 1TiB/s, such as \"4MiB/s\"",

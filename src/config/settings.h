@@ -2,6 +2,7 @@
 // All settings after they were checked, in the types in which the program uses them. catalogue.cc
 // has the description, the default and the bounds of each.
 
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "core/bytes.h"
+#include "core/key.h"
 #include "core/notice.h"
 #include "core/time.h"
 #include "identity/tls.h"
@@ -68,6 +70,7 @@ struct PeerOptions {
   std::size_t sketch_cells = 0;            // 0: no sketch is kept.
   std::optional<node::Metering> metering;  // None: "auto".
   bool compression = true;
+  std::bitset<core::databases> uncompressed_databases{};
 };
 
 enum class LogFormat : std::uint8_t { logfmt, json };

@@ -34,6 +34,16 @@ bool is_repair_batch(const node::StreamBody& body) {
                                 std::holds_alternative<reconcile::SeekReply>(*message));
 }
 
+// Empty unless the frame has rumours or a repair batch.
+std::span<const ports::KeyedRecord> records_in(const node::Frame& frame) {
+  if (const auto* rumours = std::get_if<gossip::Rumours>(&frame.body)) return *rumours->records;
+  const auto* const message = std::get_if<reconcile::Message>(&frame.body);
+  if (const auto* push = std::get_if<reconcile::Push>(message)) return push->records;
+  if (const auto* pulled = std::get_if<reconcile::PullReply>(message)) return pulled->records;
+  if (const auto* found = std::get_if<reconcile::SeekReply>(message)) return found->records;
+  return {};
+}
+
 bool is_awaited_by_client(const node::StreamBody& body) {
   const auto* const rumours = std::get_if<gossip::Rumours>(&body);
   return rumours != nullptr && rumours->is_awaited;
@@ -57,6 +67,7 @@ class MessageCodec {
   MessageCodec(net::EventLoop& loop, const LinkOptions& options)
       : loop_{loop},
         compresses_{options.compresses},
+        uncompressed_databases_{options.uncompressed_databases},
         rumour_budget_{{.per_second = limits::compressed_rumour_bytes_per_second,
                         .burst = limits::compressed_rumour_bytes_per_second},
                        loop.now().instant} {}
@@ -128,21 +139,34 @@ class MessageCodec {
         append_to_bundle(bytes, encoded);
       }
     }
-    if (may_compress(frames.front().body, bytes.size())) {
+    if (may_compress(frames, bytes.size())) {
       if (auto compressed = compressor_.compress(bytes)) bytes = *std::move(compressed);
     }
     return std::make_shared<const core::Bytes>(std::move(bytes));
   }
 
   // Repair needs no budget here: its own rate limit protects clients.
-  bool may_compress(const node::StreamBody& body, std::size_t bytes) {
+  bool may_compress(std::span<const node::Frame> frames, std::size_t bytes) {
     if (!compresses_ || !has_compressible_size(bytes)) return false;
-    if (!std::holds_alternative<gossip::Rumours>(body)) return is_repair_batch(body);
-    return rumour_budget_.take(bytes, loop_.now().instant);
+    if (records_in(frames.front()).empty() || has_uncompressed_database(frames)) return false;
+    return !std::holds_alternative<gossip::Rumours>(frames.front().body) ||
+           rumour_budget_.take(bytes, loop_.now().instant);
+  }
+
+  bool has_uncompressed_database(std::span<const node::Frame> frames) const {
+    if (uncompressed_databases_.none()) return false;
+    for (const auto& frame : frames) {
+      for (const auto& record : records_in(frame)) {
+        const auto space = core::space_of(core::key_for_users(record.key));
+        if (space < core::databases && uncompressed_databases_[space]) return true;
+      }
+    }
+    return false;
   }
 
   net::EventLoop& loop_;
   const bool compresses_;
+  const std::bitset<core::databases> uncompressed_databases_;
   Compressor compressor_;
   pacing::TokenBucket rumour_budget_;
   std::vector<Recent> recent_;  // The least recently used comes first.

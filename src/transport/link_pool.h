@@ -13,6 +13,7 @@
 // dialled. A new connection from a peer that is already linked replaces the link: a peer sends its
 // hello only while it has no link to this node, so the old link is dead.
 
+#include <bitset>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -21,6 +22,7 @@
 #include <vector>
 
 #include "core/ids.h"
+#include "core/key.h"
 #include "core/prng.h"
 #include "core/result.h"
 #include "core/time.h"
@@ -46,6 +48,8 @@ struct LinkOptions {
   DialOptions dial;
   std::size_t silent_connections_max = limits::silent_connections_max;
   bool compresses = true;  // Compressed messages from peers are accepted in either case.
+  // A message with any record of these databases is not compressed.
+  std::bitset<core::databases> uncompressed_databases{};
   // Receives lines for the log. Required with a proxy.
   std::function<void(const std::string& text)> on_proxy_error{};
 };

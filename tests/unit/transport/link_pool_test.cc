@@ -614,8 +614,10 @@ TEST_CASE("only records are compressed, and only if the sender's options allow i
   net::EventLoop loop;
   auto options = options_for(2);
   options.compresses = false;
-  Node a{loop, 1};
   Node b{loop, options};
+  options = options_for(1);
+  options.uncompressed_databases.set(3);
+  Node a{loop, options};
   a.pool.dial(b.text());
   REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
   const auto bytes_for = [&](Node& from, Node& to, const node::Frame& frame) {
@@ -630,6 +632,19 @@ TEST_CASE("only records are compressed, and only if the sender's options allow i
   CHECK(bytes_for(a, b, rumour) < 20'000);
   CHECK(bytes_for(b, a, rumour) > 100'000);
   CHECK(bytes_for(a, b, frame_of(100'000)) > 60'000);
+
+  auto records = *std::get<gossip::Rumours>(rumour.body).records;
+  records.push_back(records.front());
+  const auto repair = [&] { return node::Frame{{1}, reconcile::Push{{}, 1, records}}; };
+  CHECK(bytes_for(a, b, repair()) < 20'000);
+  const auto secret = core::encode_key("token", 3);
+  std::uint64_t sequence = 1000;
+  for (const auto& key : {secret, core::encode_element(secret, core::Kind::field, "f"),
+                          core::encode_sibling(secret, {1})}) {
+    records.back().key = key;
+    CHECK(bytes_for(a, b, {{1}, gossip::Rumours{++sequence, records}}) > 200'000);
+    CHECK(bytes_for(a, b, repair()) > 200'000);
+  }
 }
 
 TEST_CASE("rumours beyond the compression budget are sent uncompressed") {

@@ -203,8 +203,8 @@ TEST_CASE("a page of a comparison has valid keys, and bounded texts and lists") 
 }
 
 TEST_CASE("a head that includes its value is refused") {
-  auto bytes = encode_frame(
-      {{1}, node::SurveyReply{.requester = {1}, .versions = {{golden::finding()}}}});
+  auto bytes =
+      encode_frame({{1}, node::SurveyReply{.requester = {1}, .versions = {{golden::finding()}}}});
   const auto head = core::encode_record({.head = *golden::finding().head, .is_bare = true});
   const auto at = bytes.find(head);
   REQUIRE(at != std::string::npos);
