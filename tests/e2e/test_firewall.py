@@ -90,6 +90,20 @@ def run(site):
     with checks.case("datagrams pass NAT without a rule"):
         wait_for_packets(3, "datagrams", lambda one: not one.is_tcp and one.destination == f"{NETWORK}.21")
         equal([one["udp_blocked"] for one in shops[0].others() if one["name"] == "hub"], [False])
+    with checks.case("members reports the traffic that a carrier would count"):
+        def amounts():
+            traffic = next(one["traffic"] for one in hub.others() if one["name"] == "shop-21")
+            return (traffic["bytes_in"], sum(one.size for one in packets if one.source == f"{NETWORK}.21"),
+                    traffic["bytes_out"], sum(one.size for one in packets if one.destination == f"{NETWORK}.21"))
+
+        def errors():
+            reported_in, seen_in, reported_out, seen_out = (now - then for now, then in zip(amounts(), before))
+            return abs(reported_in / seen_in - 1), abs(reported_out / seen_out - 1)
+
+        before = amounts()
+        travels(hub, shops[0], 200_000)
+        travels(shops[0], hub, 100_000)
+        wait_until(lambda: max(errors()) < 0.03, TIMEOUT, lambda: f"an error below 3 %, not {errors()}", 0.2)
     with checks.case("a tunnel that drops packets above 1,200 bytes carries a large value"):
         near.iptables("-A INPUT -i eth0 -m length --length 1201:65535 -j DROP")
         travels(hub, near, 500_000)

@@ -289,7 +289,8 @@ class CommandLine {
         "  starling members                           above 30 members: only counts and problems\n"
         "  starling members --all\n"
         "  starling members --name 'shop-*' --state dead\n"
-        "  starling members --plain | cut -f 1,2      all members, for scripts\n");
+        "  starling members --plain | cut -f 1,2      all members, for scripts\n"
+        "IN and OUT are the traffic since this node started. PER MONTH is an estimate.\n");
     members->add_flag("--all", members_.lists_all, "List all members, also of a large cluster");
     members->add_option("--state", members_.state, "Only members in this state")
         ->check(one_of({"alive", "suspect", "dead", "left"}));

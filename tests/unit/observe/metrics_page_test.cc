@@ -57,6 +57,22 @@ TEST_CASE("labels that are known only at run time") {
   CHECK(has(from, "starling_resp_rejected_total{reason=\"protocol\"} 7"));
 }
 
+TEST_CASE("only the busiest links have series of their own, and metered ones come first") {
+  views::Measurements from;
+  for (std::uint64_t id = 1; id <= 100; ++id) {
+    auto& member = from.node.members.emplace_back();
+    member.id = {id};
+    member.name = std::to_string(id);
+    from.daemon.link_costs[{id}] = {.traffic = {id, 0}, .is_metered = id <= 2, .monthly_bytes = id};
+  }
+  const auto page = metrics_page(from);
+  CHECK(count(page, "starling_link_bytes_total{") == 2 * peers_labelled_max);
+  CHECK(page.contains("starling_link_monthly_bytes{peer=\"1\""));
+  CHECK(page.contains("starling_link_monthly_bytes{peer=\"100\""));
+  CHECK_FALSE(page.contains("{peer=\"3\""));
+  CHECK(has(from, "starling_metered_monthly_bytes 3"));
+}
+
 TEST_CASE("the peers whose clocks differ most have a series of their own, with an escaped name") {
   views::Measurements from;
   for (int i = 0; i < 40; ++i) {

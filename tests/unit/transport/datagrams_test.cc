@@ -62,6 +62,15 @@ TEST_CASE_FIXTURE(Pair, "a datagram arrives unchanged, with the sender's address
   CHECK(received[0].from == a->address().to_text());
 }
 
+TEST_CASE_FIXTURE(Pair, "both ends count a datagram once, with its IP and UDP headers") {
+  link();
+  a->send({{6}, b->address().to_text(), ping()});
+  REQUIRE(has_received());
+  CHECK(a->take_traffic()[{6}].out == a->counters().bytes_out + 28);
+  CHECK(b->take_traffic()[{5}].in == a->counters().bytes_out + 28);
+  CHECK(a->take_traffic().empty());
+}
+
 TEST_CASE_FIXTURE(Pair, "datagrams to a host name are lost until the name is resolved") {
   link();
   const auto name = "localhost:" + std::to_string(b->address().port());

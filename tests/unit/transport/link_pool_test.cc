@@ -195,6 +195,18 @@ TEST_CASE("a hello from a linked peer replaces the link, unless the link is very
   CHECK(a.story == "up 9 down 9 up 9 ");
 }
 
+TEST_CASE("the traffic of a closed connection is reported once, with handshake and headers") {
+  net::EventLoop loop;
+  Node a{loop, 1};
+  Node b{loop, 2};
+  a.pool.dial(b.text());
+  REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
+  a.pool.drop(b.id, "test");
+  const auto payload = a.pool.counters().bytes_in;
+  CHECK(a.pool.take_traffic()[b.id].in > payload + 40 * (payload / limits::segment_bytes_max));
+  CHECK(a.pool.take_traffic().empty());
+}
+
 TEST_CASE("two nodes connect and exchange frames both ways") {
   net::EventLoop loop;
   Node a{loop, 1};
