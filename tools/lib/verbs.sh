@@ -266,6 +266,7 @@ verb_bench() {
     ran=yes
     say "bench $name"
     [ "$name" != write_path ] || need_packages valgrind
+    [ "$name" != line ] || { need_packages_of "$program"; fetch; }
     case $program in
       *.py) isolated python3 "$program" || failed="$failed $name" ;;
       *) "$program" || failed="$failed $name" ;;

@@ -1,0 +1,48 @@
+#!/usr/bin/env python3
+"""Compares the traffic on a shop's line with Starling, NATS and Valkey. deploy/manual/operations/bandwidth.md describes the setup.
+
+    line.py [--systems starling star5] [--parts idle set] [--publish]
+
+Without options, it runs everything in about 16 minutes, and writes the results into that page and the README.
+It needs a quiet machine: under load, writes bunch together and the kernel retransmits packets.
+
+Packages: nats-server valkey-server openssl python3-matplotlib
+"""
+import argparse
+import concurrent.futures
+import pathlib
+import sys
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/demo")]
+
+import demo  # noqa: E402
+import indexes  # noqa: E402
+from line_parts import report  # noqa: E402
+from line_parts.systems import make_system  # noqa: E402
+from line_parts.workloads import PARTS, Workloads  # noqa: E402
+from network_hosts import Site  # noqa: E402
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--systems", nargs="+", default=["starling", "star12", "nats", "valkey"])
+    parser.add_argument("--parts", nargs="+", choices=PARTS, default=PARTS)
+    parser.add_argument("--publish", action="store_true", default=len(sys.argv) == 1, help="write a partial run into the manual")
+    options = parser.parse_args()
+    index = indexes.load(demo.CACHE)[-1]
+    if index.is_generated:
+        sys.exit("compression must be measured on real text; download it with: tools/dev run -- python3 tools/demo/demo.py fetch")
+    commit = report.measured_commit()
+    with Site() as site:
+        systems = [make_system(site, name) for name in options.systems]
+        with concurrent.futures.ThreadPoolExecutor(len(systems)) as pool:
+            runs = {system.title(): pool.submit(Workloads(system, index).run, options.parts) for system in systems}
+    results = {title: run.result() for title, run in runs.items()}
+    print(report.table(results, report.rows_of(results)))
+    if options.publish:
+        report.publish(results, commit)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,71 @@
+"""The table and the plot of the comparison. `results` is {system: {(workload, unit): amount}}."""
+import datetime
+import math
+import re
+
+from matplotlib import pyplot
+
+from cluster import TOP
+from network_hosts import run
+
+PAGE = TOP / "deploy/manual/operations/bandwidth.md"
+IN_README = ("idle", "first sync", "SET of 100 B", "outage")
+NOT_PLOTTED = ("HSET", "XADD")  # They are close to SET.
+
+
+def rows_of(results):
+    return list(dict.fromkeys(row for amounts in results.values() for row in amounts))
+
+
+def amount_text(amount):
+    return f"{amount:,.0f}" if amount >= 100 else f"{amount:.1f}"
+
+
+def table(results, rows):
+    """The least amount of each row is bold."""
+    lines = [["workload", "unit", *results], ["---", "---", *["---:"] * len(results)]]
+    for row in rows:
+        least = amount_text(min(amounts.get(row, math.inf) for amounts in results.values()))
+        cells = [amount_text(amounts[row]) if row in amounts else "" for amounts in results.values()]
+        lines.append([*row, *(f"**{cell}**" if cell == least else cell for cell in cells)])
+    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+def plot(results, path):
+    """One panel for each workload, because their units differ."""
+    rows = [row for row in rows_of(results) if not row[0].startswith(NOT_PLOTTED)]
+    height = math.ceil(len(rows) / 2)
+    pyplot.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "line", "font.size": 9})
+    figure, panels = pyplot.subplots(height, 2, figsize=(8, 1.3 * height), sharey=True, layout="constrained")
+    colours = ["tab:blue" if system.startswith("Starling") else "darkgrey" for system in results]
+    for panel, row in zip(panels.flat, rows):
+        widths = [amounts.get(row, 0) for amounts in results.values()]
+        bars = panel.barh(list(results), widths, color=colours)
+        panel.bar_label(bars, [amount_text(width) if width else "not measured" for width in widths], padding=3)
+        panel.set(xticks=[], xlim=(0, 1.2 * max(widths)))
+        panel.set_title("{} ({})".format(*row), loc="left", fontsize=9, fontweight="bold")
+        panel.spines[["top", "right", "bottom"]].set_visible(False)
+    for panel in panels.flat[len(rows):]:
+        panel.set_visible(False)
+    panels.flat[0].invert_yaxis()
+    figure.savefig(path, metadata={"Date": None})
+
+
+def replace_section(path, heading, text):
+    path.write_text(re.sub(rf"(?<=# {heading}\n).*?(?=\n#|\Z)", lambda _: f"\n{text}\n", path.read_text(), count=1, flags=re.S))
+
+
+def measured_commit():
+    return run("git", "-C", TOP, "log", "-1", "--format=%h", "--", "src", "schema").stdout.strip()
+
+
+def publish(results, commit):
+    rows = rows_of(results)
+    plot(results, PAGE.with_suffix(".svg"))
+    replace_section(PAGE, "Results", f"Measured on {datetime.date.today()}, at commit {commit}. The lowest figure of each row is bold.\n\n"
+                    f"{table(results, rows)}\n\n![The same results as bar charts]({PAGE.stem}.svg)")
+    replace_section(TOP / "README.md", "Bandwidth",
+                    "The traffic of one shop behind NAT, in both directions and with IP headers. "
+                    f"[Bandwidth]({PAGE.relative_to(TOP)}) has the setup, all results and the trade-offs.\n\n"
+                    + table(results, [row for row in rows if row[0].startswith(IN_README)]))
+    print(f"written: README.md, {PAGE.relative_to(TOP)} and its plot")
