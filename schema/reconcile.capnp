@@ -151,7 +151,7 @@ struct ProbeReply {
   # Instead of the opening division, if the probe has offered it. The responder is current, and sets
   # neither givesOnly nor takesDeletesOnly.
   differences @12 :UInt32;
-  # About this many keys differ, as the tallies show; 0: not estimated. Set in large clusters only.
+  # About this many keys differ, as the tallies show; 0: not estimated.
 }
 
 struct MoreCells {

@@ -49,6 +49,9 @@ inline constexpr std::size_t sessions_in_total_max = 12;
 inline constexpr auto session_turn = 2min;
 // Bulk repairs that bring one node records at a time, from peers with different data.
 inline constexpr std::size_t bulks_max = 4;
+// A bulk repair that moves this much does not count as waiting for its link. A second one from the
+// same mesh would mostly bring the same records.
+inline constexpr std::uint64_t fast_bulk_bytes_per_second = 128 * 1024;
 
 // A frontier makes its sender a proxy for this long: a few of its full heartbeats.
 inline constexpr auto proxy_counts_for = 30s;

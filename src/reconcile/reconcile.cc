@@ -23,6 +23,11 @@ bool is_answer(const Message& message) {
          std::holds_alternative<CellsReply>(message) || std::holds_alternative<SeekReply>(message);
 }
 
+bool is_fast(const Bulk& bulk, core::Instant now) {
+  const auto seconds = static_cast<std::uint64_t>((now - bulk.since) / std::chrono::seconds{1});
+  return bulk.bytes >= seconds * limits::fast_bulk_bytes_per_second;
+}
+
 bool ends_repairs(LocalState before, const LocalState& after) {
   before.is_ready = after.is_ready;
   if (!core::holds(core::Guard::session_horizon)) {
@@ -159,7 +164,7 @@ std::vector<Bulk> Reconcile::bulks_beside(core::NodeId peer) const {
   auto bulks = responder_.bulks();
   for (const auto& [id, session] : sessions_) {
     if (session->is_bulk() && !session->is_paused())
-      bulks.push_back({session->options().peer, session->started_at()});
+      bulks.push_back({session->options().peer, session->started_at(), session->bytes_exchanged()});
   }
   std::erase_if(bulks, [peer](const Bulk& one) { return one.peer == peer; });
   return bulks;
@@ -176,6 +181,8 @@ Responder::Objection Reconcile::objection_of_bulks(core::NodeId peer, core::Inst
     const bool is_slow = now >= bulk.since + limits::session_slow_after;
     if (are_alike.value_or(!is_slow)) return Responder::Objection::busy;
     has_room &= are_alike.has_value() && is_slow;
+    // After a partition, the roots of peers differ merely because their own repairs are under way.
+    has_room &= options_.is_costly(peer) || !is_fast(bulk, now);
   }
   return has_room ? Responder::Objection::none : Responder::Objection::if_bulk;
 }

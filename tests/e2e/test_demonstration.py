@@ -15,4 +15,8 @@ from teller import Teller  # noqa: E402
 with tempfile.TemporaryDirectory(prefix="starling-") as folder:
     data = indexes.load(demo.CACHE)
     with Cluster(pathlib.Path(folder, "cluster"), 5) as cluster:
-        Story(cluster, data, Teller()).tell()
+        story = Story(cluster, data, Teller())
+        story.tell()
+
+for name, lacked in story.lacked.items():
+    assert lacked <= story.received[name] <= 1.2 * lacked, f"{name} lacked {lacked:,} records, and received {story.received[name]:,}"

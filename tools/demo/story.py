@@ -21,6 +21,8 @@ REMOVED_WEST, REMOVED_EAST = ("doc", "games"), ("fonts",)
 NOTED_WEST, NOTED_EAST = ("editors",), ("games",)
 TIMEOUT = 300  # Seconds for five nodes to become equal.
 CHUNK = 500  # Keys of one MGET.
+# The counters of all records that arrive at a node, whether it needs them or not.
+ARRIVALS = ("exchanged_in", "exchanged_known", "rumours_taken", "rumours_known")
 
 
 class Mismatch(Exception):
@@ -38,6 +40,7 @@ class Story:
         self.indexes = indexes
         self.teller = teller
         self.west, self.east = Side(), Side()
+        self.lacked, self.received = {}, {}  # Records by node: at the thaw, and since then.
 
     def tell(self):
         self.partition()
@@ -232,12 +235,14 @@ class Story:
 
     def tell_traffic(self, before, after):
         gained = {name: {key: after[name][key] - before[name][key] for key in after[name]} for name in after}
-        rows = [[node.name, node.redis("DBSIZE"), gained[node.name]["exchanged_in"],
+        self.lacked = dict.fromkeys(WEST, self.truth.records_to_a) | dict.fromkeys(EAST, self.truth.records_to_b)
+        self.received = {name: sum(gained[name][key] for key in ARRIVALS) for name in gained}
+        rows = [[node.name, node.redis("DBSIZE"), self.lacked[node.name], self.received[node.name],
                  sum(gained[node.name][key] for key in ("sessions_equal", "sessions_repaired", "sessions_failed")),
                  megabytes(gained[node.name]["descent_bytes"]),
                  megabytes(gained[node.name]["exchange_bytes_in"] + gained[node.name]["exchange_bytes_out"])]
                 for node in self.cluster.nodes]
-        self.teller.table(["node", "keys", "records taken", "sessions opened", "descent", "exchange"], rows)
+        self.teller.table(["node", "keys", "records lacked", "received", "sessions opened", "descent", "exchange"], rows)
         descent = sum(counters["descent_bytes"] for counters in gained.values())
         exchange = sum(counters["exchange_bytes_in"] + counters["exchange_bytes_out"] for counters in gained.values())
         truth = self.truth

@@ -54,6 +54,7 @@ class Difference:
         self.winners = {}  # key -> the version that both sides must have in the end
         self.bytes = 0  # Size of the keys and values that one side lacks.
         self.to_a, self.to_b = 0, 0  # The same, for each side.
+        self.records_to_a, self.records_to_b = 0, 0
         for key in a.versions.keys() | b.versions.keys():
             ours, theirs = a.versions.get(key), b.versions.get(key)
             self.winners[key] = max((v for v in (ours, theirs) if v), key=lambda v: v.written)
@@ -68,8 +69,10 @@ class Difference:
         self.bytes += size
         if winner == ours:
             self.to_b += size
+            self.records_to_b += 1
         else:
             self.to_a += size
+            self.records_to_a += 1
 
     def live_count(self):
         return sum(version.value is not None for version in self.winners.values())

@@ -116,7 +116,7 @@ struct ProbeReply {
   // Asks for no records but deletes: the responder's disk has no room for others.
   bool takes_deletes_only = false;
   std::optional<SketchOpening> sketch{};  // Instead of the opening division.
-  std::uint32_t differences = 0;          // Estimated, in a large cluster only; else 0.
+  std::uint32_t differences = 0;          // Estimated from the tallies; 0 without them.
   friend bool operator==(const ProbeReply&, const ProbeReply&) = default;
 };
 

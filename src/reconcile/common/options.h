@@ -26,6 +26,7 @@ inline constexpr core::Duration estimate_counts_for = std::chrono::seconds{10};
 struct Bulk {
   core::NodeId peer;
   core::Instant since;
+  std::uint64_t bytes;  // Moved so far, in both directions.
 };
 
 struct ReconcileOptions {

@@ -90,6 +90,7 @@ class Session {
   bool gives_bulk() const { return gives_bulk_ && state_ != State::finished; }
 
   std::size_t batch_bytes() const { return std::max(pull_size_.bytes(), push_size_.bytes()); }
+  std::uint64_t bytes_exchanged() const { return stats_.exchange_sent + stats_.exchange_received; }
   State state() const { return state_; }
   core::Instant started_at() const { return started_at_; }
   const SessionOptions& options() const { return options_; }
@@ -211,7 +212,7 @@ class Session {
   bool fetches_only_ = false;        // The peer asked for no records.
   bool gives_deletes_only_ = false;
   std::uint64_t lacking_ = 0;    // The peer has this many more records than this node.
-  std::uint64_t estimated_ = 0;  // Records that will come, in a large cluster.
+  std::uint64_t estimated_ = 0;  // Records that will come, according to the tallies.
   bool gives_bulk_ = false;
   std::uint64_t kept_back_ = 0;  // Records that differ and may not move.
   std::uint64_t coming_ = 0;     // While decoding: the records that the peer is expected to send.

@@ -12,6 +12,7 @@
 #include "reconcile/common/options.h"
 #include "reconcile/common/pieces.h"
 #include "reconcile/common/planner.h"
+#include "reconcile/common/size.h"
 #include "reconcile/limits.h"
 
 namespace starling::reconcile {
@@ -90,7 +91,7 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
   const auto differences = reply.verdict == Verdict::differ
                                ? differences_from(index_, local_state_, probe)
                                : std::nullopt;
-  if (differences && local_state_.is_large) {
+  if (differences) {
     reply.differences =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(*differences, UINT32_MAX));
   }
@@ -271,7 +272,8 @@ std::vector<Bulk> Responder::bulks() const {
   std::vector<Bulk> found;
   for (const auto& one : askers_) {
     const bool is_bulk = one.records > bulk_records || one.heard_at < one.bulk_until;
-    if (is_bulk && !one.is_paused && !one.gives_only) found.push_back({one.peer, one.began_at});
+    if (is_bulk && !one.is_paused && !one.gives_only)
+      found.push_back({one.peer, one.began_at, one.bytes});
   }
   return found;
 }
@@ -343,6 +345,7 @@ core::Result<void> Responder::on(PeerSession& asker, Push push, Effects& effects
     }
   }
   asker.records += push.records.size();
+  for (const auto& record : push.records) asker.bytes += size_of(record);
   begin<PushJob>(asker, effects, asker.peer, std::move(push), asker.terms);
   return {};
 }
@@ -414,7 +417,9 @@ void Responder::go_on(std::list<Job>::iterator job, Effects& effects) {
   std::visit(
       [&](auto& work) {
         while (work.is_done()) {
-          effects.push_back(Send{job->peer, work.take_reply()});
+          Message reply = work.take_reply();
+          find_asker(job->peer, job->session)->bytes += size_of(reply);
+          effects.push_back(Send{job->peer, std::move(reply)});
           if (goes_on(work)) continue;
           jobs_.erase(job);
           return;

@@ -79,6 +79,7 @@ class Responder {
     bool gives_only = false;     // As in ProbeReply.
     bool has_sketch = false;     // A probe was answered with cells, so both sides are current.
     std::size_t records = 0;     // Pushed by the peer, or expected to be.
+    std::uint64_t bytes = 0;     // Of pushed records, and of replies that needed the store.
     core::Instant bulk_until{};  // An estimate marks the session as bulk until then.
     bool is_paused = false;      // The link is down and may return.
 

@@ -137,6 +137,32 @@ TEST_CASE("when two bulk repairs were opened together, one of them ends") {
   CHECK(reconcile.sessions_open() == 1);
 }
 
+TEST_CASE("a second bulk repair is admitted only beside a slow one, or from a remote spoke") {
+  const auto second_verdict = [](std::size_t bytes_per_second, bool is_spoke) {
+    testing::Filled ours{3};
+    Reconcile reconcile{{.self = {1},
+                         .is_costly = [=](core::NodeId) { return is_spoke; },
+                         .are_alike = [](core::NodeId, core::NodeId) { return false; }},
+                        ours.index(),
+                        core::Prng{1}};
+    Effects effects;
+    reconcile.set_local_state({.is_ready = true}, noon, effects);
+    const Probe probe{.session = {4},
+                      .basis = {ours.index().newest_cut(), 1},
+                      .root = {5000, {1, 1}},
+                      .digest_version = merkle::digest_version};
+    REQUIRE(reconcile.on_message({2}, probe, noon, effects));
+    const auto record = testing::value_record(1, 1, core::Bytes(12 * bytes_per_second, 'v'));
+    const Push push{.session = {4}, .request = 1, .records = {{numbered_key(9), record}}};
+    REQUIRE(reconcile.on_message({2}, push, noon + 12s, effects));
+    REQUIRE(reconcile.on_message({3}, probe, noon + 12s, effects));
+    return sent<ProbeReply>(effects).at(1).verdict;
+  };
+  CHECK(second_verdict(limits::fast_bulk_bytes_per_second, false) == Verdict::busy);
+  CHECK(second_verdict(limits::fast_bulk_bytes_per_second, true) == Verdict::differ);
+  CHECK(second_verdict(limits::fast_bulk_bytes_per_second / 2, false) == Verdict::differ);
+}
+
 TEST_CASE(
     "a node that takes records in bulk takes part in no other repair, one that gives them does") {
   auto more = numbered_records(4000);

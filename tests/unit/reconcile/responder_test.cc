@@ -139,7 +139,7 @@ TEST_CASE("a peer hears that its repair is left to others, since a busy link has
 
 TEST_CASE("an estimate makes a repair count as bulk only until its records can tell") {
   Host host;
-  host.local_state.is_large = host.local_state.is_current = true;
+  host.local_state.is_current = true;
   auto probe = host.probe();
   probe.is_current = true;
   for (std::size_t at = 0; at < merkle::SketchTallies{}.size(); ++at) {
