@@ -38,6 +38,7 @@
 #include "net/watches.h"
 #include "net/worker_pool.h"
 #include "node/node.h"
+#include "observe/link_costs.h"
 #include "observe/metrics_page.h"
 #include "resp/resp_server.h"
 #include "store/salvage.h"
@@ -230,7 +231,7 @@ struct Assembly::Inside {
   std::unique_ptr<Driver> driver;
   std::unique_ptr<transport::LinkPool> links;
   std::unique_ptr<transport::Datagrams> datagrams;
-  views::LinkCosts link_costs;
+  observe::LinkCosts link_costs;
   std::unique_ptr<net::WorkerPool> handshakes;  // Of clients; none without TLS for them.
   std::unique_ptr<identity::ServerTls> client_tls;
   core::Bytes certificate_chain;

@@ -16,7 +16,6 @@
 #include "node/api/status.h"
 #include "policy/anchors.h"
 #include "policy/compliance.h"
-#include "views/link_costs.h"
 
 namespace starling::policy {
 struct Outlook;
@@ -25,6 +24,13 @@ struct Outlook;
 namespace starling::views {
 
 using core::Traffic;
+
+struct LinkCost {
+  Traffic traffic{};        // IP packets, over all connections and datagrams.
+  bool is_metered = false;  // Without a link: whether the last one was.
+  std::optional<std::uint64_t> monthly_bytes{};
+  core::Duration observed{};  // The period on which `monthly_bytes` is based.
+};
 
 // Numbers by name, where the names are known only at run time: settings, or reasons of errors.
 using Named = std::vector<std::pair<std::string, std::uint64_t>>;

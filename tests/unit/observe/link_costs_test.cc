@@ -1,8 +1,8 @@
-#include "views/link_costs.h"
+#include "observe/link_costs.h"
 
 #include <doctest/doctest.h>
 
-namespace starling::views::link_costs_test {
+namespace starling::observe::link_costs_test {
 namespace {
 
 using namespace std::chrono_literals;
@@ -24,7 +24,7 @@ struct Shop {
     for (const auto end = now + duration; now < end;)
       costs.add({{office, {.in = bytes_per_minute}}}, members, now += 1min);
   }
-  LinkCost cost() const { return costs.by_peer().at(office); }
+  views::LinkCost cost() const { return costs.by_peer().at(office); }
   doctest::Approx estimate() const {
     return doctest::Approx{static_cast<double>(cost().monthly_bytes.value())}.epsilon(0.02);
   }

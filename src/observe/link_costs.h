@@ -12,8 +12,9 @@
 #include "core/time.h"
 #include "core/traffic.h"
 #include "node/api/status.h"
+#include "views/measurements.h"
 
-namespace starling::views {
+namespace starling::observe {
 
 // Extrapolates the traffic of up to a week to 30 days. Until a week is observed, the largest burst
 // counts only once: an import in the first hour is unlikely to repeat every hour.
@@ -36,20 +37,13 @@ class MonthlyEstimate {
   std::uint64_t open_slot_ = 0;
 };
 
-struct LinkCost {
-  core::Traffic traffic{};  // IP packets, over all connections and datagrams.
-  bool is_metered = false;  // Without a link: whether the last one was.
-  std::optional<std::uint64_t> monthly_bytes{};
-  core::Duration observed{};  // The period on which `monthly_bytes` is based.
-};
-
 class LinkCosts {
  public:
   // `traffic` is new since the last call. Peers that are not among `members` are dropped.
   void add(const core::TrafficByPeer& traffic, std::span<const node::MemberStatus> members,
            core::Instant now);
 
-  std::map<core::NodeId, LinkCost> by_peer() const;
+  std::map<core::NodeId, views::LinkCost> by_peer() const;
   // Includes the traffic with former members, so it only grows.
   core::Traffic metered() const { return metered_; }
 

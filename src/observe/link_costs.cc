@@ -1,10 +1,10 @@
-#include "views/link_costs.h"
+#include "observe/link_costs.h"
 
 #include <algorithm>
 #include <numeric>
 #include <utility>
 
-namespace starling::views {
+namespace starling::observe {
 namespace {
 
 constexpr std::chrono::duration<double> billing_month = std::chrono::days{30};
@@ -67,8 +67,8 @@ void LinkCosts::add(const core::TrafficByPeer& traffic, std::span<const node::Me
   }
 }
 
-std::map<core::NodeId, LinkCost> LinkCosts::by_peer() const {
-  std::map<core::NodeId, LinkCost> costs;
+std::map<core::NodeId, views::LinkCost> LinkCosts::by_peer() const {
+  std::map<core::NodeId, views::LinkCost> costs;
   for (const auto& [peer, account] : accounts_) {
     const auto observed = account.estimate.observed();
     const bool is_typical = account.has_caught_up || observed >= catch_up_awaited;
