@@ -76,7 +76,7 @@ void ForwardLog::drop(std::uint64_t number) {
 void ForwardLog::compact() {
   const auto newest =
       std::ranges::max(waiting_ | std::views::values | std::views::transform(&Waiting::newest));
-  std::vector run_ends{last_cut_end(newest), last_cut_end(newest, limits::long_run_cuts)};
+  std::vector run_ends{last_cut_end(newest), last_cut_end(newest, limits::round_cuts)};
   for (auto& [peer, link] : links_) {
     run_ends.push_back(link.run.end);
     if (link.queue.empty()) continue;

@@ -90,8 +90,10 @@ void Heartbeats::on_equal(core::NodeId id, core::Cut cut, const merkle::Summary&
   known.must_learn |= std::exchange(known.differs, false);
   known.awaited.reset();
   known.covered_at = {};
+  const bool lags =
+      std::ranges::any_of(known.unmatched, [cut](const auto& one) { return one.cut >= cut; });
   std::erase_if(known.unmatched, [cut](const Heartbeat& one) { return one.cut <= cut; });
-  known.lags_until = {known.unmatched.empty() ? 0 : cut.second + 2 * core::limits::cuts_kept};
+  known.lags_until = {lags ? cut.second + 2 * core::limits::cuts_kept : 0};
   known.confirmed = root;
   known.has_confirmed = known.unmatched.empty();
 }
@@ -114,7 +116,6 @@ std::vector<std::pair<core::NodeId, Heartbeat>> Heartbeats::take_matched(
     if (found == newest_first.end() || known.equal_at >= found->cut) continue;
     const auto& heard = matched.emplace_back(id, *found).second;
     on_equal(id, heard.cut, heard.root);
-    known.lags_until = {heard.cut.second + 2 * core::limits::cuts_kept};
   }
   return matched;
 }

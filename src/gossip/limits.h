@@ -36,11 +36,11 @@ inline constexpr auto behind_after = 500ms;
 // It tries every version again after the first time, which doubles with each failure.
 inline constexpr auto thinning_least = 2s;
 inline constexpr auto thinning_most = 64s;
-// Runs of a saturated link end only at multiples of this many cuts. They skip more, and all links
-// of a host end their runs together, so that roots can be equal there. This adds as much lag.
-inline constexpr std::uint64_t long_run_cuts = 4;
-// For this long after a timely echo, small bursts with pauses between them need no further echo.
-inline constexpr auto echo_trusted_for = 60s;
+// A saturated link works in rounds of this many cuts, which adds as much lag. The last cut of a
+// round must still be kept when its rumours have arrived (core::limits::cuts_kept).
+inline constexpr std::uint64_t round_cuts = 6;
+// Such a link carries one heartbeat in this many cuts, and no other roots.
+inline constexpr std::uint64_t round_heartbeat_cuts = 2;
 // An echo is sent again after this time: a full queue may have dropped it.
 inline constexpr auto echo_timeout = 5s;
 // After a network outage delayed rumours arrive, and until then roots differ. Repair waits until no

@@ -97,7 +97,7 @@ void RumourLog::find_successors(std::uint64_t from, core::Hlc up_to) {
 
 void RumourLog::compact() {
   const auto newest = chunks_.back().newest;
-  std::vector run_ends{last_cut_end(newest), last_cut_end(newest, limits::long_run_cuts)};
+  std::vector run_ends{last_cut_end(newest), last_cut_end(newest, limits::round_cuts)};
   for (const auto id : linked_) {
     if (const auto peer = peers_.find(id); peer != peers_.end())
       run_ends.push_back(peer->second.run_end);

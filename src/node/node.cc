@@ -503,8 +503,8 @@ void Node::survey_unproven() {
   const auto is_awaited = [&](core::NodeId id) {
     return is_unlinked_member(id) && rumours_.waits().awaits(id, ours.cut);
   };
-  if (is_due &&
-      (exchange_.has_saturated_link() || std::ranges::any_of(members_.alive_peers(), is_awaited))) {
+  const bool may_need_proxy = shared_.links.up().size() > 1 && exchange_.has_saturated_link();
+  if (is_due && (may_need_proxy || std::ranges::any_of(members_.alive_peers(), is_awaited))) {
     surveys_.ask_for_root(ours);
   }
 }

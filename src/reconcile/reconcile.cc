@@ -319,7 +319,8 @@ void Reconcile::reap(core::Instant now) {
     if (is_done) {
       hints.sessions_in_vain = 0;
       // A partial proof needs a second repair that begins after the first has ended.
-      scheduler_.on_done(options.peer, options.shares_link ? present_cut_ : session.cut());
+      scheduler_.on_done(options.peer,
+                         options.shares_link ? core::Cut{present_cut_.second - 1} : session.cut());
     } else if (session.outcome() == Outcome::refused && !session.is_for_others()) {
       scheduler_.on_refused(options.peer, now);
     } else {  // Also when the rest cannot move now: retry less and less often.

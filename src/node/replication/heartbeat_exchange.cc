@@ -77,6 +77,7 @@ bool HeartbeatExchange::send_new_root() {
   cut_settle_ms_ = core::limits::cut_settle_ms + members_.sync_later_ms();
   send_root(newest);
   send_metered_heartbeats();
+  send_round_roots();
   return true;
 }
 
@@ -146,12 +147,12 @@ void HeartbeatExchange::send_root(core::Cut cut) {
     tracker_.on_own_cut(cut);
     const bool is_large = neighbours_.is_large();
     auto peers = neighbours_.linked();
-    std::erase_if(peers, [this](core::NodeId id) { return shared_.links.is_metered(id); });
+    std::erase_if(peers, [this](core::NodeId id) {
+      return shared_.links.is_metered(id) || rumours_.is_saturated(id);
+    });
     for (const auto peer : heartbeats_.partners(*heartbeat, peers, is_large)) {
       const auto* member = members_.members().find(peer);
       if (member == nullptr) continue;
-      // No long run ends at an odd cut.
-      if (cut.second % 2 != 0 && rumours_.is_saturated(peer)) continue;
       if (cut.second % core::limits::cuts_kept != 0 && sessions_.is_stalled(peer)) continue;
       heartbeat->catching_up = rumours_.is_catching_up_with(peer);
       send_heartbeat(peer, member->address, *heartbeat, false);
@@ -200,7 +201,7 @@ void HeartbeatExchange::ask_for_roots(core::Cut newest) {
   };
   std::size_t asked = 0;
   for (const auto peer : shared_.links.up()) {
-    if (!is_needed(peer)) continue;
+    if (rumours_.is_saturated(peer) || !is_needed(peer)) continue;
     router_.send_frame(peer, gossip::HeartbeatRequest{});
     if (++asked == core::limits::small_cluster_peers_max) return;
   }
@@ -269,16 +270,34 @@ void HeartbeatExchange::exchange_frontiers(core::Cut newest) {
 
 void HeartbeatExchange::send_frontiers_to_all() {
   with_full_heartbeat(cut_reached_by_all(), [this](const gossip::FullHeartbeat& full) {
-    // Without an equal root, the frontier only serves to choose proxies.
-    const bool is_for_all = full.heartbeat.cut.second % core::limits::cuts_kept < 2;
     for (const auto peer : shared_.links.up()) {
-      if (joining_.roster().contains(peer) && (is_for_all || !rumours_.is_saturated(peer)))
-        send_full(peer, full);
+      if (joining_.roster().contains(peer)) send_full(peer, full);
     }
   });
 }
 
 void HeartbeatExchange::send_full(core::NodeId peer, gossip::FullHeartbeat full) {
+  if (!rumours_.is_saturated(peer)) transmit(peer, std::move(full));
+}
+
+// The root at the end of a round is repeated until the next round ends, because rumours are still
+// completing it, and the frontiers that go with it still rise.
+void HeartbeatExchange::send_round_roots() {
+  if (sent_cut_.second % gossip::limits::round_heartbeat_cuts != 0) return;
+  auto peers = neighbours_.linked();
+  std::erase_if(peers, [this](core::NodeId id) {
+    return !rumours_.is_saturated(id) ||
+           (sent_cut_.second % core::limits::cuts_kept != 0 && sessions_.is_stalled(id));
+  });
+  if (peers.empty()) return;
+  core::Cut cut{sent_cut_.second - sent_cut_.second % gossip::limits::round_cuts};
+  if (cut < storage_.first_sendable() || !storage_.index.is_kept(cut)) cut = sent_cut_;
+  with_full_heartbeat(cut, [this, peers](const gossip::FullHeartbeat& full) {
+    for (const auto peer : peers) transmit(peer, full);
+  });
+}
+
+void HeartbeatExchange::transmit(core::NodeId peer, gossip::FullHeartbeat full) {
   if (shared_.links.is_metered(peer))
     frontier_gossip_.shorten(full, storage_.stability, neighbours_.linked().size());
   frontier_gossip_.on_sent(peer, sent_cut_);

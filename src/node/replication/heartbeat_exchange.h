@@ -110,7 +110,10 @@ class HeartbeatExchange {
   void send_frontiers(core::Cut newest);
   void exchange_frontiers(core::Cut newest);
   void send_frontiers_to_all();
+  // Does nothing on a saturated link, which carries only the roots of its rounds.
   void send_full(core::NodeId peer, gossip::FullHeartbeat full);
+  void send_round_roots();
+  void transmit(core::NodeId peer, gossip::FullHeartbeat full);
 
   // metered_heartbeats.cc
   void send_metered_heartbeats();

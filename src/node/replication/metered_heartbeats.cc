@@ -68,8 +68,7 @@ std::uint64_t HeartbeatExchange::interval_for(core::NodeId peer, bool lacks_its_
   const bool is_in_step = was_equal && !lacks_its_writes && !shared_.rumours.has_gap(peer);
   if (is_in_step || known->is_frozen || shared_.is_frozen())
     return gossip::limits::quiet_heartbeat_cuts;
-  if (sessions_.is_stalled(peer)) return core::limits::cuts_kept;
-  return rumours_.is_saturated(peer) ? 2 : 1;  // No long run ends at an odd cut.
+  return sessions_.is_stalled(peer) ? core::limits::cuts_kept : 1;
 }
 
 }

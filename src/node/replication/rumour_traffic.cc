@@ -250,15 +250,15 @@ void RumourTraffic::on_differs(core::NodeId peer) {
   acknowledge(peer);  // A repair waits for unacknowledged rumours.
   const auto newest = core::end_of(storage_.index.newest_cut());
   if (log_.is_behind(peer, newest)) catch_up_.on_sign(clock_.instant());
-  if (is_saturated(peer)) {
-    links_.at(peer).has_long_runs_until = clock_.instant() + gossip::limits::thinning_most;
-  }
+  const auto& unmatched = heartbeats_.peer(peer)->unmatched;
+  const bool is_overdue =
+      unmatched.size() == core::limits::cuts_kept || !storage_.index.is_kept(unmatched.front().cut);
+  if (is_overdue && is_link_full(peer))
+    links_.at(peer).saturated_until = clock_.instant() + gossip::limits::thinning_most;
 }
 
 bool RumourTraffic::is_saturated(core::NodeId peer) const {
-  const auto* const known = heartbeats_.peer(peer);
-  return known != nullptr && known->unmatched.size() == core::limits::cuts_kept &&
-         is_link_full(peer);
+  return is_link_full(peer) && clock_.instant() < links_.at(peer).saturated_until;
 }
 
 bool RumourTraffic::needs_repair(core::NodeId peer, bool is_peer_catching_up) const {
@@ -459,15 +459,17 @@ std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& 
   const auto now = clock_.instant();
   std::optional<core::Hlc> run_end;
   if (link.window.is_thinning(now)) {
-    const bool is_long = now < link.has_long_runs_until;
-    run_end = gossip::last_cut_end(clock_.hlc(), is_long ? gossip::limits::long_run_cuts : 1);
+    run_end =
+        gossip::last_cut_end(clock_.hlc(), is_saturated(peer) ? gossip::limits::round_cuts : 1);
   }
   if (link.own_lead > 0) {
     if (auto forwarded = forwarding_.take(peer, run_end)) return forwarded;
     link.own_lead = 0;
   }
   // A client that waits should not wait for the next cut, too.
-  auto own = log_.take(peer, pushed_below_, now, run_end && has_waits() ? clock_.hlc() : run_end);
+  const bool is_urgent =
+      run_end && (second_holders_.is_waiting() || waits_.awaits(peer, core::cut_of(clock_.hlc())));
+  auto own = log_.take(peer, pushed_below_, now, is_urgent ? clock_.hlc() : run_end);
   if (!own) {
     link.own_lead = 0;
     return forwarding_.take(peer, run_end);
@@ -482,7 +484,8 @@ void RumourTraffic::collect_acks() {
   for (const auto& [peer, ack] : intake_.take_acks()) {
     auto& delayed = links_.at(peer).ack;
     delayed.add(ack, clock_.instant());
-    if (!may_delay(peer) || delayed.is_due(clock_.instant())) acknowledge(peer);
+    const bool waits_for_heartbeat = may_delay(peer) || is_saturated(peer);
+    if (!waits_for_heartbeat || delayed.is_due(clock_.instant())) acknowledge(peer);
   }
 }
 

@@ -65,7 +65,8 @@ class RumourTraffic {
 
   // The peer holds the writes of all members up to this reading.
   void on_complete(core::NodeId peer, core::Hlc bound) { forwarding_.on_complete(peer, bound); }
-  // The link is full, and for some cuts no root of the peer has become ours, not even late.
+  // The link is full, and lately roots have not matched for several cuts, not even late. It then
+  // works in rounds: see "Saturated links" in gossip/README.md.
   bool is_saturated(core::NodeId peer) const;
   // The peer's root differs from ours.
   void on_differs(core::NodeId peer);
@@ -113,7 +114,7 @@ class RumourTraffic {
     bool has_returned = false;      // The link has come up since the last push.
     core::Instant heard_thinned_until{};
     core::Instant may_warn_at{};
-    core::Instant has_long_runs_until{};
+    core::Instant saturated_until{};
   };
 
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it

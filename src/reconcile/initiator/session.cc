@@ -78,6 +78,9 @@ bool Session::is_bulk() const {
 core::Cut Session::cut_to_probe(State next) const {
   const auto newest = context_.index.newest_cut();
   if (next == State::verifying && context_.index.is_kept(basis_.cut)) return basis_.cut;
+  // Later cuts differ by all that rumours are still bringing.
+  if (options_.shares_link && probes_ == 0 && context_.index.is_kept(options_.cut))
+    return options_.cut;
   if (!peers_newest_) return newest;
   const auto both = std::max(options_.cut, std::min(newest, *peers_newest_));
   return context_.index.is_kept(both) ? both : newest;
@@ -89,12 +92,13 @@ void Session::probe(State next, core::Instant now, Effects& effects) {
     wait_ends_at_ = now + 2 * cut_timeout;
     return wait(next, now);
   }
+  const auto cut = cut_to_probe(next);
   if (++probes_ > probes_max) {
     end(Outcome::failed, "cuts were dropped faster than they could be compared", SendAbort::yes,
         now, effects);
     return;
   }
-  basis_ = {.cut = cut_to_probe(next), .salt = prng_.next()};
+  basis_ = {.cut = cut, .salt = prng_.next()};
   state_ = next;
   Probe probe{.session = options_.id,
               .basis = basis_,
