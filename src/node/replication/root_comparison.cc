@@ -64,11 +64,13 @@ bool HeartbeatExchange::has_saturated_link() const {
 }
 
 // A repair is unnecessary if rumours on their way bring all missing records. But if the two nodes
-// were never equal since this process started, rumours may have been lost at a restart.
+// were never equal since this process started, rumours may have been lost at a restart. Their
+// repair waits only for a backlog, which it would move a second time.
 bool HeartbeatExchange::may_repair_now(core::NodeId peer, bool is_peer_catching_up) const {
   const auto* known = heartbeats_.peer(peer);
   const bool are_strangers = known == nullptr || !known->equal_at;
-  return rumours_.needs_repair(peer, is_peer_catching_up) || are_strangers;
+  return rumours_.needs_repair(peer, is_peer_catching_up) ||
+         (are_strangers && !rumours_.has_backlog(peer));
 }
 
 std::optional<bool> HeartbeatExchange::has_root_of(const gossip::Heartbeat& theirs) const {

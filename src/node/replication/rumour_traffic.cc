@@ -66,6 +66,8 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   counters_.rumours_missed += arrival->missed;
   const auto count = rumours.records->size();
   const bool is_backlog = count > 0 && is_late(rumours.records->front().record.head.made().hlc);
+  if (count > 0 && gossip::newest_of(rumours) <= core::end_of(storage_.index.oldest_cut()))
+    links_[peer].heard_backlog_until = clock_.instant() + limits::rumour_answer_timeout;
   links_[peer].ack.on_rumours(rumours, rumours.is_awaited || is_backlog);
   if (rumours.is_awaited) has_heard_awaited_ = may_push_ = true;
   if (count == 0) {
@@ -280,6 +282,12 @@ bool RumourTraffic::is_link_full(core::NodeId peer) const {
   const auto now = clock_.instant();
   return link != links_.end() &&
          (link->second.window.is_thinning(now) || now < link->second.heard_thinned_until);
+}
+
+bool RumourTraffic::has_backlog(core::NodeId peer) const {
+  const auto link = links_.find(peer);
+  return link != links_.end() && (clock_.instant() < link->second.heard_backlog_until ||
+                                  log_.has_unsent(peer, core::end_of(storage_.index.oldest_cut())));
 }
 
 bool RumourTraffic::is_bringing(core::NodeId peer) const {

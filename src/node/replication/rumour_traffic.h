@@ -78,6 +78,8 @@ class RumourTraffic {
   bool is_catching_up_with(core::NodeId peer) const;
   // The link to this peer has fallen behind lately, in either direction.
   bool is_link_full(core::NodeId peer) const;
+  // Rumours that have waited for a long time are crossing the link, in either direction.
+  bool has_backlog(core::NodeId peer) const;
   // Whether rumours have changed a cut that had passed, since the last call.
   bool take_has_late() { return std::exchange(has_late_, false); }
 
@@ -113,6 +115,7 @@ class RumourTraffic {
     std::uint64_t batch_begin = 0;  // added_bytes() when the present batch began.
     bool has_returned = false;      // The link has come up since the last push.
     core::Instant heard_thinned_until{};
+    core::Instant heard_backlog_until{};
     core::Instant may_warn_at{};
     core::Instant saturated_until{};
   };
