@@ -299,14 +299,16 @@ core::Result<void> PeerLink::on_frame(core::BytesView payload) {
     default:
       break;
   }
-  if (reader_.kind() == FrameKind::part || reader_.kind() == FrameKind::repair_part) note_moved();
+  const bool is_part =
+      reader_.kind() == FrameKind::part || reader_.kind() == FrameKind::repair_part;
+  if (is_part) note_moved();
   auto good = buffer_->on_frame(reader_.kind(), payload, [this](core::BytesView message) {
     owner_.on_message(*this, message);
   });
   if (!good || !buffer_ || state_ != State::up) return good;
   const auto unconfirmed = buffer_->unconfirmed_bytes();
   // Within a large message, confirmations are the sender's only sign of progress.
-  const bool may_wait = is_metered_ && reader_.kind() != FrameKind::part;
+  const bool may_wait = is_metered_ && !is_part;
   const auto least = may_wait ? limits::link_metered_confirm_bytes : limits::link_part_bytes_least;
   const bool is_due = unconfirmed >= least && now >= confirmed_at_ + confirm_interval;
   if (is_due || unconfirmed >= limits::link_confirm_bytes) confirm_frames();
