@@ -785,7 +785,10 @@ void LinkPool::undial(const membership::Address& address, core::NodeId peer) {
   const auto found = in.dialled.find(address);
   if (found == in.dialled.end()) return;
   found->second.wanted.erase(peer);
-  if (!found->second.wanted.empty()) return;
+  if (auto& entry = found->second; !entry.wanted.empty()) {
+    if (entry.link == nullptr && !in.misses_peer(entry)) in.stop_trying(entry);
+    return;
+  }
   auto* const link = found->second.link;
   in.dialled.erase(found);
   if (link != nullptr && link->state() != PeerLink::State::up) in.bury(in.take(*link));

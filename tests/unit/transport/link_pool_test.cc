@@ -525,6 +525,22 @@ TEST_CASE("an idle link stays up through empty frames, a silent link is down unt
   CHECK(b.story == "up 1 ");
 }
 
+TEST_CASE("a failed dial test ends, although its address is kept for a linked peer") {
+  net::EventLoop loop;
+  Node a{loop, 1};
+  Node b{loop, 2};
+  b.pool.dial(a.text());
+  REQUIRE(run_until(loop, [&] { return a.is_linked(); }));
+  b.pool.stop_listening();
+  a.pool.dial(b.text(), b.id);
+  a.pool.test(b.text());
+  REQUIRE(run_until(loop, [&] { return a.pool.counters().dials_failed > 0; }));
+  a.pool.undial(b.text());
+  const auto failed = a.pool.counters().dials_failed;
+  pass(loop, 50ms);
+  CHECK(a.pool.counters().dials_failed == failed);
+}
+
 TEST_CASE("a metered link sends no keepalive, and allows a longer silence") {
   net::EventLoop loop;
   auto options = options_for(1);
