@@ -353,6 +353,12 @@ void Membership::begin_period(core::Instant now, Effects& effects) {
   } else {
     const auto due = heard_longest_ago(now) + silence_allowed() - (period - pause);
     if (due > now) next_period_ = due;
+    // Quiet members get no probes whose answers could restore the health.
+    const auto is_quietly_heard = [&](core::NodeId id) {
+      const auto* const member = table_.find(id);
+      return member != nullptr && member->is_quiet && is_heard_now(*member, now);
+    };
+    if (poor_health_ > 0 && std::ranges::any_of(neighbours_, is_quietly_heard)) change_health(-1);
   }
   ping_unreachable(effects);
 }

@@ -74,6 +74,16 @@ TEST_CASE("a silent host on a quiet link is suspected within 35 s, and dead with
   }
 }
 
+TEST_CASE("outages do not slow down the detection of later ones") {
+  QuietFleet pair{2};
+  for (int outage = 0; outage < 5; ++outage) {
+    pair.fleet.split(1);
+    CHECK(pair.fleet.run_until([&] { return pair.view(0, 1).state == MemberState::dead; }, 33s));
+    pair.fleet.split(0);
+    pair.fleet.run_for(100s);
+  }
+}
+
 TEST_CASE("quiet links that lose 5 % of their packets cause no suspicion") {
   QuietFleet star{9, 1, 50};
   star.fleet.false_suspicions.clear();
