@@ -289,6 +289,7 @@ class World final : private Receiver, private Surroundings {
   bool is_large() const;
   bool is_equal_soon();
   core::Hlc purgeable_until();
+  core::Duration purge_delay_if_metered();
   void look_at_roots();
   std::vector<node::Status> statuses();
   void check_has_ended(std::size_t host, const core::RecordHead& purged);

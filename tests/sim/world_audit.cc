@@ -53,6 +53,19 @@ std::optional<std::string> World::what_differs() {
 
 bool World::is_large() const { return members_ > node::limits::small_cluster_members_max; }
 
+// Frontiers and acknowledgements cross a metered link only with its heartbeats. A purge needs up to
+// five rounds, and a round takes two links where members are not all linked.
+core::Duration World::purge_delay_if_metered() {
+  constexpr std::chrono::seconds heartbeat{gossip::limits::quiet_heartbeat_cuts};
+  bool has_metered = false;
+  bool has_distant = false;
+  for (const auto& status : statuses()) {
+    has_metered |= std::ranges::any_of(status.members, &node::MemberStatus::is_metered);
+    has_distant |= std::ranges::any_of(status.members, &node::MemberStatus::is_distant);
+  }
+  return has_metered ? 5 * heartbeat * (has_distant ? 2 : 1) : 0s;
+}
+
 bool World::is_equal_soon() {
   const auto timeout = timeline_.time() + (is_large() ? round_if_large : equal_again_within);
   while (!is_equal() && timeline_.time() < timeout) timeline_.run_until(timeline_.time() + 300ms);
@@ -183,7 +196,8 @@ void World::check_quiet() {
   const auto horizon = purgeable_until();
   const std::chrono::seconds step{plan_.knobs.horizon_step_seconds};
   timeline_.run_until(timeline_.time() + acknowledged_within + step - quiet_for);
-  const auto timeout = timeline_.time() + (is_large() ? 2 * (round_if_large + step) : 0s);
+  const auto timeout =
+      timeline_.time() + purge_delay_if_metered() + (is_large() ? 2 * (round_if_large + step) : 0s);
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     while (timeline_.time() < timeout && !check_purged(i, contents_of(i), horizon).empty()) {
       timeline_.run_until(timeline_.time() + 1s);

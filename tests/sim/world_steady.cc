@@ -212,8 +212,10 @@ void World::run_steady() {
       }
       return std::nullopt;
     };
-    await("deletes are purged", began + purged_within * (is_large() ? 2 : 1) - timeline_.time(),
-          what_is_unpurged, excuse_for_saturation());
+    await(
+        "deletes are purged",
+        began + purge_delay_if_metered() + purged_within * (is_large() ? 2 : 1) - timeline_.time(),
+        what_is_unpurged, excuse_for_saturation());
     is_healthy_ = false;
   }
   if (goes_on && plan_.steady->deprived) check_deprived(*plan_.steady->deprived);
