@@ -54,7 +54,7 @@ using RecordList = Data;
 #   list    checksum (4 bytes), number of records, bytes of all heads, the heads, then key and value of
 #           each record
 #   head    flags: the ChangeKind, plus 8: tombstone, 16: expiry, 32: amended, 64: context, 128: bare,
-#             256: hash
+#             256: hash, 512: an entry of a stream that is named after its stamp; the key is the stream's
 #           stamp of the newest change; its base is that of the previous record, at first zero
 #           if amended: stamp of the write; its base is the newest change
 #           if expiry: milliseconds after the newest change, signed

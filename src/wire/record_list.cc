@@ -3,10 +3,12 @@
 #include <cstdint>
 #include <utility>
 
+#include "core/key.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/prng.h"
 #include "merkle/hash.h"
+#include "types/stream.h"
 
 namespace starling::wire {
 namespace {
@@ -20,7 +22,8 @@ enum HeadFlag : std::uint64_t {
   head_context = 64,
   head_bare = 128,
   head_hash = 256,
-  head_flags_end = 512,
+  head_entry = 512,
+  head_flags_end = 1024,
 };
 
 constexpr std::size_t checksum_bytes = 4;
@@ -38,6 +41,10 @@ std::uint64_t add_to_checksum(std::uint64_t checksum, const core::RecordHead& he
 // The hash that the receiver assumes unless the head states one.
 std::uint64_t implied_hash(const core::Record& record) {
   return record.head.tombstone ? 0 : merkle::value_hash(record.value);
+}
+
+core::Bytes key_of_entry(core::BytesView stream, const core::Stamp& written) {
+  return core::encode_element(stream, core::Kind::entry, types::entry_name(written));
 }
 
 // ---- encoding -----------------------------------------------------------------------------------
@@ -69,17 +76,29 @@ std::uint64_t flags_of(const core::Record& record) {
   return flags;
 }
 
-void append_head(core::Bytes& to, const ports::KeyedRecord& keyed, const core::Stamp& base) {
+// The key of a stream entry repeats its stamp, so the key of the stream is enough.
+core::BytesView key_to_send(const ports::KeyedRecord& keyed) {
+  const auto& [key, record] = keyed;
+  // The bytes of the value entitle the decoder to the memory for the longer key.
+  if (!core::is_element(key) || record.value.size() < core::generation_bytes_min) return key;
+  const auto base = core::key_for_users(key);
+  const bool is_entry = core::Kind{key[1 + base.size()]} == core::Kind::entry;
+  return is_entry && key == key_of_entry(base, record.head.stamp) ? base : core::BytesView{key};
+}
+
+void append_head(core::Bytes& to, const ports::KeyedRecord& keyed, std::size_t key_bytes,
+                 const core::Stamp& base) {
   const auto& [key, record] = keyed;
   const auto& head = record.head;
-  const auto flags = flags_of(record);
+  auto flags = flags_of(record);
+  if (key_bytes < key.size()) flags |= head_entry;
   append_varint(to, flags);
   append_stamp(to, head.made(), base);
   if ((flags & head_amended) != 0) append_stamp(to, head.stamp, head.amended);
   if ((flags & head_expiry) != 0) append_varint(to, zigzag(head.expiry_ms - head.made().hlc.ms()));
   if ((flags & head_context) != 0) append_varint(to, record.context.size());
   for (const auto& seen : record.context) append_stamp(to, seen, {head.stamp.hlc, {}});
-  append_varint(to, key.size());
+  append_varint(to, key_bytes);
   append_varint(to, record.value.size());
   if ((flags & head_hash) != 0) core::append_little_endian(to, head.value_hash, 8);
 }
@@ -150,7 +169,10 @@ ports::KeyedRecord take_record(ListCursor& heads, ListCursor& bodies, const core
                                        sizeof(core::Stamp), "entries of a context"));
     for (auto& seen : record.context) seen = heads.stamp({head.stamp.hlc, {}});
   }
-  key = intake.key(bodies.bytes(heads.varint()));
+  const auto sent_key = bodies.bytes(heads.varint());
+  const bool is_entry =
+      (flags & head_entry) != 0 && sent_key.size() <= core::limits::encoded_key_bytes_max;
+  key = is_entry ? intake.key(key_of_entry(sent_key, head.stamp)) : intake.key(sent_key);
   record.value = intake.bytes(bodies.bytes(heads.varint()), core::limits::value_bytes_max, "value");
   head.value_hash = (flags & head_hash) != 0 ? heads.fixed(8) : implied_hash(record);
   intake.check(record);
@@ -162,13 +184,15 @@ ports::KeyedRecord take_record(ListCursor& heads, ListCursor& bodies, const core
 RecordListEncoder::RecordListEncoder(std::span<const ports::KeyedRecord> records, core::Stamp base)
     : records_{records} {
   if (records.empty()) return;
+  keys_.reserve(records.size());
   heads_.reserve(8 * records.size());
   std::uint64_t checksum = 0;
   for (const auto& keyed : records) {
-    append_head(heads_, keyed, base);
+    const auto key = keys_.emplace_back(key_to_send(keyed));
+    append_head(heads_, keyed, key.size(), base);
     base = keyed.record.head.made();
     checksum = add_to_checksum(checksum, keyed.record.head);
-    body_bytes_ += keyed.key.size() + keyed.record.value.size();
+    body_bytes_ += key.size() + keyed.record.value.size();
   }
   core::append_little_endian(prefix_, checksum, checksum_bytes);
   append_varint(prefix_, records.size());
@@ -176,12 +200,12 @@ RecordListEncoder::RecordListEncoder(std::span<const ports::KeyedRecord> records
 }
 
 void RecordListEncoder::write(char* out) const {
-  const auto put = [&](const core::Bytes& bytes) { out += bytes.copy(out, bytes.size()); };
+  const auto put = [&](core::BytesView bytes) { out += bytes.copy(out, bytes.size()); };
   put(prefix_);
   put(heads_);
-  for (const auto& [key, record] : records_) {
-    put(key);
-    put(record.value);
+  for (std::size_t i = 0; i < records_.size(); ++i) {
+    put(keys_[i]);
+    put(records_[i].record.value);
   }
 }
 

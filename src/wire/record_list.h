@@ -25,6 +25,7 @@ class RecordListEncoder {
 
  private:
   std::span<const ports::KeyedRecord> records_;
+  std::vector<core::BytesView> keys_;  // As they are sent.
   core::Bytes prefix_;
   core::Bytes heads_;
   std::size_t body_bytes_ = 0;

@@ -4,6 +4,7 @@
 //   record KEY VALUE HLC ORIGIN EXPIRY   adds a record to the list; without VALUE, a tombstone
 //   amend KIND HLC ORIGIN                amends the last record
 //   seen HLC ORIGIN                      adds an entry to its context
+//   entry                                makes it an entry of the stream KEY
 //   bare                                 leaves its value out
 //   patch OFFSET CHANGE...               encodes the list, changes bytes, and decodes them
 //   zstd OFFSET CHANGE...                the same, but changes the compressed bytes
@@ -17,6 +18,7 @@
 #include "merkle/hash.h"
 #include "transport/compression.h"
 #include "transport/limits.h"
+#include "types/stream.h"
 #include "wire/record_list.h"
 
 namespace starling::fuzz {
@@ -89,7 +91,9 @@ void fuzz_records(std::string_view input) {
     if (line[0] == "patch") check_list(line.patch(encode_list(records), 1));
     if (line[0] == "zstd") check_compressed_list(encode_list(records), line);
     if (records.empty()) continue;
-    auto& last = records.back().record;
+    auto& [key, last] = records.back();
+    if (line[0] == "entry")
+      key = core::encode_element(key, core::Kind::entry, types::entry_name(last.head.stamp));
     if (line[0] == "amend") {
       last.head.amend(static_cast<core::ChangeKind>(line.number(1) % 8), stamp_in(line, 2));
     }

@@ -8,6 +8,7 @@
 #include "core/key.h"
 #include "merkle/hash.h"
 #include "node/api/messages.h"
+#include "types/stream.h"
 #include "wire/codec.h"
 
 namespace starling::golden {
@@ -190,6 +191,10 @@ inline std::vector<NamedFrame> frames() {
       gossip::Rumours{81, records(), false, gossip::Route::detour, {82}, {87}});
   add("gossip/thinned_rumours",
       gossip::Rumours{.records = records(), .thinned = {{{91}, {92}, 93}}});
+  auto entry = records().front();
+  entry.key = core::encode_element(entry.key, core::Kind::entry,
+                                   types::entry_name(entry.record.head.stamp));
+  add("gossip/stream_entry", gossip::Rumours{.records = {entry}});
   add("gossip/rumour_echo", gossip::RumourEcho{94, true});
   add("gossip/covered", gossip::Covered{95, {96}, {97}, {{{12}, {"\x05"}}, {{11}}}, true, true});
   add("node/survey_of_frontiers", node::Survey{.requester = {98}, .wants_frontiers = true});

@@ -86,7 +86,7 @@ TEST_CASE("a single write of 100 bytes and its acknowledgement keep their budget
     };
     CHECK(bytes_of(string) <= 180);
     CHECK(bytes_of(field) <= 195);
-    CHECK(bytes_of(entry) <= 220);
+    CHECK(bytes_of(entry) <= 200);
   }
   CHECK(bytes_on_link(gossip::RumourAck{.through = 5000}) <= 26);
 }
@@ -101,6 +101,17 @@ TEST_CASE("a value that is damaged before it is encoded keeps its hash, and harm
   auto records = fruit();
   records[0].record.value[0] ^= 1;
   CHECK(decoded(encoded(records)).value() == records);
+}
+
+TEST_CASE("the key of a stream entry arrives unchanged, whether or not it repeats the stamp") {
+  const auto key = types::element_key(core::encode_key(""), core::Kind::entry,
+                                      types::entry_name({at(1), writer}));
+  for (const std::uint64_t ms : {1U, 2U}) {
+    for (std::size_t value_bytes = 0; value_bytes < 20; ++value_bytes) {
+      const Records records(1000, written(key, core::Bytes(value_bytes, 'v'), ms));
+      CHECK(decoded(encoded(records)).value() == records);
+    }
+  }
 }
 
 TEST_CASE("stamps may lie any distance before or after each other") {
@@ -127,7 +138,7 @@ TEST_CASE("numbers in a list of records are checked before they are used") {
   constexpr std::size_t flags_at = 6;
   CHECK(refusal_of(encoded(fruit()).replace(count_at, 1, "\x80\x20")) == "more records than bytes");
   CHECK(refusal_of(encoded(fruit()).replace(count_at, 1, 10, '\x80')).contains("varint"));
-  CHECK(refusal_of(encoded(fruit()).replace(flags_at, 1, "\x80\x04")).contains("unknown flags"));
+  CHECK(refusal_of(encoded(fruit()).replace(flags_at, 1, "\x80\x08")).contains("unknown flags"));
 }
 
 TEST_CASE("a list accepts only the contexts and amendments that the store can read") {
