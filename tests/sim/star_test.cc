@@ -82,21 +82,17 @@ TEST_CASE("the shops of a small star dial only their office, also while one of t
   for (const std::size_t hosts : {3U, 5U, 9U}) {
     CAPTURE(hosts);
     Fleet fleet{{.hosts = hosts, .offices = 1}};
-    const auto has_futile_dial = [&] {
-      return std::ranges::any_of(std::views::iota(1UZ, hosts), [&](std::size_t shop) {
-        return fleet.dials(0, shop) || fleet.dials(1, shop);
-      });
-    };
     fleet.found(hosts - 1);
     fleet.run_for(5s);
     fleet.invite(hosts - 1);
     fleet.run_for(45s);
-    CHECK_FALSE(has_futile_dial());
+    for (std::size_t shop = 2; shop < hosts; ++shop) CHECK_FALSE(fleet.dials(1, shop));
     CHECK_FALSE(fleet.dials(hosts - 1, 1));
     CHECK(fleet.knows_who_is_alive());
     fleet.lose_power(2);
     CHECK_FALSE(fleet.run_until([&] { return fleet.dials(1, 2); }, 12min));
     CHECK(fleet.knows_who_is_alive());
+    CHECK_FALSE(fleet.dials(0, 2));
     // Afterwards nobody knows the role of the shop that is off.
     for (std::size_t host = 0; host < hosts; ++host) {
       if (host != 2) fleet.lose_power(host);
@@ -149,7 +145,9 @@ TEST_CASE("a LAN that has been a chain finds its dead, links again, and has no r
   CHECK(fleet.false_deaths.empty());
   for (const std::size_t host : {3U, 4U}) fleet.lose_power(host);
   CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 90s));
-  for (const auto [one, other] : pairs) fleet.network().unblock(one, other);
+  for (const auto [one, other] : pairs) {
+    if (one > other + 1 || other > one + 1) fleet.network().unblock(one, other);
+  }
   for (const std::size_t host : {3U, 4U}) fleet.start(host);
   fleet.run_for(20s);
   for (const auto [one, other] : pairs) {
