@@ -7,6 +7,7 @@
 #include "core/little_endian.h"
 #include "core/prng.h"
 #include "support/records.h"
+#include "transport/bundle.h"
 #include "transport/limits.h"
 
 namespace starling::transport::compression_test {
@@ -79,6 +80,18 @@ TEST_CASE("a damaged message stays within the limits, and does not affect the ne
     if (result) CHECK(result->size() <= limits::expansion_max * message.size());
   }
   CHECK(compressor.decompress(message).value() == plain);
+}
+
+TEST_CASE("a bundle is refused if it is truncated or has too many frames") {
+  core::Bytes bundle;
+  for (std::size_t i = 0; i < limits::bundle_frames_max; ++i) append_to_bundle(bundle, "frame");
+  CHECK(split_bundle(bundle).value() ==
+        std::vector<core::BytesView>(limits::bundle_frames_max, "frame"));
+  for (std::size_t missing = 1; missing < 9; ++missing) {
+    CHECK_FALSE(split_bundle(bundle.substr(0, bundle.size() - missing)));
+  }
+  append_to_bundle(bundle, "frame");
+  CHECK_FALSE(split_bundle(bundle));
 }
 
 }

@@ -675,6 +675,23 @@ TEST_CASE("only records are compressed, and only if the sender's options allow i
   }
 }
 
+TEST_CASE("consecutive rumours are compressed together, and keep their order") {
+  net::EventLoop loop;
+  Node a{loop, 1};
+  Node b{loop, 2};
+  a.pool.dial(b.text());
+  REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
+  const auto before = b.pool.counters().bytes_in;
+  std::vector<node::Frame> frames;
+  for (int i = 0; i < 600; ++i) {
+    frames.push_back(value_of(starling::testing::make_noise(150, 1) + std::to_string(i)));
+  }
+  CHECK(a.pool.send(b.id, frames));
+  REQUIRE(run_until(loop, [&] { return b.frames.size() == frames.size(); }));
+  CHECK(b.frames == frames);
+  CHECK(b.pool.counters().bytes_in - before < 50 * frames.size());
+}
+
 TEST_CASE("rumours beyond the compression budget are sent uncompressed") {
   net::EventLoop loop;
   Node a{loop, 1};
