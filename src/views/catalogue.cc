@@ -456,7 +456,8 @@ constexpr Metric rows[] = {
     total("scrubbed_records", "Records read and checked in the background.",
           counter<&Counters::scrubbed_records>),
     total("stream_entries_dropped",
-          "Entries of this node that it has trimmed from a stream before all members had them.",
+          "Entries of this node that it has trimmed from a stream before all members acknowledged "
+          "them.",
           counter<&Counters::stream_entries_dropped>),
     total("leaves_mended",
           "Leaves of the Merkle index that did not match their records and were corrected.",
