@@ -33,6 +33,7 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
   if (neighbours_.is_large()) log_.drop_before(forwarding_.oldest_forwarded());
   if (continues) {
     log_.on_link_resumed(peer, clock_.instant());
+    forwarding_.on_link_moved(peer);
     links_[peer].window.on_resumed(clock_.instant());
   } else {
     links_[peer] = {};
@@ -298,6 +299,7 @@ bool RumourTraffic::is_bringing(core::NodeId peer) const {
 void RumourTraffic::poll() {
   const auto now = clock_.instant();
   for (auto& [peer, link] : links_) {
+    if (!shared_.links.is_up(peer)) continue;
     auto bound = now - limits::rumour_answer_timeout;
     if (shared_.links.is_metered(peer)) bound -= gossip::limits::ack_delay_max;
     forwarding_.give_up_if_silent(peer, bound);
@@ -305,7 +307,6 @@ void RumourTraffic::poll() {
       log_.on_link_down(peer);
       out_.at_once(DropLink{peer, "the peer has not acknowledged any rumour for too long"});
     }
-    if (!shared_.links.is_up(peer)) continue;
     if (link.ack.is_due(now)) acknowledge(peer);
     send(peer, link.window.poll(clock_.instant()));
     warn_of_backlog(peer, link);
