@@ -81,7 +81,8 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
          if (is_refused) return intake_.on_kept(receipt, refused);
          storage_.outbox.after_sync_of_written([this, receipt, refused] {
            intake_.on_kept(receipt, refused);
-           collect_acks();
+           // Otherwise end_turn() acknowledges the whole batch in one message.
+           if (!may_delay(receipt.peer) || intake_.is_awaited(receipt)) collect_acks();
          });
          if (intake_.is_awaited(receipt)) storage_.outbox.sync_soon();
        });

@@ -93,6 +93,13 @@ TEST_CASE("batching: WAIT gets a delayed acknowledgement in one round trip") {
   CHECK(star.b.reply_to(ticket));
 }
 
+TEST_CASE("batching: a large batch gets one acknowledgement") {
+  Star star;
+  for (int i = 0; i < 40; ++i) star.a.set(std::to_string(i), std::string(2'000, 'v'));
+  star.run(100ms);
+  CHECK(star.count<gossip::RumourAck>() == 2);  // From each shop.
+}
+
 TEST_CASE("batching: a publication does not overtake a waiting write") {
   Star star;
   star.c.deliver(Listen{.to_publications = true});
