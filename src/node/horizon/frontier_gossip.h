@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -39,6 +40,11 @@ class FrontierGossip {
   void on_surveyed(core::Cut newest) {
     surveyed_until_ = {newest.second + limits::survey_interval_cuts + 2};
   }
+  // A new roster may have reset the frontiers. Metered links would need minutes to renew them.
+  void on_roster(std::uint64_t hash, core::Cut newest) {
+    const auto former = std::exchange(roster_hash_, hash);
+    if (former && former != hash) on_surveyed(newest);
+  }
   bool is_surveyed(core::Cut cut) const { return cut < surveyed_until_; }
 
   // The short form of one cut for each member. In a small cluster it loses nothing.
@@ -64,15 +70,25 @@ class FrontierGossip {
     return full;
   }
   // Leaves out what is not worth its bytes on a metered link. `links`: how many this node has.
-  void shorten(gossip::FullHeartbeat& full, const stability::Stability& stability,
-               std::size_t links) const {
+  void shorten(gossip::FullHeartbeat& full, core::NodeId peer,
+               const stability::Stability& stability, std::size_t links) {
+    constexpr std::uint64_t repeat_cuts = 120;  // A full queue may have dropped the message.
     const auto members = stability.member_count();
-    if (is_surveyed(full.heartbeat.cut)) return;
+    const auto cut = full.heartbeat.cut;
+    if (is_surveyed(cut)) return;
     full = rounded(std::move(full), stability);
-    if (full.heartbeat.cut < needed_until_ && members > 2) return;
+    const bool is_needed = cut < needed_until_ && members > 2;
+    // Acknowledgements stand still while a member is off.
+    auto& sent = sent_[peer];
+    if (is_needed && (full.acknowledgements != sent.acknowledgements || cut >= sent.repeat_at)) {
+      sent.acknowledgements = full.acknowledgements;
+      sent.repeat_at = {cut.second + repeat_cuts};
+      return;
+    }
     full.acknowledgements = {};
-    full.needed_until = {};
-    if (links < 2 || members > limits::small_cluster_members_max) full.frontier = {};
+    if (!is_needed) full.needed_until = {};
+    if (links < 2 || (!is_needed && members > limits::small_cluster_members_max))
+      full.frontier = {};
   }
 
   // Returns the next neighbours for which `full` has news. Call it once for each cut. Usually it
@@ -105,10 +121,13 @@ class FrontierGossip {
   struct Sent {
     gossip::FullHeartbeat news;
     core::Cut at;  // When the peer last got a full heartbeat, for any reason.
+    std::vector<gossip::Level> acknowledgements;  // The last ones on a metered link.
+    core::Cut repeat_at;
   };
 
   core::Cut needed_until_;
   core::Cut surveyed_until_;
+  std::optional<std::uint64_t> roster_hash_;
   std::map<core::NodeId, Sent> sent_;
   std::size_t turns_ = 0;
 };

@@ -261,10 +261,14 @@ void HeartbeatExchange::send_frontiers(core::Cut newest) {
 // A small cluster keeps the frontiers of distant members moving, because they bound the gaps of the
 // history. One clock lease covers these messages and the heartbeats of an idle node.
 void HeartbeatExchange::exchange_frontiers(core::Cut newest) {
-  if (newest.second % gossip::limits::idle_heartbeat_cuts != 0) return;
-  if (neighbours_.is_large() || !neighbours_.needs_forwarding()) return;
+  if (neighbours_.is_large() || storage_.stability.member_count() <= 2) return;
+  const auto is_metered = [this](core::NodeId peer) { return shared_.links.is_metered(peer); };
+  if (std::ranges::any_of(neighbours_.linked(), is_metered))
+    frontier_gossip_.on_roster(storage_.stability.roster_hash(), newest);
+  if (newest.second % gossip::limits::idle_heartbeat_cuts != 0 || !neighbours_.needs_forwarding())
+    return;
   for (const auto peer : neighbours_.linked()) {
-    if (!shared_.links.is_metered(peer)) send_full_heartbeat(peer, cut_reached_by_all(), true);
+    if (!is_metered(peer)) send_full_heartbeat(peer, cut_reached_by_all(), true);
   }
 }
 
@@ -299,7 +303,7 @@ void HeartbeatExchange::send_round_roots() {
 
 void HeartbeatExchange::transmit(core::NodeId peer, gossip::FullHeartbeat full) {
   if (shared_.links.is_metered(peer))
-    frontier_gossip_.shorten(full, storage_.stability, neighbours_.linked().size());
+    frontier_gossip_.shorten(full, peer, storage_.stability, neighbours_.linked().size());
   frontier_gossip_.on_sent(peer, sent_cut_);
   if (auto* const schedule = schedule_of(peer)) schedule->on_sent(full.heartbeat);
   full.heartbeat.catching_up = rumours_.is_catching_up_with(peer);
