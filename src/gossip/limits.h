@@ -41,6 +41,8 @@ inline constexpr auto thinning_most = 64s;
 inline constexpr std::uint64_t round_cuts = 6;
 // Such a link carries one heartbeat in this many cuts, and no other roots.
 inline constexpr std::uint64_t round_heartbeat_cuts = 2;
+// For this long after a timely echo, small bursts with pauses between them need no further echo.
+inline constexpr auto echo_trusted_for = 60s;
 // An echo is sent again after this time: a full queue may have dropped it.
 inline constexpr auto echo_timeout = 5s;
 // After a network outage delayed rumours arrive, and until then roots differ. Repair waits until no
