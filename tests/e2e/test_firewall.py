@@ -62,6 +62,7 @@ def travels(writer, reader, size=10):
 def run(site):
     hub, near = site.host("hub", 11), site.host("near", 12)
     shops = [site.host(f"shop-{number}", number, is_behind_nat=True) for number in (21, 22)]
+    hub.settings |= {"peers.metered": "none"}  # Otherwise datagrams stop once the shops are found to be spokes.
     packets = []
     threading.Thread(target=record, args=(hub.cable, packets), daemon=True).start()
     for host in site.hosts:
