@@ -119,6 +119,53 @@ TEST_CASE("a shop that returns to a small star has suspected no other shop") {
   CHECK(incarnation() == before);
 }
 
+TEST_CASE("a shop repeats no dial test, and does not ping an office that stays off") {
+  for (const std::size_t hosts : {2U, 3U}) {
+    Star star{{.hosts = hosts, .offices = 1, .is_metered = true}};
+    auto& fleet = star.fleet;
+    fleet.alter_frame = [](std::size_t, node::Frame& frame) {
+      CHECK_FALSE(std::holds_alternative<node::DialTest>(frame.body));
+      CHECK_FALSE(std::holds_alternative<membership::Claims>(frame.body));
+    };
+    fleet.run_for(30min);
+    fleet.alter_frame = {};
+    fleet.lose_power(0);
+    fleet.run_for(7min);
+    fleet.traffic[1] = {};
+    fleet.run_for(20min);
+    CHECK(fleet.traffic[1].bytes == 0);
+    fleet.start(0);
+    CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 30s));
+  }
+}
+
+TEST_CASE("the shops of a small star find a second office that returns while the first is off") {
+  Fleet fleet{{.hosts = 5, .offices = 2, .is_metered = true}};
+  fleet.found(4);
+  fleet.run_for(2min);
+  fleet.lose_power(1);
+  fleet.invite(4);
+  fleet.run_for(3min);
+  fleet.lose_power(0);
+  fleet.start(1);
+  fleet.run_for(1s);
+  fleet.write(4, 0);
+  CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive() && fleet.is_equal(); }, 90s));
+}
+
+TEST_CASE("all hosts of a LAN know of a death within 15 seconds") {
+  for (const std::size_t hosts : {2U, 3U, 5U, 9U}) {
+    Star lan{{.hosts = hosts}};
+    lan.fleet.lose_power(1);
+    const auto is_unaware = [&](Host& host) {
+      return host.node().members().alive_count() + 1 == hosts;
+    };
+    const auto took = lan.fleet.run_until([&] { return lan.fleet.count(is_unaware) == 0; }, 15s);
+    REQUIRE(took);
+    MESSAGE(hosts, " hosts: ", *took / 1ms, " ms");
+  }
+}
+
 TEST_CASE("hosts that were set up on one network give each other up in their shops") {
   Star star{{.hosts = 3}};
   auto& fleet = star.fleet;

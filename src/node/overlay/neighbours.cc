@@ -116,6 +116,7 @@ bool Neighbours::on_link_down(core::NodeId id) {
 void Neighbours::on_link_ended(core::NodeId peer) {
   peers_.erase(peer);
   ++version_;
+  must_update_ |= !is_large_;
 }
 
 void Neighbours::on_link_drained(core::NodeId id) {
@@ -316,9 +317,14 @@ std::vector<core::NodeId> Neighbours::choose_probed() const {
   auto probed = linked_;
   for (const auto id : std::views::keys(watched_)) probed.push_back(id);
   if (is_large_ || (acts_as_spoke_ && !is_isolated_)) return probed;
-  // Datagrams may pass where TCP does not, or before the next dial.
+  // Datagrams may pass where TCP does not, or before the next dial. Outside a LAN they are
+  // worth their cost only while the link may resume.
   std::ranges::copy_if(dialled_, std::back_inserter(probed), [this](core::NodeId id) {
-    return !links_.is_up(id) && !watched_.contains(id);
+    const auto* const member = members_.members().find(id);
+    if (member == nullptr || links_.is_up(id) || watched_.contains(id)) return false;
+    const bool is_far = acts_as_spoke_ || member->rtt >= limits::metered_round_trip;
+    const bool answers = member->is_reachable && !member->is_gone();
+    return !is_far || answers || peers_.contains(id);
   });
   return probed;
 }
