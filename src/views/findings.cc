@@ -149,10 +149,14 @@ void members(const Status& status, Findings& findings) {
     const auto silence = member.heard_ago ? "silent for " + span_text(*member.heard_ago)
                                           : "not heard since the start";
     const bool is_dead = member.state == MemberState::dead;
-    findings.push_back(
-        {"member", is_dead ? Level::failure : Level::warning,
-         called(member, status) + " at " + member.address + " is " + silence,
-         is_dead ? advice_about_absent(member, status) : "wait some seconds: it may only be slow"});
+    // No suspicion lasts this long, unless this node is cut off from the member's neighbours.
+    const bool is_unknown = member.is_distant && member.heard_ago > std::chrono::minutes{1};
+    const auto* const advice =
+        is_unknown ? "this node hears of it only through other members: restore a link to them"
+                   : "wait some seconds: it may only be slow";
+    findings.push_back({"member", is_dead ? Level::failure : Level::warning,
+                        called(member, status) + " at " + member.address + " is " + silence,
+                        is_dead ? advice_about_absent(member, status) : advice});
   }
   if (shown == 0) findings.push_back({"member", Level::ok, summary});
   if (shown <= rows_max) return;
