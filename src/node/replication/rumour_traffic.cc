@@ -449,14 +449,14 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
     if (!rumours) break;
     link.batch_sent_at = now;
     const auto bytes = gossip::size_of(rumours->records) + limits::rumour_frame_bytes;
+    link.batch_begin = std::min(link.batch_begin + bytes, added_bytes());
     link.own_lead +=
         static_cast<std::int64_t>(bytes) * (rumours->route == gossip::Route::own ? 1 : -1);
     out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
     send(peer, link.window.on_sent(bytes, now));
   }
-  // A batch that could not leave before its sync stays full.
-  if (link.batch_sent_at == now || (may_delay(peer) && !log_.oldest_unsent(peer)))
-    link.batch_begin = added_bytes();
+  // Writes that still wait for their sync count towards the next batch.
+  if (!may_delay(peer) || !log_.oldest_unsent(peer)) link.batch_begin = added_bytes();
   const bool is_blocked = log_.is_window_full(peer) || forwarding_.log().is_window_full(peer);
   send(peer, link.window.on_burst_ended(is_blocked, now));
   if (link.window.is_thinning(now)) {
