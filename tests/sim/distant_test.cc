@@ -42,9 +42,7 @@ struct Cluster {
     fleet.erase(last, 0);
     fleet.run_for(1s);
     const auto has_tombstone = [](Host& one) { return one.status()->tombstones > 0; };
-    const auto took = fleet.run_until([&] { return fleet.count(has_tombstone) == 0; }, 3 * limit);
-    MESSAGE("purge ", took.value_or(0s) / 1s);
-    return took && *took <= limit;
+    return fleet.run_until([&] { return fleet.count(has_tombstone) == 0; }, limit).has_value();
   }
   void write_and_wait_for_all() {
     auto written = fleet.host(last).status()->hlc;
@@ -69,8 +67,6 @@ struct Cluster {
       act();
       fleet.run_for(20s);
     }
-    MESSAGE("frames ", frames, " bytes ", fleet.traffic[last].bytes, " ",
-            fleet.traffic[last].bytes_received);
     fleet.alter_frame = {};
     return frames;
   }
