@@ -92,6 +92,8 @@ def member(index, name, **fields):
             "state": "alive", "linked": True, "frozen": False, "in_roster": True, "verdict": "equal", "unequal_ms": 0,
             "heard_ago_ms": 100 + 37 * index % 900, "offset_ms": index % 20 - 6, "rtt_ms": 12 + 19 * index % 90,
             "key_exchange": "X25519MLKEM768", "signature": "ML-DSA-65", "invited_by": "edge-a",
+            "metered": index == 3, "traffic": {"bytes_in": 900 << 20, "bytes_out": 300 << 10, "observed_ms": 3600000,
+                                               "monthly_bytes": 120 << 20 if index > 1 else None},
             "difference": {"keys": 0, "oldest_ms": None, "compared_ago_ms": 2000, "cells": cells(),
                            "sample": []}, **fields}
 
@@ -238,7 +240,7 @@ def states(browser, server):
         page.wait(heading("All 5 members hold the same data"))
         page.wait(CHARTS)
         equal(commands(page), [])
-        contains(page.text(), "5 of 5", "Times in Europe/Berlin, UTC+01:00")
+        contains(page.text(), "5 of 5", "Times in Europe/Berlin, UTC+01:00", "900 MiB / 300 KiB", "120 MiB metered")
         clean(page)
         page.close()
 
@@ -282,7 +284,7 @@ def states(browser, server):
         page.press("Enter")
         page.wait("document.querySelector('#member h1') === document.activeElement")
         contains(page.text(), "X25519MLKEM768", "ML-DSA-65", "10.0.0.4:7381", "only the TTL; edge-a wins",
-                 "Keys differ in parts 17 to 18 and 41 of 64.")
+                 "Keys differ in parts 17 to 18 and 41 of 64.", "estimated from 1 h")
         page.press("Tab")
         page.evaluate("document.querySelector('.back').focus()")
         page.press("Enter")
@@ -479,7 +481,7 @@ def day(browser, server):
         nodes = page.call("Accessibility.getFullAXTree")["nodes"]
         roles = [node["role"]["value"] for node in nodes if not node["ignored"]]
         # Members, lost writes, checks and corrections: 6 + 3 + 3 + 2 rows, 7 + 5 + 4 + 5 columns.
-        equal([roles.count(role) for role in ("table", "row", "columnheader")], [4, 14, 21], "tables, rows, headings")
+        equal([roles.count(role) for role in ("table", "row", "columnheader")], [4, 14, 23], "tables, rows, headings")
         page.close()
 
 

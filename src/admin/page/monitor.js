@@ -551,7 +551,7 @@ function state_text(member) {
 
 const monthly_text = value => number(value) === null ? "not known yet" : bytes(value);
 
-const traffic_columns = [["In / out", "trip"], ["Per month", "trip"]];
+const traffic_columns = [["In / out", "cost"], ["Per month", "cost"]];
 
 function traffic_cells(member) {
   if (!member.traffic) return ["", ""];
