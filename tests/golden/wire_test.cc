@@ -110,8 +110,8 @@ TEST_CASE("a welcome encodes to its frozen bytes, and the frozen bytes decode") 
   CHECK(*decoded == message);
 }
 
-TEST_CASE("a datagram with a heartbeat takes 168 bytes") {
-  CHECK(wire::encode_datagram(datagrams().front().message, cluster)->size() == 168);
+TEST_CASE("a datagram with a heartbeat takes 160 bytes") {
+  CHECK(wire::encode_datagram(datagrams().front().message, cluster)->size() == 160);
 }
 
 TEST_CASE("a cell costs 24 bytes") {

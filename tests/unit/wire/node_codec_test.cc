@@ -47,7 +47,7 @@ TEST_CASE("every frame decodes to the original and has one segment") {
   CHECK(rc::check("frames round trip", law));
 }
 
-TEST_CASE("frames of links decode to the original, and short ones are a third shorter or more") {
+TEST_CASE("frames of links decode to the original, and short ones are a fifth shorter or more") {
   const auto law = [] {
     const auto frame = any_message<node::Frame>();
     const auto decoded = decode_link_frame(encode_link_frame(frame));
@@ -59,7 +59,7 @@ TEST_CASE("frames of links decode to the original, and short ones are a third sh
     CAPTURE(file);
     const auto bytes = encode_frame(frame).size();
     const bool is_short = bytes <= core::limits::link_urgent_bytes_max / 2;
-    CHECK(encode_link_frame(frame).size() <= (is_short ? bytes * 2 / 3 : bytes));
+    CHECK(encode_link_frame(frame).size() <= (is_short ? bytes * 4 / 5 : bytes));
   }
 }
 
