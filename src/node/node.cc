@@ -177,7 +177,10 @@ void Node::mark_quiet_members() {
     if (is_metered) paths_.stop_testing(peer);
     const bool is_quiet = is_metered && peer != partner;
     members_.set_quiet(peer, is_quiet);
-    if (is_quiet) members_.on_round_trip(peer, metered_links_.path_to(peer).least_round_trip);
+    // Only as a first estimate: probes measure more, so the partner would always look the slowest.
+    const auto* const member = members_.members().find(peer);
+    if (is_quiet && member != nullptr && !member->rtt)
+      members_.on_round_trip(peer, metered_links_.path_to(peer).least_round_trip);
   }
 }
 
