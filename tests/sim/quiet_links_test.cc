@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "sim/fleet.h"
+#include "sim/world.h"
 
 namespace starling::sim::quiet_links_test {
 namespace {
@@ -90,6 +91,20 @@ TEST_CASE("quiet links that lose 5 % of their packets cause no suspicion") {
   star.fleet.run_for(20min);
   CHECK(star.fleet.false_suspicions.empty());
   CHECK(star.fleet.false_deaths.empty());
+}
+
+TEST_CASE("meshes and stars of metered links keep all promises under ordinary faults") {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    const PlanOptions options{.seed = seed,
+                              .hosts = 4,
+                              .is_star = seed % 2 == 0,
+                              .has_pairs = seed % 3 == 0,
+                              .is_metered = true,
+                              .profile = Profile::ordinary};
+    const auto outcome = World{make_plan(options), false}.run();
+    INFO(outcome.text(), outcome.plan.command());
+    CHECK(outcome.violations.empty());
+  }
 }
 
 TEST_CASE_FIXTURE(QuietFleet, "repaired records cross two quiet links without waiting for 20 s") {

@@ -65,9 +65,9 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     sim-asan) echo "tools/dev --preset asan sim --streams --seed ${seed}20000 --minutes $2" ;;
     sim) echo "tools/dev sim --streams --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
     profiles)
-      for variant in --streams '--star --nodes 4-14' --steady --pairs; do
+      for variant in --streams '--star --nodes 4-14' --steady --pairs --metered; do
         for faults in ordinary accident overlapping; do
-          echo "tools/dev sim --faults $faults $variant --seed ${seed}90000 --minutes $(each "$2" 12)"
+          echo "tools/dev sim --faults $faults $variant --seed ${seed}90000 --minutes $(each "$2" 15)"
         done
       done
       ;;

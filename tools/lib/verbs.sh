@@ -29,7 +29,7 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   run -- COMMAND...         run a command in the same way, without building first
   sim --seed N [--runs N]   replay one simulation, or N with consecutive seeds, reporting only failures
                             (--faults ordinary|accident|overlapping, --star, --steady, --pairs,
-                            --nodes N, --seconds S, --verbose)
+                            --metered, --nodes N, --seconds S, --verbose)
   sim --scene NAME --nodes N
                             simulate a large cluster, and measure it; "sim --help" lists the scenes
   chaos [PLAN]              inject planned faults into a cluster, then check what its clients saw
