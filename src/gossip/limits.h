@@ -36,9 +36,12 @@ inline constexpr auto behind_after = 500ms;
 // It tries every version again after the first time, which doubles with each failure.
 inline constexpr auto thinning_least = 2s;
 inline constexpr auto thinning_most = 64s;
-// A saturated link works in rounds of this many cuts, which adds as much lag. The last cut of a
-// round must still be kept when its rumours have arrived (core::limits::cuts_kept).
-inline constexpr std::uint64_t round_cuts = 6;
+// A saturated link works in rounds of this many cuts, which adds as much lag. A pause for a repair
+// skips one round, and the manual promises at most 10 s.
+inline constexpr std::uint64_t round_cuts = 5;
+// If the link's proofs need repairs, these wait this long for the rumours of a round. The repair
+// can then end within two rounds.
+inline constexpr std::uint64_t round_rumour_cuts = 3;
 // Such a link carries one heartbeat in this many cuts, and no other roots.
 inline constexpr std::uint64_t round_heartbeat_cuts = 2;
 // For this long after a timely echo, small bursts with pauses between them need no further echo.

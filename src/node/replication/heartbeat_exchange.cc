@@ -287,18 +287,16 @@ void HeartbeatExchange::send_full(core::NodeId peer, gossip::FullHeartbeat full)
 // The root at the end of a round is repeated until the next round ends, because rumours are still
 // completing it, and the frontiers that go with it still rise.
 void HeartbeatExchange::send_round_roots() {
-  if (sent_cut_.second % gossip::limits::round_heartbeat_cuts != 0) return;
-  auto peers = neighbours_.linked();
-  std::erase_if(peers, [this](core::NodeId id) {
-    return !rumours_.is_saturated(id) ||
-           (sent_cut_.second % core::limits::cuts_kept != 0 && sessions_.is_stalled(id));
-  });
-  if (peers.empty()) return;
-  core::Cut cut{sent_cut_.second - sent_cut_.second % gossip::limits::round_cuts};
-  if (cut < storage_.first_sendable() || !storage_.index.is_kept(cut)) cut = sent_cut_;
-  with_full_heartbeat(cut, [this, peers](const gossip::FullHeartbeat& full) {
-    for (const auto peer : peers) transmit(peer, full);
-  });
+  for (const auto peer : shared_.links.up()) {
+    if (!rumours_.is_saturated(peer)) continue;
+    auto cut = rumours_.round_end(peer, sent_cut_);
+    const auto age = sent_cut_.second - cut.second;
+    if (age % gossip::limits::round_heartbeat_cuts != 0) continue;
+    if (age > 0 && sessions_.is_stalled(peer)) continue;
+    if (cut < storage_.first_sendable() || !storage_.index.is_kept(cut)) cut = sent_cut_;
+    with_full_heartbeat(
+        cut, [this, peer](gossip::FullHeartbeat full) { transmit(peer, std::move(full)); });
+  }
 }
 
 void HeartbeatExchange::transmit(core::NodeId peer, gossip::FullHeartbeat full) {

@@ -41,6 +41,9 @@ void HeartbeatExchange::compare_root(core::NodeId peer, const gossip::Heartbeat&
   // Under a conflict rule, a write moves earlier ones to or from their places as siblings, in all
   // cuts at once. So roots differ until it has reached both nodes; the next root will tell.
   if (was_equal && !storage_.conflict_rules().by_prefix.empty()) return;
+  // Roots after the end of a round differ by the rumours that wait for the next one.
+  const auto round_end = rumours_.round_end(peer, heartbeat.cut);
+  if (round_end < heartbeat.cut && storage_.index.is_kept(round_end)) return;
   if (heartbeat.cut < covered_at || !may_repair_now(peer, heartbeat.catching_up)) return;
   sessions_.on_root_heard(peer, heartbeat.cut, heartbeat.root);
 }

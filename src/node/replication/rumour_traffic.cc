@@ -246,6 +246,7 @@ void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
   const auto bound = core::end_of(cut);
   if (!replica_.writer.has_stored_up_to(bound)) return;
   log_.on_equal(peer, bound);
+  if (is_saturated(peer)) forwarding_.on_complete(peer, bound);
   waits_.on_held(peer, bound);
   has_news_ = true;
 }
@@ -263,6 +264,24 @@ void RumourTraffic::on_differs(core::NodeId peer) {
 
 bool RumourTraffic::is_saturated(core::NodeId peer) const {
   return is_link_full(peer) && clock_.instant() < links_.at(peer).saturated_until;
+}
+
+core::Cut RumourTraffic::round_end(core::NodeId peer, core::Cut latest) const {
+  return {latest.second - (is_saturated(peer) ? latest.second % gossip::limits::round_cuts : 0)};
+}
+
+std::uint64_t RumourTraffic::repair_due_for(core::NodeId peer) const {
+  const auto* const known = is_saturated(peer) ? heartbeats_.peer(peer) : nullptr;
+  if (known == nullptr) return 0;
+  const auto next = round_end(peer, {known->covered_at.second + gossip::limits::round_cuts - 1});
+  const auto now = clock_.hlc().ms() / 1000;
+  const auto cuts = now - std::min(now, next.second);
+  return cuts <= gossip::limits::proof_counts_cuts ? cuts : 0;
+}
+
+bool RumourTraffic::yields_to_repair(core::NodeId peer) const {
+  const auto cuts = repair_due_for(peer);
+  return cuts >= gossip::limits::round_rumour_cuts && cuts < 2 * gossip::limits::round_cuts;
 }
 
 bool RumourTraffic::needs_repair(core::NodeId peer, bool is_peer_catching_up) const {
@@ -293,7 +312,9 @@ bool RumourTraffic::has_backlog(core::NodeId peer) const {
 }
 
 bool RumourTraffic::is_bringing(core::NodeId peer) const {
-  const auto awaited = core::end_of(heartbeats_.awaited_for(peer, storage_.index.newest_cut()));
+  if (repair_due_for(peer) >= gossip::limits::round_rumour_cuts) return false;
+  const auto due = round_end(peer, storage_.index.newest_cut());
+  const auto awaited = core::end_of(heartbeats_.awaited_for(peer, due));
   return log_.is_behind(peer, awaited) || forwarding_.is_bringing(peer, awaited);
 }
 
@@ -468,17 +489,16 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
 std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& link) {
   const auto now = clock_.instant();
   std::optional<core::Hlc> run_end;
-  if (link.window.is_thinning(now)) {
-    run_end =
-        gossip::last_cut_end(clock_.hlc(), is_saturated(peer) ? gossip::limits::round_cuts : 1);
-  }
+  if (link.window.is_thinning(now))
+    run_end = core::end_of(round_end(peer, {clock_.hlc().ms() / 1000}));
+  // A client that waits should not wait for the next cut, too.
+  const bool is_urgent =
+      run_end && (second_holders_.is_waiting() || waits_.awaits(peer, core::cut_of(clock_.hlc())));
+  if (run_end && !is_urgent && yields_to_repair(peer)) return std::nullopt;
   if (link.own_lead > 0) {
     if (auto forwarded = forwarding_.take(peer, run_end)) return forwarded;
     link.own_lead = 0;
   }
-  // A client that waits should not wait for the next cut, too.
-  const bool is_urgent =
-      run_end && (second_holders_.is_waiting() || waits_.awaits(peer, core::cut_of(clock_.hlc())));
   auto own = log_.take(peer, pushed_below_, now, is_urgent ? clock_.hlc() : run_end);
   if (!own) {
     link.own_lead = 0;

@@ -68,6 +68,9 @@ class RumourTraffic {
   // The link is full, and lately roots have not matched for several cuts, not even late. It then
   // works in rounds: see "Saturated links" in gossip/README.md.
   bool is_saturated(core::NodeId peer) const;
+  // The last cut up to `latest` at which a round of this link ends; `latest` unless it is
+  // saturated.
+  core::Cut round_end(core::NodeId peer, core::Cut latest) const;
   // The peer's root differs from ours.
   void on_differs(core::NodeId peer);
   // Whether only a repair can make the two equal again, because no rumours on their way will. Both
@@ -123,6 +126,11 @@ class RumourTraffic {
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it
   // carries nothing, poll() ends that.
   bool is_bringing(core::NodeId peer) const;
+  // If the last proof of a saturated link was a repair: the number of cuts since the end of the
+  // round that the next one must compare. Otherwise zero.
+  std::uint64_t repair_due_for(core::NodeId peer) const;
+  // Whether rumours pause, to leave the link to that repair.
+  bool yields_to_repair(core::NodeId peer) const;
   void warn_of_backlog(core::NodeId peer, Link& link);
   core::Result<void> on_forwarded(core::NodeId peer, gossip::Rumours rumours);
   // `done` gets the number of records that were refused.

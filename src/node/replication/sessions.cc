@@ -80,6 +80,8 @@ void Sessions::slow_down(bool is_slow) {
 }
 
 void Sessions::repair_now(core::NodeId peer) {
+  // Such a link is repaired at the end of each round, which costs far less.
+  if (rumours_.is_saturated(peer) && peer != asked_if_current_) return;
   if (!apply(peer, decide_repair(facts_of(peer)))) return;
   reconcile::Effects effects;
   reconcile_.repair_now(peer, clock_.instant(), effects);
