@@ -89,8 +89,9 @@ void DiffChannel::on_link_moved(core::NodeId peer) {
 // A link that was there may return. A link to a distant member is made when it is needed.
 bool DiffChannel::may_get_link() const {
   const auto* const known = parts_.members.members().find(member_);
-  return has_answered_ || (known != nullptr && !known->is_gone() &&
-                           parts_.host.instant() < opened_at_ + limits::neighbour_timeout);
+  return has_answered_ ||
+         (parts_.neighbours.is_distant(member_) && known != nullptr && !known->is_gone() &&
+          parts_.host.instant() < opened_at_ + limits::neighbour_timeout);
 }
 
 std::optional<std::string> DiffChannel::advance() {

@@ -128,10 +128,11 @@ TEST_CASE_FIXTURE(Trio,
     CHECK(row(b, 3).state == MemberState::dead);
   }
   SUBCASE("while the third is away each is alone, and all is well when it is back") {
-    away = {&a};
+    send_away(a);
     pass(60s);
-    CHECK(row(b, 3).state == MemberState::dead);
-    away.clear();
+    CHECK(row(b, 1).state == MemberState::dead);
+    CHECK(row(b, 3).state == MemberState::suspect);
+    bring_back(a);
     pass(30s);
     CHECK(row(b, 3).state == MemberState::alive);
     CHECK(row(a, 3).state == MemberState::alive);

@@ -127,6 +127,7 @@ TEST_CASE("a node without links reports that at once") {
   trio.partition(trio.a, trio.b);
   trio.partition(trio.a, trio.c);
   trio.a.deliver(why(trio.a, "k"));
+  trio.a.pass({});
   const auto report = report_of(trio.a, 901);
   REQUIRE(report);
   CHECK(report->rows[0].contact == Contact::answered);

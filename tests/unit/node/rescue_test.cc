@@ -269,6 +269,7 @@ TEST_CASE("`why` names the nodes whose rescue list has a version of the key") {
   for (const auto* key : {"k", "other"}) {
     place.host.replies.clear();
     place.host.deliver(LocalWhy{place.host.make_reply_to(950), core::encode_key(key)});
+    place.host.pass({});
     const auto own = place.host.reply_to(950);
     REQUIRE(own);
     CHECK(std::get<WhyReport>(*own).rows[0].finding.is_rescued == (std::string{key} == "k"));
