@@ -87,8 +87,9 @@ bool Joining::may_be_alive(core::NodeId id) const {
   if (member == nullptr || member->is_gone()) return false;
   // No member reaches a suspect. Where few are left to confirm that, it is declared dead late.
   // Only its neighbours have heard a distant member before.
-  const auto heard_at =
-      neighbours_.is_distant(id) ? std::max(member->heard_at, member->since) : member->heard_at;
+  // Silence before the failed probes does not count: it is normal on a metered link.
+  const std::chrono::seconds probed_for{neighbours_.is_distant(id) ? 0 : 5};
+  const auto heard_at = std::max(member->heard_at, member->since - probed_for);
   const auto silent = clock_.instant() - heard_at;
   if (member->state == membership::MemberState::suspect &&
       silent >= core::limits::link_silence_max) {
