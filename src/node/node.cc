@@ -169,9 +169,10 @@ void Node::watch() {
   log_missing_links();
 }
 
-// Clients wait for the partner, so it is probed as on a LAN.
+// The partner is probed as on a LAN while a client waits for it, or if all writes do by default.
 void Node::mark_quiet_members() {
-  const auto partner = second_holders_.is_in_use() ? second_holders_.partner() : core::NodeId{};
+  const bool is_awaited = needs_second_host(options_.pairs.ack) || second_holders_.is_waiting();
+  const auto partner = is_awaited ? second_holders_.partner() : core::NodeId{};
   for (const auto peer : shared_.links.up()) {
     const bool is_metered = shared_.links.is_metered(peer);
     if (is_metered) paths_.stop_testing(peer);

@@ -64,10 +64,11 @@ TEST_CASE_FIXTURE(MeteredPair, "a metered link is probed only to the partner of 
   bool is_partner = false;
   SUBCASE("ordinary writes") {}
   SUBCASE("writes for two hosts") { is_partner = true; }
-  a.set("key", "value", is_partner ? Ack::two_hosts : Ack::fast);
+  a.set("confirmed", "value", Ack::two_hosts);
   b.set("other", "value");
   pass(2s);
   hold();
+  a.set("key", "value", is_partner ? Ack::two_hosts : Ack::fast);
   pass(8s);
   CHECK(is_b_alive() != is_partner);
 }
