@@ -13,6 +13,9 @@ using namespace std::chrono_literals;
 // Records that fall out of the log are left to repair.
 inline constexpr std::size_t rumour_log_bytes_max = 4 * 1024 * 1024;
 inline constexpr std::size_t rumour_log_records_max = 32 * 1024;
+// If a returning peer has missed this many times more records than the log still holds, the rest
+// is left to its repair, too. That makes the repair at most a quarter larger.
+inline constexpr std::uint64_t missed_per_logged_max = 4;
 // A change of TTL takes a value of up to this size along, so that a peer which has not heard
 // of that value yet can take both. A larger value is not sent again.
 inline constexpr std::size_t value_resent_max = 128;

@@ -225,6 +225,7 @@ std::deque<RumourLog::Chunk>::const_iterator RumourLog::chunk_at(std::uint64_t s
 void RumourLog::on_link_up(core::NodeId id) {
   on_link_down(id);  // A new link may replace an old one before that one is reported down.
   linked_.insert(id);
+  skip_small_remainder(id);
 }
 
 void RumourLog::on_link_down(core::NodeId id) {
@@ -236,6 +237,18 @@ void RumourLog::on_link_down(core::NodeId id) {
 void RumourLog::on_link_resumed(core::NodeId id, core::Instant now) {
   linked_.insert(id);
   on_link_moved(id, now);
+  skip_small_remainder(id);
+}
+
+// Unlike the log, a repair sends no record that the peer has overwritten or received from others.
+// The newest chunk may still grow, so it is sent.
+void RumourLog::skip_small_remainder(core::NodeId id) {
+  if (!has_gap(id) || chunks_.size() < 2) return;
+  auto& peer = peers_.at(id);
+  if (begin() <= peer.told + limits::missed_per_logged_max * (end_ - begin())) return;
+  note_gap(peer, chunks_.front().oldest, chunks_.back().follows);
+  peer.next = chunks_.back().first;
+  if (peer.on_its_way.empty()) peer.answered = peer.next;
 }
 
 void RumourLog::on_link_moved(core::NodeId id, core::Instant now) {

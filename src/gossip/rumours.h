@@ -188,6 +188,7 @@ class RumourLog {
   static bool has_room_for(const Peer& peer, const Chunk& chunk);
   void note_sent(Peer& peer, Rumours& message, core::Hlc oldest, std::uint64_t end,
                  core::Instant now);
+  void skip_small_remainder(core::NodeId peer);
   void give_up_front();
   void drop_front();
   void trim();

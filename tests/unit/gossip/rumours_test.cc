@@ -56,6 +56,24 @@ TEST_CASE("only records stamped below the bound are sent, in order, numbered fro
   CHECK_FALSE(story.take());
 }
 
+TEST_CASE("a peer that has missed far more than the log holds gets the rest by repair, too") {
+  Story story;
+  story.log.on_link_up(far);
+  story.write();
+  REQUIRE(story.take(far));
+  while (story.written < 100) story.write(limits::rumour_log_bytes_max / 10);
+  SUBCASE("on a new link") { story.log.on_link_up(far); }
+  SUBCASE("on a resumed link") { story.log.on_link_resumed(far, noon); }
+  story.log.check_invariants();
+  CHECK(story.take(near)->first_sequence == 92);
+  CHECK(story.take(far)->first_sequence == 100);
+  CHECK(story.log.on_ack(far, {100, 0}));
+  story.log.on_equal(far, at(98));
+  CHECK(story.log.held_by(at(99)) == 0);
+  story.log.on_equal(far, at(99));
+  CHECK(story.log.held_by(at(100)) == 1);
+}
+
 TEST_CASE("a message shares its records with the log until its reader takes them") {
   Story story;
   story.write(100'000);
