@@ -145,8 +145,8 @@ constexpr Terms all_terms[] = {
      "contexts and acknowledgements name ids, so the writes of two disks look like one sequence"},
     {Exemption::saturated_host, "saturated_host", all_profiles, "KI-51", 1, Basis::hosts,
      "lag, late proofs and purges, and warnings of a backlog, under steady writes, if a narrow "
-     "host has three links or more",
-     "the host sends each write over each of its links, and a proof needs two repairs beside that"},
+     "host has three links or more and not all hosts are linked",
+     "the host forwards more than its line carries, and a proof through it needs four repairs"},
 };
 
 struct Sample {

@@ -141,7 +141,7 @@ TEST_CASE("each expected failure still occurs in its plan") {
   using enum Exemption;
   const std::map<Exemption, Plan> plans{
       {conflict_of_copies, drawn(7020159)},
-      {saturated_host, make_plan({.seed = 54200203, .hosts = 4, .is_steady = true})},
+      {saturated_host, make_plan({.seed = 11, .is_steady = true, .profile = Profile::ordinary})},
   };
   for (const auto& terms : exemptions()) {
     if (terms.cause.empty()) continue;

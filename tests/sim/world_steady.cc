@@ -5,6 +5,7 @@
 #include <chrono>
 #include <format>
 #include <ranges>
+#include <utility>
 
 #include "core/key.h"
 #include "sim/world.h"
@@ -17,6 +18,7 @@ using namespace std::chrono_literals;
 constexpr core::Duration settled_within = 120s;  // Hosts join again, and catch up.
 constexpr core::Duration proven_within = 45s;
 constexpr core::Duration purged_within = 150s;
+constexpr core::Duration excused_delay_max = 300s;  // No exemption covers a standstill.
 constexpr core::Duration lag_beside_sending = 10s;
 constexpr core::Duration deprived_for = 30s;
 const core::Bytes deleted_key = core::encode_key("deleted");
@@ -32,22 +34,29 @@ bool is_equal_to_all(const node::Status& status, core::Cut cut) {
 
 bool World::await(const char* invariant, core::Duration limit,
                   const std::function<std::optional<std::string>()>& what_lacks, Excuse excuse) {
-  const auto timeout = timeline_.time() + limit;
+  auto timeout = timeline_.time() + limit;
+  bool is_in_time = true;
   while (const auto lacking = what_lacks()) {
     if (timeline_.time() >= timeout) {
       add({{invariant, std::format("not within {:.0f} s: {}", seconds_of(limit), *lacking),
             excuse}});
-      return false;
+      if (!std::exchange(excuse, std::nullopt)) return false;
+      is_in_time = false;
+      timeout += excused_delay_max;
+      limit += excused_delay_max;
     }
     timeline_.run_until(timeline_.time() + 1s);
   }
   tell(std::format("under steady writes: {}", invariant));
-  return true;
+  return is_in_time;
 }
 
 Excuse World::excuse_for_saturation() const {
   const auto narrow = plan_.steady->narrow;
-  return excuse_if(narrow && links_[*narrow].size() >= 3, Exemption::saturated_host);
+  const bool is_mesh = std::ranges::all_of(hosts_, [this](const auto& host) {
+    return !host->is_up() || links_[host->index()].size() + 1 >= members_;
+  });
+  return excuse_if(narrow && !is_mesh && links_[*narrow].size() >= 3, Exemption::saturated_host);
 }
 
 std::optional<std::string> World::what_is_unsettled() {

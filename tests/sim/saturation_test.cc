@@ -1,0 +1,57 @@
+// Links that rumours fill: proofs and purges go on, and repairs do not repeat the rumours.
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+
+#include "sim/fleet.h"
+
+namespace starling::sim::saturation_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_CASE("a delete is purged while all shops fill the line of their office") {
+  Fleet fleet{{.hosts = 6, .offices = 1}};
+  fleet.found(fleet.size());
+  fleet.run_for(1min);
+  fleet.write(1, 1'000);
+  fleet.network().narrow(0);
+  std::size_t turn = 0;
+  const auto write_for = [&](core::Duration time) {
+    for (; time > 0s; time -= 20ms, ++turn) {
+      fleet.write(turn % fleet.size(), turn % 48);
+      fleet.run_for(20ms);
+    }
+  };
+  write_for(40s);
+  fleet.erase(1, 1'000);
+  const auto repaired = fleet.records_repaired;
+  write_for(20s);
+  const auto has_tombstone = [](Host& host) { return host.status()->tombstones > 0; };
+  CHECK(fleet.count(has_tombstone) == fleet.size());
+  write_for(130s);
+  CHECK(fleet.count(has_tombstone) == 0);
+  CHECK(fleet.records_repaired - repaired < 500);
+}
+
+TEST_CASE("a shop that restarts gets its backlog once") {
+  Fleet fleet{{.hosts = 2, .offices = 1}};
+  fleet.found(fleet.size());
+  fleet.run_for(1min);
+  fleet.lose_power(1, true);
+  for (std::size_t key = 0; key < 1'000; ++key) {
+    fleet.write_large(0, key, 500);
+    fleet.run_for(2ms);
+  }
+  fleet.run_for(1min);
+  fleet.network().narrow(0);
+  fleet.traffic[0] = {};
+  fleet.start(1);
+  fleet.run_for(2min);
+  CHECK(fleet.is_equal());
+  CHECK(fleet.traffic[0].records_sent < 1'100);
+}
+
+}
+}
