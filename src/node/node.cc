@@ -10,8 +10,6 @@
 namespace starling::node {
 namespace {
 
-// A node reports that it differs from its neighbours after this many cuts. Repairs take fewer.
-constexpr std::uint64_t differs_for_long = 30;
 constexpr core::Duration watch_pause = std::chrono::milliseconds{500};
 
 }
@@ -511,46 +509,6 @@ void Node::survey_unproven() {
   if (is_due && (may_need_proxy || std::ranges::any_of(members_.alive_peers(), is_awaited))) {
     surveys_.ask_for_root(ours);
   }
-}
-
-membership::Condition Node::condition() const {
-  namespace flag = membership::condition;
-  const auto newest = storage_.index.newest_cut();
-  // The hosts of a site may be equal among themselves, and to nobody else.
-  auto linked = neighbours_.linked();
-  std::erase_if(linked, [this](core::NodeId id) { return !neighbours_.leads_out(id); });
-  const auto different = std::ranges::count_if(linked, [&](core::NodeId id) {
-    const auto* peer = heartbeats_.peer(id);
-    return peer != nullptr && peer->differs &&
-           peer->differs_since.second + differs_for_long <= newest.second;
-  });
-  const bool is_full = storage_.disk.is_full();
-  membership::Condition found = 0;
-  for (const auto& [holds, one] :
-       {std::pair{is_full || replica_.writer.refusal() == Refusal::rules, flag::refuses_writes},
-        {storage_.disk.is_tight(), flag::disk_tight},
-        {is_full, flag::disk_full},
-        {clock_guard_.is_off(), flag::clock_off},
-        {shared_.is_frozen(), flag::frozen},
-        {!storage_.stability.is_current(), flag::behind},
-        {is_uncompared(), flag::uncompared},
-        {2 * static_cast<std::size_t>(different) > linked.size(), flag::differs}}) {
-    if (holds) found |= one;
-  }
-  return found;
-}
-
-void Node::send_condition() {
-  const auto now = clock_.instant();
-  if (neighbours_.is_large() && condition_sent_at_ &&
-      now < *condition_sent_at_ + limits::condition_pause)
-    return;
-  const auto present = condition();
-  if (present == members_.self().condition) return;
-  condition_sent_at_ = now;
-  membership::Effects effects;
-  members_.set_condition(present, effects);
-  perform(std::move(effects));
 }
 
 }

@@ -3,13 +3,18 @@
 #include <numeric>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "core/limits.h"
 #include "gossip/limits.h"
+#include "node/limits.h"
 #include "node/node.h"
 
 namespace starling::node {
 namespace {
+
+// A node reports that it differs from its neighbours after this many cuts. Repairs take fewer.
+constexpr std::uint64_t differs_for_long = 30;
 
 const char* reason_of(Refusal refusal) {
   switch (refusal) {
@@ -365,6 +370,46 @@ PairHindrance Node::hindrance_of(const membership::Member& member) const {
   }
   const bool is_ahead = clock_guard_.apart_ms(member.id).value_or(0) < 0;
   return is_ahead ? PairHindrance::clock : PairHindrance::none;
+}
+
+membership::Condition Node::condition() const {
+  namespace flag = membership::condition;
+  const auto newest = storage_.index.newest_cut();
+  // The hosts of a site may be equal among themselves, and to nobody else.
+  auto linked = neighbours_.linked();
+  std::erase_if(linked, [this](core::NodeId id) { return !neighbours_.leads_out(id); });
+  const auto different = std::ranges::count_if(linked, [&](core::NodeId id) {
+    const auto* peer = heartbeats_.peer(id);
+    return peer != nullptr && peer->differs &&
+           peer->differs_since.second + differs_for_long <= newest.second;
+  });
+  const bool is_full = storage_.disk.is_full();
+  membership::Condition found = 0;
+  for (const auto& [holds, one] :
+       {std::pair{is_full || replica_.writer.refusal() == Refusal::rules, flag::refuses_writes},
+        {storage_.disk.is_tight(), flag::disk_tight},
+        {is_full, flag::disk_full},
+        {clock_guard_.is_off(), flag::clock_off},
+        {shared_.is_frozen(), flag::frozen},
+        {!storage_.stability.is_current(), flag::behind},
+        {is_uncompared(), flag::uncompared},
+        {2 * static_cast<std::size_t>(different) > linked.size(), flag::differs}}) {
+    if (holds) found |= one;
+  }
+  return found;
+}
+
+void Node::send_condition() {
+  const auto now = clock_.instant();
+  if (neighbours_.is_large() && condition_sent_at_ &&
+      now < *condition_sent_at_ + limits::condition_pause)
+    return;
+  const auto present = condition();
+  if (present == members_.self().condition) return;
+  condition_sent_at_ = now;
+  membership::Effects effects;
+  members_.set_condition(present, effects);
+  perform(std::move(effects));
 }
 
 void Node::check_invariants() const {
