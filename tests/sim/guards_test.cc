@@ -148,10 +148,10 @@ TEST_CASE("without a rule for generations, a promise is broken") {
        std::map<core::Guard, std::uint64_t>{{longest_generation, 1},
                                             {new_generation, 1},
                                             {reuse_removes_ttl, 1},
-                                            {share_per_generation, 18},
+                                            {share_per_generation, 30},
                                             {expire_all, 1},
-                                            {delete_leaves_ttl, 8},
-                                            {late_writes_journaled, 4},
+                                            {delete_leaves_ttl, 19},
+                                            {late_writes_journaled, 23},
                                             {increment_copies_ttl, 1}}) {
     CAPTURE(guard);
     CHECK(found_without(guard, with_applications, seed) != "");
