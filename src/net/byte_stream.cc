@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
 #include <deque>
 #include <string_view>
@@ -31,6 +32,8 @@ constexpr std::size_t chunks_per_call = 16;
 // Limits how long one stream can keep the others waiting.
 constexpr int reads_per_turn = 4;
 constexpr auto closed_by_peer = "closed by the peer";
+// The kernel keeps retransmitting after close(), once a second, until the socket's timeout ends.
+constexpr std::chrono::seconds retransmitted_after_close{30};
 
 struct Chunk {
   core::Bytes bytes;
@@ -71,6 +74,11 @@ struct PacketCount {
 
 bool would_block(int error) { return error == EAGAIN || error == EWOULDBLOCK; }
 
+void set_retransmission_timeout(int socket, std::chrono::milliseconds timeout) {
+  const auto ms = static_cast<int>(timeout.count());
+  static_cast<void>(setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms));
+}
+
 bool set_bbr(int socket) {
   constexpr std::string_view name = "bbr";
   return setsockopt(socket, IPPROTO_TCP, TCP_CONGESTION, name.data(), name.size()) == 0;
@@ -84,6 +92,7 @@ struct ByteStream::Inside final : Polled {
   const StreamLimits limits;
   const std::string peer;
   bool is_tunnel = false;
+  bool outlives_outages = false;
   StreamHandlers handlers;
   std::move_only_function<void(core::BytesView)> on_first;
 
@@ -267,6 +276,8 @@ struct ByteStream::Inside final : Polled {
 void ByteStream::Close::operator()(Inside* inside) const {
   inside->timeout.disarm();
   inside->closed = true;
+  if (inside->outlives_outages)
+    set_retransmission_timeout(inside->socket.number(), retransmitted_after_close);
   Polled::retire(std::unique_ptr<Polled>{inside});
   inside->socket.close();
 }
@@ -400,9 +411,8 @@ void ByteStream::limit_unsent(std::size_t bytes) {
 
 void ByteStream::outlive_outages() {
   // With the largest number, rounding in the kernel can end a connection at once.
-  constexpr int day = 24 * 60 * 60 * 1000;
-  static_cast<void>(
-      setsockopt(inside_->socket.number(), IPPROTO_TCP, TCP_USER_TIMEOUT, &day, sizeof day));
+  set_retransmission_timeout(inside_->socket.number(), std::chrono::days{1});
+  inside_->outlives_outages = true;
 }
 
 bool is_repetition_prompt() {

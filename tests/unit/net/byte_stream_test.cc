@@ -1,6 +1,10 @@
 #include "net/byte_stream.h"
 
 #include <doctest/doctest.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <string>
 
@@ -36,6 +40,24 @@ TEST_CASE("bytes arrive in order, whatever the sizes of the writes") {
   REQUIRE(run_until(loop, [&] { return received.size() >= sent.size(); }));
   CHECK((received == sent));  // Extra parentheses: a failure does not print the bytes.
   CHECK(left->queued_bytes() == 0);
+}
+
+TEST_CASE("a stream outlives outages only until it is closed") {
+  EventLoop loop;
+  const Descriptor socket{::socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0)};
+  const auto timeout_seconds = [&] {
+    int ms = 0;
+    socklen_t length = sizeof ms;
+    REQUIRE(getsockopt(socket.number(), IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, &length) == 0);
+    return ms / 1000;
+  };
+  {
+    ByteStream stream{loop, Descriptor{::dup(socket.number())}, roomy, "peer"};
+    stream.outlive_outages();
+    CHECK(timeout_seconds() > 3600);
+  }
+  CHECK(timeout_seconds() > 0);
+  CHECK(timeout_seconds() <= 60);
 }
 
 TEST_CASE("a full queue refuses writes, and on_drained follows once when it is below half") {
