@@ -145,8 +145,8 @@ constexpr Terms all_terms[] = {
      "contexts and acknowledgements name ids, so the writes of two disks look like one sequence"},
     {Exemption::saturated_host, "saturated_host", all_profiles, "KI-51", 1, Basis::hosts,
      "lag, late proofs and purges, and warnings of a backlog, under steady writes, if a narrow "
-     "host has three links or more and not all hosts are linked",
-     "the host forwards more than its line carries, and a proof through it needs four repairs"},
+     "host has three links or more, except in a full mesh without typed clients",
+     "a proof needs up to four repairs, each of which gets only one link's share of the line"},
 };
 
 struct Sample {

@@ -56,7 +56,9 @@ Excuse World::excuse_for_saturation() const {
   const bool is_mesh = std::ranges::all_of(hosts_, [this](const auto& host) {
     return !host->is_up() || links_[host->index()].size() + 1 >= members_;
   });
-  return excuse_if(narrow && !is_mesh && links_[*narrow].size() >= 3, Exemption::saturated_host);
+  const bool has_slow_proofs = !is_mesh || plan_.knobs.typed_think_time != core::Duration{};
+  return excuse_if(narrow && has_slow_proofs && links_[*narrow].size() >= 3,
+                   Exemption::saturated_host);
 }
 
 std::optional<std::string> World::what_is_unsettled() {
