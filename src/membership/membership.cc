@@ -16,6 +16,8 @@ constexpr auto correction_pause = 1min;
 // Longer than a member that is alive and linked keeps silent.
 constexpr core::Duration heard_now = 3s;
 constexpr core::Duration short_absence = 5min;
+// Two heartbeats of a quiet member. A node that is merely slow would have heard one of them.
+constexpr core::Duration long_silence = 45s;
 
 std::string describe(const Member& member) {
   return member.name + " (" + core::to_text(member.id) + ", " + member.address + ")";
@@ -446,11 +448,13 @@ bool Membership::are_others_silent(const Probe& probe) const {
 
 void Membership::accuse(const Member& member, core::Instant now, Effects& effects) {
   // A node that suspects many members at once is probably at fault itself. Members over the limit
-  // are suspected in a later period.
+  // are suspected in a later period, or when their silence is long: a hub may lose all its spokes.
+  const bool is_long_silent = member.is_reachable && now >= member.heard_at + long_silence;
   const auto own_max = std::max<std::size_t>(3, group_size() / 4);
   const auto own = std::ranges::count_if(
       suspicions_, [&](const auto& entry) { return entry.second.accuser() == self_.id; });
-  if (member.state == MemberState::alive && static_cast<std::size_t>(own) >= own_max) {
+  if (member.state == MemberState::alive && !is_long_silent &&
+      static_cast<std::size_t>(own) >= own_max) {
     return change_health(+1);
   }
   auto claim = member.claim();

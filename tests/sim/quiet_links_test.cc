@@ -75,6 +75,25 @@ TEST_CASE("a silent host on a quiet link is suspected within 35 s, and dead with
   }
 }
 
+TEST_CASE("an office suspects all shops that fall silent together within a minute") {
+  for (const std::size_t hosts : {9U, 30U}) {
+    CAPTURE(hosts);
+    QuietFleet star{hosts};
+    const auto count = [&](MemberState state) {
+      return std::ranges::count(star.fleet.host(0).status()->members, state,
+                                &node::MemberStatus::state);
+    };
+    // One shop stays, because an isolated node shows distant members as suspect anyway.
+    star.fleet.split(2);
+    star.fleet.run_for(1min);
+    CHECK(count(MemberState::alive) == 2);
+    star.fleet.run_for(45s);
+    CHECK(count(MemberState::suspect) == 0);
+    star.fleet.split(0);
+    CHECK(star.fleet.run_until([&] { return star.fleet.knows_who_is_alive(); }, 1min));
+  }
+}
+
 TEST_CASE("outages do not slow down the detection of later ones") {
   QuietFleet pair{2};
   for (int outage = 0; outage < 5; ++outage) {
