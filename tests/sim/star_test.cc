@@ -440,9 +440,7 @@ TEST_CASE_FIXTURE(Star, "a small repair waits for no large ones, and these take 
   CHECK(holds(0, 1));
   CHECK(holds(11, 2));
   fleet.run_for(3min);
-  // A shop may spend its turn on receiving (KI-132). One that waits gets less than 100 kB.
-  for (std::size_t shop = 5; shop < 11; ++shop)
-    CHECK((fleet.traffic[shop].records_sent > 0 || fleet.traffic[shop].bytes_received > 500'000));
+  for (std::size_t shop = 5; shop < 11; ++shop) CHECK(fleet.traffic[shop].records_sent > 0);
 }
 
 TEST_CASE("a large value crosses a slow link once, while records age") {
