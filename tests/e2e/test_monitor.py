@@ -146,12 +146,14 @@ def main(folder):
         with checks.case("planted faults change exactly the expected lines of doctor"):
             c.cli("freeze", check=True)
             wait_until(lambda: troubled(c) == {"replication"}, 30, lambda: f"one line: {troubled(c)}")
+            wait_until(lambda: "member" in troubled(b), 30, "the report of the frozen member")
             b.redis("SET", "k:1", "new")
             wait_until(lambda: "data" in troubled(b), 30, "a difference")
-            equal(troubled(b) - {"horizon"}, {"data"})
+            equal(troubled(b) - {"horizon"}, {"data", "member"})
             c.cli("thaw", check=True)
             cluster.wait_equal()
-            wait_until(lambda: not troubled(c), 30, lambda: f"no problem: {troubled(c)}")
+            for node in (b, c):
+                wait_until(lambda: not troubled(node), 30, lambda: f"no problem: {troubled(node)}")
             b.config_path.write_text(b.config_path.read_text() + "\n[resp]\nack = 3\n")
             equal(troubled(b), {"config"})
             b.write_config()
