@@ -43,6 +43,8 @@ struct End {
 End play(std::uint64_t seed, bool has_history) {
   Fleet fleet{{.hosts = 4, .seed = seed, .has_history = has_history}};
   core::Prng prng{seed};
+  // A node follows clocks that are ahead, so skew would make its stamps depend on message delays.
+  for (std::size_t host = 0; host < fleet.size(); ++host) fleet.host(host).calm_down();
   fleet.found(fleet.size());
   for (const std::size_t other_side : {0, 2, 0}) {
     fleet.split(other_side);
