@@ -148,17 +148,17 @@ TEST_CASE("without a rule for generations, a promise is broken") {
        std::map<core::Guard, std::uint64_t>{{longest_generation, 1},
                                             {new_generation, 1},
                                             {reuse_removes_ttl, 1},
-                                            {share_per_generation, 30},
+                                            {share_per_generation, 46},
                                             {expire_all, 1},
-                                            {delete_leaves_ttl, 19},
-                                            {late_writes_journaled, 23},
+                                            {delete_leaves_ttl, 25},
+                                            {late_writes_journaled, 26},
                                             {increment_copies_ttl, 1}}) {
     CAPTURE(guard);
     CHECK(found_without(guard, with_applications, seed) != "");
   }
 }
 TEST_CASE("if a repair does not hold a replacement back, a promise is broken") {
-  CHECK(found_without(core::Guard::replacement_held, with_applications, 50, 5 * plans_max) != "");
+  CHECK(found_without(core::Guard::replacement_held, with_applications, 82, 5 * plans_max) != "");
 }
 
 // Rumours wait on a link, so they arrive late and leave no gap.
