@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t planned_voters_max = 7;     // Two may be off.
 constexpr std::size_t attendance_row_bytes = 10;  // The id, and both counts.
 
-// Only members of large clusters report a condition. In a small one, this node judges what it sees.
+// Judges a member by the condition that it reports, and by what this node sees.
 bool is_in_order(const node::MemberStatus& member, const node::Status& status) {
   if (member.state != membership::MemberState::alive || member.condition != 0 || member.is_frozen)
     return false;
