@@ -130,10 +130,10 @@ TEST_CASE(
   const auto question = sent<Descend>(one.effects).at(0);
   REQUIRE(one.hear(DescendReply{.request = question.request, .lists = {{core::all_keys(), {}}}}));
   one.effects.clear();
-  one.session.on_time(noon + 5min, one.effects);
+  one.session.on_time(noon + 4min, one.effects);
   CHECK(one.effects.empty());
-  CHECK(one.session.next_deadline() == noon + 10min);
-  one.session.on_time(noon + 10min, one.effects);
+  CHECK(one.session.next_deadline() == noon + 5min);
+  one.session.on_time(noon + 5min, one.effects);
   CHECK(one.ended().outcome == Outcome::failed);
 }
 
