@@ -220,27 +220,32 @@ TEST_CASE("if a node with a new id does not know who was forgotten, a promise is
   CHECK(found_without(core::Guard::forgotten_stay, with_expelled, 1) != "");
 }
 
-// With seed 1670, an expelled host takes a new id at a member that has not heard of the expulsion.
-// It is kept apart from its copy, so it can read only the writes of members.
-Plan of_eight(std::uint64_t seed) {
-  auto plan = make_plan({.seed = 1670, .hosts = 8});
-  plan.seed = seed;
-  plan.shut.emplace(2, 8);
-  plan.shut.emplace(8, 2);
-  return plan;
-}
-TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
-  CHECK(found_without(core::Guard::expelled_invitees, of_eight, 1672) != "");
-}
-
-// The two copies never meet, so only other members can notice them.
-Plan with_distant_copy(std::uint64_t seed) {
-  auto plan = quiet_but(seed, {{FaultKind::clone, 8s, 10s, {2, 3}}});
+// An expelled host takes a new id at a member that has not heard of the expulsion. It is kept apart
+// from its copy, so it can read only the writes of members.
+Plan with_unheard_expulsion(std::uint64_t seed) {
+  auto plan = quiet_but(seed, {{FaultKind::isolation, 6s, 16s, {0}},
+                               {FaultKind::expel, 8s, 21s, {2}},
+                               {FaultKind::clone, 9s, 10s, {2, 3}}});
   plan.shut = {{2, 3}, {3, 2}};
   return plan;
 }
-TEST_CASE("if two processes of one member may live at the same time, a promise is broken") {
-  CHECK(found_without(core::Guard::overlap_is_copy, with_distant_copy, 38) != "");
+TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
+  CHECK(found_without(core::Guard::expelled_invitees, with_unheard_expulsion, 4) != "");
+}
+
+// The two copies never meet, so only other members can notice them. Without the guard, one of them
+// still finds that its store is old, and no known plan then breaks a promise.
+TEST_CASE("if two processes of one member may live at the same time, one of them keeps its id") {
+  auto plan =
+      quiet_but(1, {{FaultKind::isolation, 6s, 12s, {0}}, {FaultKind::clone, 8s, 10s, {2, 3}}});
+  plan.shut = {{2, 3}, {3, 2}};
+  const auto guarded = World{plan, false}.run();
+  CHECK(guarded.violations.empty());
+  CHECK(guarded.stats.ids_changed >= 2);
+  core::left_out = core::Guard::overlap_is_copy;
+  const auto unguarded = World{plan, false}.run();
+  core::left_out = core::Guard::none;
+  CHECK(unguarded.stats.ids_changed == 1);
 }
 
 // No other member runs, so the two copies look for members and find each other.
