@@ -167,9 +167,6 @@ core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core:
 }
 
 core::Bytes encode_frame(const node::Frame& frame) { return encode<schema::Frame>(frame, {}); }
-core::Result<node::Frame> decode_frame(core::BytesView bytes) {
-  return decode<schema::Frame, node::Frame>(bytes, core::limits::frame_bytes_max, {});
-}
 
 core::Bytes encode_link_frame(const node::Frame& frame, std::uint16_t version) {
   return encode<schema::Frame, short_frame_words>(frame, {.versions = {version, 0}});

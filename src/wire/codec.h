@@ -27,9 +27,9 @@ core::Result<core::Bytes> encode_sealed_datagram(node::Datagram datagram, core::
 core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core::NodeId sender,
                                                     core::NodeId receiver);
 
-// One frame, without the length that precedes it on a stream. A multiple of eight bytes.
+// One frame, without the length that precedes it on a stream. It is never packed, so that tests can
+// inspect and alter its words. decode_link_frame accepts it.
 core::Bytes encode_frame(const node::Frame& frame);
-core::Result<node::Frame> decode_frame(core::BytesView bytes);
 // The same, but a short frame is packed, because two thirds of it are zeros. Links carry many of
 // them: heartbeats, acknowledgements, keepalives. `version`: the one that both ends have in
 // common.

@@ -51,7 +51,7 @@ class Forgery {
     } else if (line[0] == "!patch") {
       auto frame = last_of(kind);
       wire::FieldEditor::edit(frame, {}, 0);
-      const auto decoded = wire::decode_frame(line.patch(wire::encode_frame(frame), 2));
+      const auto decoded = wire::decode_link_frame(line.patch(wire::encode_frame(frame), 2));
       if (decoded) cluster_.carry(forger, receiver, *decoded);
     } else if (line[0] == "!zstd") {
       patch_compressed(last_of(kind), line);

@@ -84,7 +84,7 @@ TEST_CASE("frames encode to their frozen bytes, and the frozen bytes decode") {
     const auto encoded = wire::encode_frame(message);
     const auto bytes = frozen(file, encoded);
     CHECK(to_lines(encoded) == bytes);
-    const auto decoded = wire::decode_frame(from_lines(bytes));
+    const auto decoded = wire::decode_link_frame(from_lines(bytes));
     REQUIRE(decoded);
     CHECK(*decoded == message);
   }

@@ -723,7 +723,7 @@ void World::on_datagram(std::size_t to, std::size_t from, const core::Bytes& byt
 
 void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes) {
   trace_.add(bytes);
-  auto frame = wire::decode_frame(bytes);
+  auto frame = wire::decode_link_frame(bytes);
   if (!frame) return add(check_wire("a frame", frame.error().detail));
   damage_withheld(to, *frame);
   siblings_.on_received(to, given_records(*frame));

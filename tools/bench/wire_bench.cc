@@ -49,11 +49,11 @@ void measure_rumours(std::size_t records) {
     list.back().record.head.value_hash = merkle::value_hash(list.back().record.value);
   }
   const node::Frame frame{.hlc = {1}, .body = gossip::Rumours{1, std::move(list)}};
-  const auto encoded = wire::encode_frame(frame);
+  const auto encoded = wire::encode_link_frame(frame);
   const auto times = 1'000'000 / records;
   print((std::to_string(records) + " records").c_str(),
-        nanoseconds_each(times, [&](auto) { wire::encode_frame(frame); }),
-        nanoseconds_each(times, [&](auto) { checked(wire::decode_frame(encoded)); }));
+        nanoseconds_each(times, [&](auto) { wire::encode_link_frame(frame); }),
+        nanoseconds_each(times, [&](auto) { checked(wire::decode_link_frame(encoded)); }));
 }
 
 }

@@ -11,7 +11,7 @@ using core::Errc;
 
 std::optional<Errc> refusal_of(ports::KeyedRecord record) {
   const node::Frame frame{{1}, gossip::Rumours{1, {std::move(record)}}};
-  const auto decoded = decode_frame(encode_frame(frame));
+  const auto decoded = decode_link_frame(encode_frame(frame));
   if (decoded) return {};
   return decoded.error().code;
 }
@@ -19,7 +19,7 @@ std::optional<Errc> refusal_of(ports::KeyedRecord record) {
 std::optional<Errc> refusal_of(core::Range range) {
   const node::Frame frame{
       {1}, reconcile::Descend{.session = {}, .basis = {}, .divisions = {}, .to_list = {range}}};
-  const auto decoded = decode_frame(encode_frame(frame));
+  const auto decoded = decode_link_frame(encode_frame(frame));
   if (decoded) return {};
   return decoded.error().code;
 }

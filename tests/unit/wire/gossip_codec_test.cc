@@ -10,7 +10,7 @@ namespace {
 using core::Errc;
 
 std::optional<Errc> refusal_of(gossip::Rumours rumours) {
-  const auto decoded = decode_frame(encode_frame({{1}, std::move(rumours)}));
+  const auto decoded = decode_link_frame(encode_frame({{1}, std::move(rumours)}));
   if (decoded) return {};
   return decoded.error().code;
 }

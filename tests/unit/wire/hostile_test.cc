@@ -59,6 +59,8 @@ auto measured(Decode decode, BytesView bytes, std::size_t records = 0) {
   return decoded;
 }
 
+auto frame_from(BytesView bytes) { return decode_link_frame(bytes); }
+
 // None if the input is refused, otherwise the decoded message encoded again.
 using Decoder = std::function<std::optional<Bytes>(BytesView)>;
 
@@ -79,7 +81,7 @@ std::optional<Bytes> as_sealed_datagram(BytesView bytes) {
 }
 
 std::optional<Bytes> as_frame(BytesView bytes) {
-  const auto decoded = measured(decode_frame, bytes);
+  const auto decoded = measured(frame_from, bytes);
   if (!decoded) return {};
   return encode_frame(*decoded);
 }
@@ -189,7 +191,7 @@ TEST_CASE("random bytes are refused") {
       set_word(garbage, 0, (garbage.size() / 8 - 1) << 32);
     }
     REQUIRE_FALSE(decode_datagram(garbage, cluster));
-    REQUIRE_FALSE(decode_frame(garbage));
+    REQUIRE_FALSE(decode_link_frame(garbage));
     REQUIRE_FALSE(decode_hello(garbage, cluster));
   }
 }
@@ -199,7 +201,7 @@ TEST_CASE("random bytes are refused") {
 // of these lists, then two pointers for each range.
 TEST_CASE("malicious pointers are refused without large allocations") {
   const auto refused = [](const Bytes& bytes) {
-    const auto decoded = measured(decode_frame, bytes);
+    const auto decoded = measured(frame_from, bytes);
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
   constexpr std::size_t ranges_at = 13;
@@ -280,10 +282,10 @@ TEST_CASE("many parts of minimal size take at most three times the size of the i
           1, {1}, {2}, {}, diff::Looked{{diff::limits::looked_keys_max, diff::Looked::Version{}}}},
       diff::Message{1, {1}, {2}, {}, diff::Page{{diff::limits::page_entries_max, {record.key}}}}};
   for (const auto& body : bodies) {
-    CHECK(measured(decode_frame, encode_frame({{1}, body})));
+    CHECK(measured(frame_from, encode_frame({{1}, body})));
   }
   const gossip::Rumours rumours{1, std::vector<ports::KeyedRecord>(many, record)};
-  CHECK(measured(decode_frame, encode_frame({{1}, rumours}), many));
+  CHECK(measured(frame_from, encode_frame({{1}, rumours}), many));
 }
 
 }

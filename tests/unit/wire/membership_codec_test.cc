@@ -14,7 +14,7 @@ using membership::Introduction;
 using membership::MemberUpdate;
 
 std::optional<Errc> refusal_of(node::StreamBody body) {
-  const auto decoded = decode_frame(encode_frame({{1}, std::move(body)}));
+  const auto decoded = decode_link_frame(encode_frame({{1}, std::move(body)}));
   if (decoded) return {};
   return decoded.error().code;
 }

@@ -40,7 +40,7 @@ TEST_CASE("every frame decodes to the original and has one segment") {
     const auto frame = any_message<node::Frame>();
     const auto encoded = encode_frame(frame);
     RC_ASSERT(encoded.substr(0, 4) == std::string(4, '\0'));
-    const auto decoded = decode_frame(encoded);
+    const auto decoded = decode_link_frame(encoded);
     RC_ASSERT(decoded.has_value());
     RC_ASSERT(*decoded == frame);
   };
@@ -97,7 +97,7 @@ TEST_CASE("every hello decodes to the original") {
 TEST_CASE("bytes at an unaligned address decode too") {
   const auto frame = golden::frames().front().message;
   const auto shifted = "x" + encode_frame(frame);
-  const auto decoded = decode_frame(core::BytesView{shifted}.substr(1));
+  const auto decoded = decode_link_frame(core::BytesView{shifted}.substr(1));
   REQUIRE(decoded);
   CHECK(*decoded == frame);
 }
@@ -114,7 +114,7 @@ TEST_CASE("messages of another protocol version are refused as such, whatever el
   auto bytes = encode_frame(golden::frames().front().message);
   ++bytes[version_at];
   bytes.replace(bytes.size() - 64, 64, 64, '\xFF');
-  CHECK(decode_frame(bytes).error().code == Errc::format_unknown);
+  CHECK(decode_link_frame(bytes).error().code == Errc::format_unknown);
 }
 
 TEST_CASE("the hello of release 0.3 is refused, and the error names both protocol versions") {
@@ -175,22 +175,23 @@ TEST_CASE("a value of the maximum size is accepted, a larger one is not") {
   ports::KeyedRecord record = golden::records().front();
   record.record.value.resize(core::limits::value_bytes_max, 'v');
   const node::Frame frame{{1}, gossip::Rumours{1, {record}}};
-  const auto decoded = decode_frame(encode_frame(frame));
+  const auto decoded = decode_link_frame(encode_frame(frame));
   REQUIRE(decoded);
   CHECK(*decoded == frame);
 
   record.record.value.push_back('v');
-  const auto refused = decode_frame(encode_frame({{1}, gossip::Rumours{1, {record}}}));
+  const auto refused = decode_link_frame(encode_frame({{1}, gossip::Rumours{1, {record}}}));
   CHECK(refused.error().code == Errc::over_limit);
   const core::Bytes larger(core::limits::frame_bytes_max + 8, '\0');
-  CHECK(decode_frame(larger).error().code == Errc::over_limit);
+  CHECK(decode_link_frame(larger).error().code == Errc::over_limit);
 }
 
 TEST_CASE("a page of a comparison has valid keys, and bounded texts and lists") {
   const auto with = [](auto change) {
     auto page = golden::page();
     change(page);
-    const auto decoded = decode_frame(encode_frame({{1}, diff::Message{1, {1}, {2}, {}, page}}));
+    const auto decoded =
+        decode_link_frame(encode_frame({{1}, diff::Message{1, {1}, {2}, {}, page}}));
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
   CHECK_FALSE(with([](auto&) {}));
@@ -208,14 +209,14 @@ TEST_CASE("a head that includes its value is refused") {
   const auto head = core::encode_record({.head = *golden::finding().head, .is_bare = true});
   const auto at = bytes.find(head);
   REQUIRE(at != std::string::npos);
-  CHECK(decode_frame(bytes));
+  CHECK(decode_link_frame(bytes));
   bytes[at + 1] &= ~4;  // Clears the flag "value dropped".
-  CHECK_FALSE(decode_frame(bytes));
+  CHECK_FALSE(decode_link_frame(bytes));
 }
 
 TEST_CASE("a key report has a record exactly when it says found") {
   const auto refusal_of = [](const node::StreamBody& body) {
-    const auto decoded = decode_frame(encode_frame({{1}, body}));
+    const auto decoded = decode_link_frame(encode_frame({{1}, body}));
     return decoded ? std::optional<Errc>{} : decoded.error().code;
   };
   const auto with = [&](node::Holding holding, bool has_head) {

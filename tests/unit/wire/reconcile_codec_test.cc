@@ -13,7 +13,7 @@ using reconcile::ItemList;
 using reconcile::Wanted;
 
 std::optional<Errc> refusal_of(reconcile::Message message) {
-  const auto decoded = decode_frame(encode_frame({{1}, std::move(message)}));
+  const auto decoded = decode_link_frame(encode_frame({{1}, std::move(message)}));
   if (decoded) return {};
   return decoded.error().code;
 }
@@ -90,7 +90,7 @@ TEST_CASE("the fingerprints of an opening division are cut to their low 32 bits"
   auto division = division_of(2);
   division.fingerprints = {0xAAAA'BBBB'CCCC'DDDD, 0x1111'2222'3333'4444};
   const auto decoded =
-      decode_frame(encode_frame({{1}, reconcile::Message{reply_with({division})}}));
+      decode_link_frame(encode_frame({{1}, reconcile::Message{reply_with({division})}}));
   REQUIRE(decoded);
   const auto& reply = std::get<reconcile::ProbeReply>(std::get<reconcile::Message>(decoded->body));
   CHECK(reply.opening_division.at(0).fingerprints ==
@@ -101,12 +101,12 @@ TEST_CASE("a descent with low fingerprints is malformed") {
   auto division = division_of(2);
   division.level = 5;
   auto bytes = encode_frame({{1}, reconcile::Message{descend({division})}});
-  REQUIRE(decode_frame(bytes));
+  REQUIRE(decode_link_frame(bytes));
   const std::string level_and_kind{"\5\0\0\0\0\0\0\0", 8};
   const auto at = bytes.find(level_and_kind);
   REQUIRE(at % 8 == 0);
   bytes[at + 2] = 1;
-  const auto decoded = decode_frame(bytes);
+  const auto decoded = decode_link_frame(bytes);
   REQUIRE_FALSE(decoded);
   CHECK(decoded.error().code == Errc::malformed);
 }
