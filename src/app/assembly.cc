@@ -1137,8 +1137,10 @@ void Assembly::Inside::continue_stop() {
   }
   write_audit();
   const bool is_sent = links->queued_bytes() == 0 && !audit->is_writing();
-  if (is_sent || is_late) return loop.stop();
-  housekeeping->arm(loop.now().instant + 10ms);
+  if (!is_sent && !is_late) return housekeeping->arm(loop.now().instant + 10ms);
+  // The exit would reset the connections, and discard what the kernel has not delivered yet.
+  links->close_connections();
+  loop.stop();
 }
 
 void Assembly::Inside::housekeep() {

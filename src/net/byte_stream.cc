@@ -79,6 +79,12 @@ void set_retransmission_timeout(int socket, std::chrono::milliseconds timeout) {
   static_cast<void>(setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms));
 }
 
+// Whether closing the socket discards its data and resets the connection.
+void set_reset_on_close(int socket, bool resets) {
+  const linger option{.l_onoff = resets ? 1 : 0, .l_linger = 0};
+  static_cast<void>(setsockopt(socket, SOL_SOCKET, SO_LINGER, &option, sizeof option));
+}
+
 bool set_bbr(int socket) {
   constexpr std::string_view name = "bbr";
   return setsockopt(socket, IPPROTO_TCP, TCP_CONGESTION, name.data(), name.size()) == 0;
@@ -139,6 +145,12 @@ struct ByteStream::Inside final : Polled {
       return std::nullopt;
     }
     return told;
+  }
+
+  bool is_stuck() const {
+    constexpr int repetitions = 3;
+    const auto kernel = ask_kernel();
+    return kernel && kernel->tcpi_retransmits >= repetitions;
   }
 
   bool is_full() const {
@@ -276,8 +288,10 @@ struct ByteStream::Inside final : Polled {
 void ByteStream::Close::operator()(Inside* inside) const {
   inside->timeout.disarm();
   inside->closed = true;
-  if (inside->outlives_outages)
+  if (inside->outlives_outages && !inside->is_stuck()) {
     set_retransmission_timeout(inside->socket.number(), retransmitted_after_close);
+    set_reset_on_close(inside->socket.number(), false);
+  }
   Polled::retire(std::unique_ptr<Polled>{inside});
   inside->socket.close();
 }
@@ -362,11 +376,7 @@ std::optional<core::Duration> ByteStream::least_round_trip() const {
   return std::chrono::microseconds{kernel->least_round_trip};
 }
 
-bool ByteStream::is_stuck() const {
-  constexpr int repetitions = 3;
-  const auto kernel = inside_->ask_kernel();
-  return kernel && kernel->tcpi_retransmits >= repetitions;
-}
+bool ByteStream::is_stuck() const { return inside_->is_stuck(); }
 
 std::uint32_t ByteStream::packets_received() const {
   const auto kernel = inside_->ask_kernel();
@@ -412,6 +422,8 @@ void ByteStream::limit_unsent(std::size_t bytes) {
 void ByteStream::outlive_outages() {
   // With the largest number, rounding in the kernel can end a connection at once.
   set_retransmission_timeout(inside_->socket.number(), std::chrono::days{1});
+  // Otherwise the kernel would retransmit for that long after this process is killed.
+  set_reset_on_close(inside_->socket.number(), true);
   inside_->outlives_outages = true;
 }
 

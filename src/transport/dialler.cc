@@ -16,17 +16,23 @@ Dialler::Dialler(net::EventLoop& loop, std::string address, const DialOptions& o
       timer_{loop, [this] { on_time(); }},
       start_proxied_{loop, [this] { start(proxied_, options_.proxy.server->address); }} {}
 
+void Dialler::set_frugal(std::optional<core::Duration> round_trip) {
+  frugal_round_trip_ = round_trip;
+  frugal_tries_ = 0;
+}
+
 void Dialler::try_soon() {
+  frugal_tries_ = 0;
   if (direct_.is_active() || proxied_.is_active()) return;
   timer_.arm(std::max(loop_.now().instant, may_try_at_));
 }
 
 void Dialler::try_later() {
   rest();
-  const auto pause = backoff_.next();
-  timer_.arm(
-      std::max(loop_.now().instant + (is_hurried_ ? std::min(pause, options_.spacing) : pause),
-               may_try_at_));
+  auto pause = backoff_.next();
+  if (is_hurried_)
+    pause = std::min(pause, frugal_round_trip_ ? limits::frugal_hurried_pause : options_.spacing);
+  timer_.arm(std::max(loop_.now().instant + pause, may_try_at_));
 }
 
 void Dialler::rest() {
@@ -46,6 +52,12 @@ void Dialler::on_time() {
   start(direct_, address_);
 }
 
+core::Duration Dialler::take_direct_timeout() {
+  if (!frugal_round_trip_ || frugal_tries_++ % limits::frugal_tries_per_full_try == 0)
+    return options_.timeout;
+  return std::max(options_.frugal_timeout, 3 * *frugal_round_trip_);
+}
+
 void Dialler::start(Route& route, const std::string& first_hop) {
   if (const auto numeric = net::SocketAddress::parse(first_hop)) return connect(route, *numeric);
   const auto name = net::parse_host_port(first_hop);
@@ -63,6 +75,7 @@ void Dialler::connect(Route& route, const net::SocketAddress& first_hop) {
   std::optional<net::TunnelRequest> tunnel;
   if (is_direct) {
     options.from = options_.from;
+    options.timeout = take_direct_timeout();
   } else {
     tunnel.emplace(address_, options_.proxy.server->request_for(address_),
                    options_.proxy.reply_timeout);

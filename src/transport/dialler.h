@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "core/limits.h"
@@ -37,6 +38,7 @@ struct DialOptions {
   pacing::BackoffOptions retry{limits::link_retry_least, limits::link_retry_most};
   core::Duration spacing = limits::link_try_spacing;  // Between the starts of two tries.
   core::Duration timeout = core::limits::link_handshake_timeout;
+  core::Duration frugal_timeout = limits::frugal_try_timeout;
   net::StreamLimits limits{.queue_bytes_max = limits::connection_queue_bytes_max,
                            .segment_bytes_max = limits::segment_bytes_max};
   net::SocketAddress from{};  // The local host to connect from; any: the system's choice.
@@ -64,6 +66,9 @@ class Dialler {
   void try_later();
   // Whether to try at least once a second. Short contacts must not pass unused.
   void set_hurried(bool hurried) { is_hurried_ = hurried; }
+  // For a metered path with this round trip: most tries send one packet, and hurried ones are some
+  // seconds apart. None: packets cost nothing.
+  void set_frugal(std::optional<core::Duration> round_trip);
   // Abandons a try in progress and waits for try_later().
   void rest();
   // The connection worked: the next failure starts with the shortest backoff.
@@ -81,6 +86,7 @@ class Dialler {
   };
 
   void on_time();
+  core::Duration take_direct_timeout();
   void start(Route& route, const std::string& first_hop);
   void connect(Route& route, const net::SocketAddress& first_hop);
   void fail(Route& route, std::string why);
@@ -93,6 +99,8 @@ class Dialler {
   DialHandlers handlers_;
   core::Instant may_try_at_{};
   bool is_hurried_ = false;
+  std::optional<core::Duration> frugal_round_trip_;
+  std::size_t frugal_tries_ = 0;
   std::size_t tries_ = 0;  // A name may have several addresses: each is tried in turn.
   net::Timer timer_;
   net::Timer start_proxied_;

@@ -69,6 +69,10 @@ inline constexpr auto link_metered_extra = 22s;
 // A link that is down keeps its state for this long: the next connection continues it, and nothing
 // is sent twice. Vehicles and ships have contacts of seconds with minutes between them.
 inline constexpr auto link_resume_timeout = 5min;
+// A shorter contact cannot spare the seconds that frugal dialling needs to notice it.
+inline constexpr auto link_short_contact = 30s;
+// From this round trip on, a lost packet delays a write enough to justify follow-up packets.
+inline constexpr auto link_long_round_trip = 20ms;
 // Large messages are sent in parts, so that small ones can pass between them. On a slow link a part
 // takes an eighth of a second, but it has at least link_part_bytes_least.
 inline constexpr std::size_t link_part_bytes_max = 16 * 1024;
@@ -86,6 +90,12 @@ inline constexpr auto link_retry_least = 200ms;
 inline constexpr auto link_retry_most = 15s;
 // Least time between two attempts to connect to one address.
 inline constexpr auto link_try_spacing = 1s;
+// A frugal attempt ends before the kernel repeats its first packet, which it does after a second.
+inline constexpr auto frugal_try_timeout = 900ms;
+// One in this many frugal attempts has the full timeout, because the path may have become slower.
+inline constexpr std::size_t frugal_tries_per_full_try = 7;
+// The longest pause while the link may resume. It is back within 10 s even if one attempt is lost.
+inline constexpr auto frugal_hurried_pause = 3s;
 // A firewall may drop packets silently, so the proxy is tried without waiting for the timeout of
 // the direct connection. This allows for one lost packet.
 inline constexpr auto proxy_fallback_after = 2s;

@@ -440,6 +440,7 @@ struct LinkPool::Inside final : LinkOwner {
     if (auto* const entry = dialled_by(link)) {
       entry->dialler->on_good();
       entry->dialler->set_hurried(false);
+      entry->dialler->set_frugal({});
     }
     report_up(link, link.has_continued());
     note_resumption(link);
@@ -577,6 +578,8 @@ struct LinkPool::Inside final : LinkOwner {
       if (entry.link == old) entry.link = nullptr;
       if (!leads_to(entry, peer) || entry.link != nullptr) continue;
       entry.dialler->set_hurried(true);
+      entry.dialler->set_frugal(old->is_frugal() ? std::optional{old->path().least_round_trip}
+                                                 : std::nullopt);
       entry.dialler->try_later();
     }
   }
@@ -659,6 +662,7 @@ struct LinkPool::Inside final : LinkOwner {
   // Another connection serves this address now.
   void stop_trying(Dialled& entry) {
     entry.dialler->set_hurried(false);
+    entry.dialler->set_frugal({});
     entry.dialler->rest();
     if (entry.link != nullptr) bury(take(*entry.link));
   }
@@ -751,6 +755,11 @@ core::Result<net::SocketAddress> LinkPool::listen(const net::SocketAddress& addr
 }
 
 void LinkPool::stop_listening() { inside_->listener.reset(); }
+
+void LinkPool::close_connections() {
+  for (auto& [peer, link] : std::exchange(inside_->up, {})) inside_->bury(std::move(link));
+  inside_->dialled.clear();
+}
 
 void LinkPool::dial(const membership::Address& address, core::NodeId peer) {
   auto& in = *inside_;

@@ -7,7 +7,8 @@
 //                 └──heard again, new connection────┘
 //
 // A link that is asleep keeps its messages (link_buffer.h) and, if it was only silent, its
-// connection: the kernel goes on trying. The peer is dialled at least once a second then.
+// connection: the kernel goes on trying. The peer is dialled at least once a second then. A frugal
+// link (PeerLink::is_frugal) gives its connection up instead, and dials less often.
 //
 // If two nodes dial each other at once, they keep the connection that the node with the smaller id
 // dialled. A new connection from a peer that is already linked replaces the link: a peer sends its
@@ -76,6 +77,8 @@ class LinkPool {
   // this node under one address, whichever side dialled. The error is a sentence for people.
   core::Result<net::SocketAddress> listen(const net::SocketAddress& address);
   void stop_listening();
+  // Before the process exits. Reports nothing, and dials nobody.
+  void close_connections();
 
   // See node::Dial. Dialling an address again makes the next try start soon.
   void dial(const membership::Address& address, core::NodeId peer = {});

@@ -22,7 +22,6 @@ constexpr std::size_t count_bytes = 8;
 constexpr core::Duration confirm_interval = std::chrono::seconds{1};
 constexpr core::Duration moved_interval = std::chrono::seconds{1};
 constexpr core::Duration look_interval = std::chrono::seconds{1};
-constexpr core::Duration long_round_trip = std::chrono::milliseconds{20};
 constexpr core::Duration follow_up_after = std::chrono::milliseconds{10};
 // Long enough for the receiver to sync an awaited write and acknowledge it.
 constexpr core::Duration follow_up_period = std::chrono::milliseconds{500};
@@ -132,8 +131,9 @@ void PeerLink::look_at_network() {
   const auto now = loop_.now().instant;
   if (now < looked_at_ + look_interval) return;
   looked_at_ = now;
-  is_network_lossy_ = stream().has_lost_packets() &&
-                      stream().round_trip().value_or(core::Duration{}) >= long_round_trip;
+  is_network_lossy_ =
+      stream().has_lost_packets() &&
+      stream().round_trip().value_or(core::Duration{}) >= terms_.times.long_round_trip;
 }
 
 // An eighth of a second of what the network carries.
@@ -195,8 +195,8 @@ void PeerLink::on_bytes(core::BytesView bytes) {
   heard_at_ = loop_.now().instant;
   signs_lasted_ = {};
   stuck_since_.reset();
-  if (std::exchange(is_silent_, false)) {
-    has_told_silence_ = false;
+  if (std::exchange(silence_, Silence::none) != Silence::none) {
+    contact_began_at_ = heard_at_;
     owner_.on_heard_again(*this);
     confirm_frames();  // The peer has heard nothing either.
     arm();
@@ -221,7 +221,7 @@ void PeerLink::measure_path() {
 void PeerLink::set_metered(bool is_metered) {
   if (std::exchange(is_metered_, is_metered) == is_metered || state_ != State::up) return;
   // The silence so far was allowed.
-  if (!is_metered && !is_silent_) heard_at_ = loop_.now().instant;
+  if (!is_metered && silence_ == Silence::none) heard_at_ = loop_.now().instant;
   arm();
 }
 
@@ -536,7 +536,7 @@ void PeerLink::become_up() {
   path_ = {stream().least_round_trip().value_or(core::Duration{}),
            stream().is_tunnel() || peer_.is_tunnelled};
   state_ = State::up;
-  began_at_ = loop_.now().instant;
+  began_at_ = contact_began_at_ = loop_.now().instant;
   arm();
   owner_.on_up(*this);
   pump();
@@ -553,14 +553,9 @@ void PeerLink::on_time() {
     return fail("handshake timed out");
   }
   if (stays_unacknowledged() || now >= silent_at()) {
-    // The peer may not notice the outage, but it answers a keepalive when the network is back.
-    if (is_metered_ && !is_silent_) write({});
-    silent_since_ = now;
-    // The kernel repeats our last keepalives by itself.
-    if (std::exchange(is_silent_, true)) has_told_silence_ = true;
-    owner_.on_silent(*this);
+    on_silence();
     if (state_ != State::up) return;
-  } else if (!is_silent_ && now >= ping_at()) {
+  } else if (silence_ == Silence::none && now >= ping_at()) {
     // Queued data will show the peer that we are alive, once it gets through.
     if (stream().queued_bytes() == 0) confirm_frames();
     sent_at_ = now;
@@ -568,10 +563,30 @@ void PeerLink::on_time() {
   arm();
 }
 
+void PeerLink::on_silence() {
+  if (silence_ == Silence::none) {
+    // The peer may not notice the outage, but it answers a keepalive when the network is back.
+    if (is_metered_) write({});
+    silence_ = Silence::noticed;
+    silent_since_ = loop_.now().instant;
+    packets_before_silence_ = stream().packets_received();
+  } else if (is_frugal() && stream().packets_received() == packets_before_silence_) {
+    // The kernel retransmits a whole packet every second. A new handshake soon costs less.
+    return fail("nothing received for too long");
+  } else {
+    silence_ = Silence::lasting;
+  }
+  owner_.on_silent(*this);
+}
+
+bool PeerLink::is_frugal() const {
+  return is_metered_ && heard_at_ >= contact_began_at_ + terms_.times.short_contact;
+}
+
 // When the owner must learn of the silence, for the first or the second time.
 core::Instant PeerLink::silent_at() const {
   const auto& times = terms_.times;
-  if (is_silent_) return silent_since_ + (times.dial_silence - times.silence_max);
+  if (silence_ != Silence::none) return silent_since_ + (times.dial_silence - times.silence_max);
   return heard_at_ + times.silence_max + extra_silence();
 }
 
@@ -586,7 +601,7 @@ core::Duration PeerLink::extra_silence() const {
 // Whether the kernel has retransmitted in vain for a whole ping interval. Asking it costs no
 // traffic.
 bool PeerLink::stays_unacknowledged() {
-  if (!is_metered_ || is_silent_ || !stream().is_stuck()) {
+  if (!is_metered_ || silence_ != Silence::none || !stream().is_stuck()) {
     stuck_since_.reset();
     return false;
   }
@@ -600,8 +615,8 @@ void PeerLink::arm() {
   const auto& times = terms_.times;
   if (state_ != State::up) return timer_.arm(began_at_ + times.handshake_timeout);
   const auto look_at = loop_.now().instant + times.ping_interval;
-  if (!is_silent_) return timer_.arm(std::min({silent_at(), ping_at(), look_at}));
-  has_told_silence_ ? timer_.disarm() : timer_.arm(silent_at());
+  if (silence_ == Silence::none) return timer_.arm(std::min({silent_at(), ping_at(), look_at}));
+  silence_ == Silence::lasting ? timer_.disarm() : timer_.arm(silent_at());
 }
 
 // Messages of the handshake. They are small, and an empty queue always accepts them.

@@ -55,6 +55,8 @@ struct LinkTimes {
   core::Duration dial_silence = limits::link_dial_silence;
   core::Duration resume_timeout = limits::link_resume_timeout;
   core::Duration metered_extra = limits::link_metered_extra;
+  core::Duration short_contact = limits::link_short_contact;
+  core::Duration long_round_trip = limits::link_long_round_trip;
 };
 
 // Shared by all links of one pool; outlives them.
@@ -102,7 +104,8 @@ class LinkOwner {
   // PeerLink::path() has changed.
   virtual void on_measured(PeerLink& link) = 0;
   virtual void on_drained(PeerLink& link) = 0;
-  // Nothing has arrived for silence_max, and again after dial_silence. The connection stays open.
+  // Nothing has arrived for silence_max, and again after dial_silence. The connection stays open,
+  // except that a frugal link calls on_closed instead of the second call.
   virtual void on_silent(PeerLink& link) = 0;
   virtual void on_heard_again(PeerLink& link) = 0;
   virtual void on_closed(PeerLink& link, const std::string& reason) = 0;
@@ -170,10 +173,19 @@ class PeerLink {
   // frame has not arrived. A kernel that retransmits promptly gets some time first. Only time with
   // such signs counts, since contacts may be short.
   bool is_stuck_on_sign();
+  // Whether an outage should cost little, even if its end is noticed some seconds later. That holds
+  // for a metered link, unless its last contact was short: the next one may be short, too.
+  bool is_frugal() const;
   // The bytes not written to the network yet.
   std::size_t queued_bytes() const;
 
  private:
+  enum class Silence {
+    none,
+    noticed,  // on_silent was called.
+    lasting,  // on_silent was called again, after dial_silence.
+  };
+
   void greet();
   bool is_stuck() const;
   void on_bytes(core::BytesView bytes);
@@ -183,6 +195,7 @@ class PeerLink {
   core::Result<void> on_frame(core::BytesView payload);
   void on_hello(core::BytesView payload);
   void on_time();
+  void on_silence();
   void on_foreign_hello(const core::Error& error);
   void on_second_hello(core::BytesView payload);
   void on_late_hello(core::BytesView payload);
@@ -235,10 +248,9 @@ class PeerLink {
   std::uint64_t link_number_ = 0;  // The link that this connection begins.
   std::uint64_t continues_ = 0;    // The link that our hello has named; zero: none.
   bool has_continued_ = false;
-  bool was_full_ = false;          // on_drained is due.
-  bool is_silent_ = false;         // on_silent was called.
-  bool has_told_silence_ = false;  // on_silent was called again, after dial_silence.
-  std::size_t unsent_max_ = 0;     // The last value passed to limit_unsent().
+  bool was_full_ = false;  // on_drained is due.
+  Silence silence_ = Silence::none;
+  std::size_t unsent_max_ = 0;  // The last value passed to limit_unsent().
   // Since the connection is stuck: the last sign of a network that works, and how long there have
   // been such signs.
   core::Instant sign_at_{};
@@ -256,7 +268,9 @@ class PeerLink {
   net::Timer follow_up_;
   core::Instant began_at_{};
   core::Instant heard_at_{};
-  core::Instant silent_since_{};  // The last call of on_silent.
+  core::Instant contact_began_at_{};  // When the link came up, or its last silence ended.
+  core::Instant silent_since_{};      // When the silence was noticed.
+  std::uint32_t packets_before_silence_ = 0;
   core::Instant sent_at_{};
   net::Timer timer_;
   identity::SecureStream stream_;

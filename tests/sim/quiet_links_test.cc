@@ -104,6 +104,30 @@ TEST_CASE("outages do not slow down the detection of later ones") {
   }
 }
 
+TEST_CASE_FIXTURE(QuietFleet, "a clock that is set back adds no traffic to a quiet link") {
+  const auto bytes_in_two_minutes = [&] {
+    fleet.traffic[0] = {};
+    fleet.run_for(2min);
+    return fleet.traffic[0].bytes + fleet.traffic[0].bytes_received;
+  };
+  const auto usual = bytes_in_two_minutes();
+  for (std::size_t host = 0; host < fleet.size(); ++host) {
+    fleet.host(host).step_clock(-20'000);
+    CHECK(bytes_in_two_minutes() <= usual * 11 / 10);
+  }
+}
+
+TEST_CASE("a dead member behind a quiet link gets no datagrams") {
+  for (const std::size_t hosts : {2U, 3U}) {
+    QuietFleet star{hosts};
+    star.fleet.split(1);
+    star.fleet.run_for(70s);
+    star.fleet.traffic[1] = {};
+    star.fleet.run_for(2min);
+    CHECK(star.fleet.traffic[1].bytes < 1000);
+  }
+}
+
 TEST_CASE("quiet links that lose 5 % of their packets cause no suspicion") {
   QuietFleet star{9, 1, 50};
   star.fleet.false_suspicions.clear();

@@ -42,6 +42,7 @@ void Neighbours::on_roster(const membership::Roster& roster) {
   rings_ = {shared_.options.id, roster.ids(), shared_.options.links / 2};
   hub_rings_.reset();
   std::erase_if(skipped_, [&](const auto& one) { return !roster.contains(one.first); });
+  std::erase_if(were_metered_, [&](core::NodeId id) { return !roster.contains(id); });
   update();
 }
 
@@ -96,6 +97,7 @@ void Neighbours::on_link_up(core::NodeId peer, bool continues) {
                   [this](const auto& one) { return is_large_ || one.second > linked_at_; });
   }
   for (auto* const members : {&skipped_, &lost_, &watched_}) members->erase(peer);
+  were_metered_.erase(peer);
   must_update_ = true;
 }
 
@@ -104,6 +106,7 @@ bool Neighbours::on_link_down(core::NodeId id) {
   if (peer == peers_.end() || (!is_large_ && !is_member(id))) return true;
   must_update_ = true;
   if (!is_large_ || peer->second.ours.is_wanted) lose(id);
+  if (!is_large_ && links_.is_metered(id)) were_metered_.insert(id);
   if (is_large_ && !peer->second.ours.is_wanted && !peer->second.theirs.is_wanted) {
     // Otherwise the transport would keep its frames for some minutes.
     shared_.out.at_once(DropLink{id, unwanted_link});
@@ -318,13 +321,13 @@ std::vector<core::NodeId> Neighbours::choose_probed() const {
   for (const auto id : std::views::keys(watched_)) probed.push_back(id);
   if (is_large_ || (acts_as_spoke_ && !is_isolated_)) return probed;
   // Datagrams may pass where TCP does not, or before the next dial. Outside a LAN they are
-  // worth their cost only while the link may resume.
+  // worth their cost only while the link may resume, and on a metered path not even then.
   std::ranges::copy_if(dialled_, std::back_inserter(probed), [this](core::NodeId id) {
     const auto* const member = members_.members().find(id);
     if (member == nullptr || links_.is_up(id) || watched_.contains(id)) return false;
     const bool is_far = acts_as_spoke_ || member->rtt >= limits::metered_round_trip;
     const bool answers = member->is_reachable && !member->is_gone();
-    return !is_far || answers || peers_.contains(id);
+    return answers || (!were_metered_.contains(id) && (!is_far || peers_.contains(id)));
   });
   return probed;
 }

@@ -42,7 +42,7 @@ TEST_CASE("bytes arrive in order, whatever the sizes of the writes") {
   CHECK(left->queued_bytes() == 0);
 }
 
-TEST_CASE("a stream outlives outages only until it is closed") {
+TEST_CASE("a stream outlives outages only until it is closed, or its process is killed") {
   EventLoop loop;
   const Descriptor socket{::socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0)};
   const auto timeout_seconds = [&] {
@@ -51,11 +51,19 @@ TEST_CASE("a stream outlives outages only until it is closed") {
     REQUIRE(getsockopt(socket.number(), IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, &length) == 0);
     return ms / 1000;
   };
+  const auto is_reset_at_exit = [&] {
+    linger option{};
+    socklen_t length = sizeof option;
+    REQUIRE(getsockopt(socket.number(), SOL_SOCKET, SO_LINGER, &option, &length) == 0);
+    return option.l_onoff != 0 && option.l_linger == 0;
+  };
   {
     ByteStream stream{loop, Descriptor{::dup(socket.number())}, roomy, "peer"};
     stream.outlive_outages();
     CHECK(timeout_seconds() > 3600);
+    CHECK(is_reset_at_exit());
   }
+  CHECK_FALSE(is_reset_at_exit());
   CHECK(timeout_seconds() > 0);
   CHECK(timeout_seconds() <= 60);
 }

@@ -6,6 +6,7 @@
 
 #include "net/listener.h"
 #include "unit/net/until.h"
+#include "unit/transport/packet_loss.h"
 
 namespace starling::transport::dialler_test {
 namespace {
@@ -39,6 +40,29 @@ TEST_CASE("tries continue until a peer answers") {
   listener = net::Listener::on_tcp(loop, address, {.queue_bytes_max = 1}, {[](auto) {}});
   REQUIRE(listener);
   CHECK(run_until(loop, [&] { return connected; }));
+}
+
+TEST_CASE("frugal tries end early, but the first and every seventh have the full timeout") {
+  net::EventLoop loop;
+  const auto listener =
+      net::Listener::on_tcp(loop, any_port(), {.queue_bytes_max = 1}, {[](auto) {}}).value();
+  testing::set_packet_loss(listener->address().port(), true);
+  auto options = quick;
+  options.timeout = 200ms;
+  options.frugal_timeout = 1ms;
+  std::vector<core::Instant> times{loop.now().instant};
+  Dialler dialler{loop,
+                  listener->address().to_text(),
+                  options,
+                  core::Prng{1},
+                  {[](auto) {}, [&](const auto&) { times.push_back(loop.now().instant); }}};
+  dialler.set_frugal(5ms);
+  dialler.try_soon();
+  REQUIRE(run_until(loop, [&] { return times.size() > 8; }));
+  CHECK(times[1] - times[0] >= options.timeout);
+  CHECK(times[7] - times[1] >= 6 * 15ms);
+  CHECK(times[7] - times[1] < 6 * options.timeout);
+  CHECK(times[8] - times[7] >= options.timeout);
 }
 
 TEST_CASE("a tunnel leads to the dialled name, and a silent proxy causes a timeout") {

@@ -13,6 +13,7 @@
 #include "transport/framing.h"
 #include "transport/limits.h"
 #include "unit/net/until.h"
+#include "unit/transport/packet_loss.h"
 #include "unit/transport/relay.h"
 #include "unit/transport/talker.h"
 
@@ -582,6 +583,57 @@ TEST_CASE("a metered link confirms small messages only together with other frame
   CHECK(relay.turns == 0);
   b.pool.send(a.id, frame_of(0));
   CHECK(run_until(loop, [&] { return a.drained == 1; }));
+}
+
+TEST_CASE("a lossy metered link sends follow-up packets only while a client waits") {
+  net::EventLoop loop;
+  auto options = options_for(1);
+  options.times.long_round_trip = 0ms;
+  options.times.ping_interval = 1h;
+  Node a{loop, options};
+  Talker peer{loop, 9, a.text(), hello_of(9)};
+  REQUIRE(run_until(loop, [&] { return peer.heard.ends_with(make_frame("")); }));
+  a.pool.set_metered({9}, true);
+  const auto port = net::SocketAddress::parse(peer.stream->stream().local())->port();
+  testing::set_packet_loss(port, true);
+  auto write = value_of("the last bytes");
+  peer.heard.clear();
+  a.pool.send({9}, write);
+  pass(loop, 10ms);
+  testing::set_packet_loss(port, false);
+  REQUIRE(run_until(loop, [&] { return !peer.heard.empty(); }));
+
+  const auto one_write = std::exchange(peer.heard, {});
+  a.pool.send({9}, write);
+  REQUIRE(run_until(loop, [&] { return !peer.heard.empty(); }));
+  pass(loop, 50ms);
+  CHECK(peer.heard == one_write);
+  REQUIRE_FALSE(one_write.ends_with(make_frame("")));
+
+  SUBCASE("a client waits") { std::get<gossip::Rumours>(write.body).is_awaited = true; }
+  SUBCASE("the link is not metered") { a.pool.set_metered({9}, false); }
+  a.pool.send({9}, write);
+  CHECK(run_until(loop, [&] { return peer.heard.ends_with(make_frame("")); }));
+}
+
+TEST_CASE("a silent metered link closes its connection, unless its last contact was short") {
+  net::EventLoop loop;
+  auto options = options_for(1);
+  options.times.silence_max = 100ms;
+  options.times.dial_silence = 120ms;
+  options.times.metered_extra = 0ms;
+  bool was_short = false;
+  SUBCASE("a long contact") { options.times.short_contact = 0ms; }
+  SUBCASE("a short contact") { was_short = true; }
+  Node a{loop, options};
+  Talker silent{loop, 9, a.text(), hello_of(9)};
+  REQUIRE(run_until(loop, [&] { return a.is_linked(); }));
+  a.pool.set_metered({9}, true);
+  CHECK(silent.stream->write(make_frame("")));
+  REQUIRE(run_until(loop, [&] { return !a.is_linked(); }));
+  pass(loop, 60ms);
+  CHECK(run_until(loop, [&] { return silent.is_closed != was_short; }));
+  CHECK(a.ended == 0);
 }
 
 TEST_CASE("a link that receives nothing is closed early if datagrams of the peer arrive") {
