@@ -479,7 +479,10 @@ void Node::log_missing_links() {
 
 void Node::on_new_cut() {
   const auto newest = exchange_.advance_cut();
-  if (std::exchange(cut_, newest) != newest) cut_at_ = clock_.instant();
+  if (std::exchange(cut_, newest) != newest) {
+    cut_at_ = clock_.instant();
+    remember_frontiers();
+  }
   forwarding_.on_cut(newest);
   if (!exchange_.send_new_root()) return;
   watch_horizon();

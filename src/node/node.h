@@ -261,6 +261,8 @@ class Node {
   // Whether a neighbour that leads to the other members was proven equal lately.
   bool has_equal_neighbour() const;
   bool is_uncompared() const;
+  void remember_frontiers();
+  core::Cut highest_frontier_of(core::NodeId id) const;
   void add_age(MemberStatus& row, const membership::Member& member, bool trusts_reports) const;
   Obstacle obstacle_of(const MemberStatus& row) const;
   PairHindrance hindrance_of(const membership::Member& member) const;
@@ -306,6 +308,7 @@ class Node {
   core::Instant watched_at_;
   core::Cut cut_;  // The newest one, and when it was reached: a clock may stand still.
   core::Instant cut_at_;
+  core::IdMap<core::Cut> highest_frontiers_;  // Only in a small cluster.
   std::optional<core::Instant> condition_sent_at_;
 };
 

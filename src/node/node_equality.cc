@@ -61,6 +61,20 @@ bool Node::is_uncompared() const {
   return balance > 0;
 }
 
+// A new roster resets the frontiers for the sake of deletes. The old ones still show that records
+// were arriving.
+void Node::remember_frontiers() {
+  if (neighbours_.is_large()) return;
+  highest_frontiers_.erase_if([this](const auto& one) { return !roster().contains(one.first); });
+  for (const auto id : roster().ids()) highest_frontiers_[id] = highest_frontier_of(id);
+}
+
+core::Cut Node::highest_frontier_of(core::NodeId id) const {
+  const auto present = storage_.stability.frontier_of(id).value_or(core::Cut{});
+  const auto former = highest_frontiers_.find(id);
+  return former == highest_frontiers_.end() ? present : std::max(present, former->second);
+}
+
 void Node::add_age(MemberStatus& row, const membership::Member& member, bool trusts_reports) const {
   row.is_outdated = age_of_proof(row.id) > limits::equality_counts_for;
   if (row.is_distant) {
@@ -71,7 +85,7 @@ void Node::add_age(MemberStatus& row, const membership::Member& member, bool tru
       const auto hops = stability.member_count() - neighbours_.linked().size() - 1;
       const std::chrono::seconds transit{
           row.is_tcp_blocked ? 0 : hops * gossip::limits::quiet_heartbeat_cuts};
-      const auto frontier = std::min(stability.frontier_of(row.id).value_or(core::Cut{}), cut_);
+      const auto frontier = std::min(highest_frontier_of(row.id), cut_);
       const std::chrono::seconds age{
           std::min<std::uint64_t>(cut_.second - frontier.second, UINT32_MAX)};
       if (age > transit + limits::equality_counts_for && !reports_no_proof(member)) {

@@ -227,6 +227,9 @@ MemberStatus Node::status_of(const membership::Member& member) const {
       }
     }
   }
+  // The first news of the member was that it is gone, and claims do not say since when.
+  if (member.is_gone() && !member.is_reachable && member.since == member.heard_at)
+    row.heard_ago.reset();
   add_surveyed(row);
   return row;
 }

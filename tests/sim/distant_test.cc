@@ -133,6 +133,33 @@ TEST_CASE_FIXTURE(Cluster, "a distant member whose frontier stands still does no
   CHECK_FALSE(view_of(1).is_equal());
 }
 
+TEST_CASE_FIXTURE(Cluster, "a distant member stays equal while a new roster resets the frontiers") {
+  const auto is_outdated = [&] { return view_of(2).is_outdated; };
+  // The first purge gives the roster a history id.
+  fleet.write(0, 0);
+  fleet.run_for(3s);
+  fleet.erase(0, 0);
+  CHECK_FALSE(fleet.run_until(is_outdated, 4min));
+  CHECK(fleet.host(last).status()->tombstones == 0);
+
+  fleet.lose_power(1);
+  fleet.run_for(2min);
+  fleet.deliver(0, node::LocalForget{fleet.reply_to(0), core::to_text(view_of(1).id)});
+  CHECK_FALSE(fleet.run_until(is_outdated, 30s));
+  CHECK(fleet.host(last).status()->roster_members == 4);
+}
+
+TEST_CASE_FIXTURE(Cluster, "a restarted shop does not claim to know when a dead one was heard") {
+  fleet.lose_power(1);
+  fleet.run_for(3min);
+  CHECK(view_of(1).heard_ago >= 2min);
+  fleet.kill(last);
+  fleet.start(last);
+  REQUIRE(fleet.run_until([&] { return view_of(2).is_equal(); }, 1min));
+  CHECK(view_of(1).state == membership::MemberState::dead);
+  CHECK_FALSE(view_of(1).heard_ago);
+}
+
 TEST_CASE_FIXTURE(Cluster,
                   "deletes add few frames to a metered link, and none while a shop is off") {
   CHECK(frames_to_last() <= 31);

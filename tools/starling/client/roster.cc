@@ -67,7 +67,7 @@ std::string why_not_equal(const Member& member, std::uint64_t cut) {
   if (member.state != "alive") {
     const auto heard = member.heard_ago_ms
                            ? "last heard " + age_text(Milliseconds{*member.heard_ago_ms}) + " ago"
-                           : std::string{"never heard"};
+                           : std::string{"not heard since this node started"};
     return (member.state == "left" ? "it is stopped" : member.state) + ": " + heard;
   }
   if (!member.equal_at) {
