@@ -60,6 +60,28 @@ TEST_CASE("the setting of either end overrides measurements, and `all` overrides
   CHECK(is_metered(Metering::never, Metering::always, {}));
 }
 
+TEST_CASE("a hub meters its link to a spoke behind NAT, however short the round trip is") {
+  using enum membership::Role;
+  const auto is_metered = [](membership::Role ours, membership::Role theirs, const char* met_at) {
+    auto options = FakeHost::options_of(1);
+    options.role = ours;
+    Persisted persisted;
+    persisted.roster = testing::make_roster({{{1}, "n1", ""}, {{2}, "n2", "host-2:1"}}).encode();
+    FakeHost host{options, persisted};
+    host.start();
+    host.deliver(LinkUp{.peer = {2}, .address = "host-2:1", .name = "n2", .met_at = met_at});
+    const membership::MemberUpdate claim{
+        .id = {2}, .address = "host-2:1", .name = "n2", .accuser = {}, .role = theirs};
+    host.deliver(FrameReceived{{2}, {{}, membership::Claims{{claim}}}});
+    host.pass(1s);
+    return host.is_metered;
+  };
+  CHECK(is_metered(hub, spoke, "router:1"));
+  CHECK_FALSE(is_metered(hub, spoke, "host-2:1"));
+  CHECK_FALSE(is_metered(hub, hub, "router:1"));
+  CHECK_FALSE(is_metered(spoke, spoke, "router:1"));
+}
+
 TEST_CASE_FIXTURE(MeteredPair, "a metered link is probed only to the partner of awaited writes") {
   bool is_partner = false;
   SUBCASE("ordinary writes") {}
