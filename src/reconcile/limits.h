@@ -62,7 +62,9 @@ inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.
 // Scattered keys cost the answering node one listing each. 512 listings fit well into
 // core::limits::session_timeout.
 inline constexpr std::size_t offer_heads_max = 512;
-inline constexpr auto session_deadline = 10min;  // A session ends if no record moves for this long.
+// A session ends if no record moves for this long. Unlike the next timeout, this one also ends a
+// session whose link stays down, or whose peer keeps answering without any result.
+inline constexpr auto session_deadline = 10min;
 // Any traffic on the link postpones core::limits::session_timeout. Only a session's own messages
 // and their parts postpone this one, which does not run while the link is down. It lets a message
 // wait behind a rumour of 1 MiB at 32 kbit/s.

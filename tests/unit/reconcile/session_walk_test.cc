@@ -262,6 +262,12 @@ TEST_CASE("a repair on a busy link waits for the largest value, but not forever"
     CHECK(survives_traffic(59s));
     CHECK_FALSE(survives_traffic(1s));
   }
+  SUBCASE("an outage of ten minutes ends the session") {
+    one.session.pause();
+    CHECK(one.session.next_deadline() == noon + 10min);
+    one.session.on_time(noon + 10min, one.effects);
+    CHECK(one.session.state() == Session::State::finished);
+  }
   SUBCASE("the answer arrives in parts, for three hours") {
     while (now < noon + 3h) {
       REQUIRE(survives_traffic(1min));
