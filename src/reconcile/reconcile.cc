@@ -28,6 +28,13 @@ bool is_fast(const Bulk& bulk, core::Instant now) {
   return bulk.bytes >= seconds * limits::fast_bulk_bytes_per_second;
 }
 
+// If all places are taken: the peer of the oldest bulk repair, once its turn is over.
+std::optional<core::NodeId> peer_past_its_turn(const std::vector<Bulk>& bulks, core::Instant now) {
+  if (bulks.size() < limits::bulks_max) return std::nullopt;
+  const auto oldest = std::ranges::min(bulks, {}, &Bulk::since);
+  return now >= oldest.since + limits::session_turn ? std::optional{oldest.peer} : std::nullopt;
+}
+
 bool ends_repairs(LocalState before, const LocalState& after) {
   before.is_ready = after.is_ready;
   if (!core::holds(core::Guard::session_horizon)) {
@@ -195,15 +202,6 @@ void Reconcile::spare_costly(core::NodeId giver, core::Instant now, Effects& eff
   }
 }
 
-void Reconcile::end_turn_of_bulk(core::NodeId waiting, core::Instant now, Effects& effects) {
-  const auto bulks = bulks_beside(waiting);
-  if (bulks.size() < limits::bulks_max ||
-      objection_of_bulks(waiting, now) == Responder::Objection::busy)
-    return;
-  const auto oldest = std::ranges::min(bulks, {}, &Bulk::since);
-  if (now >= oldest.since + limits::session_turn) leave_to_others(oldest.peer, now, effects);
-}
-
 Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& probe,
                                              core::Instant now) const {
   const bool has_own = std::ranges::any_of(
@@ -226,11 +224,16 @@ Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& pro
 
 void Reconcile::on_probe(core::NodeId from, const Probe& probe, core::Instant now,
                          Effects& effects) {
-  const auto objection = objection_to(from, probe, now);
+  auto objection = objection_to(from, probe, now);
+  const auto replaced = objection == Responder::Objection::if_bulk
+                            ? peer_past_its_turn(bulks_beside(from), now)
+                            : std::nullopt;
+  if (replaced) objection = Responder::Objection::none;
   const auto verdict = responder_.on_probe(from, probe, objection, now, effects);
   if (verdict == Verdict::behind && objection == Responder::Objection::own_turn)
     return repair_now(from, now, effects);
-  if (verdict == Verdict::busy) end_turn_of_bulk(from, now, effects);
+  if (replaced && std::ranges::contains(responder_.bulks(), from, &Bulk::peer))
+    leave_to_others(*replaced, now, effects);
   if (verdict == Verdict::differ) spare_costly(from, now, effects);
   if (verdict == Verdict::behind) on_root_heard(from, probe.basis.cut, probe.root, now);
 }

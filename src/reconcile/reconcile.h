@@ -126,8 +126,6 @@ class Reconcile {
   // What the running bulk repairs with other peers mean for a repair with this one.
   Responder::Objection objection_of_bulks(core::NodeId peer, core::Instant now) const;
   Responder::Objection objection_to(core::NodeId from, const Probe& probe, core::Instant now) const;
-  // Ends the oldest bulk repair if its turn is over, and `waiting` brings other records.
-  void end_turn_of_bulk(core::NodeId waiting, core::Instant now, Effects& effects);
   void on_probe(core::NodeId from, const Probe& probe, core::Instant now, Effects& effects);
   core::Result<void> on_reply(core::NodeId from, Message message, core::Instant now,
                               Effects& effects);

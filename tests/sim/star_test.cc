@@ -443,6 +443,21 @@ TEST_CASE_FIXTURE(Star, "a small repair waits for no large ones, and these take 
   for (std::size_t shop = 5; shop < 11; ++shop) CHECK(fleet.traffic[shop].records_sent > 0);
 }
 
+TEST_CASE_FIXTURE(Star, "a shop that may only download gets its turn to upload") {
+  fleet.split(7);
+  fleet.run_for(6min);
+  fill(0, 100'000, 5'000, 2'000);
+  for (std::size_t shop = 7; shop < 12; ++shop) {
+    fleet.network().narrow(shop);
+    fill(shop, shop * 1'000'000, 2'500, 2'000);
+  }
+  fleet.run_for(1min);
+  fleet.traffic.assign(fleet.size(), {});
+  fleet.split(0);
+  fleet.run_for(6min);
+  for (std::size_t shop = 7; shop < 12; ++shop) CHECK(fleet.traffic[shop].records_sent > 0);
+}
+
 TEST_CASE("a large value crosses a slow link once, while records age") {
   Star pair{{.hosts = 2}};
   auto& fleet = pair.fleet;

@@ -107,6 +107,8 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
   is_withheld_ |= reply.withholds && to_list->empty();
   for (auto& range : *to_list) descent_.list_again(std::move(range), pulls_.rounds());
   merge(std::move(reply.records), now, effects);
+  // Only a new session can ask the peer again whether it takes records.
+  if (fetches_only_ && now >= started_at_ + limits::session_turn) leave_to_others(now, effects);
   pump(now, effects);
   return {};
 }
