@@ -204,6 +204,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.is_frozen = peer->is_frozen;
     row.equal_at = peer->equal_at;
     row.differs = peer->differs;
+    if (peer->differs) row.differs_since = peer->differs_since;
   }
   if (!row.is_linked && !member.is_gone()) row.version.release = member.release;
   row.site = member.site;

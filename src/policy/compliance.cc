@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "core/limits.h"
+#include "gossip/limits.h"
 #include "node/api/options.h"
 
 namespace starling::policy {
@@ -17,12 +18,14 @@ std::int64_t ms_of(core::Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
 
+// Roots are compared only now and then, so a difference counts from when it was first seen. After a
+// break in the comparisons, it counts from when the next one was due.
 std::int64_t unequal_ms(const MemberStatus& member, core::WallTime now) {
-  // Unchanged roots are compared at every 8th cut only. So an old cut says nothing while the newest
-  // comparison found no difference.
   if (!member.differs) return 0;
-  return std::max<std::int64_t>(now.ms - static_cast<std::int64_t>(member.equal_at->second) * 1000,
-                                0);
+  const auto equal = member.equal_at->second;
+  const auto since =
+      std::clamp(member.differs_since.second, equal, equal + gossip::limits::quiet_heartbeat_cuts);
+  return std::max<std::int64_t>(now.ms - static_cast<std::int64_t>(since) * 1000, 0);
 }
 
 Measured staleness_to(const MemberStatus& member, core::WallTime now) {

@@ -14,7 +14,7 @@ constexpr std::int64_t day = 24 * hour;
 
 constexpr std::array kinds{
     CheckKind{Check::staleness, "staleness", false, Unit::milliseconds, 30 * second,
-              "time since the data of this node and of a member that is alive were last equal"},
+              "how long the data of this node and of a member that is alive have differed"},
     CheckKind{Check::clock, "clock", false, Unit::milliseconds, 250,
               "largest difference to the clock of a member"},
     CheckKind{Check::disk, "disk", true, Unit::percent, 15, "free share of the store's disk"},

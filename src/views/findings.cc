@@ -247,7 +247,7 @@ HealthFinding unequal(const MemberStatus& member, const Facts& facts, const Sigh
                           : plural(found.keys, "key", "keys"));
   }
   if (member.differs && member.equal_at) {
-    text += ", last equal " + span_text(judge(Check::staleness, facts, member).value) + " ago";
+    text += ", unequal for " + span_text(judge(Check::staleness, facts, member).value);
   }
   if (member.is_frozen) {
     text += "; it is frozen";

@@ -99,6 +99,18 @@ TEST_CASE("each damage lowers the score in one cycle, is corrected once, and the
   }
 }
 
+TEST_CASE("staleness counts from the first unequal comparison, unless comparisons had stopped") {
+  for (const auto& [equal_ago, is_stale] : {std::pair{40U, false}, {600U, true}}) {
+    Kept kept;
+    kept.cycle();
+    auto& peer = kept.status.members[1];
+    peer.differs = true;
+    peer.differs_since = {noon_ms / 1000 - 20};
+    peer.equal_at = core::Cut{std::uint64_t{noon_ms} / 1000 - equal_ago};
+    CHECK(kept.cycle().empty() != is_stale);
+  }
+}
+
 TEST_CASE("rules that are removed bind no more") {
   Kept kept;
   auto strict = specification();

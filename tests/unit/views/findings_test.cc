@@ -225,7 +225,7 @@ TEST_CASE("a member that differs is named with its keys and for how long") {
   sights.differences[{2}].keys = 41;
   const auto findings = findings_of(from, sights, now);
   const auto data = std::ranges::find(findings, "data", &HealthFinding::topic);
-  CHECK(data->text == "edge-b differs in 41 keys, last equal 2 min ago");
+  CHECK(data->text == "edge-b differs in 41 keys, unequal for 2 min");
   CHECK(data->fix == "starling diff edge-b");
 }
 
