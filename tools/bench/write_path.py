@@ -19,7 +19,7 @@ import time
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 sys.path.append(str(TOP / "tools/bench"))
-from against import node_of  # noqa: E402
+from against import cluster_of  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from expiry import encode  # noqa: E402
 from redis_compare import redis_server, row_of_benchmark  # noqa: E402
@@ -148,7 +148,7 @@ def show_throughput(name, builds, options):
     load = LOADS[name]
     requests = options.requests if load.pipeline > 1 else options.requests // 4
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, contextlib.ExitStack() as stack:
-        nodes = [stack.enter_context(node_of(build, index)) for index, build in enumerate(builds)]
+        nodes = [stack.enter_context(cluster_of(build, [index])).nodes[0] for index, build in enumerate(builds)]
         ports = [node.redis_port for node in nodes] + [stack.enter_context(redis_server(pathlib.Path(folder, "redis")))[0]]
         time.sleep(SERIES_SECONDS)
         for port in ports:
