@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t scene_writers = 20;
 // An empty frame on each idle link every 5 s, with TLS, TCP and IP, and TCP's answer to that of the
-// peer. The simulated links have none, so they are added for all links, idle or not.
+// peer. The simulated links have none, so they are added for all unmetered links, idle or not.
 constexpr double keep_alive_bytes_per_second = (5 + 22 + 52 + 52) / 5.0;
 
 double as_double(auto number) { return static_cast<double>(number); }
@@ -92,7 +92,7 @@ class Stage {
     std::uint64_t bytes = 0;
     for (auto& sent : fleet.traffic) bytes += std::exchange(sent.bytes, 0);
     return as_double(bytes) / as_double(fleet.count(is_any)) / time +
-           links_mean() * keep_alive_bytes_per_second;
+           (options_.is_metered ? 0 : links_mean() * keep_alive_bytes_per_second);
   }
   // Of the writes from this number on.
   void add_spread(std::size_t first_write, bool has_bars) {
@@ -117,7 +117,7 @@ class Stage {
     add("copies that a node receives, from a writer's second record on", copies / counted, "",
         bar(1.05));
     add("a write is on all nodes after: median", delays[delays.size() / 2], "s");
-    add("a write is on all nodes after: 99 %", delays[delays.size() * 99 / 100], "s", bar(0.5));
+    add("a write is on all nodes after: 99 %", delays[delays.size() * 99 / 100], "s", bar(options_.is_metered ? 3 : 0.5));
   }
 
   SceneReport end() {
@@ -179,7 +179,7 @@ SceneReport deaths(const SceneOptions& options) {
     const auto known = fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 2min);
     longest = known.transform([&](core::Duration time) { return std::max(time, *longest); });
   }
-  stage.time("a dead node is known to all after: longest of five", longest, 20);
+  stage.time("a dead node is known to all after: longest of five", longest, options.is_metered ? 60 : 20);
   fleet.run_for(std::max<core::Duration>(0s, began + stage.lasts(1min) - fleet.now()));
   stage.add("observed", as_double(options.hosts) * seconds_of(fleet.now() - began) / 3600,
             "node-hours");
