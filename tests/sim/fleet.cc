@@ -199,7 +199,8 @@ bool Fleet::knows_who_is_alive() {
              return !hosts_[i]->is_up() && member != nullptr && !member->is_gone();
            });
   };
-  return alive > 1 && count(knows) == alive;
+  return alive > 1 &&
+         std::ranges::all_of(hosts_, [&](const auto& one) { return !one->is_up() || knows(*one); });
 }
 
 std::size_t Fleet::count_equal() {
