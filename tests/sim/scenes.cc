@@ -14,6 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t scene_writers = 20;
+constexpr core::Duration idle_period = 40s;  // A multiple of both heartbeat intervals.
 // An empty frame on each idle link every 5 s, with TLS, TCP and IP, and TCP's answer to that of the
 // peer. The simulated links have none, so they are added for all unmetered links, idle or not.
 constexpr double keep_alive_bytes_per_second = (5 + 22 + 52 + 52) / 5.0;
@@ -147,7 +148,7 @@ SceneReport idle(const SceneOptions& options) {
   Stage stage{options};
   stage.begin(options.hosts);
   stage.bytes_per_second();
-  stage.fleet.run_for(stage.lasts(40s));
+  stage.fleet.run_for(stage.lasts(idle_period));
   stage.add("a node sends, with all headers", stage.bytes_per_second(), "bytes/s", 600);
   stage.add_links(8);
   stage.add("false suspicions", as_double(stage.fleet.false_suspicions.size()));
@@ -247,7 +248,7 @@ SceneReport deletes(const SceneOptions& options) {
   stage.converge("roots are equal after that", 1min, 5);
   fleet.run_for(stage.lasts(5min));
   stage.bytes_per_second();
-  fleet.run_for(16s);
+  fleet.run_for(idle_period);
   stage.add("a node sends, five minutes later", stage.bytes_per_second(), "bytes/s", 600);
   return stage.end();
 }
@@ -340,7 +341,7 @@ SceneReport nat(const SceneOptions& given) {
   stage.begin(options.hosts);
   stage.fleet.run_for(4min);
   stage.bytes_per_second();
-  stage.fleet.run_for(16s);
+  stage.fleet.run_for(idle_period);
   stage.add("an idle node sends", stage.bytes_per_second(), "bytes/s");
   stage.write_for(stage.lasts(10s), 0, options.hosts);
   stage.converge("roots are equal after the last write", 1min, 5);
