@@ -118,7 +118,8 @@ class Stage {
     add("copies that a node receives, from a writer's second record on", copies / counted, "",
         bar(1.05));
     add("a write is on all nodes after: median", delays[delays.size() / 2], "s");
-    add("a write is on all nodes after: 99 %", delays[delays.size() * 99 / 100], "s", bar(options_.is_metered ? 3 : 0.5));
+    add("a write is on all nodes after: 99 %", delays[delays.size() * 99 / 100], "s",
+        bar(options_.is_metered ? 3 : 0.5));
   }
 
   SceneReport end() {
@@ -180,7 +181,8 @@ SceneReport deaths(const SceneOptions& options) {
     const auto known = fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 2min);
     longest = known.transform([&](core::Duration time) { return std::max(time, *longest); });
   }
-  stage.time("a dead node is known to all after: longest of five", longest, options.is_metered ? 60 : 20);
+  stage.time("a dead node is known to all after: longest of five", longest,
+             options.is_metered ? 60 : 20);
   fleet.run_for(std::max<core::Duration>(0s, began + stage.lasts(1min) - fleet.now()));
   stage.add("observed", as_double(options.hosts) * seconds_of(fleet.now() - began) / 3600,
             "node-hours");
