@@ -458,6 +458,36 @@ TEST_CASE_FIXTURE(Star, "a shop that may only download gets its turn to upload")
   for (std::size_t shop = 7; shop < 12; ++shop) CHECK(fleet.traffic[shop].records_sent > 0);
 }
 
+TEST_CASE("a link that is three quarters busy catches up while the writes go on") {
+  Star star{{.hosts = 3, .offices = 1, .is_metered = true}};
+  auto& fleet = star.fleet;
+  fleet.network().narrow(2);
+  std::size_t writer = 0;
+  std::size_t key = 0;
+  const auto write_for = [&](core::Duration time) {
+    for (const auto end = fleet.now() + time; fleet.now() < end; fleet.run_for(250ms))
+      fleet.write_large(writer, ++key, 2'200);
+  };
+  const auto outage = [&] {
+    fleet.split(2);
+    write_for(40s);
+    fleet.split(0);
+  };
+  SUBCASE("after an outage") { outage(); }
+  SUBCASE("after an outage, with forwarded writes") {
+    writer = 1;
+    outage();
+  }
+  SUBCASE("after a burst") {
+    while (key < 150) fleet.write_large(writer, ++key, 2'200);
+  }
+  write_for(10min);
+  const auto repaired = fleet.records_repaired;
+  write_for(1min);
+  CHECK(fleet.records_repaired == repaired);
+  CHECK(star.holds(2, key - 40));
+}
+
 TEST_CASE("a large value crosses a slow link once, while records age") {
   Star pair{{.hosts = 2}};
   auto& fleet = pair.fleet;

@@ -35,6 +35,7 @@ void RumourTraffic::on_link_up(core::NodeId peer, bool continues) {
     log_.on_link_resumed(peer, clock_.instant());
     forwarding_.on_link_moved(peer);
     links_[peer].window.on_resumed(clock_.instant());
+    links_[peer].drain = {};
   } else {
     links_[peer] = {};
     log_.on_link_up(peer);
@@ -270,9 +271,24 @@ core::Cut RumourTraffic::round_end(core::NodeId peer, core::Cut latest) const {
   return {latest.second - (is_saturated(peer) ? latest.second % gossip::limits::round_cuts : 0)};
 }
 
+void RumourTraffic::on_repair_traffic(core::NodeId peer) {
+  if (is_draining(peer)) links_.at(peer).drain.on_repair_traffic();
+}
+
+bool RumourTraffic::is_draining(core::NodeId peer) const {
+  return is_saturated(peer) && links_.at(peer).drain.is_on();
+}
+
+core::Duration RumourTraffic::lag_of(core::NodeId peer) const {
+  const auto now = clock_.hlc();
+  const auto oldest = std::min({now, log_.oldest_unsent(peer).value_or(now),
+                                forwarding_.log().oldest_unsent(peer).value_or(now)});
+  return std::chrono::milliseconds{std::min<std::uint64_t>(now.ms() - oldest.ms(), UINT32_MAX)};
+}
+
 std::uint64_t RumourTraffic::repair_due_for(core::NodeId peer) const {
   const auto* const known = is_saturated(peer) ? heartbeats_.peer(peer) : nullptr;
-  if (known == nullptr) return 0;
+  if (known == nullptr || is_draining(peer)) return 0;
   const auto next = round_end(peer, {known->covered_at.second + gossip::limits::round_cuts - 1});
   const auto now = clock_.hlc().ms() / 1000;
   const auto cuts = now - std::min(now, next.second);
@@ -312,6 +328,7 @@ bool RumourTraffic::has_backlog(core::NodeId peer) const {
 }
 
 bool RumourTraffic::is_bringing(core::NodeId peer) const {
+  if (is_draining(peer)) return true;
   if (repair_due_for(peer) >= gossip::limits::round_rumour_cuts) return false;
   const auto due = round_end(peer, storage_.index.newest_cut());
   const auto awaited = core::end_of(heartbeats_.awaited_for(peer, due));
@@ -331,6 +348,7 @@ void RumourTraffic::poll() {
     }
     if (link.ack.is_due(now)) acknowledge(peer);
     send(peer, link.window.poll(clock_.instant()));
+    link.drain.observe(is_saturated(peer) ? lag_of(peer) : core::Duration{}, now);
     warn_of_backlog(peer, link);
   }
 }

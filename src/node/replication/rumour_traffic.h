@@ -14,6 +14,7 @@
 #include <set>
 #include <utility>
 
+#include "gossip/backlog_drain.h"
 #include "gossip/batching.h"
 #include "gossip/catch_up.h"
 #include "gossip/heartbeats.h"
@@ -73,6 +74,8 @@ class RumourTraffic {
   core::Cut round_end(core::NodeId peer, core::Cut latest) const;
   // The peer's root differs from ours.
   void on_differs(core::NodeId peer);
+  // A message of a running repair has come from this peer.
+  void on_repair_traffic(core::NodeId peer);
   // Whether only a repair can make the two equal again, because no rumours on their way will. Both
   // nodes may still be catching up with delayed rumours.
   bool needs_repair(core::NodeId peer, bool is_peer_catching_up) const;
@@ -114,6 +117,7 @@ class RumourTraffic {
     gossip::SendWindow window;
     std::int64_t own_lead = 0;  // Bytes of own rumours minus forwarded ones, while both wait.
     gossip::DelayedAck ack;
+    gossip::BacklogDrain drain;
     core::Instant batch_sent_at{};
     std::uint64_t batch_begin = 0;  // added_bytes() when the present batch began.
     bool has_returned = false;      // The link has come up since the last push.
@@ -126,6 +130,10 @@ class RumourTraffic {
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it
   // carries nothing, poll() ends that.
   bool is_bringing(core::NodeId peer) const;
+  // The link is saturated, but may catch up if no repair disturbs it.
+  bool is_draining(core::NodeId peer) const;
+  // The age of the oldest rumour that waits for this link, own or forwarded.
+  core::Duration lag_of(core::NodeId peer) const;
   // If the last proof of a saturated link was a repair: the number of cuts since the end of the
   // round that the next one must compare. Otherwise zero.
   std::uint64_t repair_due_for(core::NodeId peer) const;

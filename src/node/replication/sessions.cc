@@ -45,7 +45,7 @@ constexpr core::Duration repair_log_interval = std::chrono::minutes{1};
 }
 
 Sessions::Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
-                   const RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
+                   RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
                    HorizonTracker& tracker, core::Prng prng)
     : shared_{shared},
       replica_{shared.replica},
@@ -223,7 +223,11 @@ void Sessions::refuse(core::NodeId peer, const reconcile::Probe& probe,
 core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message message) {
   const auto* probe = std::get_if<reconcile::Probe>(&message);
   if (probe != nullptr && !admit(from, *probe)) return {};
-  if (!reconcile_.has_session(from, session_of(message)) && may_meet(from)) merge_late(message);
+  if (reconcile_.has_session(from, session_of(message))) {
+    rumours_.on_repair_traffic(from);
+  } else if (may_meet(from)) {
+    merge_late(message);
+  }
   charge(from, message);
   if (const auto* const reply = std::get_if<reconcile::ProbeReply>(&message)) {
     if (reply->verdict == reconcile::Verdict::stalled)

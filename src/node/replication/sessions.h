@@ -24,7 +24,7 @@ namespace starling::node {
 class Sessions {
  public:
   Sessions(Shared& shared, const Neighbours& neighbours, gossip::Heartbeats& heartbeats,
-           const RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
+           RumourTraffic& rumours, Forwarding& forwarding, CoverageProofs& proofs,
            HorizonTracker& tracker, core::Prng prng);
 
   // Ends all open repairs if the roster, the horizon or the state of this node has changed.
@@ -116,7 +116,7 @@ class Sessions {
   Counters& counters_;
   const NodeOptions& options_;
   gossip::Heartbeats& heartbeats_;
-  const RumourTraffic& rumours_;
+  RumourTraffic& rumours_;
   Forwarding& forwarding_;
   CoverageProofs& proofs_;
   HorizonTracker& tracker_;

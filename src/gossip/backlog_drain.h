@@ -1,0 +1,34 @@
+#pragma once
+// Decides whether a saturated link should work off its backlog of rumours without repairs.
+//
+// A repair sends the records of a backlog a second time. With one repair after another, a link that
+// is more than half busy would never catch up. So repairs wait while the backlog's age falls. If it
+// does not fall, the link is too slow, and only repairs can bring proofs.
+
+#include <optional>
+
+#include "core/time.h"
+
+namespace starling::gossip {
+
+class BacklogDrain {
+ public:
+  // `lag`: the age of the oldest unsent rumour. Call it at least once a second.
+  void observe(core::Duration lag, core::Instant now);
+  // A repair is still using the link, so the lag says nothing yet.
+  void on_repair_traffic() { was_disturbed_ = true; }
+  // Whether new repairs should wait.
+  bool is_on() const { return sample_.has_value(); }
+
+ private:
+  struct Sample {
+    core::Duration lag;
+    core::Instant at;
+  };
+
+  std::optional<Sample> sample_;
+  core::Instant retry_at_{};
+  bool was_disturbed_ = false;
+};
+
+}
