@@ -319,7 +319,7 @@ constexpr std::array table{
 
     Setting{"peers", "listen", Shape::text, "",
             "an address with a port, such as \"10.0.0.1:7381\", or \"\" for the default",
-            "UDP and TCP address for other nodes; by default port 7381 of all addresses",
+            "UDP and TCP address for other nodes; by default port 7381 of all IPv4 addresses",
             [](const Written& value, Settings& to) {
               const auto* const words = value.text.empty() ? "0.0.0.0:7381" : value.text.c_str();
               return put(net::SocketAddress::parse(words), to.peers.listen);

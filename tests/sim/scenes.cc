@@ -245,7 +245,7 @@ SceneReport deletes(const SceneOptions& options) {
   const auto has_purged = [](Host& host) { return brief_status(host).counters.purged == keys / 2; };
   stage.time("deletes are purged everywhere after",
              fleet.run_until([&] { return fleet.count(has_purged) == options.hosts; }, 20min),
-             8 * 60);
+             (options.is_metered ? 16 : 8) * 60);
   stage.add("a node sends meanwhile", stage.bytes_per_second(), "bytes/s");
   stage.converge("roots are equal after that", 1min, 5);
   fleet.run_for(stage.lasts(5min));

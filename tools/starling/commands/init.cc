@@ -66,7 +66,7 @@ std::string configuration(const Init& command, const Places& places) {
          "[admin]\n"
          "listen = \"127.0.0.1:7380\"             # HTTP, read-only\n\n"
          "[peers]                               # encrypted; only members are accepted\n"
-         "# listen = \"10.0.0.1:7381\"           # UDP and TCP; default: port 7381 of all "
+         "# listen = \"10.0.0.1:7381\"           # UDP and TCP; default: port 7381 of all IPv4 "
          "addresses\n"
          "# advertise = \"edge-a.example:7381\"  # where peers reach this node, if they cannot "
          "tell\n" +
