@@ -153,6 +153,7 @@ void ForwardLog::begin_run(core::NodeId peer, Link& link, core::Hlc end) {
     run.left.emplace(waiting.origin, *number);
     number = link.queue.erase(number);
   }
+  link.oldest_queued = std::max(link.oldest_queued, end);
   std::map<core::NodeId, SuccessorSearch> searches;
   for (const auto& [origin, of_run] : run.left | std::views::reverse) {
     searches[origin].visit(waiting_.at(of_run));
@@ -248,6 +249,11 @@ std::optional<core::Hlc> ForwardLog::oldest_unsent(core::NodeId peer) const {
   const auto& link = found->second;
   if (!link.run.left.empty()) return std::min(link.run.oldest, link.oldest_queued);
   return link.queue.empty() ? std::nullopt : std::optional{link.oldest_queued};
+}
+
+std::size_t ForwardLog::unsent_messages(core::NodeId peer) const {
+  const auto found = links_.find(peer);
+  return found == links_.end() ? 0 : found->second.run.left.size() + found->second.queue.size();
 }
 
 bool ForwardLog::has_long_queue(core::NodeId peer) const {

@@ -52,6 +52,7 @@ class ForwardLog {
   bool has_unsent(core::NodeId peer, std::uint64_t number) const;
   // No record that waits for the peer is older. None: nothing waits.
   std::optional<core::Hlc> oldest_unsent(core::NodeId peer) const;
+  std::size_t unsent_messages(core::NodeId peer) const;
   // If all links had a queue as long as this one, they would take a good part of the log.
   bool has_long_queue(core::NodeId peer) const;
   // The size of all records that were ever added.
@@ -80,7 +81,7 @@ class ForwardLog {
   struct Link {
     Run run;
     std::set<std::uint64_t> queue;  // The numbers of the messages that wait beside the run.
-    core::Hlc oldest_queued;        // Since the queue was last empty.
+    core::Hlc oldest_queued;        // No message in the queue is older.
     // A compaction has removed records from this number on. Their successors are in the queue
     // until a run reaches the reading.
     std::map<core::Hlc, std::uint64_t> thinned_from;

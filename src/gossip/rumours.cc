@@ -430,6 +430,11 @@ std::optional<core::Hlc> RumourLog::oldest_unsent(core::NodeId id) const {
   return chunk_at(found->second.next)->oldest;
 }
 
+std::uint64_t RumourLog::unsent_records(core::NodeId id) const {
+  const auto found = peers_.find(id);
+  return found == peers_.end() ? 0 : end_ - found->second.next;
+}
+
 bool RumourLog::has_overflowed(core::NodeId id, core::Hlc bound) const {
   const auto found = peers_.find(id);
   if (found == peers_.end()) return false;

@@ -111,6 +111,7 @@ class RumourLog {
   // Such a record, or its successor, still waits to be sent to the peer.
   bool has_unsent(core::NodeId peer, core::Hlc bound) const;
   std::optional<core::Hlc> oldest_unsent(core::NodeId peer) const;
+  std::uint64_t unsent_records(core::NodeId peer) const;
   // The log has dropped such a record while the peer was linked, and no equal root has followed.
   bool has_overflowed(core::NodeId peer, core::Hlc bound) const;
   // The records that the peer has not acknowledged, and will get from the log.

@@ -279,11 +279,13 @@ bool RumourTraffic::is_draining(core::NodeId peer) const {
   return is_saturated(peer) && links_.at(peer).drain.is_on();
 }
 
-core::Duration RumourTraffic::lag_of(core::NodeId peer) const {
+gossip::BacklogDrain::Backlog RumourTraffic::saturated_backlog(core::NodeId peer) const {
+  if (!is_saturated(peer)) return {};
   const auto now = clock_.hlc();
   const auto oldest = std::min({now, log_.oldest_unsent(peer).value_or(now),
                                 forwarding_.log().oldest_unsent(peer).value_or(now)});
-  return std::chrono::milliseconds{std::min<std::uint64_t>(now.ms() - oldest.ms(), UINT32_MAX)};
+  return {std::chrono::milliseconds{std::min<std::uint64_t>(now.ms() - oldest.ms(), UINT32_MAX)},
+          log_.unsent_records(peer) + forwarding_.log().unsent_messages(peer)};
 }
 
 std::uint64_t RumourTraffic::repair_due_for(core::NodeId peer) const {
@@ -348,7 +350,7 @@ void RumourTraffic::poll() {
     }
     if (link.ack.is_due(now)) acknowledge(peer);
     send(peer, link.window.poll(clock_.instant()));
-    link.drain.observe(is_saturated(peer) ? lag_of(peer) : core::Duration{}, now);
+    link.drain.observe(saturated_backlog(peer), now);
     warn_of_backlog(peer, link);
   }
 }

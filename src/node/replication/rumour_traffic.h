@@ -132,8 +132,8 @@ class RumourTraffic {
   bool is_bringing(core::NodeId peer) const;
   // The link is saturated, but may catch up if no repair disturbs it.
   bool is_draining(core::NodeId peer) const;
-  // The age of the oldest rumour that waits for this link, own or forwarded.
-  core::Duration lag_of(core::NodeId peer) const;
+  // The own and forwarded rumours that wait for this link. Empty unless it is saturated.
+  gossip::BacklogDrain::Backlog saturated_backlog(core::NodeId peer) const;
   // If the last proof of a saturated link was a repair: the number of cuts since the end of the
   // round that the next one must compare. Otherwise zero.
   std::uint64_t repair_due_for(core::NodeId peer) const;
