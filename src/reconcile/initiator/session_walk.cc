@@ -107,8 +107,12 @@ core::Result<void> Session::on(PullReply reply, core::Instant now, Effects& effe
   is_withheld_ |= reply.withholds && to_list->empty();
   for (auto& range : *to_list) descent_.list_again(std::move(range), pulls_.rounds());
   merge(std::move(reply.records), now, effects);
-  // Only a new session can ask the peer again whether it takes records.
-  if (fetches_only_ && now >= started_at_ + limits::session_turn) leave_to_others(now, effects);
+  // Only a new session can ask the peer again whether it takes records. The peer admits it only if
+  // this node still lacks many, and held replacements would have to be fetched again.
+  const bool can_resume =
+      lacking_ > stats_.records_received + bulk_records && replacements_.is_empty();
+  if (fetches_only_ && can_resume && now >= started_at_ + limits::session_turn)
+    leave_to_others(now, effects);
   pump(now, effects);
   return {};
 }
