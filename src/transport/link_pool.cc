@@ -757,6 +757,7 @@ core::Result<net::SocketAddress> LinkPool::listen(const net::SocketAddress& addr
 void LinkPool::stop_listening() { inside_->listener.reset(); }
 
 void LinkPool::close_connections() {
+  while (!inside_->greeting.empty()) inside_->bury(inside_->take(*inside_->greeting.front()));
   for (auto& [peer, link] : std::exchange(inside_->up, {})) inside_->bury(std::move(link));
   inside_->dialled.clear();
 }
