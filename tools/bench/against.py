@@ -30,6 +30,7 @@ LOADS = [(name + how, command, options) for how, options in (("", ()), (", pipel
 THROUGHPUT_LEAST, INSTRUCTIONS_MOST = 0.97, 1.02
 THROUGHPUT_WITH_PEER_LEAST = 0.95
 FEW_SPOKES, MANY_SPOKES = 10, 25
+WITHOUT_FREE_PAGES = ("env", "MALLOC_CONF=dirty_decay_ms:0,muzzy_decay_ms:0,tcache:false")
 
 
 @contextlib.contextmanager
@@ -79,8 +80,8 @@ def replication_ms(cluster):
 
 
 def hub_kib_per_link(build, settings):
-    """How much the hub's resident memory grows with each further spoke, after all nodes have written."""
-    with cluster_of(build, [0], settings={**settings, "peers.role": "hub"}) as cluster:
+    """How much the hub's heap grows with each further spoke, after all nodes have written."""
+    with cluster_of(build, [0], settings={**settings, "peers.role": "hub"}, wrapper=WITHOUT_FREE_PAGES) as cluster:
         hub, resident = cluster.nodes[0], []
         line = hub.invitation(MANY_SPOKES)
         for spokes in (FEW_SPOKES, MANY_SPOKES):
@@ -92,9 +93,9 @@ def hub_kib_per_link(build, settings):
                 row_of_benchmark(node.redis_port, 50, "-c", "1", "-t", "SET", keys=100)
             cluster.wait_equal()
             wait_until(lambda: sum(one["linked"] for one in hub.members().values()) == spokes, 60, "a link to each spoke")
-            time.sleep(20)  # The allocator returns free pages gradually.
-            resident.append(hub.resident_bytes())
-        return (resident[1] - resident[0]) / 1024 / (MANY_SPOKES - FEW_SPOKES)
+            time.sleep(25)  # A metered link acknowledges writes with its next heartbeat.
+            resident.append(int(re.search(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{hub.pid()}/status").read_text())[1]))
+        return (resident[1] - resident[0]) / (MANY_SPOKES - FEW_SPOKES)
 
 
 def instructions(build, requests=20_000):
