@@ -325,6 +325,17 @@ TEST_CASE("a stamp may be issued again after a power loss if no other host saw i
   CHECK(again(false, true) == Names{"stamps unique"});
 }
 
+TEST_CASE("a record with a reissued stamp is not mistaken for the lost one") {
+  StampBook book;
+  book.on_batch(0, node_a, 1, batch_of(key, value_at(at(5), 1)));
+  book.on_down(0, node_a, 0, true);
+  book.on_batch(0, node_a, 1, batch_of(key, value_at(at(4), 2)));
+  const auto reissued = batch_of(other_key, value_at(at(5), 3));
+  book.on_batch(0, node_a, 2, reissued);
+  book.on_batch(1, node_b, 1, reissued);
+  CHECK(book.violations().empty());
+}
+
 TEST_CASE("only records that the horizon has passed may be missing") {
   Story story;
   story.put(at(1));

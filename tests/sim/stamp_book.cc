@@ -50,7 +50,7 @@ void StampBook::on_seen_elsewhere(const Issued& issued) {
   check_content(issued.stamp, issued.content);
   auto& told = newest_told_[issued.stamp.origin];
   told = std::max(told, issued.stamp);
-  const auto vanished = vanished_.find(issued.stamp);
+  const auto vanished = vanished_.find({issued.stamp, issued.content});
   if (vanished == vanished_.end()) return;
   // The origin lost this record, but had sent it before: its stamps since then must be larger.
   const auto host = vanished->second;
@@ -101,7 +101,7 @@ void StampBook::on_down(std::size_t host, core::NodeId id, std::uint64_t batches
   first_.erase(host);
   while (!unsynced.empty() && unsynced.back().batch > batches_left) {
     const auto& lost = unsynced.back();
-    if (!known_.contains(lost.stamp)) vanished_[lost.stamp] = host;
+    if (!known_.contains(lost.stamp)) vanished_[{lost.stamp, lost.content}] = host;
     unsynced.pop_back();
   }
   if (has_lost_power) on_synced(host, batches_left);

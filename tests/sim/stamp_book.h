@@ -48,7 +48,8 @@ class StampBook {
   std::map<std::size_t, core::Stamp> newest_synced_;
   std::map<core::NodeId, core::Stamp> newest_told_;  // By origin, as seen on other hosts.
   std::map<std::size_t, core::Stamp> first_;     // By host: the first stamp since its last start.
-  std::map<core::Stamp, std::size_t> vanished_;  // The host that lost it.
+  // The host that lost it, by stamp and content: a stamp that was never sent may be issued again.
+  std::map<std::pair<core::Stamp, core::Bytes>, std::size_t> vanished_;
   std::set<core::NodeId> shared_;
   Violations violations_;
 };
