@@ -56,8 +56,9 @@ def in_pairs(measure, ours, theirs, pairs):
 
 def rate_of(cluster, requests, *arguments):
     rate = float(row_of_benchmark(cluster.nodes[0].redis_port, requests, *arguments)["rps"])
-    if len(cluster.nodes) > 1:
-        cluster.wait_equal()  # A peer that is catching up would slow down the next run.
+    if len(cluster.nodes) > 1:  # A peer that is catching up would slow down the next run.
+        with cluster.nodes[0].connect(timeout=60) as client:
+            client.pipeline([["SET", "last", "write"], ["WAIT", 1, 0]])
     return rate
 
 
