@@ -47,7 +47,7 @@ class StampBook {
   std::map<std::size_t, core::Stamp> newest_;           // By host: of its own writes.
   std::map<std::size_t, core::Stamp> newest_synced_;
   std::map<core::NodeId, core::Stamp> newest_told_;  // By origin, as seen on other hosts.
-  std::map<std::size_t, core::Stamp> first_;     // By host: the first stamp since its last start.
+  std::map<std::size_t, core::Stamp> first_;  // By host: the first stamp since its last start.
   // The host that lost it, by stamp and content: a stamp that was never sent may be issued again.
   std::map<std::pair<core::Stamp, core::Bytes>, std::size_t> vanished_;
   std::set<core::NodeId> shared_;
