@@ -112,16 +112,27 @@ struct KeyChange {
   # hlc: when another member first learned of it. The largest number: none has yet.
 }
 
+enum RemovalReason {
+  # If members have removed one id for different reasons, the later one in this list counts.
+  absent @0;
+  # By the setting forget_after.
+  left @1;
+  # By "leave".
+  forgotten @2;
+  # By "forget".
+  expelled @3;
+  # By "forget --expel". The sender then knows all members that the expelling node knew.
+}
+
 struct MembershipInterval {
-  # An id that an operator has removed. It never becomes a member again.
+  # An id that was removed. It never becomes a member again.
   id @0 :UInt64;
   since @1 :UInt64;
   # As for a member.
   until @2 :UInt64;
   # hlc: all members are known to hold its records up to this point.
   lost @3 :UInt64;
-  isExpelled @4 :Bool;
-  # Set by "forget --expel". The sender then knows all members that the expelling node knew.
+  reason @4 :RemovalReason;
 }
 
 struct Introduction {

@@ -172,7 +172,7 @@ core::Result<void> prepare(const fs::path& data_dir, bool holds_backup) {
 core::Result<void> forget_original(ports::Store& store, membership::Roster roster,
                                    core::NodeId original) {
   auto history = roster.membership_history();
-  history.forget(original, {}, false);
+  history.forget(original, {});
   if (auto fine = roster.follow(std::move(history)); !fine) return fine;
   ports::Batch batch;
   batch.meta.emplace_back(ports::Meta::roster, membership::Roster::of_forgotten(roster).encode());

@@ -140,7 +140,7 @@ void Invitations::run(Step step, Done done) {
   for (const auto& [id, member] : roster_.contacts())
     job->members.emplace_back(member.invitation, id);
   for (const auto& interval : roster_.membership_history().intervals()) {
-    if (interval.is_expelled) job->expelled.insert(interval.id);
+    if (interval.is_expelled()) job->expelled.insert(interval.id);
   }
   const auto finish = [this, job] {
     for (const auto id : job->ended) {

@@ -81,7 +81,7 @@ stability::MembershipInterval read_forgotten(Reader& reader) {
   for (auto* time : {&interval.since, &interval.until, &interval.lost}) {
     *time = {reader.number(number_bytes)};
   }
-  interval.is_expelled = reader.number(1) != 0;
+  interval.reason = static_cast<stability::RemovalReason>(reader.number(1));
   return interval;
 }
 
@@ -200,7 +200,8 @@ core::Result<Roster> Roster::from(RosterContents contents) {
 Roster Roster::of_forgotten(const Roster& roster, const Roster& there) {
   auto forgotten = roster.membership_history().forgotten();
   std::erase_if(forgotten, [&](const auto& interval) { return there.contains(interval.id); });
-  for (auto& interval : forgotten) interval.is_expelled = false;
+  for (auto& interval : forgotten)
+    interval.reason = std::min(interval.reason, stability::RemovalReason::forgotten);
   Roster kept;
   kept.shared_->history.add(forgotten);
   return kept;
@@ -360,9 +361,9 @@ core::Bytes Roster::encode() const {
     for (const auto& change : key_changes) append(bytes, {change.key, change.seen.value});
   }
   core::append_little_endian(bytes, forgotten.size(), 2);
-  for (const auto& [id, since, until, lost, is_expelled] : forgotten) {
+  for (const auto& [id, since, until, lost, reason] : forgotten) {
     append(bytes, {id.value, since.value, until.value, lost.value});
-    core::append_little_endian(bytes, is_expelled ? 1 : 0, 1);
+    core::append_little_endian(bytes, std::to_underlying(reason), 1);
   }
   for (const auto& entry : entries) append(bytes, {entry.invitation});
   core::append_little_endian(bytes, removals.size(), 2);
@@ -380,6 +381,9 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   }
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     contents.forgotten.push_back(read_forgotten(reader));
+    if (contents.forgotten.back().reason > stability::RemovalReason::expelled) {
+      return core::fail(core::Errc::malformed, "an unknown reason for a removal");
+    }
   }
   for (auto& entry : contents.entries) entry.invitation = reader.number(number_bytes);
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
@@ -395,10 +399,10 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
 std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware) {
   std::vector<core::NodeId> inviters;
   for (const auto& interval : aware.membership_history().intervals()) {
-    if (!interval.is_expelled) continue;
+    if (!interval.is_expelled()) continue;
     // A roster that knows of the expulsion has only invitees that may stay.
     const auto* const there = unaware.membership_history().find(interval.id);
-    if (there == nullptr || !there->is_expelled) inviters.push_back(interval.id);
+    if (there == nullptr || !there->is_expelled()) inviters.push_back(interval.id);
   }
   if (inviters.empty()) return {};
   // With the inviter, because a member that has only taken a new id keeps its invitation, too.

@@ -15,6 +15,7 @@
 
 #include "core/bytes.h"
 #include "core/id_map.h"
+#include "core/limits.h"
 #include "core/result.h"
 #include "membership/limits.h"
 #include "membership/messages.h"
@@ -29,6 +30,11 @@ std::string called(const Contact& member);
 // able to unite, so a roster holds twice as many.
 inline constexpr std::size_t forgotten_max = limits::roster_forgotten_max;
 inline constexpr std::size_t forgotten_held_max = 2 * forgotten_max;
+// Removals that may be automated stop earlier, so that an operator can still remove every member.
+constexpr std::size_t forgotten_max_for(stability::RemovalReason reason) {
+  const bool is_by_operator = reason >= stability::RemovalReason::forgotten;
+  return is_by_operator ? forgotten_max : forgotten_max - core::limits::roster_members_max;
+}
 
 class Roster {
  public:
@@ -53,6 +59,7 @@ class Roster {
   bool contains(core::NodeId id) const { return shared_->history.contains(id); }
   std::vector<core::NodeId> ids() const;
   std::size_t size() const { return shared_->contacts.size(); }
+  std::size_t forgotten_count() const { return shared_->history.intervals().size() - size(); }
   std::uint64_t hash() const { return shared_->history.hash(); }
   // In order of ids; exactly one contact for each member.
   const core::IdMap<Contact>& contacts() const { return shared_->contacts; }
@@ -95,7 +102,7 @@ class Roster {
   // members (2). Each member, in order of ids: id, since, lost (8 each), then the lengths (1, 2, 1)
   // and bytes of name, address and key, the id of its inviter (8), the number of changes of its key
   // (1), and for each one its key and when it was seen (8 each). Then the number of forgotten ids
-  // (2), and for each one id, since, until, lost (8 each), and whether it was expelled (1). Then
+  // (2), and for each one id, since, until, lost (8 each), and why it was removed (1). Then
   // the invitation of each member (8), the number of removals (2), and the two ids of each.
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);

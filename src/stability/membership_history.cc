@@ -18,7 +18,7 @@ std::uint64_t hash_of(const MembershipInterval& interval) {
        {interval.id.value, interval.since.value, interval.until.value, interval.lost.value}) {
     hash = core::mix(hash ^ number);
   }
-  return interval.is_expelled ? core::mix(hash) : hash;
+  return interval.is_member() ? hash : core::mix(hash ^ std::to_underlying(interval.reason));
 }
 
 const MembershipInterval* MembershipHistory::find(core::NodeId id) const {
@@ -34,6 +34,11 @@ bool MembershipHistory::contains(core::NodeId id) const {
 bool MembershipHistory::is_forgotten(core::NodeId id) const {
   const auto* interval = find(id);
   return interval != nullptr && !interval->is_member();
+}
+
+std::optional<RemovalReason> MembershipHistory::removal_reason(core::NodeId id) const {
+  if (!is_forgotten(id)) return std::nullopt;
+  return find(id)->reason;
 }
 
 bool MembershipHistory::covers(core::NodeId origin, core::Hlc stamped) const {
@@ -92,8 +97,8 @@ void MembershipHistory::add(std::span<const MembershipInterval> intervals) {
   while (ours != known.end()) take(*ours++);
 }
 
-void MembershipHistory::forget(core::NodeId id, core::Hlc known_to_all, bool is_expulsion) {
-  add({.id = id, .until = known_to_all, .is_expelled = is_expulsion});
+void MembershipHistory::forget(core::NodeId id, core::Hlc known_to_all, RemovalReason reason) {
+  add({.id = id, .until = known_to_all, .reason = reason});
 }
 
 std::uint64_t MembershipHistory::hash() const {

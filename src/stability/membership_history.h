@@ -27,6 +27,8 @@ class MembershipHistory {
   // Whether `id` is a member that is not forgotten.
   bool contains(core::NodeId id) const;
   bool is_forgotten(core::NodeId id) const;
+  // None if `id` is a member or unknown.
+  std::optional<RemovalReason> removal_reason(core::NodeId id) const;
   // Whether the record was written within the interval of its origin. If so, and if a horizon has
   // passed it, every current member knew it.
   bool covers(core::NodeId origin, core::Hlc stamped) const;
@@ -49,7 +51,8 @@ class MembershipHistory {
   void add(std::span<const MembershipInterval> intervals);
   // Forgets a member permanently. Records that it wrote after `known_to_all` may exist nowhere
   // else.
-  void forget(core::NodeId id, core::Hlc known_to_all, bool is_expulsion = false);
+  void forget(core::NodeId id, core::Hlc known_to_all,
+              RemovalReason reason = RemovalReason::forgotten);
 
   // Covers all fields; 0 for the empty history. Kept up to date, because it is asked for all the
   // time.

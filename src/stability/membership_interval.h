@@ -7,6 +7,7 @@
 //            0: from the start               still: a member today, else forgotten
 
 #include <algorithm>
+#include <cstdint>
 #include <limits>
 
 #include "core/ids.h"
@@ -14,18 +15,26 @@
 
 namespace starling::stability {
 
+// Why a member was removed, which decides how its host may return. Ordered by strictness: if
+// members have removed one id for different reasons, the strictest counts.
+enum class RemovalReason : std::uint8_t {
+  absent,     // By the setting `forget_after`.
+  left,       // By `leave`.
+  forgotten,  // By `forget`.
+  expelled,   // By `forget --expel`. The history contains all members that the expelling node knew.
+};
+
 struct MembershipInterval {
   static constexpr core::Hlc still{std::numeric_limits<std::uint64_t>::max()};
 
   core::NodeId id;
   core::Hlc since{};
   core::Hlc until = still;
-  core::Hlc lost{};  // It has lost data stamped up to this reading; 0: none.
-  // The node was forgotten by `forget --expel`. The history then contains all members that the
-  // expelling node knew. The rules for records ignore this flag.
-  bool is_expelled = false;
+  core::Hlc lost{};        // It has lost data stamped up to this reading; 0: none.
+  RemovalReason reason{};  // Has no meaning for a member. The rules for records ignore it.
 
   constexpr bool is_member() const { return until == still; }
+  constexpr bool is_expelled() const { return reason == RemovalReason::expelled; }
   constexpr bool covers(core::Hlc stamped) const { return since < stamped && stamped <= until; }
 
   friend constexpr bool operator==(const MembershipInterval&, const MembershipInterval&) = default;
@@ -38,7 +47,7 @@ constexpr MembershipInterval common_to(const MembershipInterval& a, const Member
           .since = std::max(a.since, b.since),
           .until = std::min(a.until, b.until),
           .lost = std::max(a.lost, b.lost),
-          .is_expelled = a.is_expelled || b.is_expelled};
+          .reason = std::max(a.reason, b.reason)};
 }
 
 }

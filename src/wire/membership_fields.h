@@ -77,7 +77,7 @@ void fields(auto& pass, Is<stability::MembershipInterval> auto& interval) {
   pass(FIELD(Since), interval.since);
   pass(FIELD(Until), interval.until);
   pass(FIELD(Lost), interval.lost);
-  pass(FIELD(IsExpelled), interval.is_expelled);
+  pass(FIELD(Reason), interval.reason, UpTo{stability::RemovalReason::expelled});
 }
 
 void fields(auto& pass, Is<membership::Introduction> auto& ours) {

@@ -457,7 +457,8 @@ core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
   if (invitees.size() > 1) whom += " and " + std::to_string(invitees.size() - 1) + " more";
   auto membership_history = rosters_.newest().membership_history();
   // One side has never heard of them, so no horizon has passed a record of theirs.
-  for (const auto id : invitees) membership_history.forget(id, {}, true);
+  for (const auto id : invitees)
+    membership_history.forget(id, {}, stability::RemovalReason::expelled);
   if (auto fine = rosters_.newest().follow(std::move(membership_history)); !fine) return fine;
   for (const auto id : invitees) {
     rosters_.newest().add_removal({id, options_.id});

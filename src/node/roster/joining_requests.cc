@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
@@ -15,6 +16,7 @@ namespace starling::node {
 namespace {
 
 using namespace std::chrono_literals;
+using stability::RemovalReason;
 
 constexpr core::Duration meeting_timeout = 10s;
 
@@ -105,13 +107,46 @@ bool Joining::may_be_alive(core::NodeId id) const {
          });
 }
 
+core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
+                                           RemovalReason reason) {
+  const auto before = rosters_.newest();
+  auto history = before.membership_history();
+  std::size_t members = 0;
+  for (const auto id : ids) {
+    STARLING_ASSERT(id != options_.id);
+    const auto* const known = history.find(id);
+    STARLING_ASSERT(known != nullptr);
+    if (known->is_member()) ++members;
+    history.forget(id, known->is_member() ? storage_.stability.known_to_all() : known->until,
+                   reason);
+  }
+  if (members > 0 && before.forgotten_count() + members > membership::forgotten_max_for(reason)) {
+    return core::fail(
+        core::Errc::over_limit,
+        "this cluster has forgotten " + std::to_string(before.forgotten_count()) +
+            " nodes, and has no room for more: it remembers them for ever, because they could "
+            "return. To go on, start a "
+            "new node, and move the others there with starling invite and starling join "
+            "--keep-data");
+  }
+  if (auto fine = rosters_.newest().follow(std::move(history)); !fine) return fine;
+
+  // Every check has passed. From here on nothing can fail.
+  for (const auto id : ids) {
+    const auto* const member = before.find(id);
+    if (member == nullptr) continue;
+    rosters_.newest().add_removal({id, options_.id});
+    drop_member(id);
+    out_.notice(core::Severity::info, "roster", removal_text(*member, rosters_.newest()));
+  }
+  commit();
+  return {};
+}
+
 // A host that was given up may turn out to be stolen.
 void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
-  auto history = rosters_.newest().membership_history();
-  history.forget(id, history.find(id)->until, true);
-  if (auto fine = rosters_.newest().follow(std::move(history)); !fine)
+  if (auto fine = remove_members({&id, 1}, RemovalReason::expelled); !fine)
     return reply(reply_to, false, fine.error().detail);
-  commit();
   const auto text =
       core::to_text(id) +
       " was forgotten already, and is expelled now. Its invitation ends when its inviter hears of "
@@ -128,7 +163,14 @@ void Joining::on_forget(const LocalForget& request) {
     const auto id = core::from_hex(request.member);
     if (id && rosters_.newest().membership_history().is_forgotten({*id})) {
       if (request.is_expulsion) return expel_forgotten({*id}, request.reply_to);
-      return refuse(request.member + " is forgotten already");
+      if (rosters_.newest().membership_history().removal_reason({*id}) != RemovalReason::absent)
+        return refuse(request.member + " is forgotten already");
+      const auto fine = remove_members(std::array{core::NodeId{*id}}, RemovalReason::forgotten);
+      if (!fine) return refuse(fine.error().detail);
+      return reply(request.reply_to, true,
+                   request.member +
+                       " was removed by forget_after, and is forgotten now: its host no longer "
+                       "rejoins by itself with writes of its own");
     }
     return refuse("no member is called " + request.member);
   }
@@ -141,13 +183,6 @@ void Joining::on_forget(const LocalForget& request) {
   if (id == options_.id) {
     return refuse("a node cannot forget itself; type this on another member");
   }
-  if (rosters_.newest().membership_history().forgotten().size() >= membership::forgotten_max) {
-    return refuse(
-        "a cluster can forget " + std::to_string(membership::forgotten_max) +
-        " nodes, and remembers them for ever, because they could return. To go on, start a "
-        "new node, and move the others there with starling invite and starling join "
-        "--keep-data");
-  }
   const auto contact = *rosters_.newest().find(id);
   const auto whom = membership::called(contact);
   if (!request.is_expulsion && may_be_alive(id)) {
@@ -157,13 +192,8 @@ void Joining::on_forget(const LocalForget& request) {
                   "try again in a minute; if it must be thrown out, type: starling forget " +
                   core::to_text(id) + " --expel");
   }
-  auto membership_history = rosters_.newest().membership_history();
-  membership_history.forget(id, storage_.stability.known_to_all(), request.is_expulsion);
-  if (auto fine = rosters_.newest().follow(std::move(membership_history)); !fine)
-    return refuse(fine.error().detail);
-  rosters_.newest().add_removal({id, options_.id});
-  drop_member(id);
-  commit();
+  const auto reason = request.is_expulsion ? RemovalReason::expelled : RemovalReason::forgotten;
+  if (auto fine = remove_members({&id, 1}, reason); !fine) return refuse(fine.error().detail);
   auto text = whom +
               " is forgotten: every member that learns of this stops waiting for it; its links "
               "end. To let it return, type starling invite here, and starling join --keep-data "
@@ -177,7 +207,6 @@ void Joining::on_forget(const LocalForget& request) {
             "): starling members shows who has invited each, so expel those that are not yours";
   }
   if (request.is_expulsion) text += invitation_text(contact, rosters_.newest());
-  out_.notice(core::Severity::info, "roster", removal_text(contact, rosters_.newest()));
   out_.notice(core::Severity::info, "roster", text);
   reply(request.reply_to, true, text);
 }
@@ -188,7 +217,7 @@ void Joining::on_adopted(bool is_restored) {
   if (is_restored) {
     auto history = rosters_.newest().membership_history();
     for (const auto id : rejoin_.introducers().ids()) {
-      if (id != options_.id) history.forget(id, {}, false);
+      if (id != options_.id) history.forget(id, {});
     }
     if (rosters_.newest().follow(std::move(history))) commit();
     host_expected_ = {};

@@ -1,5 +1,7 @@
 #include "node/roster/removal_texts.h"
 
+#include <utility>
+
 namespace starling::node {
 
 std::string removal_text(const membership::Contact& member, const membership::Roster& roster) {
@@ -8,9 +10,19 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
   const auto who = contact ? membership::called(*contact)
                    : by    ? core::to_text(by)
                            : "another member";
-  const bool is_expelled = roster.membership_history().find(member.id)->is_expelled;
-  return who + " has forgotten " + membership::called(member) +
-         (is_expelled ? ", and expelled it" : "");
+  const auto whom = membership::called(member);
+  switch (roster.membership_history().find(member.id)->reason) {
+    using enum stability::RemovalReason;
+    case absent:
+      return who + " has forgotten " + whom + ", which was away for longer than forget_after";
+    case left:
+      return whom + " has left the cluster";
+    case forgotten:
+      return who + " has forgotten " + whom;
+    case expelled:
+      return who + " has forgotten " + whom + ", and expelled it";
+  }
+  std::unreachable();
 }
 
 std::string invitation_text(const membership::Contact& expelled, const membership::Roster& roster) {
@@ -39,10 +51,12 @@ std::string missed_removals_text(const membership::Roster& ours, const membershi
     list += (list.empty() ? "" : ", ") + one;
   };
   for (const auto& removed : ours.membership_history().forgotten()) {
+    if (removed.reason == stability::RemovalReason::absent)
+      continue;  // No operator has asked for it.
     const auto* const theirs = there.membership_history().find(removed.id);
     if (const auto* const member = there.find(removed.id)) {
       if (member->key != inviter_key) add(members, membership::called(*member));
-    } else if (removed.is_expelled && theirs != nullptr && !theirs->is_expelled) {
+    } else if (removed.is_expelled() && theirs != nullptr && !theirs->is_expelled()) {
       add(unexpelled, core::to_text(removed.id));
     }
   }

@@ -158,7 +158,7 @@ TEST_CASE("a host that joined with the invitation of an expelled node counts as 
   // 5 has another invitation, and 6 is a new id of 3.
   auto unaware = aware.with(make_roster({host(4, 1, 77), host(5, 1, 88), host(6, 3, 77)}));
   auto history = aware.membership_history();
-  history.forget({2}, {50}, true);
+  history.forget({2}, {50}, stability::RemovalReason::expelled);
   REQUIRE(aware.follow(history));
   aware.add_removal({{2}, {3}});
   CHECK(invitees_of_expelled(aware, unaware) == std::vector{core::NodeId{4}});

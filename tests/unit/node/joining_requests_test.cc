@@ -167,7 +167,7 @@ TEST_CASE("a node that hears of an expulsion forgets the invitees that the other
     hear(host, introduction(2, theirs, moved));
     CHECK(stored_members(host) == Ids{{1}, {2}, {4}, {5}});
   }
-  theirs.forgotten.front().is_expelled = true;
+  theirs.forgotten.front().reason = stability::RemovalReason::expelled;
   hear(host, introduction(2, theirs, moved));
   CHECK(stored_members(host) == Ids{{1}, {2}, {4}});
 }
@@ -177,8 +177,9 @@ TEST_CASE("a node with a new id, which keeps no member, does not tell that any w
   host.start();
   said(host, "n3");
   const auto stored = membership::Roster::decode(host.store.meta.at(ports::Meta::roster)).value();
-  CHECK(stored.membership_history().find({3})->is_expelled);
-  CHECK_FALSE(membership::Roster::of_forgotten(stored).membership_history().find({3})->is_expelled);
+  CHECK(stored.membership_history().find({3})->is_expelled());
+  CHECK_FALSE(
+      membership::Roster::of_forgotten(stored).membership_history().find({3})->is_expelled());
 }
 
 TEST_CASE("a host whose inviter is forgotten between its hello and its introduction stays out") {
