@@ -330,7 +330,6 @@ core::Result<void> join_as(ports::Store& store, core::BytesView key, const wire:
   batch.meta.emplace_back(ports::Meta::introducers, welcome.roster);
   batch.meta.emplace_back(ports::Meta::voucher, welcome.voucher);
   batch.meta.emplace_back(ports::Meta::invitation, std::move(invitation));
-  if (auto kept = keep_former_position(store, batch); !kept) return kept;
   return write_durably(store, batch);
 }
 

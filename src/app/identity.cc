@@ -13,7 +13,6 @@
 #include "core/prng.h"
 #include "core/range.h"
 #include "membership/roster.h"
-#include "stability/former_position.h"
 #include "store/set_aside.h"
 
 namespace starling::app {
@@ -121,7 +120,6 @@ core::Result<Identity> recall_identity(ports::Store& store) {
       acknowledged ? core::Hlc{node::decode_meta_number(*acknowledged)} : persisted.completeness;
   persisted.rescued_records = facts.take(store.count_rescued());
   persisted.delivered = facts.bytes(ports::Meta::delivered);
-  persisted.former_position = facts.bytes(ports::Meta::former_position);
   persisted.heard = facts.bytes(ports::Meta::heard);
   persisted.run_gaps = facts.bytes(ports::Meta::run_gaps);
   persisted.last_write = {facts.number(ports::Meta::last_write)};
@@ -136,8 +134,6 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.roster = facts.take(store.read_meta(ports::Meta::roster));
   persisted.frozen = facts.bytes(ports::Meta::frozen) == core::Bytes(1, '\1');
   persisted.former_origin = {facts.number(ports::Meta::former_origin)};
-  persisted.shared_since = {{facts.number(ports::Meta::shared_since)},
-                            {facts.number(ports::Meta::shared_origin)}};
   persisted.rejoin_addresses = facts.bytes(ports::Meta::rejoin_addresses);
   persisted.introducers = facts.bytes(ports::Meta::introducers);
   persisted.places_met = facts.bytes(ports::Meta::places_met);
@@ -151,23 +147,6 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.host_expected = {facts.number(ports::Meta::host_expected)};
   if (!facts.outcome) return std::unexpected(facts.outcome.error());
   return identity;
-}
-
-core::Result<void> keep_former_position(const ports::Store& store, ports::Batch& batch) {
-  Facts facts{store};
-  stability::FormerPosition position{.self = {facts.number(ports::Meta::origin)},
-                                     .history = facts.take(read_roster(store)).membership_history(),
-                                     .complete = {facts.number(ports::Meta::completeness)},
-                                     .left_at = {facts.number(ports::Meta::clock_lease)}};
-  if (position.left_at == core::Hlc{}) return facts.outcome;  // It has never held a record.
-  position.purged = std::min(position.complete, core::Hlc{facts.number(ports::Meta::horizon)});
-  position.complete =
-      std::max(position.complete, core::Hlc{facts.number(ports::Meta::acknowledged)});
-  // Only a running node knows closer bounds.
-  for (const auto& one : position.history.intervals()) position.newest[one.id] = position.left_at;
-  position.inherit(stability::FormerPosition::decode(facts.bytes(ports::Meta::former_position)));
-  batch.meta.emplace_back(ports::Meta::former_position, position.encode());
-  return facts.outcome;
 }
 
 core::Result<void> renew_identity(ports::Store& store) {
@@ -188,7 +167,6 @@ core::Result<void> renew_identity(ports::Store& store) {
   batch.meta = node::facts_of_new_id({*old}, {}, {*lease}, rejoin_addresses,
                                      membership::Roster::of_forgotten(*roster));
   batch.meta.emplace_back(ports::Meta::introducers, roster->with(*introducers).encode());
-  if (auto kept = keep_former_position(store, batch); !kept) return kept;
   return write_durably(store, batch);
 }
 
@@ -208,8 +186,7 @@ core::Result<void> note_loss(ports::Store& store) {
   if (has_peers && *first_sync != std::to_underlying(node::FirstSync::blocking))
     set_first_sync(batch, node::FirstSync::after_loss);
   batch.meta.emplace_back(ports::Meta::completeness, core::little_endian(0));
-  // Records that it lacks now were not deleted, and are not held.
-  batch.meta.emplace_back(ports::Meta::former_position, core::Bytes{});
+  // Records that it lacks now are not held.
   batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
   batch.meta.emplace_back(ports::Meta::last_write, core::little_endian(0));
   if (roster->contains({*id})) {

@@ -40,7 +40,4 @@ core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch)
 // enough: on some machines the generator returned only zeros.
 std::uint64_t draw_entropy();
 
-// Adds Meta::former_position to the batch that gives the store of a stopped node a new id.
-core::Result<void> keep_former_position(const ports::Store& store, ports::Batch& batch);
-
 }

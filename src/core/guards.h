@@ -16,13 +16,9 @@ enum class Guard : std::uint8_t {
   session_members,    // Both sides of a session are members of that roster.
   behind_gives_none,  // A node that is behind sends no record from at or below the horizon.
   behind_lets_go,     // It removes such a record from its tree if a current member lacks it.
-  rescue_unheard,     // It keeps that record on the rescue list if perhaps no other node has it.
-  rescue_shared,      // So does a store for which a copy may have acknowledged that record.
-  invited_is_shared,  // A store that returns by invitation assumes that there was such a copy.
-  hidden_tombstones,  // It drops a passed tombstone if a current member has an older record.
+  never_drops,        // It keeps that record on the rescue list, even if the members had known it.
+  hidden_tombstones,  // It sets a passed tombstone aside if a current member has an older value.
   joiner_fence,       // Records that a joiner wrote before it joined are judged the same way.
-  diverged_rescues,   // A joiner whose history has diverged from that of the members drops nothing.
-  undone_listed,      // It journals its purged deletes whose values come back.
   // ---- what is known to be complete
   roster_restart,       // A new roster resets frontiers and acknowledgements, unless it only grows.
   kept_up_to_since,     // If it only grows, they stay up to the `since` of each newcomer.

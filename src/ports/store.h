@@ -81,9 +81,6 @@ enum class Meta : std::uint8_t {
   completeness,      // 8 bytes.
   frozen,            // 1 byte: 0 or 1.
   former_origin,     // 8 bytes: the node id that this store had before `origin`.
-  shared_since,      // 8 bytes: a copy of this store was in use under `shared_origin` from here on.
-  shared_origin,     // 8 bytes: a former node id of this store, which a copy may have used, too.
-  former_position,   // The cluster that this store was in before: stability/former_position.h.
   heard,             // How far it holds the writes of each writer: replica/state/heard_writes.h.
   acknowledged,      // 8 bytes: the largest acknowledgement given, under any id: stability.h.
   rejoin_addresses,  // Where to ask for admission under a new node id.

@@ -103,10 +103,6 @@ inline constexpr std::size_t prefix_waits_max = 256;
 // The pause between two saves of the bounds, for each writer. So they take 500 bytes a second at
 // most. A crash loses what was proven during the pause.
 inline constexpr std::uint64_t heard_save_pause_ms = 50;
-// Keys that a joiner has removed, 48 bytes each. Further ones may be journaled as undone deletes.
-inline constexpr std::size_t given_up_keys_max = 32 * 1024;
-// TTL records that have gone on the rescue list, and are remembered for their elements: 3 MiB.
-inline constexpr std::size_t rescued_ttls_max = 64 * 1024;
 // Contexts of our own writes that were replaced by other nodes, kept in memory.
 inline constexpr std::size_t lost_contexts_bytes_max = 1024 * 1024;
 // The journal keeps the value of the winner, too, if it is not larger than this.

@@ -43,7 +43,6 @@ void Replica::begin_serving() {
 bool Replica::begin_renewing() {
   if (storage.is_renewing()) return false;
   writer.save_delivered();
-  writer.former_cluster().leave();
   storage.set_lifecycle(Lifecycle::renewing);
   return true;
 }

@@ -6,7 +6,7 @@
 //   current → current   moves; a gain raises an alarm      moves
 //   current → behind    moves                              moves
 //   behind  → current   does not move; what the receiver   moves
-//                       lacks leaves the sender's tree
+//                       lacks goes on the rescue list
 //   behind  → behind    does not move                      moves
 //
 // The stamp of a record decides, not that of its amendment: an amended record is as old as its
@@ -42,17 +42,17 @@ inline bool may_move(core::Hlc fence, core::Hlc stamped, bool is_giver_current) 
   return is_giver_current || core::meets(core::Guard::behind_gives_none, stamped > fence);
 }
 
-// The fate of a record of a member that is behind, if a current member lacks it or holds an
-// older version.
-enum class Fate : std::uint8_t {
-  stays,    // It is above the horizon, so it moves instead.
-  dropped,  // Every current member knew it, so it was deleted there.
-  rescued,  // It may exist nowhere else: the operator decides.
-};
-inline Fate fate_of(core::Hlc fence, core::Hlc stamped, bool is_covered) {
-  if (core::meets(core::Guard::behind_lets_go, stamped > fence)) return Fate::stays;
-  if (core::meets(core::Guard::rescue_unheard, is_covered)) return Fate::dropped;
-  return Fate::rescued;
+// Whether a member that is behind moves its record to the rescue list, if a current member lacks it
+// or holds an older version. Above the horizon the record is sent instead.
+inline bool is_set_aside(core::Hlc horizon, core::Hlc stamped) {
+  return !core::meets(core::Guard::behind_lets_go, stamped > horizon);
+}
+
+// Whether the members have probably never received a record that is set aside; otherwise they have
+// probably deleted it. `former` is the store's previous id with its last acknowledgement. This is
+// only a hint for the operator. No record is lost if it is wrong, so do not refine it.
+inline bool is_unsent(const core::Stamp& made, bool is_covered, const core::Stamp& former) {
+  return !is_covered || (made.origin == former.origin && made.hlc > former.hlc);
 }
 
 // Whether a new horizon proves that a copy of this store is in use. No horizon passes a member
@@ -61,23 +61,6 @@ inline Fate fate_of(core::Hlc fence, core::Hlc stamped, bool is_covered) {
 // this store has ever given.
 inline bool shows_copy(core::Hlc horizon, core::Hlc acknowledged, core::Hlc since) {
   return core::holds(core::Guard::own_acknowledgement) && horizon > std::max(acknowledged, since);
-}
-
-// Whether a record may exist nowhere else although a horizon has passed it. That is so if this
-// store wrote it after its last acknowledgement, under the id `shared` that a copy of the store
-// used, too: the copy may have acknowledged it without having it.
-inline bool is_unheard(const core::Stamp& stamp, core::NodeId shared, core::Hlc acknowledged) {
-  return shared && stamp.origin == shared && stamp.hlc > acknowledged &&
-         core::holds(core::Guard::rescue_shared);
-}
-
-// The id to use as `shared` after an invitation. The store gives up the id `known`. It has had no
-// link to the members, so it cannot have noticed a copy among them, and assumes one. It keeps an
-// earlier `shared` id while it is behind: those records have not been judged yet.
-inline core::NodeId shared_after_invitation(core::NodeId shared, core::NodeId known,
-                                            bool is_current) {
-  const bool keeps_earlier = shared && !is_current;
-  return keeps_earlier || !core::holds(core::Guard::invited_is_shared) ? shared : known;
 }
 
 // The reading up to which the store may purge tombstones. A node that is behind still needs its

@@ -89,14 +89,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "frozen";
     case ports::Meta::former_origin:
       return "former_origin";
-    case ports::Meta::former_position:
-      return "former_position";
     case ports::Meta::heard:
       return "heard";
-    case ports::Meta::shared_since:
-      return "shared_since";
-    case ports::Meta::shared_origin:
-      return "shared_origin";
     case ports::Meta::acknowledged:
       return "acknowledged";
     case ports::Meta::rejoin_addresses:

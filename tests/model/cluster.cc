@@ -138,10 +138,6 @@ void Cluster::write(Host& host, Action::Kind kind) {
 }
 
 void Cluster::merge(Host& host, int version) {
-  if (host.held == 0 && host.former.may_have_deleted(head_of(version).stamp) &&
-      host.former.diverges_from(host.membership_history())) {
-    host.undone |= bit(version);
-  }
   if (is_newer(version, newest(host.held))) host.stability.on_stored(head_of(version).made());
   host.held |= bit(version);
   host.clock = std::max(host.clock, versions_[static_cast<std::size_t>(version)].reading);
@@ -211,30 +207,9 @@ void Cluster::notice_loss(Host& host) {
   host.stability.set_membership_history(std::move(membership_history));
 }
 
-stability::FormerPosition Cluster::position_of(const Host& host) const {
-  stability::FormerPosition position{
-      .self = {host.id},
-      .history = host.membership_history(),
-      .complete = std::max(host.stability.completeness(), host.stability.acknowledged()),
-      .purged = host.stability.known_to_all(),
-      .left_at = hlc_of(host.clock)};
-  for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
-    const auto [hlc, origin] = head_of(i).stamp;
-    if (is_in(host.seen, i)) position.newest[origin] = std::max(position.newest[origin], hlc);
-  }
-  return position;
-}
-
-void Cluster::leave(Host& host) {
-  if ((host.held | host.seen) == 0) return;
-  auto position = position_of(host);
-  position.inherit(host.former);
-  host.former = std::move(position);
-}
-
 // Continues under a new id with the same store. Everything that the host was told before is void.
 void Cluster::renew(Host& host) {
-  leave(host);
+  host.former = host.id;
   host.id = next_id_++;
   give_up_standing(host);
 }
@@ -247,11 +222,7 @@ Host* Cluster::twin_of(const Host& host) {
   return found == hosts_.end() ? nullptr : &*found;
 }
 
-bool Cluster::is_shared(const Host& host) const {
-  return std::ranges::any_of(hosts_, [&](const Host& other) {
-    return &other != &host && (other.id == host.id || other.shared == host.id);
-  });
-}
+bool Cluster::is_shared(const Host& host) const { return host.id == copied_id_; }
 
 bool Cluster::is_of_one_copy(int version) const {
   return version != no_version && head_of(version).made().origin.value == copied_id_ &&
@@ -269,11 +240,10 @@ void Cluster::clone(const Host& host, Host& copy) {
 }
 
 void Cluster::find_copy(Host& host) {
-  if (twin_of(host) != nullptr) renew_shared(host);
+  if (twin_of(host) != nullptr) renew_copy(host);
 }
 
-void Cluster::renew_shared(Host& host) {
-  host.shared = host.id;
+void Cluster::renew_copy(Host& host) {
   // As in the daemon, it acknowledges nothing until it has found a former fellow member.
   const auto fellow = std::ranges::find_if(hosts_, [&](const Host& other) {
     return other.id != host.id && host.membership_history().contains({other.id});
@@ -286,7 +256,7 @@ bool Cluster::has_acknowledged(Host& host, core::Hlc horizon, core::Hlc since) {
   const auto& stability = host.stability;
   const bool is_new = horizon > stability.horizon();
   if (!is_new || !stability::shows_copy(horizon, stability.acknowledged(), since)) return true;
-  renew_shared(host);
+  renew_copy(host);
   return false;
 }
 
@@ -448,7 +418,7 @@ void Cluster::restore(Host& host) {
   if (!copy_.exists || &hosts_[copy_.host] != &host) return;
   host.held = host.durable = copy_.held;
   host.seen = copy_.seen;
-  host.rescued = 0;
+  host.rescued = host.unmarked = 0;
   host.stability.recall_acknowledged(copy_.acknowledged);
   const int kept = newest(host.held);
   const int first =

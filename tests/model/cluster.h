@@ -16,7 +16,6 @@
 #include "core/record.h"
 #include "core/stamp.h"
 #include "stability/clock_rules.h"
-#include "stability/former_position.h"
 #include "stability/history_merge.h"
 #include "stability/stability.h"
 
@@ -74,13 +73,12 @@ struct Host {
   std::uint8_t first_cut = 0;      // After a start, no root of an earlier cut is known.
   Mask held = 0;                   // Versions that it has received; the newest is its record.
   Mask durable = 0;                // The part of `held` that survives power loss.
-  Mask rescued = 0;
-  Mask seen = 0;            // Versions that were ever durable in this store.
-  bool is_cut_off = false;  // No message reaches it or leaves it.
-  std::uint8_t shared = 0;  // The former id, if a copy may have been in use under it.
+  Mask rescued = 0;                // On the rescue list, and marked as unsent.
+  Mask unmarked = 0;               // The rest of that list.
+  Mask seen = 0;                   // Versions that were ever durable in this store.
+  bool is_cut_off = false;         // No message reaches it or leaves it.
+  std::uint8_t former = 0;         // Its previous id.
   stability::Stability stability{{}, {}, {}};
-  stability::FormerPosition former;
-  Mask undone = 0;  // Versions that came back here, and whose delete is in the journal.
 
   const stability::MembershipHistory& membership_history() const {
     return stability.membership_history();
@@ -231,7 +229,7 @@ class Cluster {
   // Whether one of two copies wrote this version. The other copy may acknowledge without it.
   bool is_of_one_copy(int version) const;
   void find_copy(Host& host);
-  void renew_shared(Host& host);
+  void renew_copy(Host& host);
   // Whether the host may take this horizon; if not, it takes a new id.
   bool has_acknowledged(Host& host, core::Hlc horizon, core::Hlc since);
   // Whether the action needs a message that cannot arrive now.
@@ -269,12 +267,9 @@ class Cluster {
   void on_record(Host& host, const Message& message);
   std::optional<Message> left_by(const Host& behind, const Host& current) const;
   void on_left(Host& host, const Message& message);
-  void drop_or_rescue(Host& host, int version);
-  stability::FormerPosition position_of(const Host& host) const;
-  void leave(Host& host);
+  void set_aside(Host& host, int version);
   bool are_apart(int a, int b) const { return is_in(away_, a) != is_in(away_, b); }
   void join_sides();
-  bool is_listed_as_undone(int version) const;
   void give_up_standing(Host& host);
   void restore(Host& host);
   void wipe(Host& host);
@@ -291,6 +286,7 @@ class Cluster {
   void meet_all(Host& through);
   void one_roster(Host& through, bool forgets_first);
   void bring_together();
+  Mask listed_on(const Host& host) const;
   bool is_set_aside(int version) const;
   void look_for_current();
   void look_at_the_end();

@@ -110,7 +110,6 @@ void Cluster::join_sides() {
     if (!is_in(away_, number_of_host(host))) continue;
     sync(host);
     seen_away_ |= host.seen;
-    host.shared = host.id;
     host.unmet = 1;
     renew(host);
     // Whom it has forgotten counts again.
@@ -122,23 +121,14 @@ void Cluster::join_sides() {
   away_ = 0;
 }
 
-// A host that joined from the other side has listed the delete of this value, or that side had
-// never held the value.
-bool Cluster::is_listed_as_undone(int version) const {
-  if (used(Action::Kind::split) == 0) return false;
-  return std::ranges::any_of(hosts_,
-                             [&](const Host& host) { return is_in(host.undone, version); }) ||
-         !is_in(seen_away_, version);
-}
-
 void Cluster::heal(bool forgets_first) {
   message_count_ = 0;
   if (away_ != 0) join_sides();
   for (auto& host : hosts_) {
     host.is_cut_off = false;
     if (auto* twin = twin_of(host)) {
-      renew_shared(*twin);
-      renew_shared(host);
+      renew_copy(*twin);
+      renew_copy(host);
     }
   }
   for (auto& host : hosts_) set_right(host);
@@ -181,17 +171,24 @@ void Cluster::bring_together() {
   }
 }
 
+// The entries that count as kept. Unless a disk was copied or the cluster was split, the model asks
+// for more than the manual promises: a write that nobody has deleted must be marked.
+Mask Cluster::listed_on(const Host& host) const {
+  const bool has_forked = used(Action::Kind::clone) > 0 || used(Action::Kind::split) > 0;
+  return has_forked ? static_cast<Mask>(host.rescued | host.unmarked) : host.rescued;
+}
+
 // Whether `version` is on a rescue list, or whether in every store that held it a newer version
 // replaced it that was rescued or destroyed.
 bool Cluster::is_set_aside(int version) const {
   Mask rescued = 0;
-  for (const auto& host : hosts_) rescued |= host.rescued;
+  for (const auto& host : hosts_) rescued |= listed_on(host);
   if (is_in(rescued, version)) return true;
   bool is_anywhere = false;
   for (const auto& host : hosts_) {
     if (!is_in(host.seen, version)) continue;
     is_anywhere = true;
-    const auto over = static_cast<Mask>(host.rescued | ((rescued | excused_) & host.seen));
+    const auto over = static_cast<Mask>(listed_on(host) | ((rescued | excused_) & host.seen));
     if (!is_newer(newest(over), version)) return false;
   }
   return is_anywhere;
@@ -216,16 +213,14 @@ void Cluster::look_at_the_end() {
   }
   const bool is_value = left != no_version && !head_of(left).tombstone;
   Mask rescued = 0;
-  for (const auto& host : hosts_) rescued |= host.rescued;
+  for (const auto& host : hosts_) rescued |= listed_on(host);
   for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
     const auto& version = versions_[static_cast<std::size_t>(i)];
     const bool counts = is_in(acknowledged_, i) && !is_in(excused_, i) && !is_set_aside(i);
     if (!counts || left == i || is_newer(left, i)) continue;
-    // The delete that the other side has purged stands for all that it had replaced there.
+    // A delete that the other side has purged is forgotten, with all that it had replaced there.
     const int last_away = newest(seen_away_);
-    if (is_value && is_in(seen_away_, i) && head_of(last_away).tombstone &&
-        is_listed_as_undone(left))
-      continue;
+    if (is_value && is_in(seen_away_, i) && head_of(last_away).tombstone) continue;
     if (version.is_tombstone) {
       if (is_value) break_promise("a deleted value came back");
       continue;

@@ -183,7 +183,7 @@ void Cluster::on_record(Host& host, const Message& message) {
     const bool is_older =
         is_newer(stored, message.version) && !(is_in_tree && amends(stored, message.version));
     if (is_older && !host.stability.is_current() && holds(Guard::hidden_tombstones)) {
-      drop_or_rescue(host, stored);
+      set_aside(host, stored);
     }
   }
   merge(host, message.version);
@@ -213,29 +213,18 @@ std::optional<Message> Cluster::left_by(const Host& behind, const Host& current)
 
 void Cluster::on_left(Host& host, const Message& message) {
   if (!is_of_session(host, message)) return;
-  if (newest(host.held) == message.version) drop_or_rescue(host, message.version);
+  if (newest(host.held) == message.version) set_aside(host, message.version);
 }
 
-void Cluster::drop_or_rescue(Host& host, int version) {
-  const auto [hlc, origin] = head_of(version).stamp;
-  const auto given = host.stability.acknowledged();
-  const bool is_of_other_line = host.former.may_be_unknown({hlc, origin}) &&
-                                host.former.diverges_from(host.membership_history());
-  const bool is_known = host.membership_history().covers(origin, hlc) && !is_of_other_line &&
-                        !stability::is_unheard({hlc, origin}, {host.shared}, given);
-  const auto fence = fence_of(host, host.stability.since(), version);
-  const auto [amended_at, amender] = head_of(version).amended;
-  const bool has_unheard_ttl =
-      amender && !host.membership_history().covers(amender, hlc) &&
-      (!host.membership_history().covers(amender, amended_at) || amended_at > fence);
-  switch (stability::fate_of(fence, hlc, is_known && !has_unheard_ttl)) {
-    case stability::Fate::stays:
-      return;
-    case stability::Fate::dropped:
-      break;
-    case stability::Fate::rescued:
-      host.rescued |= bit(version);
-      break;
+void Cluster::set_aside(Host& host, int version) {
+  const auto head = head_of(version);
+  if (!stability::is_set_aside(host.stability.horizon(), head.stamp.hlc)) return;
+  const auto made = head.made();
+  if (stability::is_unsent(made, host.membership_history().covers(made.origin, made.hlc),
+                           {host.stability.acknowledged(), {host.former}})) {
+    host.rescued |= bit(version);
+  } else if (holds(Guard::never_drops)) {
+    host.unmarked |= bit(version);
   }
   host.held = 0;
 }
@@ -268,20 +257,12 @@ void Cluster::on_standing(Host& host, const Message& message) {
     // The sender counts as one that it is to meet, so this host acknowledges nothing until they
     // have met.
     if (by >= 0) host.unmet |= static_cast<std::uint8_t>(bit(by));
-    const auto shared =
-        stability::shared_after_invitation({host.shared}, {host.id}, host.stability.is_current());
-    host.shared = static_cast<std::uint8_t>(shared.value);
     return renew(host);
   }
   if (met.relation != stability::Relation::one) return;
   auto& stability = host.stability;
   const auto since = met.membership_history.find({host.id})->since;
   if (!has_acknowledged(host, met.horizon, since)) return;
-  if (stability::starts_from_nothing({host.id}, host.membership_history(),
-                                     met.membership_history) &&
-      position_of(host).diverges_from(met.membership_history)) {
-    leave(host);
-  }
   if (met.horizon < stability.horizon()) {
     // The host's own horizon was void.
     restart(host, met.membership_history, met.horizon, {});

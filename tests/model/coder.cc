@@ -51,19 +51,6 @@ class Coder {
     return narrow;
   }
 
-  void former(stability::FormerPosition& position) {
-    position.self = {count(position.self.value)};
-    membership_history(position.history);
-    for (auto* value : {&position.complete, &position.purged, &position.left_at}) hlc(*value);
-    std::vector<std::pair<core::NodeId, core::Hlc>> newest{position.newest.begin(),
-                                                           position.newest.end()};
-    newest.resize(count(newest.size()));
-    for (auto& [origin, reading] : newest) {
-      origin = {count(origin.value)};
-      hlc(reading);
-    }
-    if (is_reading_) position.newest = {newest.begin(), newest.end()};
-  }
   void host(Host& host) {
     number(host.id);
     number(host.belongs_to_cluster);
@@ -78,9 +65,8 @@ class Coder {
     number(host.rescued);
     number(host.seen);
     number(host.is_cut_off);
-    number(host.shared);
-    former(host.former);
-    number(host.undone);
+    number(host.former);
+    number(host.unmarked);
     if (is_reading_) {
       read_stability(host);
     } else {

@@ -79,14 +79,13 @@ class Side {
   }
 
   // Like the node: records that are still unchanged leave the tree.
-  void leave(const reconcile::DropOrRescue& leave) {
+  void leave(const reconcile::SetAside& leave) {
     for (const auto& [key, head] : leave.heads) {
       const auto stored = store.find(key);
       if (stored == store.end() || stored->second.head != head) continue;
       const bool is_member = members.contains(head.stamp.origin);
-      const auto fate = stability::fate_of(leave.terms.horizon, head.stamp.hlc, is_member);
-      if (fate == stability::Fate::stays) continue;
-      if (fate == stability::Fate::rescued) rescued.emplace(key, stored->second);
+      if (!stability::is_set_aside(leave.terms.horizon, head.stamp.hlc)) continue;
+      if (!is_member) rescued.emplace(key, stored->second);
       index.on_removed(key, head);
       store.erase(stored);
     }
@@ -339,7 +338,7 @@ class Pair {
       perform(side, std::move(effects));
     });
   }
-  void act(Side& side, reconcile::DropOrRescue&& leave) {
+  void act(Side& side, reconcile::SetAside&& leave) {
     later(store_delay(), [this, &side, leave = std::move(leave)] {
       side.leave(leave);
       reconcile::Effects effects;

@@ -1122,8 +1122,7 @@ class CommandLine {
                    "Bring this node's keys into the cluster; otherwise the node must be empty. Old "
                    "keys are set aside: see starling rescue list");
     join->add_flag("--force", join_.is_forced,
-                   "Join although deleted keys or forgotten hosts can come back. For the keys, see "
-                   "starling conflicts list");
+                   "Join although hosts that this node has forgotten or expelled can come back");
     command("rotate-key", RotateKey{}, "Change the key with which this node proves its id",
             "  starling rotate-key\n"
             "The id, the links and the data stay, and clients notice nothing. Invitations of this\n"

@@ -63,7 +63,6 @@ struct Persisted : replica::Persisted {
   std::uint64_t incarnation = 0;
   std::optional<core::Bytes> roster;  // None: this node never had a roster.
   bool frozen = false;
-  core::NodeId former_origin;    // The previous id of this store; zero: it had none.
   core::Bytes rejoin_addresses;  // One per line. A node with a new id must join through them.
   core::Bytes introducers;       // A roster whose members it accepts as peers until then.
   core::Bytes places_met;        // "ID ADDRESS", one line for each member: where it was met last.

@@ -374,10 +374,10 @@ void Sessions::perform(reconcile::Merge&& merge) {
       });
 }
 
-void Sessions::perform(reconcile::DropOrRescue&& gone) { give_up(std::move(gone)); }
+void Sessions::perform(reconcile::SetAside&& gone) { give_up(std::move(gone)); }
 
 // Handles a few records at a time, because their values must be in memory in case they are rescued.
-void Sessions::give_up(reconcile::DropOrRescue leave) {
+void Sessions::give_up(reconcile::SetAside leave) {
   if (leave.heads.empty()) {
     out_.after_written([this, done = std::move(leave.done)] { answer(done); });
     return;
@@ -393,14 +393,12 @@ void Sessions::give_up(reconcile::DropOrRescue leave) {
     keys.push_back(part.back().key);
   }
   auto drop = [this, part = std::move(part), leave = std::move(leave)]() mutable {
-    for (const auto& [key, head] : part)
-      replica_.writer.drop_or_rescue(key, head, leave.terms.horizon);
+    for (const auto& [key, head] : part) replica_.writer.set_aside(key, head, leave.terms.horizon);
     give_up(std::move(leave));
   };
   auto read_others = [this, keys, bytes, drop = std::move(drop)]() mutable {
     auto all = keys;
     for (const auto& key : keys) {
-      if (auto place = replica_.writer.ttl_place_of(key)) all.push_back(*std::move(place));
       // It must be invalidated in the same batch, or a crash would leave a wrong count.
       const auto base = core::key_for_users(key);
       if (storage_.records.metadata_filter().may_have(base))

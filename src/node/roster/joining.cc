@@ -42,7 +42,6 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
       neighbours_{neighbours},
       readiness_{readiness},
       former_origin_{persisted.former_origin},
-      shared_origin_{persisted.shared_since.origin},
       rosters_{shared, tracker, members, neighbours, persisted, [this] { on_committed(); }},
       rejoin_{shared, rosters_, persisted, prng.fork("rejoin addresses")},
       host_expected_{persisted.host_expected},
@@ -330,8 +329,8 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
     // This store may be older than the membership of the peer, and then knows no way to it.
     auto rejoin_addresses = rejoin_addresses_from_here();
     if (!theirs.self.address.empty()) rejoin_addresses.insert(theirs.self.address);
-    renew_shared("its store is an older copy: peers hold records of it that it does not remember",
-                 std::move(rejoin_addresses));
+    renew("its store is an older copy: peers hold records of it that it does not remember",
+          std::move(rejoin_addresses));
     return {};
   }
   if (other->has_value()) {
@@ -492,11 +491,6 @@ void Joining::unite(const stability::MergedHistory& met, std::optional<membershi
                         *before.find(id) == *met.membership_history.find(id) &&
                         before.history_id() == met.membership_history.history_id() &&
                         before.forgotten() == met.membership_history.forgotten();
-  // The node becomes a joiner, and keeps its id.
-  if (stability::starts_from_nothing(id, before, met.membership_history)) {
-    auto& former = replica_.writer.former_cluster();
-    if (former.present().diverges_from(met.membership_history)) former.leave();
-  }
   if (next) take_members(*std::move(next));
   if (met.horizon < tracker_.horizon_to_be()) return start_over(met.horizon);
   tracker_.raise_horizon(met.horizon);

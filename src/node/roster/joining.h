@@ -55,7 +55,7 @@ class Joining {
   // Another process uses a copy of this store, and with it our id. Both take a new id, because one
   // may lack records that the other has acknowledged.
   void on_copy_found() {
-    renew_shared("another process uses a copy of its data directory", rejoin_addresses_from_here());
+    renew("another process uses a copy of its data directory", rejoin_addresses_from_here());
   }
   // A member knows a newer key of ours. This store may be older than stamps that have been issued
   // under our id. The old key must not vouch for the next id, since it may have been stolen: an
@@ -174,8 +174,6 @@ class Joining {
   // Gives the store a new id and requests a restart when that is durable. `rejoin_addresses`: where
   // the node must join again.
   void renew(const std::string& why, Addresses rejoin_addresses);
-  // Another process has used our id since our store was copied.
-  void renew_shared(const std::string& why, Addresses rejoin_addresses);
   Addresses rejoin_addresses_from_here() const;
   void reply(const ReplyTo& reply_to, bool is_done, std::string text);
   // These complete the LocalMeet that waits for a link, with success or with an error.
@@ -193,7 +191,6 @@ class Joining {
   Neighbours& neighbours_;
   ReadinessTracker& readiness_;
   const core::NodeId former_origin_;
-  const core::NodeId shared_origin_;  // See Persisted::shared_since.
   RosterStore rosters_;
   Rejoin rejoin_;
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.

@@ -10,7 +10,6 @@
 #include "membership/key_line.h"
 #include "node/roster/joining.h"
 #include "node/roster/removal_texts.h"
-#include "stability/rules.h"
 
 namespace starling::node {
 namespace {
@@ -24,19 +23,10 @@ constexpr core::Duration meeting_timeout = 10s;
 
 // ---- a new id -----------------------------------------------------------------------------------
 
-void Joining::renew_shared(const std::string& why, Addresses rejoin_addresses) {
-  if (storage_.is_renewing()) return;
-  renew(why, std::move(rejoin_addresses));
-  // Otherwise the writes of both processes under one id would look like one sequence.
-  const auto since = clock_.first_stamp().value_or(core::Hlc{});
-  storage_.records.write_meta(ports::Meta::shared_since, core::little_endian(since.value));
-  storage_.records.write_meta(ports::Meta::shared_origin, core::little_endian(options_.id.value));
-}
-
 void Joining::on_newer_key_known() {
   if (storage_.is_renewing()) return;
-  renew_shared("members know a newer key of it: an old disk was put back, or a copy is in use",
-               rejoin_addresses_from_here());
+  renew("members know a newer key of it: an old disk was put back, or a copy is in use",
+        rejoin_addresses_from_here());
   storage_.records.write_meta(ports::Meta::key, {});
 }
 
@@ -227,21 +217,11 @@ void Joining::on_adopted(bool is_restored) {
   rejoin_.stop_dialling();
 }
 
-// All at once, because --force overrides all.
 std::string Joining::objections_to(const Welcomed& join, const membership::Roster& there) const {
-  std::string text;
-  if (replica_.writer.former_cluster().may_undo_deletes(there.membership_history(),
-                                                        join.is_return)) {
-    text +=
-        "If it joins, deleted keys could come back: this node or the inviting member may have "
-        "purged deletes that the other has never seen. Records that only this node holds could be "
-        "set aside, too. Both would be listed. If two sites say this, let only the hosts of one of "
-        "them join. ";
-  }
   const auto removals =
       missed_removals_text(rosters_.newest().with(rejoin_.introducers()), there, join.inviter_key);
-  if (removals.empty() || join.is_return) return text + removals;
-  return text + removals +
+  if (removals.empty() || join.is_return) return removals;
+  return removals +
          "A cluster that began from a backup has forgotten all members of that backup, and may let "
          "the healthy ones in. ";
 }
@@ -257,8 +237,6 @@ void Joining::on_welcomed(Welcomed&& event) {
   if (!replica_.begin_renewing()) {
     return reply(event.reply_to, false, "this node is restarting already, try again");
   }
-  // A member needs no invitation, unless it has no way to the others or they know a copy of it.
-  if (there.contains(options_.id)) replica_.writer.former_cluster().distrust_witnesses();
   log_vouched_for(there);
   membership::Roster forgotten;
   std::string doubts;
@@ -276,12 +254,6 @@ void Joining::on_welcomed(Welcomed&& event) {
   auto facts = facts_of_new_id(known_id(), event.id, clock_.lease(),
                                rejoin_addresses_of(event.introducers, event.address),
                                forgotten.with(membership::Roster::of_forgotten(there)));
-  const auto shared = stability::shared_after_invitation(shared_origin_, known_id(),
-                                                         storage_.stability.is_current());
-  if (shared != shared_origin_) {
-    facts.emplace_back(ports::Meta::shared_origin, core::little_endian(shared.value));
-    facts.emplace_back(ports::Meta::shared_since, core::little_endian(0));  // No copy is proven.
-  }
   readiness_.on_join();
   facts.push_back(place_of_inviter(event.address));
   facts.emplace_back(ports::Meta::key, std::move(event.key));

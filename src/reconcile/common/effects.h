@@ -22,8 +22,8 @@
 
 namespace starling::reconcile {
 
-using Effect = std::variant<struct Send, struct List, struct Fetch, struct Merge,
-                            struct DropOrRescue, struct Ended, core::Notice>;
+using Effect = std::variant<struct Send, struct List, struct Fetch, struct Merge, struct SetAside,
+                            struct Ended, core::Notice>;
 using Effects = std::vector<Effect>;
 
 // Takes the answer to a request, once.
@@ -82,10 +82,10 @@ struct Merge {
   Done<std::uint64_t> done;
 };
 
-// Asks to remove records from the tree: this node is behind, and a current peer lacks them or holds
+// Moves records to the rescue list: this node is behind, and a current peer lacks them or holds
 // an older version. Only records that are unchanged in the store are removed, and only under the
-// horizon of `terms` (stability::fate_of). Answered when they are out of the store.
-struct DropOrRescue {
+// horizon of `terms` (stability::is_set_aside). Answered when they are out of the store.
+struct SetAside {
   core::NodeId peer;
   std::vector<merkle::KeyHead> heads;
   stability::RepairTerms terms;

@@ -212,7 +212,7 @@ core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& eff
       pump(then, next);
     };
     effects.push_back(
-        DropOrRescue{options_.peer, std::move(answer->leave), terms_, lifetime_.guard(done)});
+        SetAside{options_.peer, std::move(answer->leave), terms_, lifetime_.guard(done)});
   }
   pump(now, effects);
   return {};

@@ -26,14 +26,12 @@ bool is_mark_in_doubt(const stability::Stability& stability, const core::Record&
 
 // There is no conflict if the winner's writer had seen the loser, or if both values are equal. Nor
 // if all members held the loser: then it met the winner on the node of the winner's writer.
-// `is_unseen`: the winner's context does not tell, but its writer had not seen the loser.
-bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core::Record& loser,
-                 bool is_unseen) {
+bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core::Record& loser) {
   const auto& [stamp, value_hash, tombstone, kind, expiry_ms, amended] = loser.head;
   const auto& stability = facts.stability;
   const bool is_covered = stability.membership_history().covers(stamp.origin, stamp.hlc);
   // The mark of a context covers only what nodes wrote while they were members.
-  const bool is_seen = !is_unseen && core::has_seen(winner, stamp);
+  const bool is_seen = core::has_seen(winner, stamp);
   const bool is_in_doubt =
       (core::is_ruled(winner) && !is_covered) || is_mark_in_doubt(stability, winner, stamp);
   if (is_seen && !is_in_doubt) return false;
@@ -42,20 +40,11 @@ bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core
   const bool is_recent = !is_seen && !tombstone && &winner == &facts.incoming &&
                          stamp.hlc.ms() + limits::context_margin_ms > winner.head.stamp.hlc.ms();
   const bool was_held_by_all =
-      !is_unseen && !is_recent && is_covered &&
+      !is_recent && is_covered &&
       stamp.hlc <= stability.held_by_all(winner.head.stamp.origin, stamp.origin);
   // A node that joins passes at once what it has deleted before, although no other node knew that.
   const bool has_passed = is_covered && facts.has_passed(loser.head);
   return !was_held_by_all && !has_passed && !loser.head.is_expired(facts.now_ms);
-}
-
-// This node holds its newest write of a key, unless another one has replaced it. So if the incoming
-// record has seen a newer one under this node's id, that was made by a process with a copy of this
-// store, which had not seen ours.
-bool is_by_copy(const MergeFacts& facts) {
-  const auto& ours = facts.stored.record.head.stamp;
-  return facts.has_written_stored && !core::is_ruled(facts.incoming) &&
-         core::has_seen(facts.incoming, {core::Hlc{ours.hlc.value + 1}, ours.origin});
 }
 
 }
@@ -76,8 +65,8 @@ MergeDecision decide_merge(const MergeFacts& facts) {
   // The head of a corrupt record is often readable. If that record is newer than the incoming one,
   // a peer will send it again, and the conflict is found then.
   const bool has_head = stored.record.head.stamp.origin != core::NodeId{};
-  const bool journals = (wins ? has_head : is_found) && !facts.is_no_conflict &&
-                        is_conflict(facts, winner, loser, wins && is_by_copy(facts));
+  const bool journals =
+      (wins ? has_head : is_found) && !facts.is_no_conflict && is_conflict(facts, winner, loser);
   // If a current node lacks a record below the horizon, it has seen a write that replaced it.
   const bool is_new = wins || !facts.stability.is_current() ||
                       incoming.head.stamp.hlc > facts.stability.horizon() ||

@@ -18,7 +18,6 @@ struct MergeFacts {
   const stability::Stability& stability;
   // Whether the horizon has taken such a record of this key out of the tree.
   std::function<bool(const core::RecordHead&)> has_passed;
-  bool has_written_stored;      // This process has issued the stamp of the stored record.
   std::uint64_t now_ms;         // For TTLs.
   bool is_no_conflict = false;  // The loser is dead, or has no data that the winner lacks.
 };

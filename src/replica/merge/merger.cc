@@ -360,7 +360,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
     work.lacks.keys.insert(ender);
     return work.records.push_back(incoming);
   }
-  writer_.drop_or_rescue(ender, core::RecordHead{stored.record.head}, storage_.stability.horizon());
+  writer_.set_aside(ender, core::RecordHead{stored.record.head}, storage_.stability.horizon());
 }
 
 // Versions of a share are no conflict: they join, or the later one has begun the share again.
@@ -376,9 +376,6 @@ bool Merger::take_share(Work& work, ports::KeyedRecord&& incoming) {
   if (storage_.records.pinned(key).presence == ports::Presence::found) {
     storage_.records.write_joined(key, std::move(record));
   } else {
-    if (storage_.records.pinned(key).presence == ports::Presence::absent) {
-      writer_.former_cluster().on_gained(key, record);
-    }
     storage_.records.merge_in(key, std::move(record));
   }
   return true;
@@ -394,18 +391,12 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
   const auto places =
       core::is_element(key) ? std::vector<core::Bytes>{} : records.siblings().of(key);
   const auto siblings = siblings_at(records, places);
-  // The context of a base record also names elements, which this node may have written later.
-  const auto& held = stored.record.head.stamp;
-  const bool is_our_last =
-      writer_.has_written(held) && (held.origin != storage_.options.id || core::is_element(key) ||
-                                    !records.metadata_filter().may_have(key));
   const auto [wins, journals_loser, keeps_loser, needs_stored_value] = decide_merge(
       {.incoming = record,
        .stored = stored,
        .siblings = siblings,
        .stability = storage_.stability,
        .has_passed = [&](const auto& head) { return storage_.index.has_passed(key, head); },
-       .has_written_stored = is_our_last,
        .now_ms = clock_.hlc().ms(),
        .is_no_conflict = is_no_conflict});
   const auto& winner = wins ? record : stored.record;
@@ -440,7 +431,6 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
   }
   work.merged.has_lost_to_passed |=
       is_found && !wins && storage_.index.has_passed(key, winner.head);
-  if (stored.presence == ports::Presence::absent) writer_.former_cluster().on_gained(key, record);
   if (core::is_element(key) && !record.head.tombstone && !core::is_ttl_record(key)) {
     writer_.heard().on_element(merkle::value_hash(core::key_for_users(key)), record.head.stamp);
   }
@@ -476,8 +466,8 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
       work.records.push_back(std::move(incoming));
     } else {
       // The current members have dropped it, or never knew it. The next session brings the sibling.
-      writer_.drop_or_rescue(core::Bytes{of_users}, core::RecordHead{newest.record.head},
-                             storage_.stability.horizon());
+      writer_.set_aside(core::Bytes{of_users}, core::RecordHead{newest.record.head},
+                        storage_.stability.horizon());
     }
     return;
   }

@@ -61,16 +61,12 @@ struct Persisted {
   core::BySpace live_records{};  // Those of database 0 follow from the tree.
   ports::PurgeCount purgeable;
   SiblingPlaces siblings;
-  core::Hlc acknowledged{};  // See Stability::acknowledged.
-  // `origin` is a former id of this store, which another process may have used with a copy of the
-  // store; zero if there is none. Stamps of that id from `hlc` on are certainly this store's own.
-  // If `hlc` is zero, no stamp is.
-  core::Stamp shared_since{};
+  core::Hlc acknowledged{};      // See Stability::acknowledged.
+  core::NodeId former_origin{};  // The previous id of this store; zero: it had none.
   MetadataFilter metadata_filter{};
   bool needs_sweeps = false;
   core::BySpace max_ttl_seconds{};  // See Meta::max_ttl.
   core::Bytes delivered{};          // See Meta::delivered.
-  core::Bytes former_position{};    // See Meta::former_position.
   core::Bytes heard{};              // See Meta::heard.
   core::Bytes run_gaps{};           // See Meta::run_gaps.
   core::Hlc last_write{};           // See Meta::last_write.

@@ -100,9 +100,8 @@ void Collection::journal_if_dead(core::BytesView key) {
   if (stored == nullptr || stored->presence != ports::Presence::found) return;
   const auto ender = ended_by(key, stored->record);
   // A delete of this node has seen what is stored here. Its context is complete only at the commit.
-  const bool is_seen = ender == key_ && !core::is_share(key) && base_ &&
-                       base_->stamp.origin == storage_.options.id &&
-                       writer_.has_written(base_->stamp);
+  const bool is_seen =
+      ender == key_ && !core::is_share(key) && base_ && writer_.has_written(base_->stamp);
   if (ender && !is_seen) journal_dead(key, stored->record, *ender);
 }
 

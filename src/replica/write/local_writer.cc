@@ -29,11 +29,10 @@ std::size_t cost_of(const std::pair<const core::Bytes, core::Context>& lost) {
 LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persisted)
     : storage_{storage},
       clock_{clock},
-      shared_since_{persisted.shared_since},
+      former_id_{persisted.former_origin},
       former_deliveries_{Deliveries::decode(persisted.delivered)},
       runs_{storage.options.id, storage.options.run_seed, persisted.clock_lease,
             persisted.run_gaps},
-      former_cluster_{storage, clock, persisted},
       heard_{storage.options.id, storage.stability, persisted.heard, persisted.clock_lease},
       former_last_write_{persisted.last_write},
       durable_below_{persisted.clock_lease} {}
@@ -97,31 +96,19 @@ core::Bytes LocalWriter::increment(core::BytesView share, core::Kind kind, types
   return types::incremented(share, increment, is_heard);
 }
 
-std::optional<core::Bytes> LocalWriter::ttl_place_of(const core::Bytes& key) const {
-  if (!core::is_element(key)) return std::nullopt;
-  const auto split = core::split_element(key);
-  const auto& stored = records_.pinned(key);
-  if (split.is_share || split.is_ttl || stored.presence != ports::Presence::found ||
-      stored.record.head.tombstone || stored.bytes_left_out > 0)
-    return std::nullopt;
-  return core::encode_key_ttl(split.base,
-                              types::split_value(split, stored.record.value).generation.id);
+bool LocalWriter::is_unsent(core::BytesView key, const core::RecordHead& head) const {
+  const auto& made = head.made();
+  const auto& history = stability_.membership_history();
+  // The members have counted these increments. Applying them would count them twice.
+  if (core::is_share(key) && former_deliveries_.contains(made) &&
+      former_deliveries_.has_witness(made, history))
+    return false;
+  return stability::is_unsent(made, history.covers(made.origin, made.hlc),
+                              {stability_.acknowledged(), former_id_});
 }
 
-// The element may have expired for the members, although this node had extended its TTL in time.
-bool LocalWriter::has_unheard_extension(const core::Bytes& key) const {
-  const auto place = ttl_place_of(key);
-  if (!place) return false;
-  if (rescued_ttls_.contains(merkle::value_hash(*place))) return true;
-  if (!records_.is_pinned(*place)) return false;
-  const auto& ttl = records_.pinned(*place);
-  const auto& head = ttl.record.head;
-  return ttl.presence == ports::Presence::found && !head.is_expired(clock_.hlc().ms()) &&
-         !stability_.membership_history().covers(head.stamp.origin, head.stamp.hlc);
-}
-
-void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead& head,
-                                 core::Hlc horizon) {
+void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head,
+                            core::Hlc horizon) {
   const bool is_same = horizon == stability_.horizon() && !stability_.is_current();
   if (!core::meets(core::Guard::session_horizon, is_same)) return;
   if (storage_.is_renewing()) return;  // It could not save a lower bound any more.
@@ -129,41 +116,16 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
   if (stored.presence != ports::Presence::found || stored.record.head != head) return;
   // Without its value the record cannot go to the rescue list; a later session asks again.
   if (stored.bytes_left_out > 0) return;
-  // A share holds the increments up to its amendment.
-  const auto& written = core::is_share(key) ? head.made() : head.stamp;
-  const auto covers = [this](const core::Stamp& stamp) {
-    return stability_.membership_history().covers(stamp.origin, stamp.hlc);
-  };
-  const bool is_covered = covers(head.stamp) && covers(written);
-  // The fence is that of the session. With another one the record would neither move nor leave.
-  const auto fence =
-      stability::fence_for(stability_.horizon(), stability_.since(), covers(head.stamp));
-  const bool is_unheard =
-      stability::is_unheard(written, shared_since_.origin, stability_.acknowledged()) ||
-      former_cluster_.may_be_unknown(written);
-  // The value may come from a copy of a member, and then nobody else would list this change of its
-  // TTL.
-  const bool has_unheard_ttl = head.kind == core::ChangeKind::ttl_change &&
-                               !covers({head.stamp.hlc, head.amended.origin}) &&
-                               (!covers(head.amended) || head.amended.hlc > fence);
-  const auto fate = stability::fate_of(
-      fence, head.stamp.hlc,
-      is_covered && !is_unheard && !has_unheard_ttl && !has_unheard_extension(key));
-  if (fate == stability::Fate::stays) return;
+  if (!stability::is_set_aside(stability_.horizon(), head.stamp.hlc)) return;
   auto record = stored.record;
   if (!records_.remove(key, head)) return;
   storage_.note_dropped(key);
   if (core::space_of(key) != core::documents) records_.recorder().begin_again();
-  former_cluster_.on_given_up(key);
   if (core::space_of(key) == core::documents) {
     storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });
   }
   if (core::space_of(key) != core::siblings) storage_.request_recount(core::key_for_users(key));
-  if (fate != stability::Fate::rescued) return;
-  // The members have counted these increments, and have replaced them since.
-  if (core::is_share(key) && former_deliveries_.contains(written) &&
-      former_deliveries_.has_witness(written, stability_.membership_history()))
-    return;
+  if (!is_unsent(key, head)) return;
   for (const auto& stamp : {head.stamp, head.made()}) {
     if (core::space_of(key) != core::documents && heard_.on_rescued(stamp)) save_heard();
   }
@@ -177,9 +139,6 @@ void LocalWriter::drop_or_rescue(const core::Bytes& key, const core::RecordHead&
                       bytes});
     return;
   }
-  if (core::is_ttl_record(key) && !head.is_expired(clock_.hlc().ms()) &&
-      rescued_ttls_.size() < limits::rescued_ttls_max)
-    rescued_ttls_.insert(merkle::value_hash(key));
   ++storage_.counters.rescued;
   records_.rescue(key, std::move(record));
 }
@@ -384,12 +343,7 @@ bool LocalWriter::may_send(const core::Record& record) const {
 
 bool LocalWriter::has_written(const core::Stamp& stamp) const {
   const auto& first = clock_.first_stamp();
-  if (stamp.origin == storage_.options.id) return first && stamp.hlc >= *first;
-  const auto since = shared_since_.hlc;
-  // The other copy may have kept the id.
-  const auto left_at = former_cluster_.left_at();
-  if (left_at >= since && stamp.hlc > left_at) return false;
-  return since != core::Hlc{} && stamp.origin == shared_since_.origin && stamp.hlc >= since;
+  return stamp.origin == storage_.options.id && first && stamp.hlc >= *first;
 }
 
 }

@@ -9,7 +9,6 @@
 #include <deque>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <vector>
 
@@ -19,7 +18,6 @@
 #include "replica/state/heard_writes.h"
 #include "replica/state/refusal.h"
 #include "replica/state/storage.h"
-#include "replica/write/former_cluster.h"
 #include "replica/write/runs.h"
 
 namespace starling::replica {
@@ -48,14 +46,10 @@ class LocalWriter {
     if (runs_.is_interrupted_at(clock_.present())) runs_.begin(clock_.hlc());
   }
   const Runs& runs() const { return runs_; }
-  // This node is behind, and no current member holds this record. Removes the record from the
-  // store, or moves it to the rescue list. Does nothing if the record has changed or `horizon` is
-  // no longer in force. Requires that the key is pinned, and so is its ttl_place_of().
-  void drop_or_rescue(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
-  // The key of the TTL record that would end the element under this pinned key; none for other
-  // records.
-  std::optional<core::Bytes> ttl_place_of(const core::Bytes& key) const;
-  FormerCluster& former_cluster() { return former_cluster_; }
+  // This node is behind, and a current member lacks this record. Moves the record to the rescue
+  // list. Does nothing if the record has changed or `horizon` is no longer in force. Requires that
+  // the key is pinned.
+  void set_aside(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
 
   // ---- what this node has seen ------------------------------------------------------------------
   HeardWrites& heard() { return heard_; }
@@ -107,12 +101,11 @@ class LocalWriter {
   // No earlier process has written after this reading. It is exactly their last write, unless a
   // crash followed that write within about a second.
   core::Hlc last_stamp_before_start() const;
-  // Whether a stored write is this node's own, and the newest write of its key that this node has
-  // made under that id. The answer is certain for writes since the start of the process.
+  // Whether this process has issued the stamp.
   bool has_written(const core::Stamp& stamp) const;
 
  private:
-  bool has_unheard_extension(const core::Bytes& key) const;
+  bool is_unsent(core::BytesView key, const core::RecordHead& head) const;
   // `beside`: further writes that the record replaces.
   core::Context context_of(const RecordTable::Pin& pin, std::span<const core::Record* const> seen,
                            const core::Context& beside);
@@ -130,7 +123,7 @@ class LocalWriter {
   Clock& clock_;
   RecordTable& records_ = storage_.records;
   const stability::Stability& stability_ = storage_.stability;
-  const core::Stamp shared_since_;  // See Persisted.
+  const core::NodeId former_id_;
   const Deliveries former_deliveries_;
   Runs runs_;
   core::Hlc delivered_;
@@ -138,8 +131,6 @@ class LocalWriter {
   bool is_refused_by_rules_ = false;
 
   std::vector<const core::Record*> seen_;  // A buffer of store_own(), kept to save allocations.
-  FormerCluster former_cluster_;
-  std::set<std::uint64_t> rescued_ttls_;  // Hashes of their keys. Their elements may leave later.
   HeardWrites heard_;
   core::Instant save_heard_at_{};
   core::Instant drop_dots_at_{};

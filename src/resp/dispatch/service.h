@@ -107,7 +107,7 @@ struct InvitationRequest {
 
 struct JoinOptions {
   bool keeps_data = false;
-  bool is_forced = false;  // Also if deletes can be undone.
+  bool is_forced = false;  // Also if the inviter has missed a removal.
   std::string decision{};  // The first digits of the hash of the decision to follow; empty: any.
 };
 

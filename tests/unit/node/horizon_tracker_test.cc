@@ -164,7 +164,7 @@ TEST_CASE("a node whose copy has acknowledged in its name takes a new id, and no
   REQUIRE(host.starts_anew.size() == 1);
   CHECK(status(host).horizon == acknowledged);
   const auto& meta = host.store.meta;
-  CHECK(decode_meta_number(meta.at(ports::Meta::shared_origin)) == 1);
+  CHECK(decode_meta_number(meta.at(ports::Meta::former_origin)) == 1);
   CHECK(!meta.contains(ports::Meta::acknowledged));  // It stays as it was.
 }
 

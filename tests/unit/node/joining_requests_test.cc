@@ -460,8 +460,7 @@ TEST_CASE_FIXTURE(Keyed, "a node that returns by invitation assumes a copy under
                         .address = "host-2:1",
                         .is_return = true,
                         .is_forced = true});
-  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::shared_origin)) == 1);
-  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::shared_since)) == 0);
+  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::former_origin)) == 1);
 }
 
 TEST_CASE_FIXTURE(Keyed, "a link to a member that is silent does not count as one") {
@@ -615,7 +614,7 @@ TEST_CASE_FIXTURE(Keyed, "a node whose key is old, as a member knows, takes a ne
   host.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::other_key, true});
   REQUIRE(host.starts_anew.size() == 1);
   CHECK(host.starts_anew[0].reason.contains("an old disk was put back"));
-  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::shared_origin)) == 1);
+  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::former_origin)) == 1);
   CHECK(answer(host.set("k", "w")).starts_with("refused"));
 }
 

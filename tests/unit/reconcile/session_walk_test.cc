@@ -75,7 +75,7 @@ TEST_CASE("a node that is behind pushes records above the horizon and offers tho
   REQUIRE(one.hear(PushReply{.request = sent<Push>(one.effects).at(0).request, .taken = 1}));
 
   REQUIRE(one.hear(OfferReply{.request = offer.request, .leave = {0}}));
-  const auto leave = only<DropOrRescue>(one.effects).at(0);
+  const auto leave = only<SetAside>(one.effects).at(0);
   CHECK(leave.heads == std::vector{head});
   CHECK(leave.terms == stability::RepairTerms{.horizon = horizon, .is_peer_current = true});
   CHECK(sent<Pull>(one.effects).empty());  // The peer's older record would lose the merge now.

@@ -77,7 +77,7 @@ struct Bare {
     return merge_rumour({{.stamp = {stamped, {2}}, .value_hash = merkle::value_hash("v")}, "v"});
   }
   // Uses a record of `origin`, stamped 900.
-  void drop_or_rescue(core::NodeId origin, core::Hlc terms, std::uint64_t stored_at = 900) {
+  void set_aside(core::NodeId origin, core::Hlc terms, std::uint64_t stored_at = 900) {
     core::RecordHead head{.stamp = {{900}, origin}, .value_hash = merkle::value_hash("v")};
     auto stored = head;
     stored.stamp.hlc = {stored_at};
@@ -85,7 +85,7 @@ struct Bare {
     replica.storage.index.load({the_key, stored});
     replica.storage.index.finish_loading();
     replica.storage.when_readable({the_key}, ports::Want::values, 1,
-                                  [&] { replica.writer.drop_or_rescue(the_key, head, terms); });
+                                  [&] { replica.writer.set_aside(the_key, head, terms); });
     turn();
   }
 
@@ -217,13 +217,13 @@ TEST_CASE("the version that is unreadable here comes back from any member, or a 
 TEST_CASE("what a copy may have acknowledged in our name is set aside, not dropped") {
   SUBCASE("written after our last acknowledgement") {
     Bare behind{{0}, {899}, {2}};
-    behind.drop_or_rescue({2}, horizon);
+    behind.set_aside({2}, horizon);
     CHECK(behind.store.records.empty());
     CHECK(behind.replica.storage.counters.rescued == 1);
   }
   SUBCASE("written before it") {
     Bare behind{{0}, {900}, {2}};
-    behind.drop_or_rescue({2}, horizon);
+    behind.set_aside({2}, horizon);
     CHECK(behind.store.records.empty());
     CHECK(behind.replica.storage.counters.rescued == 0);
   }
@@ -350,22 +350,22 @@ TEST_CASE(
     "a record that no current member holds is dropped, or rescued if its origin is no member") {
   Bare behind{{0}};
   SUBCASE("a member's") {
-    behind.drop_or_rescue({2}, horizon);
+    behind.set_aside({2}, horizon);
     CHECK(behind.store.records.empty());
     CHECK(behind.store.rescued.empty());
   }
   SUBCASE("a stranger's") {
-    behind.drop_or_rescue(stranger, horizon);
+    behind.set_aside(stranger, horizon);
     CHECK(behind.store.records.empty());
     CHECK(behind.store.rescued.at(the_key).value == "v");
     CHECK(behind.replica.storage.counters.rescued == 1);
   }
   SUBCASE("another record by now") {
-    behind.drop_or_rescue({2}, horizon, 901);
+    behind.set_aside({2}, horizon, 901);
     CHECK(behind.store.records.size() == 1);
   }
   SUBCASE("under the horizon before") {
-    behind.drop_or_rescue({2}, {999});
+    behind.set_aside({2}, {999});
     CHECK(behind.store.records.size() == 1);
   }
 }
@@ -408,7 +408,7 @@ TEST_CASE("a dropped element invalidates its key metadata before any waiting ope
   storage.records.forget(metadata);
   behind.store.evicted.insert(metadata);
   storage.when_readable({field, metadata}, ports::Want::values, 1,
-                        [&] { behind.replica.writer.drop_or_rescue(field, head, horizon); });
+                        [&] { behind.replica.writer.set_aside(field, head, horizon); });
   std::optional<std::uint64_t> size;
   storage.when_readable({metadata}, ports::Want::values, 1, [&] {
     auto& transaction = behind.replica.transaction;
@@ -426,7 +426,7 @@ TEST_CASE("observers learn once that a record was dropped") {
   for (const bool is_observed : {true, false}) {
     Bare behind{{0}};
     behind.replica.set_observed(is_observed);
-    behind.drop_or_rescue({2}, horizon);
+    behind.set_aside({2}, horizon);
     CHECK(behind.replica.take_missed_changes() == is_observed);
     CHECK_FALSE(behind.replica.take_missed_changes());
   }
@@ -434,7 +434,7 @@ TEST_CASE("observers learn once that a record was dropped") {
 
 TEST_CASE("a node that has become current meanwhile drops no records") {
   Bare current{horizon};
-  current.drop_or_rescue({2}, horizon);
+  current.set_aside({2}, horizon);
   CHECK(current.store.records.size() == 1);
 }
 
