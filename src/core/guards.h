@@ -18,7 +18,8 @@ enum class Guard : std::uint8_t {
   behind_lets_go,     // It removes such a record from its tree if a current member lacks it.
   never_drops,        // It keeps that record on the rescue list, even if the members had known it.
   hidden_tombstones,  // It sets a passed tombstone aside if a current member has an older value.
-  joiner_fence,       // Records that a joiner wrote before it joined are judged the same way.
+  tombstone_window,   // The horizon stays a window behind the lowest acknowledgement.
+  brought_merges,     // Above the horizon, records from before their writer joined merge, too.
   // ---- what is known to be complete
   roster_restart,       // A new roster resets frontiers and acknowledgements, unless it only grows.
   kept_up_to_since,     // If it only grows, they stay up to the `since` of each newcomer.

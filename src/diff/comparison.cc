@@ -77,14 +77,15 @@ bool Comparison::begin_key() {
   }
   const auto& host = conversation_.host;
   const auto horizon = std::max(host.state().horizon, conversation_.theirs.horizon);
-  judge_.emplace(
-      core::Bytes{key},
-      JudgeOptions{.now_ms = host.now_ms(),
-                   .horizon = horizon,
-                   .purged = std::max(horizon, host.aged_up_to(key)),
-                   .began = began_,
-                   .terms = host.terms_with(conversation_.peer, conversation_.theirs.is_current),
-                   .has_values = conversation_.has_values});
+  judge_.emplace(core::Bytes{key},
+                 JudgeOptions{.now_ms = host.now_ms(),
+                              .horizon = horizon,
+                              .purged = std::max(horizon, host.aged_up_to(key)),
+                              .began = began_,
+                              .terms = {.horizon = host.state().horizon,
+                                        .are_we_current = host.state().is_current,
+                                        .is_peer_current = conversation_.theirs.is_current},
+                              .has_values = conversation_.has_values});
   lane_ = 0;
   unread_ = {judge_->key(), judge_->key() + '\0'};
   return true;

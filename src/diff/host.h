@@ -9,7 +9,6 @@
 #include "diff/messages.h"
 #include "merkle/index.h"
 #include "ports/store.h"
-#include "stability/repair_terms.h"
 
 namespace starling::diff {
 
@@ -27,7 +26,6 @@ class Host {
   virtual NodeState state() const = 0;
   virtual const merkle::Index& index() const = 0;
   virtual const core::ConflictRules& conflict_rules() const = 0;
-  virtual stability::RepairTerms terms_with(core::NodeId peer, bool is_peer_current) const = 0;
   // Under a max_ttl, dead records of this key may be purged up to here without the horizon.
   virtual core::Hlc aged_up_to(core::BytesView key) const = 0;
 

@@ -74,6 +74,7 @@ struct Removal {
 enum class Meta : std::uint8_t {
   origin,            // 8 bytes: the node id.
   incarnation,       // 8 bytes: this node's membership incarnation, raised at every start.
+  discards_records,  // 8 bytes: 1 if the next start must remove all records: store/discard.h.
   clock_lease,       // 8 bytes: the bound above every stored stamp and every cut sent.
   clock_confirmed,   // 8 bytes: node time when a member last agreed with it.
   roster,            // membership/roster.h

@@ -29,17 +29,9 @@ inline bool takes_rumour(core::Hlc horizon, core::Hlc stamped, bool amends_ours,
          core::meets(core::Guard::rumour_interval, is_covered);
 }
 
-// The reading up to which a record that a member holds may have been deleted elsewhere. `since` is
-// when that member joined: until then, other members could delete records that it brought along
-// without its knowledge.
-inline core::Hlc fence_for(core::Hlc horizon, core::Hlc since, bool is_covered) {
-  const bool is_brought = !is_covered && since > horizon;
-  return is_brought && core::holds(core::Guard::joiner_fence) ? since : horizon;
-}
-
 // Whether a record may move, in a session of one horizon and one roster.
-inline bool may_move(core::Hlc fence, core::Hlc stamped, bool is_giver_current) {
-  return is_giver_current || core::meets(core::Guard::behind_gives_none, stamped > fence);
+inline bool may_move(core::Hlc horizon, core::Hlc stamped, bool is_giver_current) {
+  return is_giver_current || core::meets(core::Guard::behind_gives_none, stamped > horizon);
 }
 
 // Whether a member that is behind moves its record to the rescue list, if a current member lacks it

@@ -81,6 +81,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "clock_confirmed";
     case ports::Meta::roster:
       return "roster";
+    case ports::Meta::discards_records:
+      return "discards_records";
     case ports::Meta::horizon:
       return "horizon";
     case ports::Meta::completeness:

@@ -6,6 +6,7 @@
 #include "core/guards.h"
 #include "core/limits.h"
 #include "stability/rules.h"
+#include "stability/window.h"
 
 namespace starling::model {
 namespace {
@@ -364,8 +365,15 @@ void Cluster::purge(Host& host) {
   host.held = 0;
 }
 
+void Cluster::open_window(int cuts) {
+  window_ = static_cast<std::uint8_t>(cuts);
+  for (const auto& host : hosts_) window_begin_ = std::max(window_begin_, horizon_of(host));
+}
+
 void Cluster::move_horizon(Host& host) {
-  const auto next = host.stability.step_below(host.stability.next_horizon());
+  const stability::Window window{.keep_ms = core::end_of(cut_of(window_)).ms()};
+  const auto next = host.stability.step_below(
+      stability::passable(window, {}, host.stability.horizon(), host.stability.next_horizon()));
   if (next <= host.stability.horizon()) return;
   if (!host.membership_history().history_id()) {
     auto membership_history = host.membership_history();

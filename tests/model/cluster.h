@@ -29,6 +29,8 @@ inline constexpr int hosts_max = 4;
 inline constexpr int versions_max = 8;
 inline constexpr int messages_max = 3;
 inline constexpr int no_version = -1;
+// A tombstone window of this many cuts outlasts every history.
+inline constexpr int long_window = 60;
 
 // A clock that is far ahead reads this or more. No history reaches it by ticking. Clocks that were
 // ahead together go on from there when they have been set right.
@@ -172,6 +174,8 @@ class Cluster {
   // meet the hosts of the mask `to_meet`.
   Cluster(int hosts, int members, std::uint8_t to_meet);
 
+  // From now on, horizons stay this many cuts behind the lowest acknowledgement.
+  void open_window(int cuts);
   // An action that is impossible in this state changes nothing.
   void apply(Action action);
   // Everything that the future depends on, as bytes.
@@ -290,6 +294,7 @@ class Cluster {
   bool is_set_aside(int version) const;
   void look_for_current();
   void look_at_the_end();
+  void look_at_the_window();
 
   std::vector<Host> hosts_;
   std::vector<Version> versions_;
@@ -297,6 +302,8 @@ class Cluster {
   int message_count_ = 0;
   Copy copy_;
   std::array<std::uint8_t, action_kinds> used_{};  // How often each kind of action was taken.
+  std::uint8_t window_ = 0;                        // In cuts.
+  Reading window_begin_ = 0;                       // The largest horizon at open_window().
   std::uint8_t next_id_ = 1;
   Mask acknowledged_ = 0;       // Versions acknowledged to a client as durable.
   Mask effective_ = 0;          // Versions that were durable on some host.

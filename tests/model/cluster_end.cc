@@ -142,6 +142,23 @@ void Cluster::heal(bool forgets_first) {
     one_roster(*through, forgets_first);
   }
   look_at_the_end();
+  look_at_the_window();
+}
+
+// Within the window, an accident heals like a partition: the newest version on any disk wins.
+void Cluster::look_at_the_window() {
+  if (window_ != long_window) return;
+  for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
+    const auto head = head_of(i);
+    if (head.stamp.hlc <= hlc_of(window_begin_) || head.made().hlc >= hlc_of(far_ahead)) continue;
+    for (const auto& host : hosts_) {
+      if (is_in(host.rescued, i)) break_promise("a write within the window needs an operator");
+      if (used(Action::Kind::write_ahead) + used(Action::Kind::ahead_together) == 0 &&
+          is_in(host.seen, i) && !is_in(excused_, i) && is_newer(i, in_tree(host))) {
+        break_promise("a write within the window is undone");
+      }
+    }
+  }
 }
 
 void Cluster::bring_together() {

@@ -118,10 +118,12 @@ void Cluster::inherit_currency(Host& host, const Host& member) {
   host.stability.declare_complete(needed);
 }
 
+// The horizon. Without the guard, a joiner also holds back what was written before it joined.
 core::Hlc Cluster::fence_of(const Host& host, core::Hlc since, int version) const {
   const auto [hlc, origin] = head_of(version).stamp;
   const bool is_covered = host.membership_history().covers(origin, hlc);
-  return stability::fence_for(host.stability.horizon(), since, is_covered);
+  const auto horizon = host.stability.horizon();
+  return is_covered || holds(Guard::brought_merges) ? horizon : std::max(horizon, since);
 }
 
 std::optional<Message> Cluster::record_of(const Host& giver, const Host& taker) const {

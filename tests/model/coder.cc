@@ -113,6 +113,8 @@ class Coder {
       hlc(cluster.copy_.acknowledged);
     }
     for (auto& used : cluster.used_) number(used);
+    number(cluster.window_);
+    number(cluster.window_begin_);
     number(cluster.next_id_);
     number(cluster.acknowledged_);
     number(cluster.effective_);

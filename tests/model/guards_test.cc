@@ -25,12 +25,11 @@ using core::Guard;
 // keys with elements. The rules for replacements have unit tests of the node. For the others, no
 // search has found a history that needs them.
 const std::set<Guard> not_told{
-    Guard::value_hash, Guard::session_members, Guard::joiner_fence, Guard::same_horizon,
-    Guard::loss_is_behind, Guard::forgotten_stay, Guard::newest_key, Guard::other_key_refused,
-    Guard::forgotten_refused, Guard::overlap_is_copy, Guard::horizon_roster,
-    Guard::forgotten_unheard, Guard::own_key_is_copy, Guard::only_overlap_is_copy,
-    Guard::horizon_settles, Guard::expelled_invitees, Guard::replacement_last,
-    Guard::replacement_no_gap, Guard::replacement_held,
+    Guard::value_hash, Guard::session_members, Guard::same_horizon, Guard::loss_is_behind,
+    Guard::forgotten_stay, Guard::newest_key, Guard::other_key_refused, Guard::forgotten_refused,
+    Guard::overlap_is_copy, Guard::horizon_roster, Guard::forgotten_unheard, Guard::own_key_is_copy,
+    Guard::only_overlap_is_copy, Guard::horizon_settles, Guard::expelled_invitees,
+    Guard::replacement_last, Guard::replacement_no_gap, Guard::replacement_held,
     // one_key_test.cc has these.
     Guard::longest_generation, Guard::new_generation, Guard::reuse_removes_ttl,
     Guard::share_per_generation, Guard::expire_all, Guard::delete_leaves_ttl, Guard::ended_stay,

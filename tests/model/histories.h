@@ -22,6 +22,14 @@ inline std::vector<History> histories() {
   using core::Guard;
   using enum Action::Kind;
   return {
+      {"the horizon passes what a forgotten host has just written",
+       Guard::tombstone_window,
+       {.is_durable = true, .window = long_window},
+       {{forget, 0, 2}, {meet, 0, 2}, {write, 1}, {tick_all}, {talk}, {talk}, {talk}}},
+      {"a returning host sets aside what it wrote above the horizon",
+       Guard::brought_merges,
+       {.is_durable = true, .before = {{tick_all}, {talk}, {talk}}, .window = long_window},
+       {{forget, 0, 2}, {meet, 0, 2}, {write, 1}, {tick_all}, {talk}, {talk}, {talk}}},
       // Host 1 continues to write after host 3 has forgotten it.
       {"a rumour from a forgotten member",
        Guard::rumour_interval,

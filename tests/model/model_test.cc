@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 
+#include <array>
 #include <cstdio>
 #include <string>
 
@@ -83,6 +84,7 @@ TEST_CASE("no long history breaks a promise") {
     play.bounds.is_coarse = true;
     for (const auto seed : seeds_of_walks(walks_default)) {
       play.bounds.inherits = seed % 3 == 0;
+      play.bounds.window = std::array{0, 0, 1, long_window}[seed % 4];
       const auto outcome = walk(play.bounds, seed, steps);
       if (outcome.broken.empty()) continue;
       INFO(play.name, ", seed ", seed);

@@ -30,6 +30,7 @@ std::uint64_t hash_of(const std::string& code) {
 Cluster begin(const Bounds& bounds) {
   Cluster cluster{bounds.hosts, bounds.members, bounds.to_meet};
   for (const auto action : bounds.before) cluster.apply(action);
+  cluster.open_window(bounds.window);
   return cluster;
 }
 

@@ -35,6 +35,7 @@ struct Bounds {
   bool is_durable = false;       // Everything is synced at once.
   std::vector<Action> before{};  // Actions at the beginning of each history.
   bool inherits = false;         // A walk tries Action::Kind::inherit after every other step.
+  int window = 0;                // The tombstone window in cuts. It applies after `before`.
 };
 
 std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds);

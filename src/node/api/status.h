@@ -250,6 +250,13 @@ struct Status {
   bool is_current = true;             // Complete up to the horizon; false: behind.
   core::Cut acknowledged;             // This node's acknowledgement.
   std::uint64_t tombstone_bytes = 0;  // Keys and stamps of the tombstones in the store.
+  std::uint64_t expired_records = 0;  // Their TTL is over, but they are still in the store.
+  std::uint64_t expired_bytes = 0;    // With their values, and with the elements of expired keys.
+  std::uint64_t dead_bytes = 0;       // All that counts against `keep_deletes_bytes`.
+  std::uint64_t keep_deletes_bytes = 0;
+  core::Duration keep_deletes{};
+  // No younger delete has been purged. At most `keep_deletes`.
+  core::Duration tombstone_window{};
   std::uint64_t rescued_records = 0;  // Length of the rescue list.
   // Where this node looks for its cluster. While not empty, the horizon cannot move.
   std::vector<membership::Address> rejoin_addresses;

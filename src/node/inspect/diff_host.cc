@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "diff/excerpts.h"
-#include "reconcile/common/local_state.h"
 
 namespace starling::node {
 
@@ -15,15 +14,6 @@ bool DiffHost::is_ready() const {
 
 diff::NodeState DiffHost::state() const {
   return {storage_.stability.horizon(), shared_.is_frozen(), storage_.stability.is_current()};
-}
-
-stability::RepairTerms DiffHost::terms_with(core::NodeId peer, bool is_peer_current) const {
-  reconcile::LocalState local;
-  local.horizon = storage_.stability.horizon();
-  local.is_current = storage_.stability.is_current();
-  local.self = id();
-  local.membership_history = &storage_.stability.membership_history();
-  return local.terms_with(peer, is_peer_current);
 }
 
 core::Hlc DiffHost::aged_up_to(core::BytesView key) const {

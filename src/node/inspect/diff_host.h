@@ -19,7 +19,6 @@ class DiffHost final : public diff::Host {
   diff::NodeState state() const override;
   const merkle::Index& index() const override { return storage_.index; }
   const core::ConflictRules& conflict_rules() const override { return storage_.conflict_rules(); }
-  stability::RepairTerms terms_with(core::NodeId peer, bool is_peer_current) const override;
   core::Hlc aged_up_to(core::BytesView key) const override;
   void list(const core::Range& range, ports::ListOptions options,
             std::move_only_function<void(ports::Listing)> done) override;

@@ -97,8 +97,6 @@ void Sessions::update_local_state(bool is_ready) {
       .horizon = stability.horizon(),
       .roster_hash = stability.roster_hash(),
       .is_current = stability.is_current(),
-      .self = options_.id,
-      .membership_history = &stability.membership_history(),
       .is_large = stability.member_count() > limits::small_cluster_members_max,
       .tombstones_on_full_disk = tombstones_on_full_disk(storage_)};
   const auto& before = reconcile_.local_state();

@@ -4,9 +4,7 @@
 
 #include <cstdint>
 
-#include "core/ids.h"
 #include "core/stamp.h"
-#include "stability/membership_history.h"
 #include "stability/repair_terms.h"
 
 namespace starling::reconcile {
@@ -18,17 +16,15 @@ struct LocalState {
   core::Hlc horizon{};
   std::uint64_t roster_hash = 0;
   bool is_current = false;  // Holds all records at or below the horizon (stability/rules.h).
-  core::NodeId self{};
-  // Owned by the roster; outlives this object.
-  const stability::MembershipHistory* membership_history = nullptr;
-  bool is_large = false;  // The cluster has ten members or more.
+  bool is_large = false;    // The cluster has ten members or more.
   // Rounded down to a power of two, so that it rarely changes. Zero if they are few, or the disk is
   // not full.
   std::uint64_t tombstones_on_full_disk = 0;
 
   bool takes_deletes_only() const { return !has_room && tombstones_on_full_disk == 0; }
-  // The terms for a repair with that peer.
-  stability::RepairTerms terms_with(core::NodeId peer, bool is_peer_current) const;
+  stability::RepairTerms terms_with(bool is_peer_current) const {
+    return {.horizon = horizon, .are_we_current = is_current, .is_peer_current = is_peer_current};
+  }
   friend bool operator==(const LocalState&, const LocalState&) = default;
 };
 

@@ -237,7 +237,7 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
   method_ = reply.sketch ? Method::sketch : Method::walk;
   options_.cut = std::max(options_.cut, basis_.cut);
   has_walked_all_ |= !reply.sketch && replacements_.state() == HeldReplacements::State::collecting;
-  terms_ = context_.local_state.terms_with(options_.peer, reply.is_current);
+  terms_ = context_.local_state.terms_with(reply.is_current);
   fetches_only_ = reply.gives_only;
   gives_deletes_only_ = reply.takes_deletes_only;
   if (fetches_only_) replacements_.give_up(HeldReplacements::Side::ours);

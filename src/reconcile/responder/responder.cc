@@ -67,10 +67,6 @@ Verdict Responder::judge(const Probe& probe) const {
   return Verdict::differ;
 }
 
-stability::RepairTerms Responder::terms_of(core::NodeId from, const Probe& probe) const {
-  return local_state_.terms_with(from, probe.is_current);
-}
-
 Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection objection,
                             core::Instant now, Effects& effects) {
   ProbeReply reply{.session = probe.session,
@@ -85,7 +81,7 @@ Verdict Responder::on_probe(core::NodeId from, const Probe& probe, Objection obj
     // This node removes aged records, and has roots again in a moment.
     if (reply.verdict == Verdict::starting) reply.verdict = Verdict::not_yet;
     known->heard_at = known->asked_at = now;
-    known->terms = terms_of(from, probe);
+    known->terms = local_state_.terms_with(probe.is_current);
     reply.gives_only = known->gives_only;
   }
   const auto differences = reply.verdict == Verdict::differ
@@ -169,7 +165,7 @@ bool Responder::admit(core::NodeId from, const Probe& probe, const ProbeReply& r
                      .asked_at = now,
                      .began_at = now,
                      .is_small = is_small,
-                     .terms = terms_of(from, probe),
+                     .terms = local_state_.terms_with(probe.is_current),
                      .gives_only = reply.gives_only,
                      .records = theirs - std::min(ours, theirs)});
   if (records_to_get(ours, theirs, reply.differences) > bulk_records) {

@@ -20,6 +20,7 @@
 #include "replica/state/disk_watch.h"
 #include "replica/state/metadata_filter.h"
 #include "replica/state/sibling_places.h"
+#include "stability/window.h"
 #include "types/key_metadata.h"
 
 namespace starling::replica {
@@ -41,6 +42,7 @@ struct Options {
   core::Duration scrub_period = std::chrono::days{7};
   std::uint64_t run_seed = 0;  // Random for each process: see Runs.
   history::Options history{};
+  stability::Window window{};
 
   // How much later our writes reach peers than with the default `sync_delay`.
   std::uint16_t sync_later_ms() const {

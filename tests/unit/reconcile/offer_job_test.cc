@@ -49,18 +49,12 @@ TEST_CASE("records above the horizon always stay") {
   CHECK(leaving(job, ours) == std::vector<std::uint32_t>{0});
 }
 
-TEST_CASE("old records that a joiner brought along leave its tree, records of members stay") {
+TEST_CASE("only records up to the horizon leave the peer's tree") {
   const Filled ours{3};
-  stability::MembershipHistory membership_history;
-  membership_history.add({.id = {1}});
-  const merkle::KeyHead of_member{numbered_key(50), testing::tombstone(1500, 1).head};
-  const merkle::KeyHead brought{numbered_key(51), testing::tombstone(1500, 9).head};
-  OfferJob job{ours.index(),
-               {.heads = {of_member, brought}},
-               {.horizon = {1000},
-                .are_we_current = true,
-                .membership_history = &membership_history,
-                .peers_since = {2000}}};
+  const merkle::KeyHead above{numbered_key(50), testing::tombstone(1001, 9).head};
+  const merkle::KeyHead passed{numbered_key(51), testing::tombstone(1000, 9).head};
+  OfferJob job{
+      ours.index(), {.heads = {above, passed}}, {.horizon = {1000}, .are_we_current = true}};
   CHECK(leaving(job, ours) == std::vector<std::uint32_t>{1});
 }
 
