@@ -1,12 +1,8 @@
 #include "app/assembly.h"
 
-#include <unistd.h>
-
 #include <algorithm>
-#include <array>
 #include <csignal>
 #include <cstdlib>
-#include <numeric>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -18,12 +14,15 @@
 #include "app/audit_log.h"
 #include "app/auditor.h"
 #include "app/backup.h"
+#include "app/client_tls.h"
 #include "app/coherence_log.h"
 #include "app/credentials.h"
+#include "app/disk_monitor.h"
 #include "app/driver.h"
 #include "app/fleet_policy.h"
 #include "app/identity.h"
 #include "app/identity_copy.h"
+#include "app/join_service.h"
 #include "app/limits.h"
 #include "app/memory_split.h"
 #include "app/monitor.h"
@@ -31,7 +30,6 @@
 #include "app/secure_peers.h"
 #include "core/limits.h"
 #include "merkle/hash.h"
-#include "net/byte_stream.h"
 #include "net/event_loop.h"
 #include "net/host_addresses.h"
 #include "net/listener.h"
@@ -43,7 +41,6 @@
 #include "resp/resp_server.h"
 #include "store/salvage.h"
 #include "store/takeover.h"
-#include "transport/admission.h"
 #include "transport/datagrams.h"
 #include "transport/link_pool.h"
 #include "views/findings.h"
@@ -60,47 +57,21 @@ using namespace std::chrono_literals;
 // listing.
 constexpr std::size_t worker_threads = 4;
 constexpr std::size_t worker_jobs_max = 2 * core::limits::pending_operations_max;
-constexpr std::size_t handshake_jobs_max = 256;
 // Of anchors. A report must fit into one reply, and each anchor vouches for the earlier ones.
 constexpr std::size_t reported_signature_bytes_max = 1024 * 1024;
 // Room for all entries that the audit log keeps in memory.
 constexpr std::uint64_t last_audit_bytes_max = 1024 * 1024;
 constexpr core::Duration housekeeping_interval = 1s;
 constexpr core::Duration load_interval = 100ms;
-constexpr core::Duration tight_disk_interval = 100ms;
-// Between two calls of free_space(). After a long one, the disk belongs to others for as long,
-// unless clients wait for the space.
-constexpr core::Duration free_space_pause = 500ms;
-// Each call rewrites much of the store. So it waits for this long while deletes are still coming.
-constexpr core::Duration deletes_collected = 1s;
 // In one load_interval. Fewer commands come from monitors and people, who do not notice some
 // milliseconds.
 constexpr std::uint64_t commands_of_clients_min = 10;
 // While the node starts: a restart by systemd is over when the node is reported as ready.
 constexpr core::Duration starting_interval = 50ms;
-// When the store does not answer for this long, the daemon reports itself as not alive.
-constexpr core::Duration probe_timeout = 30s;
 constexpr core::Duration stop_timeout = 10s;
 constexpr core::Duration anew_timeout = 1s;
-// For an inviting member that cannot be dialled. It dials a missing member every 20 s at the
-// latest.
-constexpr core::Duration inviter_wait = 45s;
-// The same before the start, which tries for ever, and reports after each such time.
-constexpr core::Duration inviter_wait_at_start = 2s;
 // Addresses in the copy of the identity may be this old. Changes of members are copied at once.
 constexpr core::Duration identity_copy_interval = 60s;
-
-std::string name_of_host() {
-  std::array<char, 256> name{};
-  return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
-}
-
-// "[::1]:7379" → "::1"
-std::string host_of(const std::string& address) {
-  auto host = address.substr(0, address.rfind(':'));
-  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-  return host;
-}
 
 transport::ProxyOptions proxy_options_of(const config::PeerOptions& peers) {
   return {.server = peers.proxy ? &*peers.proxy : nullptr,
@@ -120,10 +91,7 @@ struct Assembly::Inside {
   core::Result<void> open_and_recall();
   core::Result<void> note_salvage(const store::Salvage& salvage);
   core::Result<void> open_secure_peers();
-  core::Result<void> join_before_start();
   core::Result<void> open_peers();
-  core::Result<identity::Certificate> client_certificate();
-  core::Result<void> open_client_tls();
   core::Result<void> open_clients();
   core::Result<void> open_admin();
   void make_node();
@@ -138,9 +106,6 @@ struct Assembly::Inside {
   void reload();
   core::Result<config::Changes> reload_settings();
   core::Result<void> reload_users();
-  void renew_client_tls();
-  void look_at_certificate();
-  bool is_alive() const;
   resp::RespSettings resp_settings() const;
   void restart_process(const std::string& topic, const std::string& reason,
                        core::Severity severity = core::Severity::alarm);
@@ -153,10 +118,6 @@ struct Assembly::Inside {
   void count_traffic(const node::Status& status);
   void measure_load();
   core::Duration look_at_turns();
-  void probe_store();
-  void free_space(std::uint64_t stale);
-  void report_disk(const store::DiskUse& disk);
-  void trim_history();
   // The clocks for the rules of the fleet, whose documents have TTLs: `wall` is node time.
   core::Now node_now() const { return {loop.now().instant, node->time(loop.now())}; }
   // No row ages by a clock that may be wrong.
@@ -171,11 +132,14 @@ struct Assembly::Inside {
   // The reserve of a full disk is for deletes. The log takes from it only before a stop.
   bool has_room_for_audit() const {
     return !node->disk().is_full() ||
-           (is_draining && out_of_room_at < probed_at &&
+           (is_draining && !disk->is_out_of_room() &&
             node->status(loop.now()).disk_free_bytes >= last_audit_bytes_max);
   }
   void continue_stop();
   void notice(const core::Notice& what);
+  std::function<void(const core::Notice&)> notifier() {
+    return [this](const core::Notice& what) { notice(what); };
+  }
   views::Measurements measure() const;
   std::string look();  // At the monitor.
   void report(const node::OnReply& answer, std::size_t minutes, bool is_full);
@@ -191,6 +155,11 @@ struct Assembly::Inside {
     const auto port = std::to_string(settings.peers.listen.port());
     return addresses.empty() ? PeerAddress{":" + port, true} : addresses.front();
   }
+  std::vector<std::string> address_texts() const {
+    std::vector<std::string> texts;
+    for (const auto& address : addresses) texts.push_back(address.text);
+    return texts;
+  }
   void look_at_addresses();
   std::size_t silent_connections_max() const {
     return std::min(descriptors.peers, transport::limits::silent_connections_max);
@@ -199,11 +168,6 @@ struct Assembly::Inside {
   void invite(const node::OnReply& answer, const resp::InvitationRequest& request);
   void follow_roster();
   void end_restore(node::LocalAdmin request);
-  void join_unless_member(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                          resp::JoinOptions options);
-  void join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-            resp::JoinOptions options);
-  core::Result<void> check_data_for_join(const resp::JoinOptions& options) const;
   void rotate_key(const node::ReplyTo& reply_to);
 
   const config::Surroundings surroundings;
@@ -224,19 +188,15 @@ struct Assembly::Inside {
   net::EventLoop loop;
   std::unique_ptr<store::RocksStore> store;
   std::unique_ptr<net::WorkerPool> workers;
-  std::unique_ptr<net::WorkerPool> space_worker;  // For free_space() and trim_history().
   std::unique_ptr<SecurePeers> secure_peers;
   Identity identity;
   std::unique_ptr<node::Node> node;
   std::unique_ptr<Driver> driver;
+  std::unique_ptr<DiskMonitor> disk;
   std::unique_ptr<transport::LinkPool> links;
   std::unique_ptr<transport::Datagrams> datagrams;
   observe::LinkCosts link_costs;
-  std::unique_ptr<net::WorkerPool> handshakes;  // Of clients; none without TLS for them.
-  std::unique_ptr<identity::ServerTls> client_tls;
-  core::Bytes certificate_chain;
-  std::optional<core::WallTime> certificate_ends;
-  std::string uncertified_address;
+  ClientTls client_tls{loop, settings, notifier()};
   resp::Users users;
   std::unique_ptr<resp::RespServer> clients;
   std::unique_ptr<admin::HttpServer> admin;
@@ -244,11 +204,7 @@ struct Assembly::Inside {
   std::vector<std::unique_ptr<net::SignalWatch>> signals;
   std::unique_ptr<net::Timer> housekeeping;
   std::unique_ptr<net::Timer> load_meter;  // Runs during repairs and passes for anchors.
-  std::unique_ptr<net::Timer> disk_meter;  // Runs while the disk is nearly full.
-  core::Instant space_rests_until{};
-  std::uint64_t stale_seen = 0;  // See DiskUse::stale.
-  std::uint64_t times_freed = 0;
-  core::Duration longest_turn{};  // Since the last scrape, up to the last look.
+  core::Duration longest_turn{};           // Since the last scrape, up to the last look.
   std::uint64_t commands_seen = 0;
   std::optional<core::Duration> turn_in_repair;
 
@@ -260,15 +216,13 @@ struct Assembly::Inside {
   CoherenceLog coherence_log;
   std::unique_ptr<FleetPolicy> rules;
   std::unique_ptr<AnchorService> anchoring;
+  std::unique_ptr<JoinService> joins;
   std::vector<PeerAddress> addresses = peer_addresses();  // As at the last look.
   std::unique_ptr<Auditor> auditor;
   PeerAddress told = best_address();
-  core::Instant probed_at;
   std::pair<std::uint64_t, std::uint32_t> roster_seen;  // Its two hashes, at the last copy.
   core::Instant copy_due_at{};
   bool is_copying_identity = false;
-  core::Instant out_of_room_at;  // The last probe that found the disk full.
-  bool is_probing = false;
   bool was_ready = false;
   bool is_draining = false;
   bool must_restart = false;
@@ -294,8 +248,6 @@ core::Result<void> Assembly::Inside::open_store() {
   files_in_quarantine = store::files_in_quarantine(settings.data_dir);
   workers =
       std::make_unique<net::WorkerPool>(loop, net::WorkerOptions{worker_threads, worker_jobs_max});
-  space_worker =
-      std::make_unique<net::WorkerPool>(loop, net::WorkerOptions{.threads = 1, .jobs_max = 1});
   return {};
 }
 
@@ -320,7 +272,13 @@ core::Result<void> Assembly::Inside::open_and_recall() {
     if (auto marked = await_join_if_new(*store); !marked) return marked;
   }
   if (auto made = open_secure_peers(); !made) return made;
-  if (auto joined = join_before_start(); !joined) return joined;
+  const auto joined =
+      join_before_start({loop, *store, *secure_peers, settings.peers, hello(), prng.fork("join"),
+                         silent_connections_max(), supervisor, notifier()});
+  if (!joined) return std::unexpected(joined.error());
+  if (*joined) {
+    if (auto made = open_secure_peers(); !made) return made;
+  }
   auto recalled = recall_identity(*store);
   if (!recalled) return std::unexpected(recalled.error());
   identity = std::move(*recalled);
@@ -361,64 +319,6 @@ core::Result<void> Assembly::Inside::open_secure_peers() {
   return {};
 }
 
-// Joins with the invitation of the configuration, once. Waits for the inviting member as long as
-// necessary.
-core::Result<void> Assembly::Inside::join_before_start() {
-  if (settings.peers.join.empty()) return {};
-  const auto invitation = identity::parse_invitation(settings.peers.join);
-  if (!invitation) return std::unexpected(invitation.error());
-  const auto used = store->read_meta(ports::Meta::invitation);
-  if (!used) return std::unexpected(used.error());
-  const auto hash = identity::sha256(settings.peers.join);
-  if (*used == hash) return {};
-  if (secure_peers->cluster_of_data() == invitation->cluster) {
-    notice({core::Severity::info, "join",
-            "[peers] join is ignored, because this node belongs to that cluster; if it was "
-            "forgotten or restored, type: starling join --keep-data INVITATION"});
-    // It must stay ignored when this node is in another cluster, as after `adopt`.
-    ports::Batch batch;
-    batch.meta.emplace_back(ports::Meta::invitation, hash);
-    return write_durably(*store, batch);
-  }
-  const auto listed = store->snapshot()->list(
-      core::all_keys(), {.want = ports::Want::heads, .records_max = 1, .bytes_max = 1});
-  if (!listed) return std::unexpected(listed.error());
-  if (!listed->records.empty()) {
-    return core::fail(core::Errc::bad_setting,
-                      "[peers] join: this node holds data; to take it into the cluster, start the "
-                      "node without this setting and type: starling join --keep-data INVITATION");
-  }
-  transport::SilentConnections incoming{loop, silent_connections_max(),
-                                        core::limits::link_handshake_timeout,
-                                        [this](auto stream, auto, core::BytesView first) {
-                                          secure_peers->security().take_inviter(stream, first);
-                                        }};
-  const auto listener =
-      net::Listener::on_tcp(loop, settings.peers.listen, transport::DialOptions{}.limits,
-                            [&](auto stream) { incoming.add(std::move(stream)); });
-  if (!listener) return std::unexpected(listener.error());
-  while (secure_peers->cluster() != invitation->cluster) {
-    std::optional<core::Result<SecurePeers::Joined>> outcome;
-    secure_peers->join(*invitation, hello(), prng.fork("join"), inviter_wait_at_start,
-                       [&](auto joined) { outcome = std::move(joined); });
-    while (!outcome) loop.run_turn();
-    if (*outcome) {
-      const auto& [key, welcome, address] = **outcome;
-      if (auto taken = join_as(*store, key, welcome, address, hash); !taken) return taken;
-      if (auto made = open_secure_peers(); !made) return made;
-      continue;
-    }
-    const auto& error = outcome->error();
-    if (error.code != core::Errc::unavailable) {
-      return core::fail(core::Errc::bad_setting, "[peers] join: " + error.detail);
-    }
-    notice({core::Severity::warning, "join",
-            error.detail + "; this node tries again, and waits for that member to dial it"});
-    supervisor.still_starting("waiting for the inviting member");
-  }
-  return {};
-}
-
 std::vector<Assembly::Inside::PeerAddress> Assembly::Inside::peer_addresses() const {
   const auto& [listen, advertise] = std::tie(settings.peers.listen, settings.peers.advertise);
   if (!advertise.empty()) return {{advertise}};
@@ -439,7 +339,7 @@ void Assembly::Inside::look_at_addresses() {
   // Without a network to others, the last address may come back.
   if (addresses.empty() || (best_address().is_inner && !told.is_inner)) return;
   told = best_address();
-  if (client_tls) look_at_certificate();
+  client_tls.check_address(told.text);
   links->move(told.text);
   driver->deliver(node::AddressChanged{told.text});
 }
@@ -463,9 +363,7 @@ void Assembly::Inside::invite(const node::OnReply& answer, const resp::Invitatio
   if (request.act == Act::list) return invitations.list(done);
   if (request.act == Act::revoke) return invitations.revoke(request.id, done);
   if (lacks_permit("invite", answer)) return;
-  std::vector<std::string> texts;
-  for (const auto& address : addresses) texts.push_back(address.text);
-  invitations.make(request.uses, request.valid_for, std::move(texts), done);
+  invitations.make(request.uses, request.valid_for, address_texts(), done);
 }
 
 // Brings the files up to date that depend on the roster.
@@ -496,87 +394,6 @@ void Assembly::Inside::end_restore(node::LocalAdmin request) {
     if (!said.is_done) return answer(said);
     driver->deliver(request);
   });
-}
-
-// A script may repeat its join. Only the inviting member knows whether it has forgotten this node:
-// a link that it has ended during a partition still looks alive here.
-void Assembly::Inside::join_unless_member(const node::ReplyTo& reply_to,
-                                          const identity::Invitation& invitation,
-                                          resp::JoinOptions options) {
-  const bool seems_member =
-      invitation.cluster == secure_peers->cluster() &&
-      invitation.key != secure_peers->credentials().key.hash() &&
-      (node->is_linked_to(invitation.key) || (!options.keeps_data && node->roster().size() > 1));
-  if (!seems_member) return join(reply_to, invitation, options);
-  const auto on_answer = [=, this](core::Result<bool> is_member) {
-    if (is_member && !*is_member) return join(reply_to, invitation, options);
-    const std::string text = "this node is a member of that cluster already";
-    if (is_member) return reply_to.answer(node::AdminResult{true, text});
-    const auto refusals = node->status(loop.now()).refused_peers;
-    if (!options.keeps_data && std::ranges::none_of(refusals, &node::RefusedPeer::was_dialled)) {
-      return reply_to.answer(node::AdminResult{true, "as far as it knows, " + text});
-    }
-    reply_to.answer(node::AdminResult{
-        false, "this node cannot ask whether it is still a member: " + is_member.error().detail});
-  };
-  secure_peers->ask_membership(invitation, hello(), prng.fork("join"), on_answer);
-}
-
-core::Result<void> Assembly::Inside::check_data_for_join(const resp::JoinOptions& options) const {
-  const auto status = node->status(loop.now());
-  const auto& live = status.live_records;
-  // The tombstone of a default would delete the real value.
-  const auto records = std::accumulate(live.begin(), live.end(), status.tombstones);
-  if (records == 0 || options.keeps_data) return {};
-  return core::fail(
-      core::Errc::refused,
-      "this node holds data (" + std::to_string(records) +
-          " records, including deletes), which would replace older values on every member. If it "
-          "is only an application's defaults, start with an empty data directory; to take it into "
-          "the cluster, type starling join --keep-data INVITATION");
-}
-
-void Assembly::Inside::join(const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                            resp::JoinOptions options) {
-  const auto refuse = [answer = reply_to.answer](const std::string& why) {
-    answer(node::AdminResult{false, why});
-  };
-  if (invitation.key == secure_peers->credentials().key.hash()) {
-    return refuse("this node has made that invitation: type starling join on the new host");
-  }
-  const bool is_return = invitation.cluster == secure_peers->cluster_of_data();
-  if (auto fine = check_data_for_join(options); !fine) return refuse(fine.error().detail);
-  secure_peers->join(
-      invitation, hello(), prng.fork("join"), inviter_wait,
-      [this, reply_to, refuse, is_return, options, cluster = invitation.cluster,
-       inviter_key = invitation.key](core::Result<SecurePeers::Joined> joined) {
-        if (!joined) return refuse(joined.error().detail);
-        // An application may have stored its defaults while this node waited for the inviter.
-        if (auto fine = check_data_for_join(options); !fine) {
-          secure_peers->abandon_join();
-          return refuse(fine.error().detail + " (this attempt has used the invitation)");
-        }
-        auto& [key, welcome, address] = *joined;
-        const auto hash = rules->votes().hash_after_join(cluster, welcome.decision);
-        if (!hash.starts_with(options.decision)) {
-          secure_peers->abandon_join();
-          return refuse("this node has not joined, because it would follow " +
-                        (hash.empty() ? "no decision" : "the decision " + hash) +
-                        (is_return && rules->votes().followed()
-                             ? ", which it has kept: join without --voters, then type starling "
-                               "voters trust HASH"
-                             : ": compare starling voters on a member that you trust"));
-        }
-        auto watched = reply_to;
-        watched.answer = [this, answer = reply_to.answer](node::LocalReply reply) {
-          const auto& [is_done, text] = std::get<node::AdminResult>(reply);
-          if (!is_done) secure_peers->abandon_join();
-          answer(std::move(reply));
-        };
-        driver->deliver(node::Welcomed{watched, identity::id_of_key(key), key,
-                                       std::move(welcome.voucher), std::move(welcome.roster),
-                                       address, is_return, inviter_key, options.is_forced});
-      });
 }
 
 void Assembly::Inside::rotate_key(const node::ReplyTo& reply_to) {
@@ -631,19 +448,26 @@ void Assembly::Inside::make_node() {
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, *store,
                                       prng.fork("node"));
   identity.persisted = {};  // The node has copied it; free the memory.
-  secure_peers->follow(*node, [this](const core::Notice& what) { notice(what); });
+  secure_peers->follow(*node, notifier());
   driver = std::make_unique<Driver>(loop, *workers, *store, *node, outlets());
   audit = std::make_unique<AuditLog>(*workers, *store,
                                      [this](const core::Error& error) { give_up(error); });
   rules = std::make_unique<FleetPolicy>(
       *workers, *store, *audit, version,
-      FleetPolicy::Callbacks{
-          [this](node::Event event) { driver->deliver(std::move(event)); },
-          secure_peers->credentials().key, [this](const core::Notice& what) { notice(what); },
-          [this] { return store->drop_history_and_journal(); }, [this] { return measure(); },
-          [this] { return node_now(); }, [this] { return secure_peers->cluster_of_data(); },
-          [this] { return !is_backup_reader && !node->disk().is_full(); },
-          [this](const core::Error& error) { give_up(error); }});
+      FleetPolicy::Callbacks{[this](node::Event event) { driver->deliver(std::move(event)); },
+                             secure_peers->credentials().key, notifier(),
+                             [this] { return store->drop_history_and_journal(); },
+                             [this] { return measure(); }, [this] { return node_now(); },
+                             [this] { return secure_peers->cluster_of_data(); },
+                             [this] { return !is_backup_reader && !node->disk().is_full(); },
+                             [this](const core::Error& error) { give_up(error); }});
+  joins =
+      std::make_unique<JoinService>(JoinService::Parts{loop, *node, *driver, *secure_peers,
+                                                       rules->votes(), [this] { return hello(); }},
+                                    prng.fork("join"));
+  disk = std::make_unique<DiskMonitor>(DiskMonitor::Parts{
+      loop, *workers, *store, *node, *driver, [this](const core::Error& error) { give_up(error); },
+      [this](const std::string& why) { restart_process("store", why); }});
   monitor.show_rules(rules->enforcer());
   auditor = std::make_unique<Auditor>(*audit, rules->enforcer());
   anchoring = std::make_unique<AnchorService>(
@@ -735,31 +559,6 @@ resp::RespSettings Assembly::Inside::resp_settings() const {
   return options;
 }
 
-// The certificate that the operator has configured, or else one that this node makes.
-core::Result<identity::Certificate> Assembly::Inside::client_certificate() {
-  if (!settings.resp.certificate.key.empty()) return settings.resp.certificate;
-  std::vector<std::string> names{settings.name, name_of_host()};
-  for (const auto& address : addresses) names.push_back(host_of(address.text));
-  for (const auto& address : settings.resp.listen) names.push_back(host_of(address.to_text()));
-  notice({core::Severity::info, "start",
-          "clients beyond loopback need TLS and the certificate " + settings.data_dir +
-              "/clients.crt"});
-  return recall_client_certificate(settings.data_dir, settings.name, names);
-}
-
-core::Result<void> Assembly::Inside::open_client_tls() {
-  if (!settings.resp.tls) return {};
-  const auto certificate = client_certificate();
-  if (!certificate) return std::unexpected(certificate.error());
-  auto made = identity::ServerTls::make(*certificate);
-  if (!made) return std::unexpected(made.error());
-  client_tls = *std::move(made);
-  certificate_chain = certificate->chain;
-  look_at_certificate();
-  handshakes = std::make_unique<net::WorkerPool>(loop, net::WorkerOptions{1, handshake_jobs_max});
-  return {};
-}
-
 core::Result<void> Assembly::Inside::open_clients() {
   clients = std::make_unique<resp::RespServer>(
       loop, resp_settings(),
@@ -785,7 +584,7 @@ core::Result<void> Assembly::Inside::open_clients() {
             invite(answer, request);
           },
           [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                 resp::JoinOptions options) { join_unless_member(reply_to, invitation, options); },
+                 resp::JoinOptions options) { joins->join(reply_to, invitation, options); },
           [this](const node::ReplyTo& reply_to) { rotate_key(reply_to); },
           [this] { return look(); },
           [this] { return monitor.history().json(); },
@@ -812,11 +611,11 @@ core::Result<void> Assembly::Inside::open_clients() {
           [this] { return reload_users(); },
           [this] { return node->is_loading(); }});
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
-  if (auto made = open_client_tls(); !made) return made;
+  if (auto made = client_tls.load(address_texts(), told.text); !made) return made;
   for (const auto& address : settings.resp.listen) {
-    std::optional<resp::Encryption> encryption;
-    if (client_tls && !address.is_loopback()) encryption.emplace(*client_tls, *handshakes);
-    if (auto listening = clients->listen_on(address, encryption); !listening) return listening;
+    if (auto listening = clients->listen_on(address, client_tls.encryption_for(address));
+        !listening)
+      return listening;
   }
   if (settings.resp.socket.empty()) return {};
   return clients->listen_on(net::UnixSocket{settings.resp.socket, settings.resp.socket_mode});
@@ -834,7 +633,7 @@ core::Result<void> Assembly::Inside::open_admin() {
   };
   sources.monitor = [this] { return look(); };
   sources.history = [this] { return monitor.history().json(); };
-  sources.is_alive = [this] { return is_alive(); };
+  sources.is_alive = [this] { return disk->is_alive(); };
   sources.is_draining = [this] { return is_draining; };
   auto started = admin::HttpServer::start(loop, {settings.admin.listen, settings.admin.hosts},
                                           admin::admin_pages(std::move(sources)));
@@ -932,10 +731,8 @@ void Assembly::Inside::give_up(const core::Error& error) {
 }
 
 void Assembly::Inside::introduce() {
-  probed_at = loop.now().instant;
   housekeeping = std::make_unique<net::Timer>(loop, [this] { housekeep(); });
   load_meter = std::make_unique<net::Timer>(loop, [this] { measure_load(); });
-  disk_meter = std::make_unique<net::Timer>(loop, [this] { probe_store(); });
   for (const int number : {SIGTERM, SIGINT}) {
     signals.push_back(std::make_unique<net::SignalWatch>(loop, number, [this] { on_signal(); }));
   }
@@ -982,8 +779,7 @@ void Assembly::Inside::introduce() {
   if (auto begun = auditor->begin(*store->snapshot(), loop.now().wall); !begun)
     give_up(begun.error());
   driver->start();
-  // Without a measurement, the node would take values for which a full disk has no room.
-  if (!is_backup_reader) report_disk(store->measure_disk());
+  if (!is_backup_reader) disk->start();
   housekeep();
 }
 
@@ -1021,7 +817,8 @@ void Assembly::Inside::reload() {
   } else {
     const auto& [applied, need_restart] = *changes;
     clients->reload(resp_settings());
-    renew_client_tls();
+    if (auto loaded = client_tls.load(address_texts(), told.text); !loaded)
+      notice({core::Severity::warning, "reload", loaded.error().detail});
     const auto listed = [](const std::vector<std::string>& titles) {
       std::string text;
       for (const auto& title : titles) text += (text.empty() ? "" : ", ") + title;
@@ -1038,32 +835,11 @@ void Assembly::Inside::reload() {
   if (was_ready) supervisor.ready();
 }
 
-void Assembly::Inside::renew_client_tls() {
-  if (!client_tls) return;
-  const auto certificate = client_certificate();
-  const auto used = certificate ? client_tls->use(*certificate)
-                                : core::Result<void>{std::unexpected(certificate.error())};
-  if (!used) return notice({core::Severity::warning, "reload", used.error().detail});
-  certificate_chain = certificate->chain;
-  look_at_certificate();
-}
-
-// A node does not replace its own certificate by itself, because clients trust that very one.
-void Assembly::Inside::look_at_certificate() {
-  certificate_ends = identity::end_of_certificate(certificate_chain);
-  uncertified_address.clear();
-  if (!settings.resp.certificate.key.empty()) return;
-  for (const auto& address : settings.resp.listen) {
-    const auto host = host_of(address.is_any() ? told.text : address.to_text());
-    if (!address.is_loopback() && !identity::is_certificate_for(certificate_chain, host))
-      uncertified_address = host;
-  }
-}
-
 void Assembly::Inside::on_signal() {
   if (is_backup_reader) return loop.stop();
   if (is_draining) std::_Exit(EXIT_SUCCESS);  // The second signal. Acknowledged writes are logged.
   is_draining = true;
+  disk->stop();
   stop_deadline = loop.now().instant + stop_timeout;
   supervisor.stopping();
   auditor->note_hour();
@@ -1082,6 +858,7 @@ void Assembly::Inside::restart_process(const std::string& topic, const std::stri
   must_restart = true;
   has_left = true;
   is_draining = true;
+  disk->stop();
   stop_deadline = loop.now().instant + anew_timeout;
   clients->drain();
   links->stop_listening();
@@ -1147,7 +924,7 @@ void Assembly::Inside::housekeep() {
   if (is_draining) return continue_stop();
   log.on_time(loop.now());
   driver->deliver(node::WallClockChecked{net::is_wall_clock_synchronised()});
-  probe_store();
+  if (!is_backup_reader) disk->probe();
   look_at_addresses();
   follow_roster();
   const auto measured = measure();
@@ -1173,7 +950,7 @@ void Assembly::Inside::housekeep() {
   supervisor.status(!status.is_ready() ? status.why_not_ready()
                                        : "equal with " + std::to_string(equal) + " of " +
                                              std::to_string(status.members.size() - 1) + " peers");
-  if (is_alive()) {
+  if (disk->is_alive()) {
     was_ready ? supervisor.alive() : supervisor.still_starting(status.why_not_ready());
   }
   housekeeping->arm(loop.now().instant +
@@ -1208,88 +985,6 @@ core::Duration Assembly::Inside::look_at_turns() {
   return longest;
 }
 
-// Whether the disk answers. The watchdog of systemd is fed only while it does. A probe alone is not
-// enough, because the store can often answer it from memory.
-bool Assembly::Inside::is_alive() const {
-  const auto now = loop.now().instant;
-  const auto oldest_job = driver->oldest_job().value_or(now);
-  // Writes may wait for space as long as they have to.
-  return now - probed_at < probe_timeout &&
-         now - std::max(oldest_job, out_of_room_at) < probe_timeout;
-}
-
-// Reads from the store on a worker. Also reports the free disk space to the node.
-void Assembly::Inside::probe_store() {
-  // A probe also reserves disk space, and starts compactions.
-  if (is_probing || is_backup_reader) return;
-  // Filled by the worker, read by the loop.
-  auto disk = std::make_shared<store::DiskUse>();
-  is_probing = workers->submit(
-      [this, disk] {
-        static_cast<void>(store->fetch("probe", ports::Want::heads));
-        *disk = store->measure_disk();
-      },
-      [this, disk] {
-        is_probing = false;
-        probed_at = loop.now().instant;
-        if (disk->is_out_of_room) out_of_room_at = probed_at;
-        if (disk->is_stuck && !is_draining) {
-          restart_process("store",
-                          "the disk was full and has space again, but RocksDB does not go "
-                          "on; a restart helps, and no acknowledged write is lost");
-        }
-        report_disk(*disk);
-        if (disk->is_short || node->disk().is_tight()) {
-          free_space(disk->stale);
-          disk_meter->arm(loop.now().instant + tight_disk_interval);
-        }
-        if (disk->history.bytes > 0) trim_history();
-      });
-}
-
-void Assembly::Inside::report_disk(const store::DiskUse& disk) {
-  driver->deliver(node::DiskMeasured{disk.free_bytes, disk.total_bytes, disk.is_out_of_room,
-                                     disk.needed_bytes, times_freed, disk.history});
-}
-
-void Assembly::Inside::trim_history() {
-  if (is_draining) return;
-  auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
-  // Refused while the last job runs.
-  static_cast<void>(space_worker->submit(
-      [this, done, now = if_trusted(node_now().wall), is_undoing = node->is_undoing()] {
-        *done = store->trim_history(now, is_undoing);
-      },
-      [this, done] {
-        if (!*done) give_up(done->error());
-      }));
-}
-
-// Lets the store give back the space of deleted records.
-void Assembly::Inside::free_space(std::uint64_t stale) {
-  const auto began = loop.now().instant;
-  const bool is_growing = std::exchange(stale_seen, stale) != stale;
-  const auto due = space_rests_until + (is_growing ? deletes_collected : core::Duration{});
-  if (is_draining || began < due) return;
-  auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
-  const auto finish = [this, began, done] {
-    if (!*done) return give_up(done->error());
-    const auto now = loop.now().instant;
-    space_rests_until =
-        now + (node->disk().is_full() ? free_space_pause : std::max(now - began, free_space_pause));
-    ++times_freed;
-    probe_store();
-  };
-  // Refused while the last job runs.
-  static_cast<void>(space_worker->submit(
-      [this, done, is_full = node->disk().is_full(), now = if_trusted(node_now().wall),
-       is_undoing = node->is_undoing()] {
-        *done = store->trim_history(now, is_undoing);
-        if (*done) *done = store->free_space(is_full);
-      },
-      finish));
-}
-
 views::Measurements Assembly::Inside::measure() const {
   views::Measurements measured{.node = node->status(loop.now()), .daemon = {}};
   auto& daemon = measured.daemon;
@@ -1306,8 +1001,8 @@ views::Measurements Assembly::Inside::measure() const {
   daemon.queues = served.queues;
   views::compare_pop_rights(rules->documents().pops, measured);
   if (admin) daemon.http_refused = admin->refused();
-  daemon.certificate_ends = certificate_ends;
-  daemon.uncertified_address = uncertified_address;
+  daemon.certificate_ends = client_tls.certificate_ends();
+  daemon.uncertified_address = client_tls.uncertified_address();
   daemon.checks[policy::Check::pairs] = views::coherence_check(measured.node.pairs);
   daemon.pairs = monitor.pairs();
   if (rules) daemon.rules_score = rules->score(measured.node.uptime);

@@ -1,0 +1,197 @@
+#include "app/join_service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <numeric>
+#include <utility>
+
+#include "app/identity.h"
+#include "core/assert.h"
+#include "net/listener.h"
+#include "transport/admission.h"
+
+namespace starling::app {
+namespace {
+
+using namespace std::chrono_literals;
+
+// For an inviting member that cannot be dialled. It dials a missing member every 20 s at the
+// latest.
+constexpr core::Duration inviter_wait = 45s;
+// The same before the start, which tries for ever, and reports after each such time.
+constexpr core::Duration inviter_wait_at_start = 2s;
+
+core::Result<SecurePeers::Joined> await_welcome(const StartupJoin& join,
+                                                const identity::Invitation& invitation) {
+  transport::SilentConnections incoming{join.loop, join.silent_connections_max,
+                                        core::limits::link_handshake_timeout,
+                                        [&](auto stream, auto, core::BytesView first) {
+                                          join.peers.security().take_inviter(stream, first);
+                                        }};
+  const auto listener =
+      net::Listener::on_tcp(join.loop, join.settings.listen, transport::DialOptions{}.limits,
+                            [&](auto stream) { incoming.add(std::move(stream)); });
+  if (!listener) return std::unexpected(listener.error());
+  while (true) {
+    std::optional<core::Result<SecurePeers::Joined>> outcome;
+    join.peers.join(invitation, join.self, join.prng, inviter_wait_at_start,
+                    [&](auto joined) { outcome = std::move(joined); });
+    while (!outcome) join.loop.run_turn();
+    if (*outcome) return *std::move(outcome);
+    const auto& error = outcome->error();
+    if (error.code != core::Errc::unavailable) {
+      return core::fail(core::Errc::bad_setting, "[peers] join: " + error.detail);
+    }
+    join.notice({core::Severity::warning, "join",
+                 error.detail + "; this node tries again, and waits for that member to dial it"});
+    join.supervisor.still_starting("waiting for the inviting member");
+  }
+}
+
+}
+
+void JoinService::move_to(State next) {
+  STARLING_ASSERT(next == State::idle || next > state_);
+  STARLING_ASSERT(next != State::entering || state_ == State::enrolling);
+  state_ = next;
+}
+
+void JoinService::finish(bool is_done, std::string text) {
+  move_to(State::idle);
+  std::exchange(request_, {}).reply_to.answer(node::AdminResult{is_done, std::move(text)});
+}
+
+void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invitation,
+                       resp::JoinOptions options) {
+  if (state_ != State::idle) {
+    return reply_to.answer(
+        node::AdminResult{false, "this node is changing its id or its key already"});
+  }
+  request_ = {reply_to, std::move(invitation), std::move(options)};
+  if (request_.invitation.key == parts_.peers.credentials().key.hash()) {
+    return finish(false, "this node has made that invitation: type starling join on the new host");
+  }
+  if (!seems_member()) return enrol();
+  move_to(State::asking);
+  parts_.peers.ask_membership(request_.invitation, parts_.hello(), prng_,
+                              [this](core::Result<bool> is_member) { on_membership(is_member); });
+}
+
+// A script may repeat its join. Only the inviting member knows whether it has forgotten this node:
+// a link that it has ended during a partition still looks alive here.
+bool JoinService::seems_member() const {
+  return request_.invitation.cluster == parts_.peers.cluster() &&
+         (parts_.node.is_linked_to(request_.invitation.key) ||
+          (!request_.options.keeps_data && parts_.node.roster().size() > 1));
+}
+
+bool JoinService::is_return() const {
+  return request_.invitation.cluster == parts_.peers.cluster_of_data();
+}
+
+void JoinService::on_membership(const core::Result<bool>& is_member) {
+  const std::string text = "this node is a member of that cluster already";
+  if (is_member) return *is_member ? finish(true, text) : enrol();
+  const auto refusals = parts_.node.status(parts_.loop.now()).refused_peers;
+  if (!request_.options.keeps_data &&
+      std::ranges::none_of(refusals, &node::RefusedPeer::was_dialled)) {
+    return finish(true, "as far as it knows, " + text);
+  }
+  finish(false, "this node cannot ask whether it is still a member: " + is_member.error().detail);
+}
+
+void JoinService::enrol() {
+  if (auto fine = check_data(); !fine) return finish(false, fine.error().detail);
+  move_to(State::enrolling);
+  parts_.peers.join(request_.invitation, parts_.hello(), prng_, inviter_wait,
+                    [this](auto joined) { on_enrolled(std::move(joined)); });
+}
+
+core::Result<void> JoinService::check_data() const {
+  const auto status = parts_.node.status(parts_.loop.now());
+  const auto& live = status.live_records;
+  // The tombstone of a default would delete the real value.
+  const auto records = std::accumulate(live.begin(), live.end(), status.tombstones);
+  if (records == 0 || request_.options.keeps_data) return {};
+  return core::fail(
+      core::Errc::refused,
+      "this node holds data (" + std::to_string(records) +
+          " records, including deletes), which would replace older values on every member. If it "
+          "is only an application's defaults, start with an empty data directory; to take it into "
+          "the cluster, type starling join --keep-data INVITATION");
+}
+
+core::Result<void> JoinService::check_welcome(const wire::Welcome& welcome) const {
+  // An application may have stored its defaults while this node waited for the inviter.
+  if (auto fine = check_data(); !fine) {
+    return core::fail(core::Errc::refused,
+                      fine.error().detail + " (this attempt has used the invitation)");
+  }
+  const auto hash = parts_.votes.hash_after_join(request_.invitation.cluster, welcome.decision);
+  if (hash.starts_with(request_.options.decision)) return {};
+  return core::fail(core::Errc::refused,
+                    "this node has not joined, because it would follow " +
+                        (hash.empty() ? "no decision" : "the decision " + hash) +
+                        (is_return() && parts_.votes.followed()
+                             ? ", which it has kept: join without --voters, then type starling "
+                               "voters trust HASH"
+                             : ": compare starling voters on a member that you trust"));
+}
+
+void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {
+  if (!joined) return finish(false, joined.error().detail);
+  auto& welcome = joined->welcome;
+  if (auto fine = check_welcome(welcome); !fine) {
+    parts_.peers.abandon_join();
+    return finish(false, fine.error().detail);
+  }
+  move_to(State::entering);
+  auto watched = request_.reply_to;
+  watched.answer = [this](node::LocalReply reply) { on_entered(std::move(reply)); };
+  parts_.driver.deliver(node::Welcomed{watched, identity::id_of_key(joined->key), joined->key,
+                                       std::move(welcome.voucher), std::move(welcome.roster),
+                                       joined->address, is_return(), request_.invitation.key,
+                                       request_.options.is_forced});
+}
+
+void JoinService::on_entered(node::LocalReply reply) {
+  const auto& [is_done, text] = std::get<node::AdminResult>(reply);
+  if (is_done) return request_.reply_to.answer(std::move(reply));
+  parts_.peers.abandon_join();
+  finish(false, text);
+}
+
+core::Result<bool> join_before_start(const StartupJoin& join) {
+  if (join.settings.join.empty()) return false;
+  const auto invitation = identity::parse_invitation(join.settings.join);
+  if (!invitation) return std::unexpected(invitation.error());
+  const auto used = join.store.read_meta(ports::Meta::invitation);
+  if (!used) return std::unexpected(used.error());
+  const auto hash = identity::sha256(join.settings.join);
+  if (*used == hash) return false;
+  if (join.peers.cluster_of_data() == invitation->cluster) {
+    join.notice({core::Severity::info, "join",
+                 "[peers] join is ignored, because this node belongs to that cluster; if it was "
+                 "forgotten or restored, type: starling join --keep-data INVITATION"});
+    // It must stay ignored when this node is in another cluster, as after `adopt`.
+    ports::Batch batch;
+    batch.meta.emplace_back(ports::Meta::invitation, hash);
+    if (auto done = write_durably(join.store, batch); !done) return std::unexpected(done.error());
+    return false;
+  }
+  const auto listed = join.store.snapshot()->list(
+      core::all_keys(), {.want = ports::Want::heads, .records_max = 1, .bytes_max = 1});
+  if (!listed) return std::unexpected(listed.error());
+  if (!listed->records.empty()) {
+    return core::fail(core::Errc::bad_setting,
+                      "[peers] join: this node holds data; to take it into the cluster, start the "
+                      "node without this setting and type: starling join --keep-data INVITATION");
+  }
+  const auto joined = await_welcome(join, *invitation);
+  if (!joined) return std::unexpected(joined.error());
+  const auto taken = join_as(join.store, joined->key, joined->welcome, joined->address, hash);
+  if (!taken) return std::unexpected(taken.error());
+  return true;
+}
+
+}
