@@ -122,6 +122,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.delivered = facts.bytes(ports::Meta::delivered);
   persisted.heard = facts.bytes(ports::Meta::heard);
   persisted.run_gaps = facts.bytes(ports::Meta::run_gaps);
+  persisted.purge_progress = facts.bytes(ports::Meta::purge_progress);
   persisted.last_write = {facts.number(ports::Meta::last_write)};
   persisted.ledger = facts.bytes(ports::Meta::history);
   persisted.tree = facts.bytes(ports::Meta::tree);
@@ -188,6 +189,7 @@ core::Result<void> note_loss(ports::Store& store) {
   batch.meta.emplace_back(ports::Meta::completeness, core::little_endian(0));
   // Records that it lacks now are not held.
   batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
+  batch.meta.emplace_back(ports::Meta::purge_progress, core::Bytes{});
   batch.meta.emplace_back(ports::Meta::last_write, core::little_endian(0));
   if (roster->contains({*id})) {
     auto membership_history = roster->membership_history();

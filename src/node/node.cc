@@ -60,7 +60,9 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
       local_calls_{shared_, second_holders_, persisted},
       clock_guard_{shared_, joining_},
-      conflict_watch_{options.conflict_alarm} {}
+      conflict_watch_{options.conflict_alarm} {
+  tracker_.resume(persisted.purge_progress);
+}
 
 void Node::start(core::Now now) {
   shared_.set_now(now);

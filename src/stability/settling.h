@@ -17,6 +17,18 @@ namespace starling::stability {
 
 class Settling {
  public:
+  struct Round {
+    core::Hlc settled;
+    core::Hlc pending;
+    core::Hlc known_at;  // When this node learned that all members hold `pending`.
+
+    friend bool operator==(const Round&, const Round&) = default;
+  };
+
+  Settling() = default;
+  // Continues the round of an earlier process.
+  Settling(const Round& round, std::uint64_t collection) : collection_{collection}, round_{round} {}
+
   // All members hold everything up to `reached`. `now`: this node's clock, which is above the
   // clocks that the members had when they said so. `collection`: see Stability::collection. Returns
   // the reading up to which the horizon may move.
@@ -25,21 +37,24 @@ class Settling {
   // or below the newcomer's `since`, where the horizon might have been when the newcomer joined.
   core::Hlc on_reached(core::Hlc reached, core::Hlc now, std::uint64_t collection) {
     if (!core::holds(core::Guard::horizon_settles)) return reached;
-    if (collection != collection_) *this = Settling{};
-    collection_ = collection;
-    if (reached >= known_at_) settled_ = pending_;
-    if (settled_ == pending_ && reached > pending_) {
-      pending_ = reached;
-      known_at_ = now;
+    *this = {round_of(collection), collection};
+    auto& [settled, pending, known_at] = round_;
+    if (reached >= known_at) settled = pending;
+    if (settled == pending && reached > pending) {
+      pending = reached;
+      known_at = now;
     }
-    return std::min(settled_, reached);
+    return std::min(settled, reached);
+  }
+
+  // Each collection starts with an empty round.
+  Round round_of(std::uint64_t collection) const {
+    return collection == collection_ ? round_ : Round{};
   }
 
  private:
   std::uint64_t collection_ = 0;
-  core::Hlc settled_;
-  core::Hlc pending_;
-  core::Hlc known_at_;
+  Round round_{};
 };
 
 }

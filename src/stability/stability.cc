@@ -97,18 +97,40 @@ void Stability::raise_frontiers(core::NodeId member, core::Cut cut,
 
 // One member may have admitted the writer with an earlier `since`, and taken the record then. The
 // members that hold the record now acknowledge it only when all others are known to hold it, too.
-void Stability::lower_frontiers_if_uncovered(const core::Stamp& made) {
-  if (!core::holds(core::Guard::uncovered_lowers)) return;
-  if (!made.origin) return;  // Each member computes the amendment of a max_ttl itself.
-  if (made.hlc == core::Hlc{} || membership_history_.covers(made.origin, made.hlc)) return;
+bool Stability::lower_frontiers_if_uncovered(const core::Stamp& made) {
+  if (!core::holds(core::Guard::uncovered_lowers)) return false;
+  if (!made.origin) return false;  // Each member computes the amendment of a max_ttl itself.
+  if (made.hlc == core::Hlc{} || membership_history_.covers(made.origin, made.hlc)) return false;
   ++revision_;
   const core::Cut below{core::cut_of(made.hlc).second - 1};
-  if (highest_frontier_ <= below) return;
+  if (highest_frontier_ <= below) return false;
   for (auto& member : members_) {
     if (member.id != self_) member.frontier = std::min(member.frontier, below);
   }
   find_least();
   review();
+  return true;
+}
+
+bool Stability::resume(const Progress& saved) {
+  if (saved.roster_hash != roster_hash_ || saved.members.size() != members_.size()) return false;
+  for (std::size_t i = 0; i < members_.size(); ++i) {
+    raise_frontier(members_[i], saved.members[i].frontier, saved.rests_on);
+    raise_acknowledged(members_[i], saved.members[i].acknowledged);
+  }
+  resumed_up_to_ = highest_frontier_;
+  review();
+  return true;
+}
+
+Progress Stability::progress() const {
+  Progress progress{.roster_hash = roster_hash_, .rests_on = oldest_passed_on_};
+  for (const auto& raise : raises_) progress.rests_on = std::max(progress.rests_on, raise.rests_on);
+  for (const auto& member : members_) {
+    progress.members.push_back(
+        {member.id == self_ ? core::Cut{} : member.frontier, member.acknowledged});
+  }
+  return progress;
 }
 
 void Stability::on_acknowledged(core::NodeId member, std::uint64_t roster_hash, core::Cut cut) {
@@ -216,6 +238,12 @@ core::Hlc Stability::next_horizon() const {
 std::optional<core::Cut> Stability::frontier_of(core::NodeId id) const {
   const auto* member = find(id);
   return member == nullptr ? std::nullopt : std::optional{member->frontier};
+}
+
+core::Cut Stability::covered_with(core::NodeId id) const {
+  const auto* const member = find(id);
+  if (member == nullptr || member->frontier <= resumed_up_to_) return {};
+  return std::min(member->frontier, member->acknowledged);
 }
 
 std::vector<core::Cut> Stability::frontier() const {

@@ -27,6 +27,7 @@
 #include "stability/coverage.h"
 #include "stability/limits.h"
 #include "stability/membership_history.h"
+#include "stability/progress.h"
 
 namespace starling::stability {
 
@@ -60,8 +61,9 @@ class Stability {
   }
   // This node has stored a record that was made with this stamp. If that lies before its writer
   // joined, the frontiers that outlived the join tell nothing about the record: they fall below it.
-  void on_stored(const core::Stamp& made) {
-    if (made.hlc <= latest_since_) lower_frontiers_if_uncovered(made);
+  // Returns true if one has fallen. A saved Progress must then be erased in the record's batch.
+  bool on_stored(const core::Stamp& made) {
+    return made.hlc <= latest_since_ && lower_frontiers_if_uncovered(made);
   }
   // An acknowledgement of `member`. It is ignored unless it was given for the roster with this
   // hash.
@@ -71,6 +73,9 @@ class Stability {
   void on_acknowledgements(std::span<const core::Cut> cuts);
   // The largest acknowledgement that this store gave before this start.
   void recall_acknowledged(core::Hlc acknowledged) { acknowledged_ = acknowledged; }
+  // Takes over the frontiers and acknowledgements that an earlier process saved in this store.
+  // Returns false, and changes nothing, if they belong to another roster.
+  bool resume(const Progress& saved);
   // The horizon is durable and in force. It never goes back.
   void set_horizon(core::Hlc horizon);
   // Resets completeness and the frontiers of other members. A node that has lost data must also
@@ -143,10 +148,10 @@ class Stability {
   // None for a node that is no member.
   std::optional<core::Cut> frontier_of(core::NodeId id) const;
   // By its frontier and its acknowledgement, the member and this node cover each other at this cut.
-  core::Cut covered_with(core::NodeId id) const {
-    const auto* const member = find(id);
-    return member == nullptr ? core::Cut{} : std::min(member->frontier, member->acknowledged);
-  }
+  // Zero if only an earlier process has seen the proof.
+  core::Cut covered_with(core::NodeId id) const;
+  // What resume() needs. The caller adds `settling`.
+  Progress progress() const;
   // The known acknowledgement of each member, in roster order. Our own entry is limited to
   // `at_most`. The list may be sent once it is durable.
   std::vector<core::Cut> acknowledgements(core::Cut at_most = {~std::uint64_t{0}}) const;
@@ -188,7 +193,7 @@ class Stability {
   Member* find(core::NodeId id);
   const Member* find(core::NodeId id) const;
   core::Hlc held_with(core::NodeId id) const;
-  void lower_frontiers_if_uncovered(const core::Stamp& made);
+  bool lower_frontiers_if_uncovered(const core::Stamp& made);
   void raise_frontiers(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier,
                        core::Cut rests_on);
   void raise_frontier(Member& member, core::Cut cut, core::Cut rests_on);
@@ -216,6 +221,7 @@ class Stability {
   std::vector<Member> members_;  // In order of ids.
   std::vector<Raise> raises_;    // Those that rest on cuts after `oldest_passed_on_`.
   core::Cut oldest_passed_on_;
+  core::Cut resumed_up_to_;  // The highest frontier of the earlier process.
   Least least_frontier_;
   Least least_acknowledged_;
   core::Cut highest_frontier_;

@@ -117,6 +117,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "max_ttl";
     case ports::Meta::delivered:
       return "delivered";
+    case ports::Meta::purge_progress:
+      return "purge_progress";
     case ports::Meta::run_gaps:
       return "run_gaps";
     case ports::Meta::last_write:

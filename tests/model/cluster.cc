@@ -175,7 +175,7 @@ void Cluster::end_sessions(const Host& host) {
   }
 }
 
-void Cluster::power_loss(Host& host) {
+void Cluster::power_loss(Host& host, bool resumes) {
   for (int i = 0; i < static_cast<int>(versions_.size()); ++i) {
     const bool is_own = versions_[static_cast<std::size_t>(i)].origin == host.id;
     if (is_own && is_in(host.held, i) && !is_in(host.durable, i)) lost_ |= bit(i);
@@ -190,6 +190,7 @@ void Cluster::power_loss(Host& host) {
   }
   const auto before = host.stability;
   restart(host, before.membership_history(), before.horizon(), before.completeness());
+  if (resumes) host.stability.resume(before.progress());
 }
 
 void Cluster::restart(Host& host, const stability::MembershipHistory& membership_history,
@@ -502,7 +503,7 @@ void Cluster::apply(Action action) {
       sync(hosts_[a]);
       break;
     case Kind::power_loss:
-      power_loss(hosts_[a]);
+      power_loss(hosts_[a], action.b == 1);
       ++used;
       break;
     case Kind::notice_loss:

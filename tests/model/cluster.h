@@ -118,7 +118,7 @@ struct Action {
     persist,  // Amends: the value never expires.
     tick,
     sync,
-    power_loss,
+    power_loss,   // If b is 1, host a has saved its stability::Progress.
     notice_loss,  // At host a.
     rumour,       // Host a receives version b.
     heartbeat,
@@ -221,7 +221,7 @@ class Cluster {
   void sync(Host& host);
   void note_own_cut(Host& host);
   void end_sessions(const Host& host);
-  void power_loss(Host& host);
+  void power_loss(Host& host, bool resumes = false);
   void restart(Host& host, const stability::MembershipHistory& membership_history,
                core::Hlc horizon, core::Hlc completeness);
   void notice_loss(Host& host);

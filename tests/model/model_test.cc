@@ -79,6 +79,24 @@ TEST_CASE("a delete of one copy that is purged before it has spread is undone") 
   CHECK(replay(bounds, way) == "a current member lacked a record that another one had");
 }
 
+TEST_CASE(
+    "hosts that restart after each meeting move the horizon only if they save their progress") {
+  using enum Action::Kind;
+  for (const bool resumes : {false, true}) {
+    Cluster cluster{3, 3, 0};
+    for (int day = 0; day < 4; ++day) {
+      const auto shop = static_cast<std::uint8_t>(1 + day % 2);
+      cluster.apply({tick_all});
+      cluster.apply({heartbeat, 0, shop});
+      cluster.apply({heartbeat, shop, 0});
+      cluster.apply({move_horizon, 0});
+      for (std::uint8_t host = 0; host < 3; ++host) cluster.apply({power_loss, host, resumes});
+    }
+    CHECK(cluster.broken() == nullptr);
+    CHECK((cluster.hosts()[0].stability.horizon() > core::Hlc{}) == resumes);
+  }
+}
+
 TEST_CASE("no long history breaks a promise") {
   for (auto play : plays) {
     play.bounds.is_coarse = true;

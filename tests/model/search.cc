@@ -103,7 +103,9 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
     if (cluster.used(Kind::ahead_together) + cluster.used(Kind::write_ahead) > 0)
       add(Kind::listen, a);
     if (cluster.used(Kind::ahead_together) < bounds.together) add(Kind::ahead_together, 0, a);
-    if (cluster.used(Kind::power_loss) < bounds.power_losses) add(Kind::power_loss, a);
+    if (cluster.used(Kind::power_loss) < bounds.power_losses) {
+      for (const bool resumes : {false, true}) add(Kind::power_loss, a, resumes);
+    }
     if (cluster.used(Kind::notice_loss) < bounds.losses && host.held != 0)
       add(Kind::notice_loss, a);
     if (bounds.is_fine && host.stability.next_horizon() > host.stability.horizon()) {

@@ -75,6 +75,7 @@ struct Persisted : replica::Persisted {
   core::NodeId forgotten_by{};
   std::uint64_t forgotten_in = 0;
   CoherenceHours coherence{};  // From the audit log.
+  core::Bytes purge_progress{};
 };
 
 // Numbers are stored as 8 little-endian bytes. Any other length reads as zero.

@@ -27,6 +27,12 @@ HorizonTracker::HorizonTracker(Shared& shared)
   apply();  // The previous process may not have purged everything.
 }
 
+void HorizonTracker::resume(core::BytesView saved) {
+  const auto progress = stability::Progress::decode(saved);
+  if (progress && storage_.stability.resume(*progress))
+    settling_ = {progress->settling, storage_.stability.collection()};
+}
+
 void HorizonTracker::on_equal(core::NodeId peer, core::Cut cut, std::vector<core::Cut> frontier) {
   auto count = [this, peer, cut, frontier = std::move(frontier),
                 revision = storage_.stability.revision()] {
@@ -97,6 +103,7 @@ void HorizonTracker::declare_complete(core::Hlc up_to) {
 void HorizonTracker::end_turn() {
   if (has_use() && !storage_.stability.is_waiting_for_others()) {
     persist_completeness();
+    save_progress();
     // Limited by our durable completeness. Otherwise power loss could leave this node behind a
     // horizon that it moved itself.
     const auto complete = std::min(storage_.stability.next_horizon(),
@@ -152,6 +159,19 @@ void HorizonTracker::persist_completeness() {
     durable_completeness_ = std::min(reached, storage_.stability.completeness());
     apply();
   });
+}
+
+// A restart loses the progress of one step at most. The short steps of a full disk do not apply
+// here, because each save takes space.
+void HorizonTracker::save_progress() {
+  const auto& stability = storage_.stability;
+  const auto newest = storage_.index.newest_cut();
+  if (newest < next_save_at_ || stability.member_count() < 2 || storage_.is_renewing()) return;
+  next_save_at_ = {newest.second +
+                   std::max(stability.step_seconds(), options_.horizon_step_seconds)};
+  auto progress = stability.progress();
+  progress.settling = settling_.round_of(stability.collection());
+  storage_.records.write_meta(ports::Meta::purge_progress, progress.encode());
 }
 
 void HorizonTracker::raise_horizon(core::Hlc horizon) {

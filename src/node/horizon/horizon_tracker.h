@@ -27,6 +27,8 @@ class HorizonTracker {
   explicit HorizonTracker(Shared& shared);
 
   // ---- events ---------------------------------------------------------------------------------
+  // Continues from Meta::purge_progress. Call it once, when the stored roster is in force.
+  void resume(core::BytesView saved);
   // Our root at `cut` is durable.
   void on_own_cut(core::Cut cut) { storage_.stability.on_own_cut(cut); }
   // A peer's durable root at `cut` equals ours, under the same roster and horizon. Counts when our
@@ -77,6 +79,7 @@ class HorizonTracker {
   // No later cut may be acknowledged.
   core::Cut last_durable_cut() const;
   void persist_completeness();
+  void save_progress();
   // Puts this durable horizon in force, with the purge bound that follows from it.
   void apply(core::Hlc horizon);
   void apply() { apply(storage_.stability.horizon()); }
@@ -94,6 +97,7 @@ class HorizonTracker {
   bool has_found_copy_ = false;
   bool wants_history_id_ = false;
   stability::Settling settling_;
+  core::Cut next_save_at_;
   std::optional<core::Hlc> next_horizon_;  // Written, but not durable yet.
 };
 

@@ -122,6 +122,13 @@ bool have_equal_payloads(const core::ElementKey& key, const core::Record& a,
          types::split_value(key, a.value).payload == types::split_value(key, b.value).payload;
 }
 
+// Call it for each record that enters the batch. If the saved frontiers were corrected only later,
+// a crash could leave the record together with frontiers that do not account for it.
+void lower_frontiers_for(Storage& storage, const core::Stamp& made) {
+  if (storage.stability.on_stored(made))
+    storage.records.write_meta(ports::Meta::purge_progress, {});
+}
+
 void report_rollback(Storage& storage, const core::ElementKey& share) {
   if (++storage.counters.counter_rollbacks > limits::rollbacks_logged_max) return;
   const auto owner =
@@ -372,6 +379,7 @@ bool Merger::take_share(Work& work, ports::KeyedRecord&& incoming) {
     ++work.merged.refused;
     return false;
   }
+  lower_frontiers_for(storage_, record.head.made());
   ++work.merged.taken;
   if (storage_.records.pinned(key).presence == ports::Presence::found) {
     storage_.records.write_joined(key, std::move(record));
@@ -489,8 +497,12 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
 }
 
 void Merger::merge_in(Work& work, const core::Bytes& key, core::Record&& record) {
+  const auto made = record.head.made();
   const auto outcome = storage_.records.merge_in(key, std::move(record));
-  if (outcome == MergeOutcome::taken) ++work.merged.taken;
+  if (outcome == MergeOutcome::taken) {
+    lower_frontiers_for(storage_, made);
+    ++work.merged.taken;
+  }
   if (outcome != MergeOutcome::conflict) return;
   ++storage_.counters.same_stamp_conflicts;
   storage_.notice(core::Severity::alarm, "conflict", "two different records under one stamp");
@@ -509,7 +521,9 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
       !record.is_bare || (amends(record.head, stored) && stored.bytes_left_out == 0);
   if (record.is_bare && has_value) record.value = stored.record.value;
   record.is_bare = false;
-  if (has_value) records.merge_in(place, std::move(record));
+  const auto made = record.head.made();
+  if (has_value && records.merge_in(place, std::move(record)) == MergeOutcome::taken)
+    lower_frontiers_for(storage_, made);
   records.unpin(*pin);
 }
 
