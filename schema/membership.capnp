@@ -145,8 +145,8 @@ struct Introduction {
   reach @2 :UInt64;
   # hlc: no horizon in the sender's membership history has passed it, or will, without the sender's
   # acknowledgement.
-  historyId @3 :UInt64;
-  # Names the membership history. Set once something was acknowledged in it; 0 before.
+  isCurrent @3 :Bool;
+  # The sender holds everything at or below its horizon.
   roster @4 :List(RosterEntry);
   # In order of ids, at most 5120. Includes the sender, unless it was forgotten.
   seen @5 :UInt64;
@@ -163,6 +163,4 @@ struct Introduction {
   # Bit i: part i.
   removals @10 :List(Removal);
   # For at most 256 ids of `forgotten`.
-  formerId @11 :UInt64;
-  # The id that the sender's store had before; 0: none.
 }

@@ -444,7 +444,6 @@ void Assembly::Inside::make_node() {
   options.disk = {.full = settings.disk_full_bytes, .tight = settings.disk_tight_bytes};
   options.history.is_on = settings.history_bytes > 0;
   options.scrub_period = std::chrono::days{settings.scrub_days};
-  if (is_backup_reader || restored_from) options.first_start_timeout = {};
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, *store,
                                       prng.fork("node"));
   identity.persisted = {};  // The node has copied it; free the memory.

@@ -168,33 +168,12 @@ core::Result<void> prepare(const fs::path& data_dir, bool holds_backup) {
   return make_durable(data_dir);
 }
 
-// The original may still run, with records that this store deletes. See Joining::on_adopted().
-core::Result<void> forget_original(ports::Store& store, membership::Roster roster,
-                                   core::NodeId original) {
-  auto history = roster.membership_history();
-  history.forget(original, {});
-  if (auto fine = roster.follow(std::move(history)); !fine) return fine;
-  ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::roster, membership::Roster::of_forgotten(roster).encode());
-  batch.meta.emplace_back(ports::Meta::host_expected, core::little_endian(0));
-  return write_durably(store, batch);
-}
-
 // A restored store that had other members must join them. Any other begins a new cluster.
 core::Result<void> await_members(ports::Store& store, const std::string& data_dir,
                                  const Manifest& manifest) {
-  const auto stored = store.read_meta(ports::Meta::introducers);
-  if (!stored) return std::unexpected(stored.error());
-  const auto known =
-      membership::Roster::decode(stored->value_or("")).value_or(membership::Roster{});
-  if (known.size() == (known.contains(manifest.node) ? 1U : 0U))
-    return forget_original(store, known, manifest.node);
-  // A node purges nothing while it has a rejoin address other than its own. This host may have the
-  // address of any member, so all of them count.
-  ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::rejoin_addresses,
-                          node::encode_meta_lines(known.addresses_without({})));
-  if (auto written = write_durably(store, batch); !written) return written;
+  const auto was_alone = forget_id_if_alone(store);
+  if (!was_alone) return std::unexpected(was_alone.error());
+  if (*was_alone) return {};
   return set_restored_from(data_dir, manifest.cluster);
 }
 

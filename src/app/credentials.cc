@@ -24,6 +24,7 @@ namespace starling::app {
 namespace {
 
 namespace fs = std::filesystem;
+using IdentityPhase = node::StoredIdentity::Phase;
 
 constexpr auto key_name = "node.key";
 constexpr auto next_key_name = "node.key.next";
@@ -68,12 +69,6 @@ core::Result<void> put_in_place(const fs::path& folder, const char* next, const 
   return store::make_durable(folder);
 }
 
-core::Result<core::Bytes> read_bytes(const ports::Store& store, ports::Meta name) {
-  auto bytes = store.read_meta(name);
-  if (!bytes) return std::unexpected(bytes.error());
-  return bytes->value_or(core::Bytes{});
-}
-
 core::Result<identity::NodeKey> make_next_key(const fs::path& folder, const KeyMaker& make_key) {
   auto fresh = make_key();
   if (!fresh) return fresh;
@@ -89,42 +84,47 @@ core::Result<identity::NodeKey> key_to_change_to(const fs::path& folder) {
   return next_key(folder);
 }
 
-// Gives the store the id of a new key. If the old key belonged to the id that the store had before,
-// it vouches for the new one.
+// Gives the store the id of a new key, for which `old` vouches. Only a store that never had a
+// roster founds a cluster; any other enters its own roster.
 core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
+                               const node::StoredIdentity& stored,
                                const std::optional<identity::NodeKey>& old,
                                const KeyMaker& make_key) {
-  const auto former = read_number(store, ports::Meta::former_origin);
-  if (!former) return std::unexpected(former.error());
+  const auto roster = read_roster(store);
+  if (!roster) return std::unexpected(roster.error());
+  const bool is_new = stored.phase == IdentityPhase::fresh && roster->size() == 0;
   // A next key that a join or a rotation has left would give all copies of this disk the same id.
-  if (*former != 0) {
+  if (!is_new) {
     if (auto made = make_next_key(folder, make_key); !made) return std::unexpected(made.error());
   }
   const auto fresh = key_to_change_to(folder);
   if (!fresh) return std::unexpected(fresh.error());
-  core::Bytes voucher;
+  node::Entry entry{.id = fresh->id(), .key = fresh->hash()};
+  // Without room there, the node starts alone and needs an invitation.
+  if (roster->size() < core::limits::roster_members_max) entry.roster = *roster;
   if (old) {
-    auto made = identity::make_voucher(*old, {*former}, fresh->hash());
+    auto made = identity::make_voucher(*old, stored.id, fresh->hash());
     if (!made) return std::unexpected(made.error());
-    voucher = *std::move(made);
+    entry.voucher = *std::move(made);
   }
   ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::origin, core::little_endian(fresh->id().value));
-  batch.meta.emplace_back(ports::Meta::key, fresh->hash());
-  batch.meta.emplace_back(ports::Meta::voucher, std::move(voucher));
+  if (is_new) {
+    batch.meta = {
+        node::StoredIdentity{.phase = IdentityPhase::member, .id = entry.id, .key = entry.key}
+            .fact()};
+  } else {
+    auto facts = node::facts_of_entry(stored, std::move(entry));
+    if (!facts) return std::unexpected(facts.error());
+    batch.meta = *std::move(facts);
+  }
   if (auto written = write_durably(store, batch); !written) return written;
   return finish_change(folder, fresh->hash());
 }
 
 // `starling adopt` forgets the members of the backup, and then removes the mark of the restore.
 core::Result<void> finish_adoption(const ports::Store& store, const std::string& data_dir) {
-  const auto former = read_number(store, ports::Meta::former_origin);
-  if (!former) return std::unexpected(former.error());
-  const auto stored = read_bytes(store, ports::Meta::roster);
-  if (!stored) return std::unexpected(stored.error());
-  const auto roster = membership::Roster::decode(*stored);
-  if (!roster || roster->size() != 1 || !roster->membership_history().is_forgotten({*former}))
-    return {};
+  const auto roster = read_roster(store);
+  if (!roster || roster->size() != 1) return {};
   return set_restored_from(data_dir, std::nullopt);
 }
 
@@ -204,47 +204,35 @@ core::Result<void> finish_change(const std::string& data_dir, core::BytesView ke
 core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir,
                                              const KeyMaker& make_key) {
   const fs::path folder{data_dir};
-  auto hash = read_bytes(store, ports::Meta::key);
-  if (!hash) return std::unexpected(hash.error());
-  if (auto finished = finish_change(data_dir, *hash); !finished) {
+  auto stored = read_identity(store);
+  if (!stored) return std::unexpected(stored.error());
+  if (auto finished = finish_change(data_dir, stored->key); !finished) {
     return std::unexpected(finished.error());
   }
-  auto origin = read_number(store, ports::Meta::origin);
-  if (!origin) return std::unexpected(origin.error());
   auto key = read_key(folder / key_name);
   if (!key) return std::unexpected(key.error());
-  if (*key && (*key)->hash() != *hash) key->reset();  // It belongs to another store.
+  if (*key && (*key)->hash() != stored->key) key->reset();  // It belongs to another store.
   const bool has_key = key->has_value();
-  if (!has_key || *origin == 0) {
-    // A store that was copied without its key.
-    if (*origin != 0) {
-      if (auto renewed = renew_identity(store); !renewed) {
-        return std::unexpected(renewed.error());
-      }
-    }
-    if (auto taken = take_new_id(store, folder, *key, make_key); !taken) {
+  if (!has_key || stored->phase == IdentityPhase::retired) {
+    if (auto taken = take_new_id(store, folder, *stored, *key, make_key); !taken) {
       return std::unexpected(taken.error());
     }
     key = read_key(folder / key_name);
     if (!key) return std::unexpected(key.error());
-    origin = (*key)->id().value;
+    stored = read_identity(store);
+    if (!stored) return std::unexpected(stored.error());
   }
   // This disk may be one of many from an image, which must not all join under one key.
   if (std::error_code error; !fs::exists(folder / next_secret_name, error))
     fs::remove(folder / next_key_name, error);
   auto secret = recall_secret(folder, !has_key);
   if (!secret) return std::unexpected(secret.error());
-  auto vouchers = read_bytes(store, ports::Meta::voucher);
-  if (!vouchers) return std::unexpected(vouchers.error());
   const auto invitation = read_id_file(folder / joined_name);
   if (!invitation) return std::unexpected(invitation.error());
   if (auto done = finish_adoption(store, data_dir); !done) return std::unexpected(done.error());
   const auto restored = read_id_file(folder / restored_name);
   if (!restored) return std::unexpected(restored.error());
-  Credentials credentials{{*origin},
-                          *std::move(*key),
-                          *std::move(secret),
-                          *std::move(vouchers),
+  Credentials credentials{stored->id, *std::move(*key), *std::move(secret), stored->voucher,
                           invitation->value_or(0)};
   if (*restored) credentials.restored_from = core::ClusterId{**restored};
   return credentials;
@@ -312,24 +300,16 @@ core::Result<core::Bytes> next_decision(const std::string& data_dir) {
                            config::Privacy::closed_to_others);
 }
 
-core::Result<void> join_as(ports::Store& store, core::BytesView key, const wire::Welcome& welcome,
-                           const std::string& address, core::Bytes invitation) {
-  const auto old = read_number(store, ports::Meta::origin);
-  if (!old) return std::unexpected(old.error());
-  const auto lease = read_number(store, ports::Meta::clock_lease);
-  if (!lease) return std::unexpected(lease.error());
-  const auto there = membership::Roster::decode(welcome.roster).value_or(membership::Roster{});
+core::Result<void> join_as(ports::Store& store, node::Entry entry, core::Bytes invitation) {
+  auto stored = read_identity(store);
+  if (!stored) return std::unexpected(stored.error());
+  stored->invitation = std::move(invitation);
+  auto facts = node::facts_of_entry(*stored, std::move(entry));
+  if (!facts) return std::unexpected(facts.error());
   ports::Batch batch;
-  batch.meta = node::facts_of_new_id({*old}, identity::id_of_key(key), {*lease},
-                                     node::rejoin_addresses_of(welcome.roster, address),
-                                     membership::Roster::of_forgotten(there));
-  batch.meta.push_back(node::place_of_inviter(address));
+  batch.meta = *std::move(facts);
   batch.meta.emplace_back(ports::Meta::first_sync,
                           core::little_endian(std::to_underlying(node::FirstSync::blocking)));
-  batch.meta.emplace_back(ports::Meta::key, core::Bytes{key});
-  batch.meta.emplace_back(ports::Meta::introducers, welcome.roster);
-  batch.meta.emplace_back(ports::Meta::voucher, welcome.voucher);
-  batch.meta.emplace_back(ports::Meta::invitation, std::move(invitation));
   return write_durably(store, batch);
 }
 

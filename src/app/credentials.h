@@ -26,6 +26,7 @@
 #include "identity/invitation.h"
 #include "identity/node_key.h"
 #include "identity/tls.h"
+#include "node/api/entry.h"
 #include "ports/store.h"
 #include "resp/dispatch/users.h"
 #include "wire/hello.h"
@@ -82,9 +83,8 @@ core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView
                                     std::uint64_t invitation = 0);
 
 // Turns the store into that of a new member, as node::Welcomed does. The node must not be running.
-// The store is empty, so a first sync follows. `key`: the hash of the new member's key.
-core::Result<void> join_as(ports::Store& store, core::BytesView key, const wire::Welcome& welcome,
-                           const std::string& address, core::Bytes invitation);
+// The store is empty, so a first sync follows. `invitation`: see node::StoredIdentity.
+core::Result<void> join_as(ports::Store& store, node::Entry entry, core::Bytes invitation);
 
 // Makes the certificate if there is none. Operators give `clients.crt` to the clients.
 core::Result<identity::Certificate> recall_client_certificate(

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 #include <random>
-#include <set>
 #include <utility>
 
 #include "core/limits.h"
@@ -38,13 +37,6 @@ struct Facts {
     return take(store.read_meta(name)).value_or(core::Bytes{});
   }
 };
-
-core::Result<membership::Roster> read_roster(const ports::Store& store,
-                                             ports::Meta name = ports::Meta::roster) {
-  auto bytes = store.read_meta(name);
-  if (!bytes) return std::unexpected(bytes.error());
-  return *bytes && !(*bytes)->empty() ? membership::Roster::decode(**bytes) : membership::Roster{};
-}
 
 void set_first_sync(ports::Batch& batch, node::FirstSync state) {
   batch.meta.emplace_back(ports::Meta::first_sync, core::little_endian(std::to_underlying(state)));
@@ -108,8 +100,10 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   if (auto done = set_aside_what_was_ahead(store); !done) return std::unexpected(done.error());
   Identity identity;
   Facts facts{store};
-  identity.id = {facts.number(ports::Meta::origin)};
   auto& persisted = identity.persisted;
+  persisted.identity = facts.take(read_identity(store));
+  identity.id = persisted.identity.id;
+  persisted.former_origin = persisted.identity.former_id;
   persisted.was_clock_set_back = sets_clock_back;
   persisted.clock_confirmed = {facts.number(ports::Meta::clock_confirmed)};
   persisted.clock_lease = {facts.number(ports::Meta::clock_lease)};
@@ -134,9 +128,6 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.incarnation = facts.number(ports::Meta::incarnation);
   persisted.roster = facts.take(store.read_meta(ports::Meta::roster));
   persisted.frozen = facts.bytes(ports::Meta::frozen) == core::Bytes(1, '\1');
-  persisted.former_origin = {facts.number(ports::Meta::former_origin)};
-  persisted.rejoin_addresses = facts.bytes(ports::Meta::rejoin_addresses);
-  persisted.introducers = facts.bytes(ports::Meta::introducers);
   persisted.places_met = facts.bytes(ports::Meta::places_met);
   persisted.split_call = facts.bytes(ports::Meta::split_call);
   persisted.role = facts.number(ports::Meta::role);
@@ -145,66 +136,78 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.first_sync = static_cast<node::FirstSync>(facts.number(ports::Meta::first_sync));
   persisted.forgotten_by = {facts.number(ports::Meta::forgotten_by)};
   persisted.forgotten_in = facts.number(ports::Meta::forgotten_in);
-  persisted.host_expected = {facts.number(ports::Meta::host_expected)};
   if (!facts.outcome) return std::unexpected(facts.outcome.error());
   return identity;
 }
 
-core::Result<void> renew_identity(ports::Store& store) {
-  const auto old = read_number(store, ports::Meta::origin);
-  if (!old) return std::unexpected(old.error());
-  const auto lease = read_number(store, ports::Meta::clock_lease);
-  if (!lease) return std::unexpected(lease.error());
-  const auto roster = read_roster(store);
-  if (!roster) return std::unexpected(roster.error());
-  // The store may have got a new id before, and not have met the other members since.
-  const auto introducers = read_roster(store, ports::Meta::introducers);
-  if (!introducers) return std::unexpected(introducers.error());
-  const auto known = store.read_meta(ports::Meta::rejoin_addresses);
-  if (!known) return std::unexpected(known.error());
-  auto rejoin_addresses = node::decode_meta_lines(known->value_or(core::Bytes{}));
-  rejoin_addresses.merge(roster->addresses_without({*old}));
+core::Result<node::StoredIdentity> read_identity(const ports::Store& store) {
+  const auto bytes = store.read_meta(ports::Meta::identity);
+  if (!bytes) return std::unexpected(bytes.error());
+  return node::StoredIdentity::decode(bytes->value_or(""));
+}
+
+core::Result<void> write_identity(ports::Store& store, const node::StoredIdentity& identity) {
   ports::Batch batch;
-  batch.meta = node::facts_of_new_id({*old}, {}, {*lease}, rejoin_addresses,
-                                     membership::Roster::of_forgotten(*roster));
-  batch.meta.emplace_back(ports::Meta::introducers, roster->with(*introducers).encode());
+  batch.meta = {identity.fact()};
   return write_durably(store, batch);
 }
 
-core::Result<void> note_loss(ports::Store& store) {
-  const auto id = read_number(store, ports::Meta::origin);
-  if (!id) return std::unexpected(id.error());
-  const auto lease = read_number(store, ports::Meta::clock_lease);
-  if (!lease) return std::unexpected(lease.error());
+core::Result<membership::Roster> read_roster(const ports::Store& store) {
+  auto bytes = store.read_meta(ports::Meta::roster);
+  if (!bytes) return std::unexpected(bytes.error());
+  return *bytes && !(*bytes)->empty() ? membership::Roster::decode(**bytes) : membership::Roster{};
+}
+
+core::Result<void> renew_identity(ports::Store& store) {
+  auto identity = read_identity(store);
+  if (!identity) return std::unexpected(identity.error());
+  if (identity->phase == node::StoredIdentity::Phase::fresh) return {};
+  identity->phase = node::StoredIdentity::Phase::retired;
+  return write_identity(store, *identity);
+}
+
+core::Result<bool> forget_id_if_alone(ports::Store& store) {
   auto roster = read_roster(store);
   if (!roster) return std::unexpected(roster.error());
-  const auto introducers = read_roster(store, ports::Meta::introducers);
-  if (!introducers) return std::unexpected(introducers.error());
-  const auto first_sync = read_number(store, ports::Meta::first_sync);
-  if (!first_sync) return std::unexpected(first_sync.error());
+  if (roster->size() > 1) return false;
+  auto history = roster->membership_history();
+  for (const auto id : roster->ids()) history.forget(id, {});
+  if (auto fine = roster->follow(std::move(history)); !fine) return std::unexpected(fine.error());
   ports::Batch batch;
-  const bool has_peers = roster->with(*introducers).size() > 1;
-  if (has_peers && *first_sync != std::to_underlying(node::FirstSync::blocking))
+  batch.meta.emplace_back(ports::Meta::roster, roster->encode());
+  if (auto done = write_durably(store, batch); !done) return std::unexpected(done.error());
+  return true;
+}
+
+core::Result<void> note_loss(ports::Store& store) {
+  Facts facts{store};
+  const auto id = facts.take(read_identity(store)).id;
+  const core::Hlc lease{facts.number(ports::Meta::clock_lease)};
+  auto roster = facts.take(read_roster(store));
+  const auto first_sync = facts.number(ports::Meta::first_sync);
+  if (!facts.outcome) return facts.outcome;
+  ports::Batch batch;
+  if (roster.size() > 1 && first_sync != std::to_underlying(node::FirstSync::blocking))
     set_first_sync(batch, node::FirstSync::after_loss);
   batch.meta.emplace_back(ports::Meta::completeness, core::little_endian(0));
   // Records that it lacks now are not held.
   batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
   batch.meta.emplace_back(ports::Meta::purge_progress, core::Bytes{});
   batch.meta.emplace_back(ports::Meta::last_write, core::little_endian(0));
-  if (roster->contains({*id})) {
-    auto membership_history = roster->membership_history();
+  if (roster.contains(id)) {
+    auto membership_history = roster.membership_history();
     // No record in this store is stamped above the clock lease.
-    membership_history.add({.id = {*id}, .lost = {*lease}});
-    if (auto fine = roster->follow(std::move(membership_history)); !fine) return fine;
-    batch.meta.emplace_back(ports::Meta::roster, roster->encode());
+    membership_history.add({.id = id, .lost = lease});
+    if (auto fine = roster.follow(std::move(membership_history)); !fine) return fine;
+    batch.meta.emplace_back(ports::Meta::roster, roster.encode());
   }
   return write_durably(store, batch);
 }
 
 core::Result<void> await_join_if_new(ports::Store& store) {
-  const auto origin = store.read_meta(ports::Meta::origin);
-  if (!origin) return std::unexpected(origin.error());
-  if (origin->has_value()) return {};
+  const auto identity = read_identity(store);
+  if (!identity) return std::unexpected(identity.error());
+  if (identity->phase != node::StoredIdentity::Phase::fresh) return {};
   ports::Batch batch;
   set_first_sync(batch, node::FirstSync::blocking);
   return write_durably(store, batch);

@@ -1,8 +1,7 @@
 #pragma once
 // The identity of this node and the other facts that its store keeps about it. The node id is
 // created with the store and is the origin of every write that the node accepts. It changes when
-// the node asks for it (node::RestartProcess) and when a store is restored from a backup. The store
-// then keeps the old id and the addresses at which to rejoin the cluster.
+// the store enters a cluster: node/api/entry.h.
 
 #include "core/ids.h"
 #include "core/result.h"
@@ -19,9 +18,16 @@ struct Identity {
 // Blocks. Reads the identity of a store that has one: recall_credentials() gives it its id.
 core::Result<Identity> recall_identity(ports::Store& store);
 
-// Blocks. Prepares a restored store: takes away its id, so that the next start makes one under
-// which no node has ever written, and resets roster, horizon and completeness. The records stay.
+// All of these block. A missing roster reads as an empty one.
+core::Result<node::StoredIdentity> read_identity(const ports::Store& store);
+core::Result<void> write_identity(ports::Store& store, const node::StoredIdentity& identity);
+core::Result<membership::Roster> read_roster(const ports::Store& store);
+
+// Blocks. Retires the id of the store, if it has one. recall_credentials() then lets it enter anew.
 core::Result<void> renew_identity(ports::Store& store);
+// Blocks. If the retired id is the only member, forgets it and returns true. Call it only if no
+// other process can meet this store under that id.
+core::Result<bool> forget_id_if_alone(ports::Store& store);
 
 // Blocks. Records that the store has lost data which this node had acknowledged to others: its
 // completeness is reset, and its membership interval in the roster notes the loss. If it knows

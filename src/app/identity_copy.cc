@@ -17,9 +17,11 @@ using CopiedFacts = std::map<Meta, core::Bytes>;
 
 constexpr auto copy_name = "/identity.copy";
 // The file has the SHA-256 of its rest, then these in order.
-constexpr std::array copied_names{
-    Meta::origin,           Meta::key,        Meta::roster,    Meta::introducers,
-    Meta::rejoin_addresses, Meta::places_met, Meta::invitation};
+constexpr std::array copied_names{Meta::identity, Meta::roster, Meta::places_met};
+
+node::StoredIdentity identity_in(const CopiedFacts& facts) {
+  return node::StoredIdentity::decode(facts.at(Meta::identity)).value_or(node::StoredIdentity{});
+}
 
 core::Result<CopiedFacts> facts_in_store(const ports::Store& store) {
   CopiedFacts facts;
@@ -44,9 +46,7 @@ CopiedFacts facts_in_copy(const std::string& data_dir) {
 
 // Damage removes a fact, or uncovers an older version of it.
 bool has_lost_facts(const CopiedFacts& stored, const CopiedFacts& copy) {
-  for (const auto name : {Meta::origin, Meta::key}) {
-    if (stored.at(name) != copy.at(name)) return true;
-  }
+  if (identity_in(stored).key != identity_in(copy).key) return true;
   const auto roster_in = [](const CopiedFacts& facts) {
     return membership::Roster::decode(facts.at(Meta::roster)).value_or(membership::Roster{});
   };
@@ -63,7 +63,7 @@ bool has_lost_facts(const CopiedFacts& stored, const CopiedFacts& copy) {
 core::Result<void> save_identity_copy(const ports::Store& store, const std::string& data_dir) {
   const auto facts = facts_in_store(store);
   if (!facts) return std::unexpected(facts.error());
-  const bool is_changing_id = node::decode_meta_number(facts->at(Meta::origin)) == 0;
+  const bool is_changing_id = identity_in(*facts).phase == node::StoredIdentity::Phase::retired;
   if (is_changing_id || *facts == facts_in_copy(data_dir)) return {};
   std::vector<core::Bytes> values;
   for (const auto name : copied_names) values.push_back(facts->at(name));
@@ -74,21 +74,18 @@ core::Result<void> save_identity_copy(const ports::Store& store, const std::stri
 core::Result<bool> recover_identity(ports::Store& store, const std::string& data_dir) {
   const auto stored = facts_in_store(store);
   if (!stored) return std::unexpected(stored.error());
-  if (auto done = finish_change(data_dir, stored->at(Meta::key)); !done)
+  if (auto done = finish_change(data_dir, identity_in(*stored).key); !done)
     return std::unexpected(done.error());
-  const auto copy = facts_in_copy(data_dir);
-  const bool is_usable = !copy.empty() && copy.at(Meta::key) == hash_of_key_file(data_dir);
+  auto copy = facts_in_copy(data_dir);
+  const bool is_usable = !copy.empty() && identity_in(copy).key == hash_of_key_file(data_dir);
   if (!is_usable || !has_lost_facts(*stored, copy)) return false;
+  auto retired = identity_in(copy);
+  retired.phase = node::StoredIdentity::Phase::retired;
+  copy[Meta::identity] = retired.fact().second;
   ports::Batch batch;
   batch.meta.assign(copy.begin(), copy.end());
-  // Without its key the store cannot run under the old id, should the power fail in between.
-  std::ranges::find(batch.meta, Meta::key, [](const auto& fact) {
-    return fact.first;
-  })->second.clear();
   if (auto done = write_durably(store, batch); !done) return std::unexpected(done.error());
-  if (auto done = renew_identity(store); !done) return std::unexpected(done.error());
-  batch.meta = {{Meta::key, copy.at(Meta::key)}};
-  if (auto done = write_durably(store, batch); !done) return std::unexpected(done.error());
+  if (auto done = forget_id_if_alone(store); !done) return done;
   return true;
 }
 

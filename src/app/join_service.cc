@@ -68,8 +68,12 @@ void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invit
         node::AdminResult{false, "this node is changing its id or its key already"});
   }
   request_ = {reply_to, std::move(invitation), std::move(options)};
-  if (request_.invitation.key == parts_.peers.credentials().key.hash()) {
-    return finish(false, "this node has made that invitation: type starling join on the new host");
+  // With --keep-data, SecurePeers refuses the invitation if it leads to this very process.
+  if (request_.invitation.key == parts_.peers.credentials().key.hash() &&
+      !request_.options.keeps_data) {
+    return finish(false,
+                  "this node has made that invitation: run starling join on the new host. If a "
+                  "copy of this disk has made it, add --keep-data");
   }
   if (!seems_member()) return enrol();
   move_to(State::asking);
@@ -80,6 +84,8 @@ void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invit
 // A script may repeat its join. Only the inviting member knows whether it has forgotten this node:
 // a link that it has ended during a partition still looks alive here.
 bool JoinService::seems_member() const {
+  // The inviter may not have heard of it yet.
+  if (parts_.node.status(parts_.loop.now()).forgotten_by) return false;
   return request_.invitation.cluster == parts_.peers.cluster() &&
          (parts_.node.is_linked_to(request_.invitation.key) ||
           (!request_.options.keeps_data && parts_.node.roster().size() > 1));
@@ -165,18 +171,18 @@ core::Result<bool> join_before_start(const StartupJoin& join) {
   if (join.settings.join.empty()) return false;
   const auto invitation = identity::parse_invitation(join.settings.join);
   if (!invitation) return std::unexpected(invitation.error());
-  const auto used = join.store.read_meta(ports::Meta::invitation);
-  if (!used) return std::unexpected(used.error());
+  auto stored = read_identity(join.store);
+  if (!stored) return std::unexpected(stored.error());
   const auto hash = identity::sha256(join.settings.join);
-  if (*used == hash) return false;
+  if (stored->invitation == hash) return false;
   if (join.peers.cluster_of_data() == invitation->cluster) {
     join.notice({core::Severity::info, "join",
                  "[peers] join is ignored, because this node belongs to that cluster; if it was "
                  "forgotten or restored, type: starling join --keep-data INVITATION"});
     // It must stay ignored when this node is in another cluster, as after `adopt`.
-    ports::Batch batch;
-    batch.meta.emplace_back(ports::Meta::invitation, hash);
-    if (auto done = write_durably(join.store, batch); !done) return std::unexpected(done.error());
+    stored->invitation = hash;
+    if (auto done = write_identity(join.store, *stored); !done)
+      return std::unexpected(done.error());
     return false;
   }
   const auto listed = join.store.snapshot()->list(
@@ -189,7 +195,12 @@ core::Result<bool> join_before_start(const StartupJoin& join) {
   }
   const auto joined = await_welcome(join, *invitation);
   if (!joined) return std::unexpected(joined.error());
-  const auto taken = join_as(join.store, joined->key, joined->welcome, joined->address, hash);
+  const auto& [key, welcome, address] = *joined;
+  const auto roster = membership::Roster::decode(welcome.roster);
+  if (!roster) return std::unexpected(roster.error());
+  const auto taken = join_as(
+      join.store,
+      {identity::id_of_key(key), key, welcome.voucher, *roster, invitation->key, address}, hash);
   if (!taken) return std::unexpected(taken.error());
   return true;
 }

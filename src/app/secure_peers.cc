@@ -86,6 +86,10 @@ void SecurePeers::welcome(core::Bytes pass, core::Bytes joiner_key,
     return answer({.refusal = std::string{is_member ? identity::membership_confirmed
                                                     : identity::membership_denied}});
   }
+  if (attempt_ && attempt_->enrolment && attempt_->key && attempt_->key->hash() == joiner_key) {
+    return answer(
+        {.refusal = "this node has made that invitation: run starling join on the new host"});
+  }
   // This node is about to give up its id, so the host could be left without a source for its first
   // sync. Two hosts that join each other would only swap their clusters.
   if (has_joined_ || (attempt_ && attempt_->done)) {

@@ -31,19 +31,25 @@ enum class Guard : std::uint8_t {
   loss_is_behind,       // A node that lost data is behind until that time is complete again.
   own_acknowledgement,  // A horizon that a member has not acknowledged itself proves a copy of it.
   // ---- membership
-  new_origin,         // A node whose store was restored from a backup continues under a new id.
-  late_interval,      // A member new to a history counts only above the reach of that history.
-  joiner_is_behind,   // The completeness that a joiner had in its former cluster does not count.
-  known_to_all,       // Of a forgotten member, only records that all current members hold count.
-  wait_for_others,    // A node that looks for its cluster, or expects a host, acknowledges nothing.
-  stamps_ahead,       // Records stamped far ahead are set aside when the clock is corrected.
-  forgotten_stay,     // A node that takes a new id still knows which ids were forgotten.
-  newest_key,         // A node that knows a newer key of a member refuses the older ones.
-  other_key_refused,  // A node that greets with another key than that of its id gets no link.
-  forgotten_refused,  // Nor does a forgotten node.
-  forgotten_unheard,  // Its datagrams and its clock do not count either.
-  expelled_invitees,  // Hosts that an expelled node lets in are forgotten with it.
-  overlap_is_copy,    // Two processes of one member that live at the same time use copies.
+  new_origin,            // A node whose store was restored from a backup continues under a new id.
+  late_interval,         // A member new to a history counts only above the reach of that history.
+  joiner_is_behind,      // The completeness that a joiner had in its former cluster does not count.
+  known_to_all,          // Of a forgotten member, only records that all current members hold count.
+  wait_for_others,       // A node acknowledges nothing while a roster is uncommitted.
+  entry_keeps_roster,    // A store that enters takes its inviter's roster, or keeps its own.
+  entry_since,           // Its interval begins above zero.
+  entry_horizon,         // It gives up its horizon,
+  entry_completeness,    // and its completeness.
+  current_refuses,       // A current node refuses a horizon that has moved without it.
+  host_check,            // A store that starts on another host enters anew.
+  stamps_ahead,          // Records stamped far ahead are set aside when the clock is corrected.
+  forgotten_stay,        // A node that returns by invitation still knows the forgotten ids.
+  newest_key,            // A node that knows a newer key of a member refuses the older ones.
+  other_key_refused,     // A node that greets with another key than that of its id gets no link.
+  forgotten_refused,     // Nor does a forgotten node.
+  forgotten_unheard,     // Its datagrams and its clock do not count either.
+  expelled_invitees,     // Hosts that an expelled node lets in are forgotten with it.
+  overlap_is_copy,       // Two processes of one member that live at the same time use copies.
   only_overlap_is_copy,  // A process that follows another one is a restart.
   own_key_is_copy,       // Another process with the key of this node uses a copy.
   ahead_alone,           // No node follows an unconfirmed clock that is far ahead.

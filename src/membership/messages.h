@@ -142,7 +142,6 @@ struct Removal {
 
 // A roster as it is sent. Members and forgotten ids are in order of ids.
 struct RosterContents {
-  core::NodeId history_id{};
   std::vector<RosterEntry> entries{};  // One entry for each member.
   std::vector<stability::MembershipInterval> forgotten{};
   std::vector<Removal> removals{};
@@ -162,7 +161,7 @@ struct Introduction {
   // entries of `parts_sent`.
   PartHashes parts{};
   PartSet parts_sent = 0;
-  core::NodeId former_id{};  // The id that the sender's store had before; zero: none.
+  bool is_current = false;
   friend bool operator==(const Introduction&, const Introduction&) = default;
 };
 

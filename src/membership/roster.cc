@@ -184,7 +184,6 @@ core::Result<Roster> Roster::from(RosterContents contents) {
     return core::fail(core::Errc::malformed, "a member that was forgotten");
   }
   if (auto fine = check_size(membership_history); !fine) return std::unexpected{fine.error()};
-  membership_history.set_history_id(contents.history_id);
   contacts.reserve(members.size());
   for (auto& [interval, name, address, key, inviter, key_changes, invitation] : contents.entries) {
     contacts.emplace(interval.id, {interval.id, std::move(name), std::move(address), std::move(key),
@@ -234,14 +233,6 @@ std::vector<core::NodeId> Roster::called(std::string_view text) const {
   return called;
 }
 
-std::set<Address> Roster::addresses_without(core::NodeId id) const {
-  std::set<Address> addresses;
-  for (const auto& [other, contact] : contacts()) {
-    if (other != id && !contact.address.empty()) addresses.insert(contact.address);
-  }
-  return addresses;
-}
-
 PartHashes Roster::parts() const {
   PartHashes parts(part_count);
   for (const auto& interval : membership_history().intervals()) {
@@ -254,7 +245,6 @@ PartHashes Roster::parts() const {
 core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sent,
                                      const PartHashes& theirs) const {
   auto whole = this->contents(~sent);
-  whole.history_id = contents.history_id;
   whole.removals.insert(whole.removals.begin(), contents.removals.begin(), contents.removals.end());
   const auto add = [](auto& ours, const auto& more, auto id_of) {
     const auto added = ours.insert(ours.end(), more.begin(), more.end());
@@ -271,8 +261,7 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
 }
 
 RosterContents Roster::contents(PartSet parts) const {
-  RosterContents contents{.history_id = membership_history().history_id(),
-                          .forgotten = membership_history().forgotten()};
+  RosterContents contents{.forgotten = membership_history().forgotten()};
   std::erase_if(contents.forgotten,
                 [&](const auto& interval) { return !is_in(parts, interval.id); });
   for (const auto& [id, contact] : contacts()) {
@@ -317,11 +306,12 @@ bool Roster::set_contact(const Contact& present) {
   const auto& address = has_host(present.address) ? present.address : known->address;
   const auto& key = known->key.empty() ? present.key : known->key;
   const auto inviter = present.inviter ? present.inviter : known->inviter;
-  if (std::tie(name, address, key, inviter) ==
-      std::tie(known->name, known->address, known->key, known->inviter)) {
+  const auto invitation = known->invitation == 0 ? present.invitation : known->invitation;
+  if (std::tie(name, address, key, inviter, invitation) ==
+      std::tie(known->name, known->address, known->key, known->inviter, known->invitation)) {
     return false;
   }
-  Contact changed{present.id, name, address, key, inviter, known->key_changes, known->invitation};
+  Contact changed{present.id, name, address, key, inviter, known->key_changes, invitation};
   to_change().contacts.at(present.id) = std::move(changed);
   return true;
 }
@@ -344,9 +334,8 @@ std::uint32_t Roster::hash_of_keys() const {
 }
 
 core::Bytes Roster::encode() const {
-  const auto [history_id, entries, forgotten, removals] = contents();
+  const auto [entries, forgotten, removals] = contents();
   core::Bytes bytes{format};
-  append(bytes, {history_id.value});
   core::append_little_endian(bytes, entries.size(), 2);
   for (const auto& [interval, name, address, key, inviter, key_changes, invitation] : entries) {
     append(bytes, {interval.id.value, interval.since.value, interval.lost.value});
@@ -375,7 +364,7 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   if (bytes.empty()) return core::fail(core::Errc::malformed, "it is empty");
   if (bytes[0] != format) return core::fail(core::Errc::format_unknown, "unknown roster format");
   Reader reader{bytes.substr(1)};
-  RosterContents contents{.history_id = {reader.number(number_bytes)}};
+  RosterContents contents;
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     contents.entries.push_back(read_entry(reader));
   }

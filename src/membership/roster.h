@@ -47,7 +47,7 @@ class Roster {
   // Fails on an id that is zero, repeated or out of order, on too many entries, and on a text that
   // is too long.
   static core::Result<Roster> from(RosterContents contents);
-  // Returns only the forgotten ids of `roster`, which a node keeps when it takes a new id. Ids that
+  // Returns only the forgotten ids of `roster`, which a node keeps when it returns. Ids that
   // are members in `there` are left out. No id is marked as expelled, because that mark needs the
   // list of members.
   static Roster of_forgotten(const Roster& roster, const Roster& there = {});
@@ -68,11 +68,9 @@ class Roster {
   // The members with this name, id (in hexadecimal digits) or address. May be none or several; an
   // id gives at most one.
   std::vector<core::NodeId> called(std::string_view text) const;
-  // The addresses of all members but `id`.
-  std::set<Address> addresses_without(core::NodeId id) const;
   // The members and forgotten ids of these parts.
   RosterContents contents(PartSet parts = all_parts) const;
-  // The hashes cover all that hash() and hash_of_keys() cover, except the history id.
+  // The hashes cover all that hash() and hash_of_keys() cover.
   PartHashes parts() const;
   // The roster of another node, which has sent the parts `sent` of it. All other parts are taken
   // from this roster. Fails as from() does, and if the result does not have the hashes `theirs`.
@@ -84,8 +82,6 @@ class Roster {
   // a roster can store.
   core::Result<void> follow(stability::MembershipHistory membership_history,
                             const Roster& theirs = {});
-  // Gives the history its id, without which no horizon moves (stability/membership_history.h).
-  void begin() { to_change().history.begin(); }
   // Takes over the present name and address of a member; empty ones are ignored, and so is a key if
   // one is known. Returns true when something is new.
   bool set_contact(const Contact& present);
@@ -98,7 +94,7 @@ class Roster {
   // Covers the keys of all members, which hash() does not.
   std::uint32_t hash_of_keys() const;
 
-  // The stored form, little-endian: a format byte (7), the history id (8 bytes), the number of
+  // The stored form, little-endian: a format byte (7), the number of
   // members (2). Each member, in order of ids: id, since, lost (8 each), then the lengths (1, 2, 1)
   // and bytes of name, address and key, the id of its inviter (8), the number of changes of its key
   // (1), and for each one its key and when it was seen (8 each). Then the number of forgotten ids

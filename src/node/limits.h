@@ -24,10 +24,6 @@ inline constexpr auto clock_reading_counts_for = 1min;
 inline constexpr std::uint64_t set_aside_margin_ms = 200;
 
 // ---- cuts and the tree ------------------------------------------------------------------------
-// A lone node that has admitted a host purges nothing until the host arrives, but waits at most
-// this long. Most hosts arrive within seconds; some are set up in one place and connected in
-// another.
-inline constexpr std::uint64_t host_expected_ms = std::uint64_t{24} * 3600 * 1000;
 // The notice that names the member which holds the horizon back is repeated at this interval.
 inline constexpr auto horizon_held_logged_again = 1h;
 

@@ -103,11 +103,10 @@ Effects Node::end_turn(core::Now now) {
   past_.resume();
   // Before the replica, which hands out the listings that comparisons ask for.
   compares_.end_turn();
-  // Before the tracker: while the roster may still grow, completeness and horizon must not move.
-  storage_.stability.wait_for_others(joining_.is_growing());
+  // Before the tracker: while a roster is uncommitted, completeness and horizon must not move.
+  storage_.stability.wait_for_others(joining_.is_committing());
   tracker_.end_turn();
   exchange_.send_horizon();
-  // After the tracker, which may want a history id: joining adds it to the roster.
   joining_.end_turn();
   if (const auto source = readiness_.end_turn()) sessions_.ask_if_current(source);
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
@@ -256,7 +255,7 @@ void Node::on(LinkUp&& event) {
 
 void Node::on(PeerRefused&& event) {
   const auto name = event.peer ? name_of(event.peer) : "";
-  auto notice = refused_peers_.on_refused(event, name, clock_.instant(), roster().size() == 1);
+  auto notice = refused_peers_.on_refused(event, name, clock_.instant(), joining_.is_alone());
   if (notice) out_.at_once(*std::move(notice));
   joining_.on_refused(event);
   readiness_.on_refused(event);
@@ -431,7 +430,7 @@ void Node::on(LocalAdmin&& event) {
       shared_.set_frozen(false);
       break;
     case LocalAdmin::Act::adopt: {
-      joining_.on_adopted(event.is_restored);
+      if (event.is_restored) joining_.forget_all_others();
       const bool was_loading = readiness_.end_first_sync();
       Effect reply = Reply{event.reply_to.answer, Adopted{tracker_.adopt() || was_loading}};
       out_.after_synced(std::move(reply));

@@ -79,7 +79,7 @@ class Node {
   bool is_loading() const { return readiness_.is_loading(); }
   // See Stability::has_caught_up. Also false while it is forgotten, or looks for its cluster.
   bool has_caught_up() const {
-    return storage_.stability.has_caught_up() && joining_.rejoin_addresses().empty() &&
+    return storage_.stability.has_caught_up() && !joining_.is_joiner() &&
            !readiness_.is_forgotten();
   }
   // For a reader of the history that has just taken its own snapshot.
@@ -121,7 +121,6 @@ class Node {
   void on(BeaconReceived&& event) { joining_.on_beacon(event); }
   void on(PeerRefused&& event);
   void on(CopyFound&&) { joining_.on_copy_found(); }
-  void on(HostLetIn&&) { joining_.on_host_let_in(); }
   void on(LinkDown&& event);
   void on(LinkEnded&& event);
   void on(LinkMoved&& event);

@@ -108,8 +108,7 @@ Status Node::status(core::Now now, Members members) {
   status.unsynced_bytes = storage_.outbox.unsynced_bytes();
   status.roster_hash = storage_.stability.roster_hash();
   status.roster_members = replica_.has_begun() ? joining_.roster().size() : 0;
-  const auto& rejoin_addresses = joining_.rejoin_addresses();
-  status.rejoin_addresses.assign(rejoin_addresses.begin(), rejoin_addresses.end());
+  status.is_joiner = joining_.is_joiner();
   status.refused_peers = refused_peers_.list(clock_.instant());
   status.former_origin = joining_.former_origin();
   status.counters = counters_;

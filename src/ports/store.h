@@ -72,7 +72,7 @@ struct Removal {
 
 // Facts about the node itself, persisted beside the records.
 enum class Meta : std::uint8_t {
-  origin,            // 8 bytes: the node id.
+  identity,          // The node id and its key: node/api/entry.h.
   incarnation,       // 8 bytes: this node's membership incarnation, raised at every start.
   discards_records,  // 8 bytes: 1 if the next start must remove all records: store/discard.h.
   clock_lease,       // 8 bytes: the bound above every stored stamp and every cut sent.
@@ -81,17 +81,11 @@ enum class Meta : std::uint8_t {
   horizon,           // 8 bytes.
   completeness,      // 8 bytes.
   frozen,            // 1 byte: 0 or 1.
-  former_origin,     // 8 bytes: the node id that this store had before `origin`.
   heard,             // How far it holds the writes of each writer: replica/state/heard_writes.h.
   acknowledged,      // 8 bytes: the largest acknowledgement given, under any id: stability.h.
-  rejoin_addresses,  // Where to ask for admission under a new node id.
   tree,              // The tree that the saved leaves belong to: replica/jobs/leaf_saver.h.
   live_records,      // core/by_space.h: records that are not deleted, database 0 left out.
   stamped_up_to,     // 8 bytes: the next start sets aside what is stamped above: store/set_aside.h.
-  introducers,       // membership/roster.h: members that a node with a new id accepts as peers.
-  voucher,           // Members' signatures under this node's key: identity/invitation.h.
-  key,               // The hash of the key that belongs to `origin`.
-  invitation,        // The hash of the invitation of the configuration that was used.
   places_met,        // Where this node has met each member last.
   role,              // 8 bytes: the membership::Role that tests have found.
   dialled,           // The members that this node has dialled with success, one id per line.
@@ -105,7 +99,6 @@ enum class Meta : std::uint8_t {
   first_sync,        // 8 bytes: a node::FirstSync.
   forgotten_by,      // 8 bytes: the member that has said that this node was forgotten; 0: none.
   forgotten_in,      // 8 bytes: this node's roster hash then. Under any other, that is void.
-  host_expected,     // 8 bytes: until then, a host that was let in may be on its way.
   decision,          // The decision of the voters that this node follows, with its documents.
   ballot,            // What this node has signed as a voter.
   followed,  // The versions of specifications that this node follows: policy/member_report.h.

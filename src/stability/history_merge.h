@@ -3,16 +3,12 @@
 // decides by itself. Both apply the same rule and arrive at the same history, however often they
 // meet and however late messages are.
 //
-//   neither has a past (has_past())          one history; both are first members
-//   each has purged with members of its own  separate, as copies of one disk may be
-//   both have the same history id            one history, under the larger horizon
-//   only one has a past                      that node is the host, the other its joiner
-//   one knows all members of the other       the other was admitted already: it is a joiner
-//   neither of these                         separate: an operator decides which side joins
+// The histories unite under the larger horizon. If one side did not know a member, the records of
+// that member count only above the horizon that this side may have reached; older ones may exist on
+// the other side only. Such a member is behind until it holds everything that the others hold.
 //
-// If one side did not know a member, the records of that member count only above the horizon that
-// this side may have reached; older ones may exist on the other side only. A joiner discards its
-// own horizon. It is behind until it holds everything that its host holds.
+// Two nodes stay separate if one is current, the union would raise its `since`, and the other's
+// horizon is above its present `since`. It would have to set aside data that nobody has deleted.
 
 #include <cstdint>
 
@@ -29,14 +25,14 @@ struct Position {
   // No horizon of this membership history is above this reading until this node acknowledges more:
   // the largest of its horizon, its acknowledgements, and the beginning of its own interval.
   core::Hlc reach;
+  bool is_current = false;
 };
 
 enum class Relation : std::uint8_t {
-  one,          // Use `membership_history` and `horizon` once they are durable.
-  awaits_host,  // The peer must admit us first; it does when it gets our position.
-  we_renew,     // We were forgotten and must join again under a new id.
-  they_renew,   // The peer was forgotten and must join again under a new id.
-  separate,     // An operator must decide which side joins the other.
+  one,         // Use `membership_history` and `horizon` once they are durable.
+  we_renew,    // We were forgotten and must join again under a new id.
+  they_renew,  // The peer was forgotten and must join again under a new id.
+  separate,    // An operator must decide which side joins the other.
 };
 
 struct MergedHistory {

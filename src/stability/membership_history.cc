@@ -61,12 +61,6 @@ std::vector<MembershipInterval> MembershipHistory::forgotten() const {
   return forgotten;
 }
 
-void MembershipHistory::begin() {
-  if (id_) return;
-  const auto first = std::ranges::find_if(intervals_, &MembershipInterval::is_member);
-  if (first != intervals_.end()) id_ = first->id;
-}
-
 void MembershipHistory::add(const MembershipInterval& interval) {
   const auto at = std::ranges::lower_bound(intervals_, interval.id, {}, &MembershipInterval::id);
   if (at == intervals_.end() || at->id != interval.id) {
@@ -101,22 +95,16 @@ void MembershipHistory::forget(core::NodeId id, core::Hlc known_to_all, RemovalR
   add({.id = id, .until = known_to_all, .reason = reason});
 }
 
-std::uint64_t MembershipHistory::hash() const {
-  return id_ ? core::mix(sum_ ^ core::mix(id_.value)) : sum_;
-}
-
 bool starts_from_nothing(core::NodeId self, const MembershipHistory& former,
                          const MembershipHistory& next) {
   const auto* before = former.find(self);
   const auto* after = next.find(self);
   if (before == nullptr || after == nullptr) return false;
-  const bool is_joiner = before->since < after->since && core::holds(core::Guard::joiner_is_behind);
-  return is_joiner || (!former.history_id() && next.history_id());
+  return before->since < after->since && core::holds(core::Guard::joiner_is_behind);
 }
 
 std::optional<core::Hlc> joined_since(const MembershipHistory& former,
                                       const MembershipHistory& next) {
-  if (former.history_id() != next.history_id()) return std::nullopt;
   auto since = MembershipInterval::still;
   std::size_t known = 0;
   for (const auto& after : next.intervals()) {

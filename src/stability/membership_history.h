@@ -34,17 +34,6 @@ class MembershipHistory {
   bool covers(core::NodeId origin, core::Hlc stamped) const;
   std::vector<core::NodeId> members() const;
 
-  // Identifies the membership history; zero until it is chosen. No horizon moves before that, so
-  // nothing has been purged yet and any node can unite with this one.
-  core::NodeId history_id() const { return id_; }
-  // Chooses the history id, if there is none: the smallest member id. So nodes with the same
-  // members choose the same id.
-  void begin();
-  void set_history_id(core::NodeId history_id) { id_ = history_id; }
-  // Whether records may have been purged that other nodes still hold. A node that was always alone
-  // has purged nothing that another node has ever seen.
-  bool has_past() const { return id_ && intervals_.size() > 1; }
-
   // If the id is known already, the intersection of both intervals counts.
   void add(const MembershipInterval& interval);
   // The same for many intervals at once, in order of ids. Takes time in proportion to both lists.
@@ -56,19 +45,17 @@ class MembershipHistory {
 
   // Covers all fields; 0 for the empty history. Kept up to date, because it is asked for all the
   // time.
-  std::uint64_t hash() const;
+  std::uint64_t hash() const { return sum_; }
 
   friend bool operator==(const MembershipHistory&, const MembershipHistory&) = default;
 
  private:
   std::vector<MembershipInterval> intervals_;  // In order of ids.
   std::uint64_t sum_ = 0;                      // The sum of the hashes of all intervals.
-  core::NodeId id_;
 };
 
 // Whether the completeness of `self` becomes void under the next membership history. This is so if
-// `self` is a joiner there, or if the history id is new: a horizon must not follow acknowledgements
-// given before there was one.
+// its interval begins later there.
 bool starts_from_nothing(core::NodeId self, const MembershipHistory& former,
                          const MembershipHistory& next);
 

@@ -81,8 +81,8 @@ class Stability {
   // Resets completeness and the frontiers of other members. A node that has lost data must also
   // record this in its membership interval, because other members may have relied on its copy.
   void start_from_nothing();
-  // While the roster may grow, this node acknowledges nothing: a host that it is to meet may belong
-  // to a roster that must be united with this one.
+  // While a roster is uncommitted, this node acknowledges nothing: the `since` of each newcomer
+  // rests on what it has acknowledged so far.
   void wait_for_others(bool is_waiting_for_others);
   // Acknowledgements above `told` were never sent: lowers completeness to `told`.
   void forget_above(core::Hlc told) { completeness_ = std::min(completeness_, told); }

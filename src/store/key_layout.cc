@@ -71,8 +71,8 @@ core::Bytes end_of_purge_keys() { return {space_local, index_purge + 1}; }
 
 core::BytesView name_of(ports::Meta meta) {
   switch (meta) {
-    case ports::Meta::origin:
-      return "origin";
+    case ports::Meta::identity:
+      return "identity";
     case ports::Meta::incarnation:
       return "incarnation";
     case ports::Meta::clock_lease:
@@ -89,28 +89,16 @@ core::BytesView name_of(ports::Meta meta) {
       return "completeness";
     case ports::Meta::frozen:
       return "frozen";
-    case ports::Meta::former_origin:
-      return "former_origin";
     case ports::Meta::heard:
       return "heard";
     case ports::Meta::acknowledged:
       return "acknowledged";
-    case ports::Meta::rejoin_addresses:
-      return "rejoin_addresses";
     case ports::Meta::tree:
       return "tree";
     case ports::Meta::live_records:
       return "live_records";
     case ports::Meta::stamped_up_to:
       return "stamped_up_to";
-    case ports::Meta::introducers:
-      return "introducers";
-    case ports::Meta::voucher:
-      return "voucher";
-    case ports::Meta::key:
-      return "key";
-    case ports::Meta::invitation:
-      return "invitation";
     case ports::Meta::places_met:
       return "places_met";
     case ports::Meta::max_ttl:
@@ -137,8 +125,6 @@ core::BytesView name_of(ports::Meta meta) {
       return "forgotten_by";
     case ports::Meta::forgotten_in:
       return "forgotten_in";
-    case ports::Meta::host_expected:
-      return "host_expected";
     case ports::Meta::decision:
       return "decision";
     case ports::Meta::followed:

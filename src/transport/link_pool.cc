@@ -345,10 +345,7 @@ struct LinkPool::Inside final : LinkOwner {
     const auto peer = link.peer().node;
     const bool is_copied = reason == node::LinkRefusal::copied;
     if (is_copied && (is_by_peer || peer == terms.self.node)) return sink(node::CopyFound{});
-    // The other process, too, must learn of it from its next hello.
-    if (is_copied && up.contains(peer))
-      lose(peer, "two processes use copies of its data directory");
-    if (is_copied) end(peer);
+    if (is_copied) close_other_links(link);
     auto where = address_dialled(link);
     // The port of an incoming connection says nothing about the peer.
     if (where.empty()) {
@@ -360,11 +357,23 @@ struct LinkPool::Inside final : LinkOwner {
                            is_copied ? link.keys() : std::vector<core::Bytes>{}});
   }
 
+  // The other process of a copied store must learn of it from its next hello. Its last one may have
+  // been accepted on a connection that is not up yet.
+  void close_other_links(const PeerLink& refused) {
+    const auto peer = refused.peer().node;
+    if (up.contains(peer)) lose(peer, "two processes use copies of its data directory");
+    end(peer);
+    for (auto i = greeting.size(); i-- > 0;) {
+      const auto& other = *greeting[i];
+      const bool is_accepted = other.state() == PeerLink::State::confirming;
+      if (&other != &refused && is_accepted && other.peer().node == peer) bury(take(other));
+    }
+  }
+
   void on_pass(PeerLink& link) override {
     const bool is_question = link.peer().pass == identity::membership_question;
     const auto answer = [this, is_question, number = link.number()](const wire::Welcome& welcome) {
       const bool is_admitted = welcome.refusal.empty();
-      if (is_admitted) sink(node::HostLetIn{});
       if (!is_admitted && !is_question) ++counters.passes_refused;
       const auto found = std::ranges::find(greeting, number, &PeerLink::number);
       if (found == greeting.end()) return;

@@ -393,6 +393,13 @@ HealthFinding memory(const Facts& facts) {
 HealthFinding horizon(const Measurements& from) {
   const auto& status = from.node;
   const auto& held = status.held_by;
+  if (status.is_joiner) {
+    return {"horizon", Level::warning,
+            "this node has not found its cluster yet, so no delete is purged",
+            from.daemon.is_restored
+                ? restored_advice
+                : "start another member; if it has a new address: starling meet ADDRESS"};
+  }
   // A step of the horizon takes a while, and hosts restart: both are no reason to act.
   if (fails(Check::horizon, {status})) {
     return {"horizon", Level::warning,
@@ -400,14 +407,6 @@ HealthFinding horizon(const Measurements& from) {
                 plural(status.tombstones, "delete", "deletes") + " for " +
                 span_text(held->held_for),
             advice_about_holder(status)};
-  }
-  if (!status.rejoin_addresses.empty()) {
-    return {"horizon", Level::warning,
-            "this node has not found its cluster yet, for instance at " +
-                status.rejoin_addresses.front() + ", so no delete is purged",
-            from.daemon.is_restored
-                ? restored_advice
-                : "start that node; if it has another address now: starling meet ADDRESS"};
   }
   return {"horizon", Level::ok, "deletes are purged when all members have them"};
 }

@@ -207,7 +207,7 @@ std::string monitor_json(const Measurements& from, const Sights& sights, core::N
   json["members"] = members_object(from, sights, now);
   json["difference"] = difference_of_all(from, sights);
   json["horizon_held_by"] = holder_json(node);
-  json["rejoin_addresses"] = node.rejoin_addresses;
+  json["rejoining"] = node.is_joiner;
   json["refused_peers"] = refused_peers_json(node);
   json["conflicts"] = conflicts_array(sights, names_of(node));
   json["assurance"] = assurance_lines(from);

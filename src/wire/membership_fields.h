@@ -85,7 +85,7 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
   pass(FIELD(Self), ours.self);
   pass(FIELD(Horizon), ours.horizon);
   pass(FIELD(Reach), ours.reach);
-  pass(FIELD(HistoryId), ours.roster.history_id, or_none);
+  pass(FIELD(IsCurrent), ours.is_current);
   pass(FIELD(Roster), ours.roster.entries, AtMost{members_max, "roster entries"});
   pass(FIELD(Forgotten), ours.roster.forgotten,
        AtMost{membership::forgotten_held_max, "forgotten ids"});
@@ -95,7 +95,6 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
   pass(FIELD(PartsSent), ours.parts_sent);
   pass.optional(FIELD(Removals), ours.roster.removals,
                 AtMost{membership::limits::roster_removals_max, "removals"});
-  pass(FIELD(FormerId), ours.former_id, or_none);
 }
 
 }

@@ -293,7 +293,7 @@ class Nemesis:
         self._bring_up(victims)
         for victim in victims:
             status = json.loads(self.field.ask(victim, "STATUS"))
-            if status["roster_members"] == 1 and not status["rejoin_addresses"]:
+            if status["roster_members"] == 1:
                 self.recorder.event("alone", nodes=[victim], text="it has left its cluster after the salvage")
 
     # ---- with commands ------------------------------------------------------------------------

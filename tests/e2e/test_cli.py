@@ -317,7 +317,7 @@ def recovery(node):
     with checks.case("status, INFO and metrics show that the node is current and the rescue list empty"):
         contains(cli(node, "status").decode(), "horizon", "current: it holds every record below the horizon")
         status = node.status()
-        equal((status["current"], status["rescued_records"], status["rejoin_addresses"]), (True, 0, []))
+        equal((status["current"], status["rescued_records"], status["rejoining"]), (True, 0, False))
         contains(node.redis("INFO", "starling").decode(), "current:1\r\n", "rescued_records:0\r\n")
         metrics = node.metrics()
         equal((metrics["starling_current"], metrics["starling_rescued_records"]), (1, 0))

@@ -1127,15 +1127,14 @@ class CommandLine {
             "  starling rotate-key\n"
             "The id, the links and the data stay, and clients notice nothing. Invitations of this\n"
             "node that were not used yet become invalid.\n");
-    auto* const meet = command(
-        "meet", meet_, "Connect to a member whose address this node does not know",
-        "  starling meet 10.0.0.4:7381 --yes\n"
-        "If members have got new addresses and do not find each other, type this on each\n"
-        "host, with the present address of one member. Nothing else changes. If the rosters\n"
-        "of the two nodes have become separate, this node moves into the other roster.\n");
+    auto* const meet =
+        command("meet", meet_, "Connect to a member whose address this node does not know",
+                "  starling meet 10.0.0.4:7381\n"
+                "If members have got new addresses and do not find each other, run this on each\n"
+                "host, with the present address of one member. Nothing else changes.\n");
     meet->add_option("ADDRESS", meet_.address, "Peer address of the other node: HOST:PORT")
         ->required();
-    meet->add_flag("--yes", meet_.is_sure, "Do not ask for confirmation");
+    meet->add_flag("--yes")->group("");  // Scripts for older releases pass it.
     command("backup", backup_, "Copy the store of the running node into a new directory",
             "  starling backup /var/backups/starling/monday\n")
         ->add_option("DIR", backup_.folder,

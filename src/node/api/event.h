@@ -105,8 +105,6 @@ struct PeerRefused {
 };
 // Proven: another process uses a copy of this node's data directory.
 struct CopyFound {};
-// Another host has presented an invitation of this node, and joins through this node.
-struct HostLetIn {};
 
 struct LinkDown {
   core::NodeId peer;
@@ -134,7 +132,7 @@ struct Welcomed {
   core::NodeId id;              // Belongs to the key that the member has seen.
   core::Bytes key;              // Its hash.
   core::Bytes voucher;          // For the other members.
-  core::Bytes introducers;      // The roster, in its stored form.
+  core::Bytes roster;           // The member's, in its stored form.
   membership::Address address;  // Of the inviting member.
   bool is_return = false;       // This node returns to the cluster that has forgotten it.
   core::Bytes inviter_key{};    // Its hash.
@@ -195,11 +193,11 @@ using replica::Written;
 
 using Event =
     std::variant<TimePassed, DatagramReceived, LinkUp, AddressChanged, BeaconReceived, DialAnswered,
-                 PeerRefused, CopyFound, HostLetIn, LinkDown, LinkEnded, LinkMoved, FrameReceived,
-                 LinkDrained, LinkMeasured, Written, Synced, StoreRead, DiskMeasured, LocalCall,
-                 LocalScan, LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait,
-                 LocalAwait, LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget,
-                 LocalMeet, LocalFollowClock, WallClockChecked, Welcomed, KeyRotated, LoadMeasured,
+                 PeerRefused, CopyFound, LinkDown, LinkEnded, LinkMoved, FrameReceived, LinkDrained,
+                 LinkMeasured, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
+                 LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalAwait,
+                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalMeet,
+                 LocalFollowClock, WallClockChecked, Welcomed, KeyRotated, LoadMeasured,
                  ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish, Listen,
                  LocalPast, HistoryRules, ApprovedTtls>;
 

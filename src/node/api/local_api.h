@@ -441,13 +441,11 @@ struct LocalFollowClock {
   std::string member;  // Name, id in hex, or address.
 };
 
-// Connects to the node at `address`, where this node may not have looked for it. If that node has
-// another roster, this one leaves its own and joins there; if it has been in a roster with other
-// members, it restarts under a new id. Answered by AdminResult.
+// Connects to the node at `address`, where this node may not have looked for it.
+// Answered by AdminResult.
 struct LocalMeet {
   ReplyTo reply_to;
   std::string address;
-  core::NodeId peer{};  // The node at that address, once it is known.
 };
 
 }

@@ -52,30 +52,4 @@ std::vector<std::pair<core::NodeId, membership::Address>> decode_places_met(core
   return places;
 }
 
-std::set<std::string> rejoin_addresses_of(core::BytesView roster, const std::string& address) {
-  std::set<std::string> addresses;
-  if (const auto decoded = membership::Roster::decode(roster)) {
-    addresses = decoded->addresses_without({});
-  }
-  addresses.insert(address);
-  return addresses;
-}
-
-std::pair<ports::Meta, core::Bytes> place_of_inviter(const std::string& address) {
-  return {ports::Meta::places_met,
-          encode_meta_lines({core::to_text(core::NodeId{}) + " " + address})};
-}
-
-std::vector<std::pair<ports::Meta, core::Bytes>> facts_of_new_id(
-    core::NodeId old, core::NodeId fresh, core::Hlc lease,
-    const std::set<std::string>& rejoin_addresses, const membership::Roster& forgotten) {
-  return {{ports::Meta::origin, core::little_endian(fresh.value)},
-          {ports::Meta::former_origin, core::little_endian(old.value)},
-          {ports::Meta::clock_lease, core::little_endian(lease.value)},
-          {ports::Meta::horizon, core::little_endian(0)},
-          {ports::Meta::completeness, core::little_endian(0)},
-          {ports::Meta::roster, forgotten.encode()},
-          {ports::Meta::rejoin_addresses, encode_meta_lines(rejoin_addresses)}};
-}
-
 }

@@ -16,6 +16,7 @@
 #include "core/time.h"
 #include "membership/messages.h"
 #include "membership/roster.h"
+#include "node/api/entry.h"
 #include "node/api/metering.h"
 #include "node/api/pairing.h"
 #include "node/limits.h"
@@ -42,9 +43,6 @@ struct NodeOptions : replica::Options {
   std::string release;                                // Likewise.
   membership::Role role = membership::Role::unknown;  // Unknown: tests decide.
   std::optional<Metering> metering{};                 // None: each link is measured.
-  // A node with a new id waits this long for a member that it knows, then starts a roster of its
-  // own.
-  core::Duration first_start_timeout = std::chrono::seconds{10};
   PairOptions pairs{};
   bool serves_while_loading = false;  // Clients need not wait for the first sync.
 };
@@ -60,14 +58,12 @@ enum class FirstSync : std::uint8_t {
 
 // The contents of the store's meta column family, written by the previous run of this node.
 struct Persisted : replica::Persisted {
+  StoredIdentity identity{};
   std::uint64_t incarnation = 0;
   std::optional<core::Bytes> roster;  // None: this node never had a roster.
   bool frozen = false;
-  core::Bytes rejoin_addresses;  // One per line. A node with a new id must join through them.
-  core::Bytes introducers;       // A roster whose members it accepts as peers until then.
-  core::Bytes places_met;        // "ID ADDRESS", one line for each member: where it was met last.
-  core::Hlc host_expected;       // Until this time, an invited host may still arrive.
-  std::uint64_t role = 0;        // These two as in ports::Meta.
+  core::Bytes places_met;  // "ID ADDRESS", one line for each member: where it was met last.
+  std::uint64_t role = 0;  // These two as in ports::Meta.
   core::Bytes dialled{};
   core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
@@ -88,18 +84,5 @@ core::Bytes encode_meta_list(const std::vector<core::Bytes>& items);
 std::vector<core::Bytes> decode_meta_list(core::BytesView bytes);
 // Reads Meta::places_met, which has a line "ID ADDRESS" for each member.
 std::vector<std::pair<core::NodeId, membership::Address>> decode_places_met(core::BytesView bytes);
-
-// Returns the addresses that a new member dials: those in the stored `roster`, and `address`.
-std::set<std::string> rejoin_addresses_of(core::BytesView roster, const std::string& address);
-
-// The entry which says that a new member has met another one at this address.
-std::pair<ports::Meta, core::Bytes> place_of_inviter(const std::string& address);
-
-// The entries that give a store a new id. They must be written in one batch. The data stays, and so
-// do the ids that were forgotten (Roster::of_forgotten); horizon and completeness are reset.
-// `fresh` is zero if the next start chooses the id. `lease`: no stamp was ever issued above it.
-std::vector<std::pair<ports::Meta, core::Bytes>> facts_of_new_id(
-    core::NodeId old, core::NodeId fresh, core::Hlc lease,
-    const std::set<std::string>& rejoin_addresses, const membership::Roster& forgotten);
 
 }

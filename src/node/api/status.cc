@@ -16,8 +16,7 @@ std::string progress_text(const FirstSyncProgress& progress) {
 std::string Status::first_sync_text() const {
   const auto text = progress_text(first_sync.value());
   if (forgotten_by) return text + "; a member has forgotten this node";
-  if (roster_members == 1 && rejoin_addresses.empty())
-    return text + "; this node is alone: type starling join INVITATION";
+  if (roster_members == 1) return text + "; this node is alone: type starling join INVITATION";
   if (is_disk_tight) return text + "; this node is short of disk space";
   for (const auto& member : members) {
     if (!member.is_self && !member.is_linked) continue;

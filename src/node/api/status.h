@@ -258,8 +258,7 @@ struct Status {
   // No younger delete has been purged. At most `keep_deletes`.
   core::Duration tombstone_window{};
   std::uint64_t rescued_records = 0;  // Length of the rescue list.
-  // Where this node looks for its cluster. While not empty, the horizon cannot move.
-  std::vector<membership::Address> rejoin_addresses;
+  bool is_joiner = false;             // It has a new id, which no peer is known to list yet.
   core::NodeId former_origin{};  // The previous id of this store, while it is a member; else zero.
   HistoryStatus history{};
   PairStatus pairs{};

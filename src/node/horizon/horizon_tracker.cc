@@ -115,8 +115,7 @@ void HorizonTracker::end_turn() {
             : core::Hlc{};
     const auto reached = storage_.stability.step_below(settled);
     const bool may_move = replica_.purger().has_purgeable_at(reached);
-    wants_history_id_ = may_move && !storage_.stability.membership_history().history_id();
-    if (may_move && !wants_history_id_) raise_horizon(reached);
+    if (may_move) raise_horizon(reached);
   }
 }
 

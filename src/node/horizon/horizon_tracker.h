@@ -66,8 +66,6 @@ class HorizonTracker {
   core::Hlc reach() const { return std::max(storage_.stability.reach(told_), horizon_to_be()); }
   // A horizon that this node has heard proves that a copy of its store is in use.
   bool has_found_copy() const { return has_found_copy_; }
-  // The horizon could move for the first time, but the membership history has no history id yet.
-  bool wants_history_id() const { return wants_history_id_; }
   // Our acknowledgement lags so far that a full heartbeat should ask a peer for its frontier.
   bool wants_frontiers() const;
   // Whether completeness should move: this node needs it, or another member has acknowledged more
@@ -95,7 +93,6 @@ class HorizonTracker {
   core::Hlc told_by_others_;  // The largest acknowledgement of another member, in horizon steps.
   bool is_persisting_ = false;
   bool has_found_copy_ = false;
-  bool wants_history_id_ = false;
   stability::Settling settling_;
   core::Cut next_save_at_;
   std::optional<core::Hlc> next_horizon_;  // Written, but not durable yet.

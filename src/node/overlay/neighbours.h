@@ -58,10 +58,6 @@ class Neighbours {
   void send_claims();
 
   bool is_large() const { return is_large_; }
-  // Whether this node dials every member to which it has no link.
-  bool dials_all() const {
-    return roster_ == nullptr || (!is_large_ && dialled_.size() + 1 == roster_->size());
-  }
   // Whether this is a member without a link, and no link is expected soon.
   bool is_distant(core::NodeId id) const;
   // Whether other members must forward what this node sends to all.

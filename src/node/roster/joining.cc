@@ -6,7 +6,6 @@
 
 #include "core/assert.h"
 #include "core/guards.h"
-#include "core/little_endian.h"
 #include "membership/key_line.h"
 #include "node/limits.h"
 #include "node/overlay/refused_peers.h"
@@ -25,6 +24,8 @@ constexpr core::Duration alarm_pause = 1min;
 constexpr core::Duration loss_pause = 10s;  // Each loss resets the frontiers of all members.
 // Many links come up at the same time; the places where members were met are written together.
 constexpr core::Duration save_places_after = 5s;
+// A joiner first tries its neighbours, or a thousand new hosts would all link to their inviter.
+constexpr core::Duration dial_inviter_after = 2s;
 
 }
 
@@ -41,38 +42,32 @@ Joining::Joining(Shared& shared, HorizonTracker& tracker, membership::Membership
       members_{members},
       neighbours_{neighbours},
       readiness_{readiness},
-      former_origin_{persisted.former_origin},
+      identity_{persisted.identity},
       rosters_{shared, tracker, members, neighbours, persisted, [this] { on_committed(); }},
-      rejoin_{shared, rosters_, persisted, prng.fork("rejoin addresses")},
-      host_expected_{persisted.host_expected},
       discovery_{out_, links_, prng.fork("discovery")},
       places_met_{persisted.places_met} {}
 
 void Joining::start() {
-  rejoin_.dial_rejoin_addresses();
   for (const auto& [id, member] : rosters_.committed().contacts()) {
     if (id != options_.id) neighbours_.on_address(id, member.address);
   }
   for (const auto& [id, address] : decode_places_met(places_met_)) {
     if (id == options_.id || !rosters_.committed().contains(id)) continue;
     links_.recall(id, address);
-    neighbours_.recall(id);
+  }
+  if (is_joiner() && is_large()) {
+    dial_places_at_ = clock_.instant() + dial_inviter_after;
+  } else {
+    dial_places_met();
   }
   discovery_.hurry(clock_.instant());
-  if (replica_.has_begun()) return commit();  // This node may have a new name or address.
-  if (!rejoin_.is_searching()) {
-    commit();
-  } else {
-    start_alone_at_ = clock_.instant() + options_.first_start_timeout;
-  }
+  commit();  // This node may be new, or have a new name or address.
 }
 
 // ---- links --------------------------------------------------------------------------------------
 
 void Joining::on_link_up(const LinkUp& link) {
   asked_.erase(link.peer);
-  rejoin_.note_address(link.address, link.peer);
-  rejoin_.note_address(links_.met_at(link.peer), link.peer);
   if (!save_places_at_) save_places_at_ = clock_.instant() + save_places_after;
   on_keys_proved(link.peer, link.keys);
   if (meeting_ && (meeting_->request.address == link.address ||
@@ -84,7 +79,6 @@ void Joining::on_link_up(const LinkUp& link) {
 }
 
 void Joining::on_link_down(core::NodeId peer) {
-  unanswered_.erase(peer);
   parts_of_peers_.erase(peer);
   if (!rosters_.newest().contains(peer)) links_.forget(peer);
   discovery_.hurry(clock_.instant());
@@ -101,13 +95,11 @@ void Joining::on_refused(const PeerRefused& refused) {
   if (!refused.keys.empty()) on_keys_proved(refused.peer, refused.keys);
   if (refused.is_by_peer && refused.reason == LinkRefusal::other_key) on_newer_key_known();
   if (meeting_ && meeting_->request.address == refused.address) {
-    give_up_meeting("no link to " + refused.address + ": " +
-                    text_of(refused, roster().size() == 1));
+    give_up_meeting("no link to " + refused.address + ": " + text_of(refused, is_alone()));
   }
 }
 
 void Joining::on_dial_answered(const DialAnswered& answer) {
-  rejoin_.note_address(answer.address, answer.peer);
   if (meeting_ && meeting_->request.address == answer.address && links_.is_up(answer.peer)) {
     meet_with(answer.peer);
   }
@@ -131,7 +123,24 @@ bool Joining::misses_member() const {
   const auto is_missing = [this](const auto& member) {
     return member.first != options_.id && !links_.is_up(member.first);
   };
-  return rejoin_.is_searching() || std::ranges::any_of(rosters_.committed().contacts(), is_missing);
+  return std::ranges::any_of(rosters_.committed().contacts(), is_missing);
+}
+
+void Joining::dial_places_met() {
+  dial_places_at_.reset();
+  for (const auto& [id, address] : decode_places_met(places_met_)) {
+    if (id != options_.id && roster().contains(id) && !links_.is_up(id)) neighbours_.recall(id);
+  }
+}
+
+// That need not be where they say that they are. In a large cluster this node dials only a few.
+void Joining::recall_places_in(const membership::Roster& theirs) {
+  if (is_large() || theirs.size() > limits::small_cluster_members_max) return;
+  for (const auto& [id, contact] : theirs.contacts()) {
+    if (id == options_.id || is_forgotten(id) || contact.address.empty()) continue;
+    const bool is_new = is_joiner() || !rosters_.newest().contains(id);
+    if (is_new && links_.met_at(id).empty()) links_.recall(id, contact.address);
+  }
 }
 
 core::Bytes Joining::places_met() const {
@@ -146,8 +155,7 @@ core::Bytes Joining::places_met() const {
 
 void Joining::save_places_met() {
   save_places_at_.reset();
-  // After a restart, Rejoin needs the stored places until this node has joined.
-  if (rejoin_.introducers().size() > limits::small_cluster_members_max) return;
+  if (is_joiner()) return;  // After a restart, it still needs the place of its inviter.
   auto places = places_met();
   if (storage_.is_renewing() || places == places_met_) return;
   places_met_ = places;
@@ -166,14 +174,13 @@ membership::RosterContents Joining::roster_as_met(membership::PartSet parts) con
 
 PeerTrust Joining::trust_of(core::NodeId id, core::BytesView key) const {
   if (rosters_.newest().membership_history().is_forgotten(id)) return PeerTrust::forgotten;
-  for (const auto* const roster : {&rosters_.newest(), &rejoin_.introducers()}) {
-    if (!id) {
-      const auto has_key = [&](const auto& entry) { return entry.second.key == key; };
-      if (std::ranges::any_of(roster->contacts(), has_key)) return PeerTrust::member;
-    } else if (const auto* const known = roster->find(id); known && !known->key.empty()) {
-      if (core::meets(core::Guard::newest_key, known->key == key)) return PeerTrust::member;
-      return membership::has_had_key(*known, key) ? PeerTrust::other_key : PeerTrust::unknown_key;
-    }
+  const auto& roster = rosters_.newest();
+  if (!id) {
+    const auto has_key = [&](const auto& entry) { return entry.second.key == key; };
+    if (std::ranges::any_of(roster.contacts(), has_key)) return PeerTrust::member;
+  } else if (const auto* const known = roster.find(id); known && !known->key.empty()) {
+    if (core::meets(core::Guard::newest_key, known->key == key)) return PeerTrust::member;
+    return membership::has_had_key(*known, key) ? PeerTrust::other_key : PeerTrust::unknown_key;
   }
   return PeerTrust::stranger;
 }
@@ -194,7 +201,6 @@ bool Joining::is_linked_to(core::BytesView key) const {
 // A peer cannot say itself which of its keys is the newest one: it may be a copy with an old key.
 membership::Contact Joining::with_keys(core::NodeId peer, std::span<const core::Bytes> keys) const {
   const auto* known = rosters_.newest().find(peer);
-  if (known == nullptr) known = rejoin_.introducers().find(peer);
   auto member = known == nullptr ? membership::Contact{peer} : *known;
   membership::follow_keys(member, keys, clock_.hlc());
   return member;
@@ -205,34 +211,11 @@ bool Joining::hears(core::NodeId id) const {
   return links_.is_up(id) && !is_forgotten(id) && is_joiner();
 }
 
-bool Joining::is_growing() const {
-  return rejoin_.is_searching() || expects_host() || !unanswered_.empty() ||
-         rosters_.newest().hash() != rosters_.committed().hash();
-}
-
-bool Joining::expects_host() const {
-  return rosters_.committed().size() == 1 && !has_past() && clock_.hlc() < host_expected_;
-}
-
-// A delete that this node purges alone would not meet what that host has written before it.
-void Joining::on_host_let_in() {
-  if (storage_.is_renewing() || has_past()) return;
-  host_expected_ = core::Hlc::from_ms(clock_.hlc().ms() + limits::host_expected_ms);
-  storage_.records.write_meta(ports::Meta::host_expected,
-                              core::little_endian(host_expected_.value));
-}
-
 // ---- introductions ------------------------------------------------------------------------------
 
 stability::Position Joining::position() const {
   return {options_.id, rosters_.newest().membership_history(), tracker_.horizon_to_be(),
-          tracker_.reach()};
-}
-
-// A node that must join through its rejoin addresses ignores all other nodes until it has joined or
-// timed out. Otherwise it could join the wrong roster.
-bool Joining::is_welcome(core::NodeId peer) const {
-  return !start_alone_at_ || !rejoin_.is_searching() || rejoin_.has_found(peer);
+          tracker_.reach(), storage_.stability.is_current()};
 }
 
 membership::PartSet Joining::parts_to_send(core::NodeId peer) const {
@@ -244,11 +227,8 @@ membership::PartSet Joining::parts_to_send(core::NodeId peer) const {
 }
 
 void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
-  if (storage_.is_renewing() || !is_welcome(peer)) return;
-  if (wants_answer) {
-    asked_.insert_or_assign(peer, clock_.instant());
-    if (!has_past() && !rosters_.committed().contains(peer)) unanswered_.insert(peer);
-  }
+  if (storage_.is_renewing()) return;
+  if (wants_answer) asked_.insert_or_assign(peer, clock_.instant());
   const auto parts = parts_to_send(peer);
   Introduction ours{.self = members_.self(),
                     .horizon = storage_.stability.horizon(),
@@ -256,7 +236,7 @@ void Joining::introduce_to(core::NodeId peer, bool wants_answer) {
                     .roster = roster_as_met(parts),
                     .seen = storage_.origins.newest(peer),
                     .wants_answer = wants_answer};
-  ours.former_id = former_origin_;
+  ours.is_current = storage_.stability.is_current();
   if (is_large()) {
     ours.parts = rosters_.parts();
     ours.parts_sent = parts;
@@ -291,10 +271,7 @@ bool Joining::has_all_parts(core::NodeId peer, const Introduction& theirs) {
 
 core::Result<std::optional<membership::Roster>> Joining::roster_of(core::NodeId peer,
                                                                    const Introduction& theirs) {
-  const bool is_ours =
-      theirs.parts == rosters_.parts() && rosters_.committed().contains(peer) &&
-      theirs.roster.history_id == rosters_.committed().membership_history().history_id();
-  if (is_ours) return std::nullopt;
+  if (theirs.parts == rosters_.parts() && rosters_.committed().contains(peer)) return std::nullopt;
   auto roster = theirs.parts.empty()
                     ? membership::Roster::from(theirs.roster)
                     : rosters_.committed().rebuild(theirs.roster, theirs.parts_sent, theirs.parts);
@@ -320,35 +297,26 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   const auto other = roster_of(peer, theirs);
   if (!other) return std::unexpected(other.error());
   const auto& roster = other->has_value() ? **other : rosters_.committed();
-  if (!theirs.wants_answer) unanswered_.erase(peer);
   // A horizon in the future would drop recent records. Ignored without an error, since our clock
   // may be the wrong one.
   if (std::max(theirs.horizon, theirs.reach) > clock_.hlc()) return {};
-  if (storage_.is_renewing() || !is_welcome(peer)) return {};
+  if (storage_.is_renewing()) return {};
   if (has_gone_back_in_time(theirs.seen)) {
-    // This store may be older than the membership of the peer, and then knows no way to it.
-    auto rejoin_addresses = rejoin_addresses_from_here();
-    if (!theirs.self.address.empty()) rejoin_addresses.insert(theirs.self.address);
-    renew("its store is an older copy: peers hold records of it that it does not remember",
-          std::move(rejoin_addresses));
+    renew("its store is an older copy: peers hold records of it that it does not remember");
     return {};
   }
   if (other->has_value()) {
     if (auto fine = forget_invitees(roster); !fine) return fine;
   }
   const auto met = stability::merge_histories(
-      position(), {peer, roster.membership_history(), theirs.horizon, theirs.reach});
+      position(),
+      {peer, roster.membership_history(), theirs.horizon, theirs.reach, theirs.is_current});
   std::optional<membership::Roster> next;
   const bool has_news =
       other->has_value() || met.membership_history != rosters_.newest().membership_history();
   if (met.relation == Relation::one && has_news) {
     next = rosters_.newest();
     if (auto fine = next->follow(met.membership_history, roster); !fine) return fine;
-    // A node with a new id may know newer keys from before.
-    if (rejoin_.introducers().size() > 0) {
-      if (auto fine = next->follow(met.membership_history, rejoin_.introducers()); !fine)
-        return fine;
-    }
   }
   // Nobody would probe a node of another roster, so it would stay alive.
   if (met.relation != Relation::separate) {
@@ -366,29 +334,27 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   if (met.relation == Relation::separate) log_separate(peer);
   if (met.relation == Relation::one) {
     apart_.erase(peer);
-    rejoin_.note_successor(theirs.former_id, peer);
+    if (theirs.is_current) dial_places_at_.reset();
+    recall_places_in(roster);
     unite(met, std::move(next));
+    if (identity_.phase == Phase::entered && roster.contains(options_.id)) {
+      identity_.phase = Phase::member;
+      save_identity();
+      save_places_at_ = clock_.instant() + save_places_after;
+      log_namesakes();
+    }
   }
-  answer(peer, theirs, met.relation);
-  const bool is_decided = met.relation == Relation::one || met.relation == Relation::separate;
-  if (is_decided && meeting_ && meeting_->request.peer == peer) meet_with(peer);
+  if (theirs.wants_answer) answer(peer);
   return {};
 }
 
-// Answers when the changes of this turn are durable, with the roster that is then in force.
-void Joining::answer(core::NodeId peer, const Introduction& theirs, Relation relation) {
-  const bool awaits_host = relation == Relation::awaits_host;
-  if (!theirs.wants_answer && !(awaits_host && may_ask_again(peer))) return;
-  introduce_when_committed(peer, awaits_host);
-}
-
-void Joining::introduce_when_committed(core::NodeId peer, bool wants_answer) {
+void Joining::answer(core::NodeId peer) {
   if (rosters_.commit_due_at()) {
-    answers_waiting_.insert_or_assign(peer, wants_answer);
+    answers_waiting_.insert(peer);
     return;
   }
-  out_.after_synced([this, peer, wants_answer] {
-    if (links_.is_up(peer)) introduce_to(peer, wants_answer);
+  out_.after_synced([this, peer] {
+    if (links_.is_up(peer)) introduce_to(peer, false);
   });
 }
 
@@ -402,14 +368,14 @@ void Joining::log_separate(core::NodeId peer) {
                                       : core::to_text(peer) + " at " + links_.met_at(peer);
   out_.notice(core::Severity::alarm, "roster",
               "this node and " + whom +
-                  " belong to separate rosters and exchange no data. To unite them, type on each "
-                  "node of one side: starling meet ADDRESS, with an address of the other side");
+                  " belong to separate rosters and exchange no data. To unite them, run starling "
+                  "invite on the side whose data counts, and starling join --keep-data INVITATION "
+                  "on each node of the other side");
 }
 
 // Two members with the same name usually mean that a host lost its disk and joined again. Its old
 // id then holds the horizon back.
 void Joining::log_namesakes() {
-  if (std::exchange(has_logged_namesakes_, true)) return;
   for (const auto& [id, member] : rosters_.newest().contacts()) {
     if (id == options_.id || member.name != options_.name) continue;
     out_.notice(core::Severity::warning, "roster",
@@ -426,8 +392,8 @@ void Joining::log_namesakes() {
 void Joining::log_vouched_for(const membership::Roster& next) {
   for (const auto& [id, member] : next.contacts()) {
     const bool is_present = member.inviter == options_.id;
-    const bool is_by_us = is_present || member.inviter == former_origin_;
-    const bool is_new = !rosters_.newest().contains(id) && !rejoin_.introducers().contains(id);
+    const bool is_by_us = is_present || member.inviter == identity_.former_id;
+    const bool is_new = !rosters_.newest().contains(id);
     if (!member.inviter || !is_by_us || !is_new || id == options_.id) continue;
     out_.notice(is_present ? core::Severity::info : core::Severity::warning, "roster",
                 membership::called(member) +
@@ -489,17 +455,13 @@ void Joining::unite(const stability::MergedHistory& met, std::optional<membershi
   const auto& before = rosters_.newest().membership_history();
   const bool may_wait = met.horizon == tracker_.horizon_to_be() &&
                         *before.find(id) == *met.membership_history.find(id) &&
-                        before.history_id() == met.membership_history.history_id() &&
                         before.forgotten() == met.membership_history.forgotten();
   if (next) take_members(*std::move(next));
-  if (met.horizon < tracker_.horizon_to_be()) return start_over(met.horizon);
   tracker_.raise_horizon(met.horizon);
   may_wait ? commit_soon() : commit();
 }
 
 void Joining::take_members(membership::Roster next) {
-  const auto id = options_.id;
-  const bool are_we_new = rosters_.newest().size() == 1 && next.size() > 1;
   for (const auto& interval : next.membership_history().forgotten()) {
     if (!rosters_.newest().membership_history().is_forgotten(interval.id)) drop_member(interval.id);
     if (const auto* const member = rosters_.newest().find(interval.id)) {
@@ -507,31 +469,7 @@ void Joining::take_members(membership::Roster next) {
     }
   }
   log_vouched_for(next);
-  // The peer has met these members there, which need not be where they say that they are. In a
-  // large cluster this node will dial only a few of them.
-  if (next.size() <= limits::small_cluster_members_max) {
-    for (const auto& [member, contact] : next.contacts()) {
-      const bool is_new = member != id && !rosters_.newest().contains(member);
-      if (is_new && !contact.address.empty() && links_.met_at(member).empty()) {
-        links_.recall(member, contact.address);
-      }
-    }
-  }
   rosters_.newest() = std::move(next);
-  if (are_we_new) log_namesakes();
-}
-
-// The tree lacks the records that our own, larger horizon had passed. The restart counts the store
-// again under the new horizon.
-void Joining::start_over(core::Hlc horizon) {
-  if (!replica_.begin_renewing()) return;
-  auto& records = storage_.records;
-  records.write_meta(ports::Meta::roster, rosters_.newest().encode());
-  records.write_meta(ports::Meta::horizon, core::little_endian(horizon.value));
-  records.write_meta(ports::Meta::completeness, core::little_endian(0));
-  out_.after_synced(
-      RestartProcess{options_.name +
-                     " has joined other nodes and restarts to read its store under their horizon"});
 }
 
 void Joining::commit_soon() {
@@ -539,16 +477,11 @@ void Joining::commit_soon() {
 }
 
 void Joining::commit() {
-  start_alone_at_.reset();
   rosters_.commit();
-  for (const auto& [peer, wants_answer] : std::exchange(answers_waiting_, {})) {
-    introduce_when_committed(peer, wants_answer);
-  }
+  for (const auto peer : std::exchange(answers_waiting_, {})) answer(peer);
 }
 
 void Joining::on_committed() {
-  std::erase_if(unanswered_, [this](core::NodeId id) { return rosters_.committed().contains(id); });
-  rejoin_.finish_rejoin();
   const auto now = clock_.instant();
   discovery_.hurry(now);
   if (!save_places_at_) save_places_at_ = now + save_places_after;
@@ -564,10 +497,6 @@ void Joining::end_turn() {
   if (tracker_.has_found_copy()) on_copy_found();
   if (storage_.is_renewing()) return;
   if (storage_.has_lost() && clock_.instant() >= next_loss_at_) note_loss();
-  if (!neighbours_.dials_all() && !rejoin_.is_searching()) rejoin_.stop_dialling();
-  if (!tracker_.wants_history_id() || is_growing()) return;
-  rosters_.newest().begin();
-  commit();
 }
 
 void Joining::note_loss() {
@@ -585,7 +514,6 @@ void Joining::note_loss() {
 
 void Joining::drop_member(core::NodeId id) {
   members_.forget(id);
-  unanswered_.erase(id);
   links_.forget(id);
   if (links_.is_up(id) || rosters_.committed().contains(id)) {
     out_.at_once(DropLink{id, "it was forgotten", true});
@@ -610,35 +538,22 @@ void Joining::on_changed(const membership::Changed& change) {
 
 void Joining::on_time() {
   const auto now = clock_.instant();
-  if (start_alone_at_ && now >= *start_alone_at_) {
-    out_.notice(core::Severity::warning, "roster",
-                "no member answered in time: this node starts a roster of its own");
-    commit();
-    for (const auto peer : links_.up()) introduce_to(peer, true);
-  }
-  if (meeting_ && now >= meeting_->until) {
-    const auto& request = meeting_->request;
-    give_up_meeting(
-        request.peer
-            ? "the node at " + request.address +
-                  " has not sent its roster yet: type this again, or see starling doctor there"
-            : "no node answers at " + request.address);
-  }
+  if (dial_places_at_ && now >= *dial_places_at_) dial_places_met();
+  if (meeting_ && now >= meeting_->until)
+    give_up_meeting("no node answers at " + meeting_->request.address);
   if (const auto next = discovery_.next_deadline(); next && now >= *next) {
     discovery_.on_time(misses_member(), now);
   }
   if (save_places_at_ && now >= *save_places_at_) save_places_met();
-  rejoin_.on_time();
   const auto due_at = rosters_.commit_due_at();
   if (due_at && now >= *due_at && !storage_.is_renewing()) commit();
 }
 
 std::optional<core::Instant> Joining::next_deadline() const {
-  auto next = start_alone_at_;
+  auto next = dial_places_at_;
   if (meeting_) core::take_earlier(next, std::optional{meeting_->until});
   core::take_earlier(next, discovery_.next_deadline());
   core::take_earlier(next, save_places_at_);
-  core::take_earlier(next, rejoin_.next_deadline());
   if (!storage_.is_renewing()) core::take_earlier(next, rosters_.commit_due_at());
   if (storage_.has_lost()) core::take_earlier(next, std::optional{next_loss_at_});
   return next;
@@ -646,13 +561,8 @@ std::optional<core::Instant> Joining::next_deadline() const {
 
 void Joining::check_invariants() const {
   rosters_.check_invariants();
-  STARLING_ASSERT(!start_alone_at_ || !replica_.has_begun());
   STARLING_ASSERT(answers_waiting_.empty() || rosters_.commit_due_at().has_value());
-  // A stale entry would keep is_growing() true, and stop all purging in the cluster.
-  for (const auto peer : unanswered_) {
-    STARLING_ASSERT(links_.is_up(peer));
-    STARLING_ASSERT(!rosters_.committed().contains(peer));
-  }
+  STARLING_ASSERT(identity_.phase != Phase::retired || storage_.is_renewing());
 }
 
 }

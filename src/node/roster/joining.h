@@ -3,11 +3,7 @@
 // introductions with their rosters. One pure rule (stability/history_merge.h) decides how the
 // rosters combine. The result is persisted before it is sent to other nodes.
 //
-//   no roster ──new store, or a member met, or 10 s──▶ roster ──peers met──▶ larger roster
-//       ▲                                               │ copied store, old copy of the store,
-//       └──────── RestartProcess ◀──── new id ◀─────────┘ or by command of an operator
-//
-// roster_store.h stores the roster. rejoin.h finds the cluster again after a new id.
+// roster_store.h stores the roster. node/api/entry.h describes how a store gets a new id.
 
 #include <cstdint>
 #include <map>
@@ -26,7 +22,6 @@
 #include "node/overlay/discovery.h"
 #include "node/overlay/neighbours.h"
 #include "node/roster/readiness_tracker.h"
-#include "node/roster/rejoin.h"
 #include "node/roster/roster_store.h"
 #include "stability/history_merge.h"
 
@@ -54,15 +49,11 @@ class Joining {
   void on_changed(const membership::Changed& change);
   // Another process uses a copy of this store, and with it our id. Both take a new id, because one
   // may lack records that the other has acknowledged.
-  void on_copy_found() {
-    renew("another process uses a copy of its data directory", rejoin_addresses_from_here());
-  }
+  void on_copy_found() { renew("another process uses a copy of its data directory"); }
   // A member knows a newer key of ours. This store may be older than stamps that have been issued
   // under our id. The old key must not vouch for the next id, since it may have been stolen: an
   // operator has to let this node in.
   void on_newer_key_known();
-  // Another host joins through this node. It may start, and write, before it reaches this node.
-  void on_host_let_in();
   // The peer's heartbeat had the hash of another roster: sends it an introduction.
   void on_other_roster(core::NodeId peer);
   // Commands of an operator. Answered by AdminResult when they are carried out.
@@ -78,8 +69,8 @@ class Joining {
   // Restarts this node at an earlier time, under a new id. Records that are stamped above `bound`
   // move to the rescue list.
   void set_clock_back(core::Hlc bound);
-  // An operator has declared this node complete, so it stops waiting for its rejoin addresses.
-  void on_adopted(bool is_restored);
+  // A restored node begins a new cluster.
+  void forget_all_others();
   void on_time();
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
@@ -87,8 +78,6 @@ class Joining {
   const membership::Roster& roster() const { return rosters_.committed(); }
   bool is_large() const { return neighbours_.is_large(); }
   std::uint32_t hash_of_keys() const { return rosters_.hash_of_keys(); }
-  // Where a node with a new id looks for its cluster; empty as soon as they share a roster.
-  const std::set<membership::Address>& rejoin_addresses() const { return rejoin_.addresses(); }
   // Whether the node `id`, which has proved that it owns the key with this hash, may have a link.
   // Zero stands for any id.
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const;
@@ -101,58 +90,50 @@ class Joining {
   // Whether the clock readings of `id` count. Those of members do, and for a joiner, those of the
   // nodes that it joins.
   bool hears(core::NodeId id) const;
-  // This node is the only one in its roster, and is to join others.
-  bool is_joiner() const { return rosters_.committed().size() == 1 && rejoin_.is_searching(); }
-  // The roster may be about to grow. Meanwhile this node acknowledges nothing.
-  bool is_growing() const;
+  // This node has entered a cluster, and has not seen its new id in a peer's roster yet.
+  bool is_joiner() const { return identity_.phase == Phase::entered && roster().size() > 1; }
+  // No other node is known to count this one as a member.
+  bool is_alone() const { return roster().size() == 1 || is_joiner(); }
+  // A change of the members is not durable yet. Meanwhile this node acknowledges nothing.
+  bool is_committing() const { return rosters_.newest().hash() != roster().hash(); }
   // The previous id of this store, if it is still a member; else zero.
   core::NodeId former_origin() const {
-    return rosters_.committed().contains(former_origin_) ? former_origin_ : core::NodeId{};
+    return rosters_.committed().contains(identity_.former_id) ? identity_.former_id
+                                                              : core::NodeId{};
   }
 
   // For tests: checks the roster, and aborts if this node waits for something that cannot happen.
   void check_invariants() const;
 
  private:
-  using Addresses = Rejoin::Addresses;
+  using Phase = StoredIdentity::Phase;
 
   stability::Position position() const;
   // Why this join needs --force; empty: it does not.
   std::string objections_to(const Welcomed& join, const membership::Roster& there) const;
-  bool has_past() const { return rosters_.newest().membership_history().has_past(); }
   membership::PartSet parts_to_send(core::NodeId peer) const;
   // Sends our introduction, as a request for the peer's or as the answer to it.
   void introduce_to(core::NodeId peer, bool wants_answer);
-  void answer(core::NodeId peer, const membership::Introduction& theirs,
-              stability::Relation relation);
-  void introduce_when_committed(core::NodeId peer, bool wants_answer);
+  // Answers when the changes of this turn are durable, with the roster that is then in force.
+  void answer(core::NodeId peer);
   // Whether the introduction has all parts in which its roster differs from ours. If not, asks for
   // them.
   bool has_all_parts(core::NodeId peer, const membership::Introduction& theirs);
   // The peer's whole roster; none if it equals ours.
   core::Result<std::optional<membership::Roster>> roster_of(core::NodeId peer,
                                                             const membership::Introduction& theirs);
-  bool is_welcome(core::NodeId peer) const;
-  // This node is alone, and a host that it has let in may be on its way.
-  bool expects_host() const;
   bool may_ask_again(core::NodeId peer) const;
   bool has_gone_back_in_time(core::Hlc seen) const;
   void log_separate(core::NodeId peer);
   void log_namesakes();
   bool may_be_alive(core::NodeId id) const;
   void log_vouched_for(const membership::Roster& next);
-  // The id of this store that the other members know: the former one, until it has met them again.
-  core::NodeId known_id() const {
-    return rejoin_.introducers().contains(former_origin_) ? former_origin_ : options_.id;
-  }
 
   // Forgets the invitees of an expelled node, if only one of the two rosters knew of the expulsion.
   core::Result<void> forget_invitees(const membership::Roster& theirs);
   // Adopts the merged membership history in `next`. `next` is none if this node has it already.
   void unite(const stability::MergedHistory& met, std::optional<membership::Roster> next);
   void take_members(membership::Roster next);
-  // Takes over a horizon lower than ours, which requires a restart.
-  void start_over(core::Hlc horizon);
   // Commits the newest roster, and then sends the introductions that have waited for that.
   void commit();
   // As commit(), but a large roster first collects the changes of the next seconds. Meanwhile this
@@ -168,13 +149,15 @@ class Joining {
   bool misses_member() const;
   // The roster with the addresses where members were met: announced ones may be unreachable.
   membership::RosterContents roster_as_met(membership::PartSet parts) const;
+  // Notes where the peer has met the members that are new to this node.
+  void recall_places_in(const membership::Roster& theirs);
+  void dial_places_met();
   core::Bytes places_met() const;
   void save_places_met();
 
-  // Gives the store a new id and requests a restart when that is durable. `rejoin_addresses`: where
-  // the node must join again.
-  void renew(const std::string& why, Addresses rejoin_addresses);
-  Addresses rejoin_addresses_from_here() const;
+  // Retires this node's id, and requests a restart when that is durable.
+  void renew(const std::string& why);
+  void save_identity();
   void reply(const ReplyTo& reply_to, bool is_done, std::string text);
   // These complete the LocalMeet that waits for a link, with success or with an error.
   void meet_with(core::NodeId peer);
@@ -190,30 +173,23 @@ class Joining {
   membership::Membership& members_;
   Neighbours& neighbours_;
   ReadinessTracker& readiness_;
-  const core::NodeId former_origin_;
+  StoredIdentity identity_;
   RosterStore rosters_;
-  Rejoin rejoin_;
   std::map<core::NodeId, membership::PartHashes> parts_of_peers_;  // In their last introductions.
-  // Peers that get an introduction after the deferred commit, and whether it asks for an answer.
-  std::map<core::NodeId, bool> answers_waiting_;
+  std::set<core::NodeId> answers_waiting_;  // They get an introduction after the deferred commit.
   std::map<core::NodeId, core::Instant> asked_;
-  // Peers that owe an answer to an introduction that we sent while we had no past. They may have
-  // admitted us as a joiner already.
-  std::set<core::NodeId> unanswered_;
-  core::Hlc host_expected_;  // Until this time, an invited host may still arrive.
   Discovery discovery_;
   core::Bytes places_met_;  // Meta::places_met, as last written to the store.
   std::optional<core::Instant> save_places_at_;
-  std::set<core::NodeId> apart_;                 // Nodes with a separate membership history.
-  std::optional<core::Instant> start_alone_at_;  // When it stops waiting for its cluster.
+  std::optional<core::Instant> dial_places_at_;
+  std::set<core::NodeId> apart_;  // Nodes with a separate membership history.
   std::optional<core::Instant> logged_separate_at_;
-  bool has_logged_namesakes_ = false;
   core::Instant next_loss_at_{};
   struct Meeting {
     LocalMeet request;
     core::Instant until;
   };
-  std::optional<Meeting> meeting_;  // Waits for a link to its address, then for an introduction.
+  std::optional<Meeting> meeting_;  // Waits for a link to its address.
 };
 
 }

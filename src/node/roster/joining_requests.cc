@@ -25,40 +25,32 @@ constexpr core::Duration meeting_timeout = 10s;
 
 void Joining::on_newer_key_known() {
   if (storage_.is_renewing()) return;
-  renew("members know a newer key of it: an old disk was put back, or a copy is in use",
-        rejoin_addresses_from_here());
-  storage_.records.write_meta(ports::Meta::key, {});
+  identity_.key.clear();
+  renew("members know a newer key of it: an old disk was put back, or a copy is in use");
 }
 
-Joining::Addresses Joining::rejoin_addresses_from_here() const {
-  auto rejoin_addresses = rosters_.newest().addresses_without(options_.id);
-  rejoin_addresses.insert(rejoin_.addresses().begin(), rejoin_.addresses().end());
-  for (const auto id : rosters_.newest().ids()) rejoin_addresses.insert(links_.met_at(id));
-  rejoin_addresses.erase(membership::Address{});
-  return rejoin_addresses;
+void Joining::save_identity() {
+  auto [name, value] = identity_.fact();
+  storage_.records.write_meta(name, std::move(value));
 }
 
 void Joining::set_clock_back(core::Hlc bound) {
   if (storage_.is_renewing()) return;
-  renew("its clock was far ahead, and is right now", rejoin_addresses_from_here());
+  renew("its clock was far ahead, and is right now");
   if (!core::holds(core::Guard::stamps_ahead)) return;
   storage_.records.write_meta(ports::Meta::stamped_up_to, core::little_endian(bound.value));
 }
 
-void Joining::renew(const std::string& why, Addresses rejoin_addresses) {
+void Joining::renew(const std::string& why) {
+  save_places_met();
   if (!replica_.begin_renewing()) return;
   const auto old = options_.id;
-  rejoin_addresses.erase(members_.self().address);
-  // The next start makes a new key, from which the id follows.
-  auto facts = facts_of_new_id(known_id(), {}, clock_.lease(), rejoin_addresses,
-                               membership::Roster::of_forgotten(rosters_.newest()));
-  // This node may have got a new id before, and not have met the other members since.
-  facts.emplace_back(ports::Meta::introducers,
-                     rosters_.newest().with(rejoin_.introducers()).encode());
-  // All entries are in one batch, so that power loss cannot leave a store with half an identity.
-  for (auto& [name, value] : facts) storage_.records.write_meta(name, std::move(value));
-  std::string text = options_.name + " rejoins under a new id because " + why +
-                     "; it keeps its data, but sets aside records that no other member has";
+  identity_.phase = Phase::retired;
+  save_identity();
+  // Its commit may have been deferred.
+  storage_.records.write_meta(ports::Meta::roster, rosters_.newest().encode());
+  std::string text =
+      options_.name + " rejoins under a new id because " + why + "; it keeps its data";
   if (!rosters_.newest().membership_history().is_forgotten(old)) {
     text += "; when no other host runs under " + core::to_text(old) + ": starling forget " +
             core::to_text(old);
@@ -201,25 +193,19 @@ void Joining::on_forget(const LocalForget& request) {
   reply(request.reply_to, true, text);
 }
 
-// The members of a backup stay known as forgotten ids. So the new cluster has a past, and does not
-// take back from one of them what it has purged (stability/history_merge.h).
-void Joining::on_adopted(bool is_restored) {
-  if (is_restored) {
-    auto history = rosters_.newest().membership_history();
-    for (const auto id : rejoin_.introducers().ids()) {
-      if (id != options_.id) history.forget(id, {});
-    }
-    if (rosters_.newest().follow(std::move(history))) commit();
-    host_expected_ = {};
-    storage_.records.write_meta(ports::Meta::host_expected, core::little_endian(0));
+// The members of the backup may still run, and hold records that the backup lacks.
+void Joining::forget_all_others() {
+  auto history = rosters_.newest().membership_history();
+  for (const auto id : rosters_.newest().ids()) {
+    if (id == options_.id) continue;
+    history.forget(id, {});
+    drop_member(id);
   }
-  rejoin_.end_search();
-  rejoin_.stop_dialling();
+  if (rosters_.newest().follow(std::move(history))) commit();
 }
 
 std::string Joining::objections_to(const Welcomed& join, const membership::Roster& there) const {
-  const auto removals =
-      missed_removals_text(rosters_.newest().with(rejoin_.introducers()), there, join.inviter_key);
+  const auto removals = missed_removals_text(rosters_.newest(), there, join.inviter_key);
   if (removals.empty() || join.is_return) return removals;
   return removals +
          "A cluster that began from a backup has forgotten all members of that backup, and may let "
@@ -227,21 +213,30 @@ std::string Joining::objections_to(const Welcomed& join, const membership::Roste
 }
 
 void Joining::on_welcomed(Welcomed&& event) {
-  const auto there = membership::Roster::decode(event.introducers).value_or(membership::Roster{});
+  const auto decoded = membership::Roster::decode(event.roster);
+  if (!decoded) {
+    return reply(event.reply_to, false,
+                 "the inviter's roster is unreadable: " + decoded.error().detail);
+  }
+  const auto& there = *decoded;
   if (const auto objections = objections_to(event, there);
       !objections.empty() && !event.is_forced) {
     return reply(event.reply_to, false,
                  "nothing has changed on this node. " + objections +
                      "To join anyway: starling join --keep-data --force INVITATION");
   }
+  Entry entry{event.id, std::move(event.key), std::move(event.voucher),
+              there,    event.inviter_key,    event.address};
+  if (event.is_return && core::holds(core::Guard::forgotten_stay))
+    entry.roster = there.with(membership::Roster::of_forgotten(rosters_.newest(), there));
+  auto facts = facts_of_entry(identity_, std::move(entry));
+  if (!facts) return reply(event.reply_to, false, facts.error().detail);
   if (!replica_.begin_renewing()) {
     return reply(event.reply_to, false, "this node is restarting already, try again");
   }
   log_vouched_for(there);
-  membership::Roster forgotten;
   std::string doubts;
   if (event.is_return) {
-    forgotten = membership::Roster::of_forgotten(rosters_.newest(), there);
     for (const auto& [id, member] : there.contacts()) {
       if (!rosters_.newest().membership_history().is_forgotten(id)) continue;
       doubts += (doubts.empty() ? "; this node had forgotten " : ", ") + membership::called(member);
@@ -251,15 +246,8 @@ void Joining::on_welcomed(Welcomed&& event) {
       out_.notice(core::Severity::warning, "roster", doubts.substr(2));
     }
   }
-  auto facts = facts_of_new_id(known_id(), event.id, clock_.lease(),
-                               rejoin_addresses_of(event.introducers, event.address),
-                               forgotten.with(membership::Roster::of_forgotten(there)));
   readiness_.on_join();
-  facts.push_back(place_of_inviter(event.address));
-  facts.emplace_back(ports::Meta::key, std::move(event.key));
-  facts.emplace_back(ports::Meta::introducers, std::move(event.introducers));
-  facts.emplace_back(ports::Meta::voucher, std::move(event.voucher));
-  for (auto& [name, value] : facts) storage_.records.write_meta(name, std::move(value));
+  for (auto& [name, value] : *facts) storage_.records.write_meta(name, std::move(value));
   reply(event.reply_to, true,
         "the member at " + event.address + " has accepted this node, which restarts as " +
             core::to_text(event.id) + doubts);
@@ -300,8 +288,9 @@ void Joining::on_key_rotated(KeyRotated&& event) {
                           membership::KeyChange::unseen);
   rosters_.newest().set_keys(us);
   rosters_.set_own_key(event.key);
-  storage_.records.write_meta(ports::Meta::key, std::move(event.key));
-  storage_.records.write_meta(ports::Meta::voucher, std::move(event.voucher));
+  identity_.key = std::move(event.key);
+  identity_.voucher = std::move(event.voucher);
+  save_identity();
   out_.after_synced(KeyInForce{});
   commit();
   reply(event.reply_to, true,
@@ -315,44 +304,28 @@ void Joining::give_up_meeting(std::string why) {
 }
 
 void Joining::meet_with(core::NodeId peer) {
-  auto request = std::exchange(meeting_, {})->request;
+  const auto whom = core::to_text(peer) + " at " + meeting_->request.address;
+  if (apart_.contains(peer)) {
+    return give_up_meeting(whom +
+                           " belongs to a separate roster; to join it, run starling invite there, "
+                           "and starling join --keep-data INVITATION here");
+  }
+  const auto request = std::exchange(meeting_, {})->request;
   links_.stop_looking(request.address);
-  request.peer = peer;
-  on_meet(request);
+  reply(request.reply_to, true, "this node has a link to " + whom);
 }
 
 void Joining::on_meet(const LocalMeet& request) {
   const auto peer = std::ranges::find_if(links_.up(), [&](core::NodeId linked) {
     const auto* member = members_.members().find(linked);
-    return linked == request.peer || (member != nullptr && member->address == request.address) ||
+    return (member != nullptr && member->address == request.address) ||
            links_.met_at(linked) == request.address;
   });
   if (storage_.is_renewing() || meeting_) {
     return reply(request.reply_to, false, "this node is joining already");
   }
-  const auto wait = [&] {
-    meeting_ = Meeting{request, clock_.instant() + meeting_timeout};
-    links_.look_at(request.address);
-  };
-  if (peer == links_.up().end()) return wait();
-  const auto whom = core::to_text(*peer) + " at " + request.address;
-  if (rosters_.newest().contains(*peer) && !apart_.contains(*peer)) {
-    return reply(request.reply_to, true,
-                 "this node has a link to " + whom + ", which is a member with it");
-  }
-  if (!has_past()) {
-    introduce_to(*peer, true);
-    return reply(request.reply_to, true, "asked " + whom + " to take this node in");
-  }
-  // The peer may be joining this roster. Only its introduction tells whether this node must give
-  // that up.
-  if (!apart_.contains(*peer)) {
-    wait();
-    meeting_->request.peer = *peer;
-    return introduce_to(*peer, true);
-  }
-  reply(request.reply_to, true, "this node restarts under a new id and joins through " + whom);
-  renew("an operator told it to join " + whom, {request.address});
+  meeting_ = Meeting{request, clock_.instant() + meeting_timeout};
+  peer == links_.up().end() ? links_.look_at(request.address) : meet_with(*peer);
 }
 
 }

@@ -21,14 +21,11 @@ RosterStore::RosterStore(Shared& shared, HorizonTracker& tracker, membership::Me
                        "the stored roster is unreadable: " + decoded.error().detail);
     return;
   }
-  if (decoded->contains(options_.id)) {
-    persisted_ = newest_ = *decoded;
-    set_committed(*std::move(decoded));
-  } else if (core::holds(core::Guard::forgotten_stay)) {
-    // The store has a new id.
-    newest_ = committed_ = committed_.with(membership::Roster::of_forgotten(*decoded));
-    parts_ = committed_.parts();
-  }
+  if (!decoded->contains(options_.id)) return;
+  persisted_ = newest_ = *decoded;
+  // A store that has just entered lists only its id. Its first introduction must have the rest.
+  newest_.set_contact(self());
+  set_committed(newest_);
   for (const auto& interval : newest_.membership_history().forgotten()) {
     members.forget(interval.id);
   }
@@ -43,6 +40,7 @@ membership::Contact RosterStore::self() const {
 
 void RosterStore::commit() {
   is_commit_deferred_ = false;
+  if (storage_.is_renewing()) return;  // The store may hold the roster of its next id.
   // An operator may name a member as `starling members` shows it.
   newest_.set_contact(self());
   for (const auto& member : members_.members().rows()) {

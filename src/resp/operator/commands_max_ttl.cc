@@ -22,8 +22,7 @@ bool knows_the_data(const node::Status& status, core::Space database) {
     return !member.is_self && member.is_in_roster && !member.is_distant && member.is_equal();
   };
   // The keys of database 0 are counted with the tree.
-  const bool is_alone = status.roster_members == 1 && status.rejoin_addresses.empty() &&
-                        (database != 0 || status.root);
+  const bool is_alone = status.roster_members == 1 && (database != 0 || status.root);
   return status.is_current && (is_alone || std::ranges::any_of(status.members, is_equal));
 }
 

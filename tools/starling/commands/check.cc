@@ -91,7 +91,7 @@ Outcome<CheckRound> round_from(const Json& status) {
 }
 
 bool seeks_cluster(const Json& status) {
-  return status.contains("restored") || !part(status, "rejoin_addresses").empty() ||
+  return status.contains("restored") || is_true(status, "rejoining") ||
          part(status, "refused_peers").dump().contains("this node was forgotten");
 }
 

@@ -277,7 +277,6 @@ struct Join {
 struct RotateKey {};
 struct Meet {
   std::string address;
-  bool is_sure = false;
 };
 struct FollowClock {
   std::string member;

@@ -204,7 +204,7 @@ Outcome<Exit> run(const Join& command, Context context) {
       await_status(context.access, member_timeout, "this node has not become a member within 30 s",
                    [](const Json& now) {
                      return (is_true(now, "ready") || is_true(now, "in_first_sync")) &&
-                            number_field(now, "roster_members") > 1;
+                            number_field(now, "roster_members") > 1 && !is_true(now, "rejoining");
                    });
   if (!status) return std::unexpected(status.error());
   const auto others = number_field(*status, "roster_members") - 1;

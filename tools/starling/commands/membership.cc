@@ -63,13 +63,6 @@ Outcome<Exit> run(const RotateKey&, Context context) {
 }
 
 Outcome<Exit> run(const Meet& command, Context context) {
-  const auto again = "starling meet " + escaped(command.address);
-  if (auto sure =
-          ask_first(command.is_sure,
-                    "if that node belongs to another roster, this one moves there, which", again);
-      !sure) {
-    return std::unexpected(sure.error());
-  }
   return carry_out(context, {"STARLING", "MEET", command.address}, "meet", "starling members");
 }
 

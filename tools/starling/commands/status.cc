@@ -48,11 +48,10 @@ std::string horizon_text(const Json& status, const Output& output) {
     return shown + ", and cannot move: this node was restored from a backup   fix: " +
            text(restored, "advice");
   }
-  const auto& homes = part(status, "rejoin_addresses");
-  if (homes.is_array() && !homes.empty() && homes.front().is_string()) {
-    return shown + ", and cannot move before this node has found its cluster, for instance at " +
-           escaped(homes.front().get<std::string>()) +
-           "   fix: start that node; if it has another address now: starling meet ADDRESS";
+  if (is_true(status, "rejoining")) {
+    return shown +
+           ", and cannot move before this node has found its cluster   fix: start another member; "
+           "if it has a new address: starling meet ADDRESS";
   }
   if (ms != 0) shown += ", " + age_of(number_field(status, "horizon_age_ms")) + " old";
   return shown;

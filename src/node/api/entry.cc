@@ -1,0 +1,62 @@
+#include "node/api/entry.h"
+
+#include "core/assert.h"
+#include "core/guards.h"
+#include "core/little_endian.h"
+#include "node/api/options.h"
+
+namespace starling::node {
+
+MetaFact StoredIdentity::fact() const {
+  return {ports::Meta::identity,
+          encode_meta_list({core::little_endian(std::to_underlying(phase)),
+                            core::little_endian(id.value), core::little_endian(former_id.value),
+                            key, voucher, invitation})};
+}
+
+core::Result<StoredIdentity> StoredIdentity::decode(core::BytesView bytes) {
+  if (bytes.empty()) return StoredIdentity{};
+  const auto fields = decode_meta_list(bytes);
+  if (fields.size() != 6 || decode_meta_number(fields[0]) > std::to_underlying(Phase::entered)) {
+    return core::fail(core::Errc::malformed, "the identity in the store is unreadable");
+  }
+  return StoredIdentity{.phase = static_cast<Phase>(decode_meta_number(fields[0])),
+                        .id = {decode_meta_number(fields[1])},
+                        .former_id = {decode_meta_number(fields[2])},
+                        .key = fields[3],
+                        .voucher = fields[4],
+                        .invitation = fields[5]};
+}
+
+// The reasons for each fact: "One way in" in stability/README.md.
+core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entry entry) {
+  using core::Guard;
+  STARLING_ASSERT(entry.id.value != 0);
+  auto roster = core::holds(Guard::entry_keeps_roster) ? entry.roster : membership::Roster{};
+  auto history = roster.membership_history();
+  if (history.is_forgotten(entry.id)) {
+    return core::fail(core::Errc::refused, "the cluster has forgotten this node's next id already");
+  }
+  history.add({.id = entry.id, .since = {core::holds(Guard::entry_since) ? 1U : 0U}});
+  if (auto fine = roster.follow(history); !fine) return std::unexpected(fine.error());
+
+  // A restored store has had an id in between, which the members have never seen.
+  if (history.find(identity.id) || !history.find(identity.former_id))
+    identity.former_id = identity.id;
+  identity.phase = StoredIdentity::Phase::entered;
+  identity.id = entry.id;
+  identity.key = std::move(entry.key);
+  identity.voucher = std::move(entry.voucher);
+  std::vector<MetaFact> facts{identity.fact(), {ports::Meta::roster, roster.encode()}};
+  const auto zero = core::little_endian(0);
+  if (core::holds(Guard::entry_horizon)) facts.emplace_back(ports::Meta::horizon, zero);
+  if (core::holds(Guard::entry_completeness)) facts.emplace_back(ports::Meta::completeness, zero);
+  for (const auto& [id, member] : roster.contacts()) {
+    if (entry.inviter_key.empty() || member.key != entry.inviter_key) continue;
+    facts.emplace_back(ports::Meta::places_met,
+                       encode_meta_lines({core::to_text(id) + " " + entry.inviter_address}));
+  }
+  return facts;
+}
+
+}

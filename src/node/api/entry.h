@@ -1,0 +1,58 @@
+#pragma once
+// The identity of a store, and the one way by which a store enters a cluster under a new id.
+//
+//   fresh ──first start──▶ member ◀──a peer's roster lists its id───── entered ◀──a join, in any
+//                            │                                         │  ▲       phase
+//                            └──a copy, a restore, damage,─▶ retired ◀─┘  │
+//                               or a corrected clock            └──the next start
+//
+// An id follows from a key, which a running node cannot make. So it retires its id and restarts.
+
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/ids.h"
+#include "core/result.h"
+#include "membership/roster.h"
+#include "ports/store.h"
+
+namespace starling::node {
+
+using MetaFact = std::pair<ports::Meta, core::Bytes>;
+
+// The value of Meta::identity. While a node runs, only the node writes it.
+struct StoredIdentity {
+  // The numbers are stored.
+  enum class Phase : std::uint8_t { fresh, member, retired, entered };
+
+  Phase phase = Phase::fresh;
+  core::NodeId id{};
+  core::NodeId former_id{};  // Zero: the store has had no other id.
+  core::Bytes key{};         // The hash of its key. Empty: no key may vouch for the next id.
+  core::Bytes voucher{};     // Members' signatures under that key: identity/invitation.h.
+  core::Bytes invitation{};  // The hash of the setting `peers.join` that was used.
+
+  MetaFact fact() const;
+  // Empty bytes are those of a fresh store.
+  static core::Result<StoredIdentity> decode(core::BytesView bytes);
+
+  friend bool operator==(const StoredIdentity&, const StoredIdentity&) = default;
+};
+
+struct Entry {
+  core::NodeId id;
+  core::Bytes key{};
+  core::Bytes voucher{};
+  membership::Roster roster{};  // The inviter's, or the store's own.
+  // The hash of the inviter's key, and the address at which it was reached. Empty: no inviter.
+  core::Bytes inviter_key{};
+  membership::Address inviter_address{};
+};
+
+// Returns the facts that make a store a member of the entry's roster, and behind. Its records stay.
+// Write them in one batch. Fails if the roster is full, or has forgotten the new id.
+core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entry entry);
+
+}
