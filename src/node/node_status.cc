@@ -166,7 +166,8 @@ void Node::add_stability(Status& status) {
   status.acknowledged = tracker_.acknowledgement();
   status.counters.purged += replica_.purger().purged_total();
   status.counters.expired += replica_.purger().expired_total();
-  status.rescued_records = storage_.records.rescued();
+  status.rescued_records = storage_.records.rescued().unsent;
+  status.rescued_unmarked = storage_.records.rescued().unmarked;
   if (const auto& held = horizon_watch_.held()) {
     status.held_by = {held->by, name_of(held->by), held->acknowledged,
                       clock_.instant() - held->since};

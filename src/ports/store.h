@@ -22,6 +22,7 @@
 #include "core/result.h"
 #include "ports/change_list.h"
 #include "ports/history.h"
+#include "ports/rescue_list.h"
 
 namespace starling::ports {
 
@@ -115,7 +116,7 @@ struct SavedLeaf {
 
 // The lists of records that a node keeps for an operator. They are not replicated.
 enum class KeptList : std::uint8_t {
-  rescue,     // Records that were set aside, in key order. The store never drops one.
+  rescue,     // Records that were set aside: rescue_list.h. The store never drops one.
   conflicts,  // The journal of writes that lost to a concurrent write, the newest loser first.
 };
 
@@ -127,6 +128,7 @@ struct Kept {
   core::Record winner{};
   core::Hlc found{};            // When this node held both.
   std::size_t value_bytes = 0;  // Length of the value of `record`, listed or not.
+  Mark mark = Mark::unsent;     // Only on the rescue list.
 
   friend bool operator==(const Kept&, const Kept&) = default;
 };
@@ -151,11 +153,9 @@ struct Batch {
   // The removals take every stored record whose place in the purge order lies here. So the store
   // can remove this part of its purge index at once.
   std::optional<core::PurgeSpan> purged;
-  ChangeList records;  // With the derived entries. Applied in order.
-  // The rescue list: records set aside, which are not replicated. One record for each key, the last
-  // one written. Drops are applied first.
-  std::vector<core::Bytes> rescues_dropped;
-  std::vector<KeyedRecord> rescues;
+  ChangeList records;                        // With the derived entries. Applied in order.
+  std::vector<core::Bytes> rescues_dropped;  // Places on the rescue list. Applied first.
+  std::vector<Rescued> rescues;
   std::vector<Kept> conflicts;  // For the journal, which the store limits in size and age.
   std::vector<Row> rows;        // For the history, which the store limits, too.
   std::vector<KeptValue> values_kept;
@@ -210,14 +210,14 @@ struct Listing {
 struct KeptListing {
   std::vector<Kept> records;
   core::Bytes rest;                    // Where to continue; empty: at the end.
-  std::vector<core::Bytes> corrupt{};  // As in Listing. The journal skips unreadable rows.
+  std::vector<core::Bytes> corrupt{};  // Places. The journal skips unreadable rows.
 
   // `listing` has read `range` of the rescue list, forwards.
   static KeptListing of(Listing listing, const core::Range& range) {
     KeptListing kept{{}, {}, std::move(listing.corrupt)};
     if (listing.covered.end < range.end) kept.rest = std::move(listing.covered.end);
-    for (auto& [key, record, bytes] : listing.records) {
-      kept.records.push_back({std::move(key), std::move(record), {}, {}, bytes});
+    for (auto& [place, record, bytes] : listing.records) {
+      kept.records.push_back({key_at(place), std::move(record), {}, {}, bytes, mark_at(place)});
     }
     return kept;
   }
@@ -263,8 +263,8 @@ class Snapshot {
   // index, but at least one, and no record: a record that has become unreadable is listed too.
   virtual core::Result<PurgeListing> list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
                                                     std::size_t entries_max) const = 0;
-  // Blocks. Lists forwards. The journal is not in key order: there `range.begin` is empty or the
-  // `rest` of another listing, and `range.end` is ignored.
+  // Blocks. Lists forwards. For the rescue list, `range` is one of places. For the journal,
+  // `range.begin` is empty or the `rest` of another listing, and `range.end` is ignored.
   virtual core::Result<KeptListing> list_kept(KeptList which, const core::Range& range,
                                               ListOptions options) const = 0;
 
@@ -308,8 +308,8 @@ class Store : public StoreView {
 
   // Blocks. None if it was never written.
   virtual core::Result<std::optional<core::Bytes>> read_meta(Meta key) const = 0;
-  // Blocks while it walks the whole rescue list. Returns its length.
-  virtual core::Result<std::uint64_t> count_rescued() const = 0;
+  // Blocks while it walks the whole rescue list.
+  virtual core::Result<RescueCount> count_rescued() const = 0;
   // Blocks. All saved leaves, in key order.
   virtual core::Result<std::vector<SavedLeaf>> read_leaves() const = 0;
   // Blocks while it walks the purge index.

@@ -268,9 +268,10 @@ core::Result<std::optional<core::Bytes>> RocksStore::read_meta(ports::Meta key) 
   return value;
 }
 
-core::Result<std::uint64_t> RocksStore::count_rescued() const {
-  std::uint64_t count = 0;
-  const auto walked = inside_->reader->walk(rescue, core::all_keys(), [&](auto, auto) { ++count; });
+core::Result<ports::RescueCount> RocksStore::count_rescued() const {
+  ports::RescueCount count;
+  const auto walked = inside_->reader->walk(
+      rescue, core::all_keys(), [&](auto place, auto) { ++count.of(ports::mark_at(place)); });
   if (!walked) return std::unexpected(walked.error());
   return count;
 }
@@ -338,9 +339,10 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
     }
     ++stale_records;
   }
-  for (const auto& key : batch.rescues_dropped) out.Delete(families[rescue], slice(key));
-  for (const auto& [key, record] : batch.rescues) {
-    out.Put(families[rescue], slice(key), core::encode_record(record));
+  for (const auto& place : batch.rescues_dropped) out.Delete(families[rescue], slice(place));
+  for (const auto& [key, record, mark] : batch.rescues) {
+    out.Put(families[rescue], ports::rescue_place(key, record.head, mark),
+            core::encode_record(record));
   }
   for (const auto& conflict : batch.conflicts) {
     out.Put(families[conflicts], conflict_key(conflict), conflict_value(conflict));

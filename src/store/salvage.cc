@@ -320,11 +320,12 @@ class Copy {
     return flush_when_full();
   }
 
-  core::Result<void> add_rescued(core::BytesView key, core::BytesView bytes) {
+  core::Result<void> add_rescued(core::BytesView place, core::BytesView bytes) {
+    const auto key = ports::key_at(place);
     auto record = read(key, bytes);
     if (!record) return {};
     batch_.bytes += key.size() + record->value.size();
-    batch_.rescues.push_back({core::Bytes{key}, *std::move(record)});
+    batch_.rescues.push_back({key, *std::move(record), ports::mark_at(place)});
     return flush_when_full();
   }
 

@@ -74,7 +74,7 @@ class SetAside {
     if (stored->presence != ports::Presence::found) return {};
     batch_.bytes += key.size() + stored->record.value.size();
     if (space == core::siblings) {
-      // The rescue list has one record for each key, so a sibling goes into the journal.
+      // A sibling has lost to a newer write, so only the journal can restore it.
       const auto bytes = stored->record.value.size();
       batch_.conflicts.push_back({core::Bytes{core::key_for_users(key)},
                                   std::move(stored->record),

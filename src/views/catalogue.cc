@@ -241,8 +241,11 @@ constexpr Metric rows[] = {
           "Recent changes that are kept to compute Merkle roots at older cuts.",
           status<&Status::settling_versions>),
     gauge("rescued_records", Unit::count,
-          "Records on the rescue list, which wait for an operator's decision.",
+          "Unsent records on the rescue list, which wait for an operator's decision.",
           status<&Status::rescued_records>),
+    gauge("rescued_unmarked", Unit::count,
+          "Other records on the rescue list, which the members have probably deleted.",
+          status<&Status::rescued_unmarked>),
 
     // The history.
     gauge("history_on", Unit::flag, "Whether this node keeps replaced values.",

@@ -63,7 +63,7 @@ void RescueSummary::count(Outcome outcome) {
 }
 
 std::string conflict_json(const ports::Kept& conflict, const MemberNames& names, core::Hlc now) {
-  const auto& [key, loser, winner, found, value_bytes] = conflict;
+  const auto& [key, loser, winner, found, value_bytes, mark] = conflict;
   auto json = kept_object("conflict", key, names, loser.value);
   // An element may have lost against the base record of its key, or against a key of another type.
   const bool is_element = core::is_element(key);
@@ -94,6 +94,7 @@ std::string rescue_entry_json(const node::RescueEntry& entry, const MemberNames&
   json["present"] = entry.present
                         ? side_object(entry.key, *entry.present, entry.present_bytes, names, now)
                         : Json();
+  json["unsent"] = entry.mark == ports::Mark::unsent;
   return dump(json);
 }
 
@@ -112,7 +113,8 @@ std::string rescue_summary_json(const RescueSummary& summary) {
             {"newer_here", summary.newer_here},
             {"kept", summary.kept},
             {"not_listed", summary.not_listed},
-            {"left", summary.left},
+            {"left", summary.left.unsent},
+            {"left_unmarked", summary.left.unmarked},
             {"trouble", summary.trouble}};
   if (!summary.next.empty()) put_bytes(json, "next", summary.next);
   return dump(json);

@@ -18,8 +18,8 @@ struct RescueSummary {
   std::uint64_t newer_here = 0;
   std::uint64_t kept = 0;        // For another reason: unreadable, or stamped too far ahead.
   std::uint64_t not_listed = 0;  // Named keys that are not on the rescue list.
-  std::uint64_t left = 0;        // Records that remain on the rescue list.
-  core::Bytes next;              // Encoded key after which LIST continues; empty at the end.
+  ports::RescueCount left;       // Records that remain on the rescue list.
+  core::Bytes next;              // The place at which LIST continues; empty at the end.
   std::string trouble;           // Why the operation stopped early; empty: it completed.
 
   void count(node::RescueOutcome outcome);

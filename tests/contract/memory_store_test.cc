@@ -137,7 +137,7 @@ TEST_CASE("a crash undoes a lost batch as a whole, its removals and its rescues"
     const auto lost = disk.crash();
     losses.insert(lost);
     CHECK(holds(store, "k") == (lost == 1));
-    CHECK(*store.count_rescued() == 1 - lost);
+    CHECK(store.count_rescued()->total() == 1 - lost);
     const auto listing = store.snapshot()->list_purgeable({}, core::Hlc::from_ms(5), 9);
     CHECK(listing->records.size() == lost);
   }

@@ -628,7 +628,7 @@ TEST_CASE_TEMPLATE("an unreadable record stays purgeable, until another record r
 
 TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryHome, RocksHome) {
   Home home;
-  CHECK(*home.store().count_rescued() == 0);
+  CHECK(home.store().count_rescued()->total() == 0);
   const auto large = make_value(1, make_noise(50'000, 1), 90);
   const auto small = make_value(2, "small");
   ports::Batch batch;
@@ -639,7 +639,7 @@ TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryH
   REQUIRE(home.store().write_patiently(batch).has_value());
   home.restart();
 
-  CHECK(*home.store().count_rescued() == 3);
+  CHECK(home.store().count_rescued()->total() == 3);
   const auto all = list_rescued(home.store(), core::all_keys(), all_values);
   REQUIRE(keys_of(all) ==
           std::vector{encode_key("deleted"), encode_key("large"), encode_key("small")});
@@ -650,7 +650,6 @@ TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryH
   REQUIRE(heads.records.size() == 2);
   CHECK(heads.records[1].record.value.empty());
   CHECK(heads.records[1].value_bytes == 50'000);
-  CHECK(heads.rest == encode_key("large") + '\0');
   CHECK(keys_of(list_rescued(home.store(), {heads.rest, core::Bytes{core::keys_end}}, all_heads)) ==
         std::vector{encode_key("small")});
   // Rescued records are not read or listed as records, and no horizon purges them.
@@ -661,16 +660,39 @@ TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryH
 
   const auto snapshot = home.store().snapshot();
   ports::Batch next;
-  next.rescues_dropped = {encode_key("deleted"), encode_key("small"), encode_key("nobody")};
+  for (const auto& [key, record, mark] : {batch.rescues[1], batch.rescues[2]})
+    next.rescues_dropped.push_back(ports::rescue_place(key, record.head, mark));
   next.rescues = {{encode_key("small"), make_value(4, "newer")}};
   REQUIRE(home.store().write_patiently(next).has_value());
   const auto left = list_rescued(home.store(), core::all_keys(), all_values);
   REQUIRE(keys_of(left) == std::vector{encode_key("large"), encode_key("small")});
   CHECK(left.records[1].record.value == "newer");
-  CHECK(*home.store().count_rescued() == 2);
+  CHECK(home.store().count_rescued()->total() == 2);
   CHECK(snapshot->list_kept(ports::KeptList::rescue, core::all_keys(), all_heads)->records.size() ==
         3);
   CHECK(fetch(home.store(), "small").record.value == "another");
+}
+
+TEST_CASE_TEMPLATE("the rescue list keeps all versions with their marks, in key order", Home,
+                   MemoryHome, RocksHome) {
+  Home home;
+  const auto field = core::encode_element(encode_key("k"), core::Kind::field, "f");
+  const auto longer = field + core::Bytes(2, '\0');  // As the key of a share.
+  ports::Batch batch;
+  batch.rescues = {{longer, make_value(3, "share")},
+                   {field, make_value(1, "older"), ports::Mark::none},
+                   {field, make_value(2, "newer")}};
+  REQUIRE(home.store().write_patiently(batch).has_value());
+  home.restart();
+
+  CHECK(home.store().count_rescued()->unsent == 2);
+  CHECK(home.store().count_rescued()->unmarked == 1);
+  const auto all = list_rescued(home.store(), core::all_keys(), all_values);
+  REQUIRE(keys_of(all) == std::vector{field, field, longer});
+  CHECK(all.records[0].record.value == "newer");
+  CHECK(all.records[1].mark == ports::Mark::none);
+  const auto of_field = ports::rescue_places({field, field + '\0'});
+  CHECK(keys_of(list_rescued(home.store(), of_field, all_heads)) == std::vector{field, field});
 }
 
 TEST_CASE_TEMPLATE("a refused batch neither removes nor rescues records", Home, MemoryHome,
@@ -686,13 +708,13 @@ TEST_CASE_TEMPLATE("a refused batch neither removes nor rescues records", Home, 
   REQUIRE(refused.has_value());
   CHECK(*refused == ports::WriteOutcome::refused);
   CHECK(read(home.store(), "k") == tombstone);
-  CHECK(*home.store().count_rescued() == 0);
+  CHECK(home.store().count_rescued()->total() == 0);
   CHECK(keys_of(list_purgeable(home.store(), {}, at_last)) == std::vector{encode_key("k")});
   home.warm();
   REQUIRE(home.store().write_patiently(batch).has_value());
   home.restart();
   CHECK(fetch(home.store(), "k").presence == Presence::absent);
-  CHECK(*home.store().count_rescued() == 1);
+  CHECK(home.store().count_rescued()->total() == 1);
   CHECK(list_purgeable(home.store(), {}, at_last).records.empty());
 }
 

@@ -29,10 +29,14 @@ class FakeStore final : public ports::StoreView {
                       ports::ListOptions options) const;
   ports::PurgeListing list_purgeable(const core::PurgePoint& after, core::Hlc up_to,
                                      std::size_t entries_max) const;
+  void rescue(core::BytesView key, const core::Record& record,
+              ports::Mark mark = ports::Mark::unsent) {
+    rescued.insert_or_assign(ports::rescue_place(key, record.head, mark), record);
+  }
 
   std::map<core::Bytes, core::Record> records;
-  std::map<core::Bytes, core::Record> rescued;
-  std::vector<ports::Kept> conflicts;  // In order of writing.
+  std::map<core::Bytes, core::Record> rescued;  // By place.
+  std::vector<ports::Kept> conflicts;           // In order of writing.
   RowMap rows;
   std::map<ports::Meta, core::Bytes> meta;
   std::map<core::Bytes, core::Bytes> leaves;
@@ -125,7 +129,7 @@ inline void FakeStore::write(const ports::Batch& batch) {
     if (change.kind == ports::Change::Kind::derived_write) records[key].value = change.value;
   }
   for (const auto& key : batch.rescues_dropped) rescued.erase(key);
-  for (const auto& [key, record] : batch.rescues) rescued.insert_or_assign(key, record);
+  for (const auto& [key, record, mark] : batch.rescues) rescue(key, record, mark);
   conflicts.insert(conflicts.end(), batch.conflicts.begin(), batch.conflicts.end());
   for (const auto& [name, value] : batch.meta) meta.insert_or_assign(name, value);
   if (batch.drops_all_leaves) leaves.clear();

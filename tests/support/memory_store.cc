@@ -286,8 +286,8 @@ void Disk::apply(const ports::Batch& batch) {
         : next.records.erase(key);
   }
   for (const auto& key : batch.rescues_dropped) next.rescued.erase(key);
-  for (const auto& [key, record] : batch.rescues) {
-    next.rescued.put(key, core::encode_record(record));
+  for (const auto& [key, record, mark] : batch.rescues) {
+    next.rescued.put(ports::rescue_place(key, record.head, mark), core::encode_record(record));
   }
   for (const auto& conflict : batch.conflicts) {
     next.conflicts.put(conflict_key(conflict), conflict_value(conflict));
@@ -359,9 +359,14 @@ core::Result<std::optional<core::Bytes>> MemoryStore::read_meta(ports::Meta key)
   return *value;
 }
 
-core::Result<std::uint64_t> MemoryStore::count_rescued() const {
+core::Result<ports::RescueCount> MemoryStore::count_rescued() const {
   const std::scoped_lock lock{disk_.mutex_};
-  return disk_.versions_.back().rescued.size();
+  ports::RescueCount count;
+  disk_.versions_.back().rescued.walk({}, [&](const auto& place, const auto&) {
+    ++count.of(ports::mark_at(place));
+    return true;
+  });
+  return count;
 }
 
 core::Result<std::vector<ports::SavedLeaf>> MemoryStore::read_leaves() const {

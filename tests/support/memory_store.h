@@ -102,7 +102,7 @@ class MemoryStore : public ports::Store {
   core::Result<ports::ReadResult> fetch(core::BytesView key, ports::Want want) const override;
   std::unique_ptr<ports::Snapshot> snapshot() const override;
   core::Result<std::optional<core::Bytes>> read_meta(ports::Meta key) const override;
-  core::Result<std::uint64_t> count_rescued() const override;
+  core::Result<ports::RescueCount> count_rescued() const override;
   core::Result<std::vector<ports::SavedLeaf>> read_leaves() const override;
   core::Result<ports::PurgeCount> count_purgeable(core::Hlc horizon,
                                                   std::size_t keys_max) const override;

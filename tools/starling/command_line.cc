@@ -978,17 +978,18 @@ class CommandLine {
   void add_recovery() {
     auto* const rescue = command(
         "rescue", rescue_, "List, apply or discard records that this node has set aside",
-        "  starling rescue list                       the records, and what this node holds now\n"
+        "  starling rescue list                       unsent records, and what is held now\n"
+        "  starling rescue list --all                 also those that were probably deleted\n"
         "  starling rescue list --json | jq -r .key\n"
         "  starling rescue apply cart:8123            write the record again, for all members\n"
         "  starling rescue apply --all --dry-run      show what would be written\n"
         "  starling rescue discard --all --yes        delete permanently; scripts need --yes\n"
-        "While a node is away, other members may delete keys and then purge the tombstones. When\n"
-        "the node returns, it may hold records that no other member has: nothing shows whether\n"
-        "they were deleted. It moves them to the rescue list, where applications do not see\n"
-        "them. apply writes a record with a new stamp. If this node already holds a newer record\n"
-        "of the key, that one stays, and the old one remains on the list. Exit 1: not all were\n"
-        "applied.\n"
+        "A node that returns after more than keep_deletes may hold old records that the members\n"
+        "lack. Nothing proves whether they were deleted, so it moves them to the rescue list,\n"
+        "where applications do not see them. It marks a record as unsent if the members have\n"
+        "probably never received it. apply --all takes only those; apply KEY takes any.\n"
+        "apply writes a record with a new stamp. If this node holds a newer record of the key,\n"
+        "that one stays, and the old one remains on the list. Exit 1: not all were applied.\n"
         "A key stands for all its fields, members and increments on the list. These are added to\n"
         "what the key holds now.\n");
     rescue->usage("Usage: starling rescue [OPTIONS] list|apply|discard [KEY...]");
@@ -996,7 +997,8 @@ class CommandLine {
         ->required()
         ->check(one_of({"list", "apply", "discard"}));
     auto* const keys = rescue->add_option("KEY", rescue_.keys, "Only these keys");
-    rescue->add_flag("--all", rescue_.is_all, "All records on the list")->excludes(keys);
+    rescue->add_flag("--all", rescue_.is_all, "All records; for apply, all unsent records")
+        ->excludes(keys);
     rescue->add_flag("--yes", rescue_.has_yes, "Do not ask for confirmation");
     rescue->add_flag("--dry-run", rescue_.is_dry_run,
                      "Show what would be done, and change nothing");

@@ -114,11 +114,12 @@ struct RescueEntry {
   std::uint64_t present_bytes = 0;
   RescueOutcome outcome = RescueOutcome::waits;
   std::optional<core::Record> share{};  // Of increments: those that applying them adds.
+  ports::Mark mark = ports::Mark::unsent;
 };
 struct RescueChunk {
   std::vector<RescueEntry> entries;
-  core::Range rest;        // Still to be handled; empty at the end of the range.
-  std::uint64_t left = 0;  // Length of the whole rescue list.
+  core::Range rest;           // Still to be handled; empty at the end of the range.
+  ports::RescueCount left{};  // Of the whole rescue list.
 };
 
 struct PastPage {
@@ -395,10 +396,12 @@ struct LocalRescue {
     apply,    // Write each record again and remove it, unless a newer one is present.
     discard,  // Remove the records from the list.
   };
+  enum class Scope : std::uint8_t { all, unsent };
   ReplyTo reply_to;
   Act act = Act::list;
-  core::Range range;
+  core::Range range;                   // Of places: ports/rescue_list.h.
   std::size_t records_max = SIZE_MAX;  // Never more than limits::rescue_chunk_records.
+  Scope scope = Scope::all;
 };
 
 // The client has disconnected: drops its calls that have not changed anything yet.

@@ -257,8 +257,9 @@ struct Status {
   core::Duration keep_deletes{};
   // No younger delete has been purged. At most `keep_deletes`.
   core::Duration tombstone_window{};
-  std::uint64_t rescued_records = 0;  // Length of the rescue list.
-  bool is_joiner = false;             // It has a new id, which no peer is known to list yet.
+  bool is_joiner = false;              // It has a new id, which no peer is known to list yet.
+  std::uint64_t rescued_records = 0;   // Entries of the rescue list that are marked as unsent.
+  std::uint64_t rescued_unmarked = 0;  // Its other entries.
   core::NodeId former_origin{};  // The previous id of this store, while it is a member; else zero.
   HistoryStatus history{};
   PairStatus pairs{};

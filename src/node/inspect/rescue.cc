@@ -15,7 +15,9 @@ namespace {
 
 constexpr std::size_t applied_deletes_max = 64 * 1024;  // 5 MiB.
 
-core::Range range_of_key(const core::Bytes& key) { return {key, key + '\0'}; }
+core::Bytes place_on_list(const ports::Kept& listed) {
+  return ports::rescue_place(listed.key, listed.record.head, listed.mark);
+}
 
 // The version of a rescued share that the cluster has; empty if it has none.
 types::Share present_share(replica::Transaction& transaction, const ports::Kept& listed) {
@@ -78,6 +80,12 @@ void Rescue::begin(LocalRescue call) {
 
 void Rescue::on_listed(Job job) {
   if (storage_.pending_reads().is_full()) return refuse(job.call, Refusal::overloaded);
+  if (job.call.scope == LocalRescue::Scope::unsent) {
+    using ports::Mark;
+    std::erase_if(job.listing.records, [](const auto& one) { return one.mark == Mark::none; });
+    std::erase_if(job.listing.corrupt,
+                  [](const auto& place) { return ports::mark_at(place) == Mark::none; });
+  }
   std::vector<core::Bytes> keys;
   std::size_t bytes = 0;
   for (const auto& listed : job.listing.records) {
@@ -129,13 +137,14 @@ void Rescue::answer(Job job) {
   const auto& records = job.listing.records;
   const bool is_done = entries.size() == records.size();
   const auto& listed_end = job.listing.rest.empty() ? call.range.end : job.listing.rest;
-  rest = {is_done ? listed_end : records[entries.size()].key, call.range.end};
-  for (auto& key : job.listing.corrupt) {
-    if (key >= rest.begin) continue;
+  rest = {is_done ? listed_end : place_on_list(records[entries.size()]), call.range.end};
+  for (const auto& place : job.listing.corrupt) {
+    if (place >= rest.begin) continue;
     const bool discards = call.act == LocalRescue::Act::discard && is_done;
-    if (discards) drop(key);
-    entries.push_back({.key = std::move(key),
-                       .outcome = discards ? RescueOutcome::discarded : RescueOutcome::corrupt});
+    if (discards) drop(place);
+    entries.push_back({.key = ports::key_at(place),
+                       .outcome = discards ? RescueOutcome::discarded : RescueOutcome::corrupt,
+                       .mark = ports::mark_at(place)});
   }
   left = storage_.records.rescued();
   Effect reply = Reply{call.reply_to.answer, std::move(job.chunk)};
@@ -148,7 +157,10 @@ void Rescue::answer(Job job) {
 
 std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kept& listed,
                                           replica::Lacks& lacks) {
-  RescueEntry entry{.key = listed.key, .rescued = listed.record.head, .bytes = listed.value_bytes};
+  RescueEntry entry{.key = listed.key,
+                    .rescued = listed.record.head,
+                    .bytes = listed.value_bytes,
+                    .mark = listed.mark};
   auto& transaction = replica_.transaction;
   transaction.begin(replica::Transaction::Role::admitted);
   const auto* const stored = transaction.hold(listed.key, ports::Want::heads);
@@ -190,7 +202,7 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
     return std::nullopt;
   }
   if (entry.outcome == RescueOutcome::written || entry.outcome == RescueOutcome::discarded) {
-    drop(listed.key);
+    drop(place_on_list(listed));
   }
   return entry;
 }
@@ -292,21 +304,23 @@ RescueOutcome Rescue::write_element(const ports::Kept& listed) {
   return done == replica::Rewritten::done ? RescueOutcome::written : RescueOutcome::misfit;
 }
 
-void Rescue::drop(const core::Bytes& key) {
-  storage_.records.drop_rescued(key);
+void Rescue::drop(const core::Bytes& place) {
+  storage_.records.drop_rescued(place);
   ++dropped_;
-  if (storage_.records.rescued() == 0) applied_deletes_.clear();
+  if (storage_.records.rescued().of(ports::mark_at(place)) == 0) applied_deletes_.clear();
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {
-  if (storage_.records.rescued() == 0 || looks_ >= limits::rescue_jobs_max) return done(false);
+  if (storage_.records.rescued().total() == 0 || looks_ >= limits::rescue_jobs_max)
+    return done(false);
   ++looks_;
   auto look = [this, done = std::move(done)](const KeptListing& listing) mutable {
     --looks_;
     done(!listing.records.empty() || !listing.corrupt.empty());
   };
   const ports::ListOptions options{ports::Want::heads, 1, core::limits::listing_bytes_max};
-  shared_.read_kept({ports::KeptList::rescue, range_of_key(key), options, std::move(look)});
+  shared_.read_kept(
+      {ports::KeptList::rescue, ports::rescue_places({key, key + '\0'}), options, std::move(look)});
 }
 
 void Rescue::on_client_gone(ClientId client) {

@@ -64,7 +64,7 @@ class Rescue {
   RescueOutcome write(const ports::Kept& listed);
   RescueOutcome write_element(const ports::Kept& listed);
   core::Record uncounted_part_of(const ports::Kept& listed);
-  void drop(const core::Bytes& key);
+  void drop(const core::Bytes& place);
   void refuse(const LocalRescue& call, Refusal why) { shared_.refuse(call.reply_to, why); }
 
   Shared& shared_;

@@ -372,12 +372,14 @@ void Sessions::perform(reconcile::Merge&& merge) {
       });
 }
 
-void Sessions::perform(reconcile::SetAside&& gone) { give_up(std::move(gone)); }
-
-// Handles a few records at a time, because their values must be in memory in case they are rescued.
-void Sessions::give_up(reconcile::SetAside leave) {
+// Moves a few records at a time, because their values must be in memory.
+void Sessions::perform(reconcile::SetAside&& leave) {
   if (leave.heads.empty()) {
     out_.after_written([this, done = std::move(leave.done)] { answer(done); });
+    return;
+  }
+  if (storage_.records.batch_bytes() >= core::limits::batch_bytes_max) {
+    out_.after_written([this, leave = std::move(leave)]() mutable { perform(std::move(leave)); });
     return;
   }
   constexpr std::size_t part_max = 16;
@@ -392,7 +394,7 @@ void Sessions::give_up(reconcile::SetAside leave) {
   }
   auto drop = [this, part = std::move(part), leave = std::move(leave)]() mutable {
     for (const auto& [key, head] : part) replica_.writer.set_aside(key, head, leave.terms.horizon);
-    give_up(std::move(leave));
+    perform(std::move(leave));
   };
   auto read_others = [this, keys, bytes, drop = std::move(drop)]() mutable {
     auto all = keys;

@@ -100,9 +100,6 @@ class Sessions {
   void perform(reconcile::SetAside&& leave);
   void perform(reconcile::Ended&& ended);
   void perform(core::Notice&& notice);
-  // Removes records from the store, or moves them to the rescue list. Notifies the session when
-  // that is written.
-  void give_up(reconcile::SetAside leave);
   void end_repair(const reconcile::Ended& ended);
   void log_repair(const reconcile::Ended& ended, bool is_warning);
   // Counts a failed repair. Returns whether so many have failed that an operator should know.

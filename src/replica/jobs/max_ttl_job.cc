@@ -190,8 +190,7 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
                         core::space_of(key) != core::siblings;
   if (record.head.is_live(clock_.hlc().ms()) && (is_older || core::is_element(key))) {
     ++set_aside_;
-    ++storage_.counters.rescued;
-    records.rescue(key, record);
+    records.rescue({key, record, ports::Mark::unsent});
   }
   if (core::is_element(key)) {
     records.remove_pinned(key);

@@ -16,7 +16,6 @@ struct Counters {
   std::uint64_t corrupt_received = 0;    // From peers, dropped: the value does not match its hash.
   std::uint64_t conflicts = 0;           // Losers that the winner's writer had not seen.
   std::uint64_t conflicts_combined = 0;  // Likewise, but a conflict rule keeps the loser.
-  std::uint64_t rescued = 0;             // Moved to the rescue list: no current member held them.
   std::uint64_t lost_below_horizon = 0;  // Taken while this node was current: it had lost them.
   std::uint64_t counter_rollbacks = 0;   // Merged shares that reveal an old copy of a store.
   std::uint64_t misses = 0;              // Reads that had to go to the disk.

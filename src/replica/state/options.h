@@ -57,8 +57,8 @@ struct Persisted {
   core::Hlc clock_lease;
   core::Hlc horizon;
   core::Hlc completeness;
-  std::uint64_t rescued_records = 0;  // Length of the rescue list.
-  core::Bytes tree;                   // Describes the saved leaves, see leaf_saver.cc.
+  ports::RescueCount rescued_records;
+  core::Bytes tree;  // Describes the saved leaves, see leaf_saver.cc.
   std::vector<ports::SavedLeaf> leaves;
   core::BySpace live_records{};  // Those of database 0 follow from the tree.
   ports::PurgeCount purgeable;

@@ -362,18 +362,17 @@ void RecordTable::remove_pinned(const core::Bytes& key, const core::Stamp& repla
   take_out(entry, head, core::is_element(key) ? replaced_by : core::Stamp{});
 }
 
-void RecordTable::rescue(const core::Bytes& key, core::Record record) {
-  batch_.bytes += key.size() + record.value.size() + core::record_header_bytes_max;
-  batch_.rescues.push_back({key, std::move(record)});
-  ++rescued_;
+void RecordTable::rescue(ports::Rescued entry) {
+  batch_.bytes += entry.key.size() + entry.record.value.size() + core::record_header_bytes_max;
+  ++rescued_.of(entry.mark);
   ++set_aside_ever_;
+  batch_.rescues.push_back(std::move(entry));
 }
 
-void RecordTable::drop_rescued(const core::Bytes& key) {
-  std::erase_if(batch_.rescues, [&](const auto& rescued) { return rescued.key == key; });
-  batch_.bytes += key.size();
-  batch_.rescues_dropped.push_back(key);
-  if (rescued_ > 0) --rescued_;
+void RecordTable::drop_rescued(const core::Bytes& place) {
+  batch_.bytes += place.size();
+  batch_.rescues_dropped.push_back(place);
+  if (auto& count = rescued_.of(ports::mark_at(place)); count > 0) --count;
 }
 
 void RecordTable::journal(ports::Kept conflict) {

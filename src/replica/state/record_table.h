@@ -105,8 +105,8 @@ class RecordTable {
   // `replaced_by`: the stamp of that write; zero if the record has ended by a TTL.
   void remove_pinned(const core::Bytes& key, const core::Stamp& replaced_by = {});
   // The rescue list holds records that were set aside. It is local and never replicated.
-  void rescue(const core::Bytes& key, core::Record record);
-  void drop_rescued(const core::Bytes& key);
+  void rescue(ports::Rescued entry);
+  void drop_rescued(const core::Bytes& place);  // Of an entry that the store has listed.
   // The conflict journal is local, too.
   void journal(ports::Kept conflict);
   // The stored bytes are unreadable: removes the key from the index, so that a peer's copy is
@@ -196,9 +196,9 @@ class RecordTable {
   // No record in the tree is purgeable before this reading; none: no record ever is. This is a
   // lower bound, since the oldest such record may have been overwritten.
   std::optional<core::Hlc> oldest_waiting() const { return oldest_waiting_; }
-  // Length of the rescue list. A key that was set aside twice counts twice until the next start.
-  void count_rescued(std::uint64_t records) { rescued_ = records; }
-  std::uint64_t rescued() const { return rescued_; }
+  // A version that was set aside twice counts twice until the next start.
+  void count_rescued(ports::RescueCount records) { rescued_ = records; }
+  ports::RescueCount rescued() const { return rescued_; }
   // How often this process has set a record aside. If this has grown since a listing of the rescue
   // list was requested, the listing may lack records.
   std::uint64_t set_aside_ever() const { return set_aside_ever_; }
@@ -255,7 +255,7 @@ class RecordTable {
   std::uint64_t passed_ = 0;
   std::optional<core::Hlc> oldest_waiting_;
   std::optional<core::Hlc> oldest_added_;  // As oldest_waiting_, of records added during the watch.
-  std::uint64_t rescued_ = 0;
+  ports::RescueCount rescued_;
   std::uint64_t set_aside_ever_ = 0;
 };
 

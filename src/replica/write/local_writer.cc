@@ -117,6 +117,10 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   // Without its value the record cannot go to the rescue list; a later session asks again.
   if (stored.bytes_left_out > 0) return;
   if (!stability::is_set_aside(stability_.horizon(), head.stamp.hlc)) return;
+  // The move takes space until the next compaction. It may use the reserve, as a delete does:
+  // otherwise a full node could never catch up.
+  const auto bytes = stored.record.value.size();
+  if (storage_.is_disk_used_up() || !storage_.has_room_for({.tombstone = true}, bytes)) return;
   auto record = stored.record;
   if (!records_.remove(key, head)) return;
   storage_.note_dropped(key);
@@ -124,23 +128,21 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   if (core::space_of(key) == core::documents) {
     storage_.outbox.after_written([this] { storage_.max_ttl.set_stale(true); });
   }
-  if (core::space_of(key) != core::siblings) storage_.request_recount(core::key_for_users(key));
-  if (!is_unsent(key, head)) return;
-  for (const auto& stamp : {head.stamp, head.made()}) {
-    if (core::space_of(key) != core::documents && heard_.on_rescued(stamp)) save_heard();
+  const auto mark = is_unsent(key, head) ? ports::Mark::unsent : ports::Mark::none;
+  if (mark == ports::Mark::unsent && core::space_of(key) != core::documents) {
+    for (const auto& stamp : {head.stamp, head.made()}) {
+      if (heard_.on_rescued(stamp)) save_heard();
+    }
   }
-  // The rescue list has one record for each key, so a sibling goes into the journal.
-  if (core::space_of(key) == core::siblings) {
-    const auto bytes = record.value.size();
-    records_.journal({core::Bytes{core::key_for_users(key)},
-                      std::move(record),
-                      {head, {}, true},
-                      clock_.hlc(),
-                      bytes});
-    return;
+  const core::Bytes base{core::key_for_users(key)};
+  if (core::space_of(key) != core::siblings) {
+    storage_.request_recount(base);
+    return records_.rescue({key, std::move(record), mark});
   }
-  ++storage_.counters.rescued;
-  records_.rescue(key, std::move(record));
+  // A sibling has lost to a newer write. While that exists, only the journal can restore it.
+  if (mark == ports::Mark::unsent)
+    records_.journal({base, record, {head, {}, true}, clock_.hlc(), bytes});
+  records_.rescue({base, std::move(record), ports::Mark::none});
 }
 
 void LocalWriter::save_heard() {
@@ -247,7 +249,8 @@ void LocalWriter::save_delivered() {
   auto saved = former_deliveries_;
   if (saved.writer != id) {
     // Those of the former id serve until its records have been judged and applied.
-    const bool are_needed = saved.writer && (records_.rescued() > 0 || !stability_.is_current());
+    const bool are_needed =
+        saved.writer && (records_.rescued().unsent > 0 || !stability_.is_current());
     if (are_needed || records_.metadata_filter().entries() == 0) return;
     saved = {id};
   }

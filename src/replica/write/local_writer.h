@@ -47,8 +47,8 @@ class LocalWriter {
   }
   const Runs& runs() const { return runs_; }
   // This node is behind, and a current member lacks this record. Moves the record to the rescue
-  // list. Does nothing if the record has changed or `horizon` is no longer in force. Requires that
-  // the key is pinned.
+  // list. Does nothing if the record has changed, `horizon` is no longer in force, or the disk has
+  // no room now; a later session asks again. Requires that the key is pinned.
   void set_aside(const core::Bytes& key, const core::RecordHead& head, core::Hlc horizon);
 
   // ---- what this node has seen ------------------------------------------------------------------

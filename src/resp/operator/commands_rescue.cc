@@ -1,6 +1,6 @@
-// STARLING RESCUE LIST [AFTER next] [COUNT n] | LIST KEYS key … | APPLY (ALL | key …) | DISCARD
-// (ALL | key …): the records on the rescue list. The node handles a bounded chunk per call, so a
-// command may need several calls.
+// STARLING RESCUE LIST [ALL] [AFTER next] [COUNT n] | LIST KEYS key … | APPLY (ALL | key …) |
+// DISCARD (ALL | key …): the records on the rescue list. A plain LIST and APPLY ALL take only those
+// that are marked as unsent. The node handles a bounded chunk per call.
 //
 // As with DIFF: after STREAM ON each record is a reply of its own, the summary last. Otherwise the
 // reply is one array. LIST shows COUNT records in it, APPLY and DISCARD show the first hundred.
@@ -22,12 +22,17 @@ namespace starling::resp::commands {
 namespace {
 
 using Act = node::LocalRescue::Act;
+using Scope = node::LocalRescue::Scope;
+
+// A page of LIST ends after this many chunks, even if they had only unmarked records.
+constexpr std::size_t page_chunks_max = 256;
 
 struct RescueOptions {
   Act act = Act::list;
   std::string name;                // The name of `act`.
   std::deque<core::Range> ranges;  // One range with all keys, or two for each named key: its base
                                    // record, then its elements.
+  Scope scope = Scope::all;
   bool names_keys = false;
   std::size_t shown_max = limits::diff_entries_default;
   std::size_t records_max = SIZE_MAX;  // LIST stops after this many records.
@@ -46,7 +51,7 @@ class RescueOperation final : public AskingOperation {
   void ask() override {
     const auto left = options_.records_max - std::min(options_.records_max, looked_at_);
     service_.world.submit(
-        node::LocalRescue{reply_to_, options_.act, options_.ranges.front(), left});
+        node::LocalRescue{reply_to_, options_.act, options_.ranges.front(), left, options_.scope});
   }
 
   std::size_t held_bytes() const override { return bytes_; }
@@ -59,13 +64,14 @@ class RescueOperation final : public AskingOperation {
       return finish(reply);
     }
     take(*chunk, reply);
+    const bool is_long = !options_.names_keys && ++chunks_ >= page_chunks_max;
     const bool is_enough =
-        looked_at_ >= options_.records_max || (is_full() && options_.act == Act::list);
+        looked_at_ >= options_.records_max || ((is_full() || is_long) && options_.act == Act::list);
     if (!chunk->rest.is_empty() && !is_enough) {
       options_.ranges.front() = chunk->rest;
       return Step::ask;
     }
-    if (options_.act == Act::list && !chunk->rest.is_empty()) summary_.next = last_key_;
+    if (options_.act == Act::list && !chunk->rest.is_empty()) summary_.next = chunk->rest.begin;
     options_.ranges.pop_front();
     return options_.ranges.empty() ? finish(reply) : Step::ask;
   }
@@ -77,7 +83,6 @@ class RescueOperation final : public AskingOperation {
   void take(const node::RescueChunk& chunk, Reply& reply) {
     for (const auto& entry : chunk.entries) {
       ++looked_at_;
-      last_key_ = std::max(last_key_, entry.key);
       summary_.count(entry.outcome);
       keep(views::rescue_entry_json(entry, names_, now()), reply);
     }
@@ -86,13 +91,14 @@ class RescueOperation final : public AskingOperation {
   }
 
   void note_if_not_listed(const node::RescueChunk& chunk, Reply& reply) {
-    const auto& begin = options_.ranges.front().begin;
-    if (!core::is_element(begin)) unlisted_ = begin;
-    if (!chunk.entries.empty()) unlisted_.clear();
-    if (unlisted_.empty() || !core::is_element(begin) || !chunk.rest.is_empty()) return;
+    const auto key = ports::key_at(options_.ranges.front().begin);
+    if (!core::is_element(key)) named_ = key;
+    is_listed_ |= !chunk.entries.empty();
+    if (!core::is_element(key) || !chunk.rest.is_empty() || std::exchange(is_listed_, false))
+      return;
     ++looked_at_;
     ++summary_.not_listed;
-    keep(views::not_rescued_json(unlisted_), reply);
+    keep(views::not_rescued_json(named_), reply);
   }
 
   void keep(std::string line, Reply& reply) {
@@ -118,8 +124,9 @@ class RescueOperation final : public AskingOperation {
   std::vector<std::string> kept_;
   std::size_t bytes_ = 0;  // The size of `kept_`.
   std::size_t looked_at_ = 0;
-  core::Bytes last_key_;
-  core::Bytes unlisted_;  // The present named key, while none of its records was found.
+  std::size_t chunks_ = 0;
+  core::Bytes named_;       // The present named key,
+  bool is_listed_ = false;  // and whether one of its records was found.
 };
 
 bool is_too_long(const std::string& key) { return key.size() > core::limits::key_bytes_max; }
@@ -130,19 +137,21 @@ std::string_view read_keys(const Request& request, std::size_t first, RescueOpti
   if (words.size() == first) return texts::syntax;
   if (first == 3 && words.size() == 4 && core::equals_ignoring_case(words[3], "all")) {
     options.ranges = {core::all_keys()};
+    if (options.act == Act::apply) options.scope = Scope::unsent;
     return {};
   }
   options.names_keys = true;
   for (std::size_t at = first; at < words.size(); ++at) {
     if (is_too_long(words[at])) return texts::key_too_large;
     const auto key = request.key(at);
-    options.ranges.push_back({key, key + '\0'});
-    options.ranges.push_back(core::range_beginning(core::begin_of_elements(key)));
+    options.ranges.push_back(ports::rescue_places({key, key + '\0'}));
+    options.ranges.push_back(
+        ports::rescue_places(core::range_beginning(core::begin_of_elements(key))));
   }
   return {};
 }
 
-// Reads [AFTER next] [COUNT n], or KEYS key … Returns an error text, or nothing.
+// Reads [ALL] [AFTER next] [COUNT n], or KEYS key … Returns an error text, or nothing.
 std::string_view read_list(const Request& request, RescueOptions& options) {
   const auto& words = request.arguments;
   if (words.size() > 3 && core::equals_ignoring_case(words[3], "keys")) {
@@ -150,12 +159,14 @@ std::string_view read_list(const Request& request, RescueOptions& options) {
   }
   auto range = core::all_keys();
   options.records_max = limits::diff_entries_default;
-  for (std::size_t at = 3; at < words.size(); at += 2) {
+  const bool is_all = words.size() > 3 && core::equals_ignoring_case(words[3], "all");
+  options.scope = is_all ? Scope::all : Scope::unsent;
+  for (std::size_t at = is_all ? 4 : 3; at < words.size(); at += 2) {
     if (at + 1 == words.size()) return texts::syntax;
     const auto& value = words[at + 1];
     if (core::equals_ignoring_case(words[at], "after")) {
-      if (!core::is_encoded_key(value)) return texts::invalid_cursor;
-      range.begin = value + '\0';
+      if (!core::is_encoded_key(ports::key_at(value))) return texts::invalid_cursor;
+      range.begin = value;
     } else if (core::equals_ignoring_case(words[at], "count")) {
       const auto count = parse_unsigned(value);
       if (!count || *count == 0) return texts::not_an_integer;
@@ -194,7 +205,8 @@ std::unique_ptr<Operation> starling_rescue(Caller caller, Request& request, Repl
 Rows rescue_rows() {
   return {
       {"starling|rescue", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
-       "0.1.0", "Records set aside: LIST [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
+       "0.1.0",
+       "Records set aside: LIST [ALL] [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
        starling_rescue},
   };
 }

@@ -29,7 +29,7 @@ Rescued rescued(const char* outcome, Json present = nullptr) {
 }
 
 TEST_CASE("a row shows the rescued record and the one that the node holds now") {
-  CHECK(row_of(rescued("waits")) == Row{"k", "08:00:00.120 UTC", "edge-z", "7", "nothing"});
+  CHECK(row_of(rescued("waits")) == Row{"k", "08:00:00.120 UTC", "edge-z", "7", "nothing", "–"});
   CHECK(row_of(rescued("waits", side(2048)))[4] == "older: 2.0 KiB, 9.8 s ago by edge-z");
   CHECK(row_of(rescued("newer_here", side(1)))[4].starts_with("newer: "));
   CHECK(row_of(rescued("ahead", side(1)))[4].starts_with("stamped in the future: "));
@@ -46,7 +46,7 @@ TEST_CASE("a key that is not on the list and a corrupt record are shown as such"
   const auto item =
       parse_rescue_item(R"({"type":"rescued","key_b64":"/w==","outcome":"not_listed"})");
   REQUIRE(item);
-  CHECK(row_of(*item->rescued) == Row{"\\xff", "–", "–", "–", "not on the list"});
+  CHECK(row_of(*item->rescued) == Row{"\\xff", "–", "–", "–", "not on the list", "–"});
   const auto corrupt =
       parse_rescue_item(R"({"type":"rescued","key":"k","outcome":"corrupt","rescued":null})");
   REQUIRE(corrupt);

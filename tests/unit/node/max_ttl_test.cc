@@ -250,7 +250,7 @@ TEST_CASE_FIXTURE(Fleet, "what a host wrote without knowing the limit is brought
     CHECK(stored(*host) == 1);
   }
   CHECK(c.store.rescued.size() == 2);  // With the field.
-  CHECK(c.store.rescued.at(key_of("older")).value == "precious");
+  CHECK(c.store.rescued.begin()->second.value == "precious");
   CHECK(c.has_noticed("starling rescue list"));
 }
 

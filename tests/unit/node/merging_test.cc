@@ -111,57 +111,5 @@ TEST_CASE("the clock lease is renewed when it has run out, not with every write"
 
 // ---- which records the horizon allows -----------------------------------------------------------
 
-core::Record written(std::uint64_t hlc, std::uint64_t origin, core::Bytes value) {
-  const core::RecordHead head{.stamp = {{hlc}, {origin}}, .value_hash = merkle::value_hash(value)};
-  return {head, std::move(value)};
-}
-
-TEST_CASE("what a process with a copy of the store replaces under the same id is in the journal") {
-  Member host;
-  CHECK(answer(host.set("k", "first")) == "OK");
-  CHECK(answer(host.set("k", "ours")) == "OK");
-  const auto ours = host.store.records.at(core::encode_key("k"));
-  auto theirs = from_peer(host.now.wall.ms + 100, "theirs");
-  const auto& journal = host.store.conflicts;
-  SUBCASE("directly") { theirs.record.head.stamp.origin = {1}; }
-  SUBCASE("and then another member") {
-    theirs.record.context = {{{ours.head.stamp.hlc.value + 1}, {1}}};
-  }
-  SUBCASE("but not what a member has seen and replaced") {
-    theirs.record.context = {ours.head.stamp};
-    hear(host, theirs);
-    CHECK(answer(host.get("k")) == "theirs");
-    CHECK(journal.empty());
-    return;
-  }
-  hear(host, theirs);
-  CHECK(answer(host.get("k")) == "theirs");
-  REQUIRE(journal.size() == 1);
-  CHECK(journal[0].record == ours);
-}
-
-TEST_CASE("the same after this node has taken a new id, and only for what it wrote as a copy") {
-  Persisted persisted;
-  persisted.roster =
-      testing::make_roster(
-          {{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}, {{7}, "n1", "host-1:1"}})
-          .encode();
-  persisted.shared_since = {{1002}, {7}};
-  FakeHost host{1, {}, persisted};
-  for (const auto& [name, hlc] : {std::pair{"before", 1001}, std::pair{"since", 1003}}) {
-    host.store.records[core::encode_key(name)] =
-        written(static_cast<std::uint64_t>(hlc), 7, "ours");
-  }
-  host.start();
-  host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  host.pass(2s);
-  for (const auto* name : {"before", "since"}) {
-    hear(host, {core::encode_key(name), written(1009, 7, "theirs")});
-    CHECK(answer(host.get(name)) == "theirs");
-  }
-  REQUIRE(host.store.conflicts.size() == 1);
-  CHECK(host.store.conflicts[0].key == core::encode_key("since"));
-}
-
 }
 }

@@ -209,10 +209,10 @@ TEST_CASE_FIXTURE(Mistake,
 
 TEST_CASE("an erasure hides older rescued records under its prefix, which can still be discarded") {
   Persisted persisted;
-  persisted.rescued_records = 3;
+  persisted.rescued_records.unsent = 3;
   FakeHost host{1, {}, persisted};
   for (const auto& [name, ms] : {std::pair{"k:old", 1U}, {"k:new", 9U}, {"other", 1U}}) {
-    host.store.rescued[core::encode_key(name)] = {{.stamp = {core::Hlc::from_ms(ms), {9}}}, "v"};
+    host.store.rescue(core::encode_key(name), {{.stamp = {core::Hlc::from_ms(ms), {9}}}, "v"});
   }
   host.start();
   host.deliver(HistoryRules{{}, {{core::range_of_prefix("k:", 0).begin, core::Hlc::from_ms(5)}}});

@@ -29,7 +29,7 @@ class Place {
  public:
   explicit Place(std::vector<std::pair<std::string, core::Record>> records) {
     for (auto& [key, one] : records) {
-      host.store.rescued.emplace(core::encode_key(key), std::move(one));
+      host.store.rescue(core::encode_key(key), one);
     }
     host.start();
     host.pass(1s);
@@ -53,7 +53,7 @@ class Place {
  private:
   static Persisted counted() {
     Persisted persisted;
-    persisted.rescued_records = 3;
+    persisted.rescued_records.unsent = 3;
     return persisted;
   }
 
@@ -84,7 +84,7 @@ TEST_CASE("a list shows rescued records beside the present ones and changes noth
   CHECK_FALSE(chunk.entries[2].present);
   CHECK(chunk.entries[2].rescued->tombstone);
   CHECK(chunk.rest.is_empty());
-  CHECK(chunk.left == 3);
+  CHECK(chunk.left.unsent == 3);
   CHECK(place.waiting() == 3);
   CHECK(place.host.node.status(place.host.now).rescued_records == 3);
 }
@@ -104,7 +104,7 @@ TEST_CASE("applying writes the record or tombstone again, unless the present one
   CHECK(place.host.store.records.at(core::encode_key("c")).head.tombstone);
   // Records that were not written stay on the list.
   CHECK(place.waiting() == 1);
-  CHECK(place.host.store.rescued.contains(core::encode_key("a")));
+  CHECK(ports::key_at(place.host.store.rescued.begin()->first) == core::encode_key("a"));
   CHECK(place.host.node.status(place.host.now).rescued_records == 1);
 }
 
@@ -125,7 +125,7 @@ TEST_CASE("a rescued share adds only what the present version of it lacks, and o
   rescued.head.amended = {{share.added.last().value + 1}, rescued.head.stamp.origin};
   share.added.runs.back().total += {1, rescued.head.amended.hlc, {number(5)}};
   rescued.value = share.encode();
-  host.store.rescued.emplace(key, rescued);
+  host.store.rescue(key, rescued);
 
   host.answers_rescue_listings = false;
   place.ask(Act::apply);
@@ -140,8 +140,8 @@ TEST_CASE("a rescued share adds only what the present version of it lacks, and o
 TEST_CASE("a rescued string does not replace newer elements, nor an element a newer delete") {
   const auto base = core::encode_key("a");
   Place place{{{"a", record(early, "old")}}};
-  place.host.store.rescued.emplace(
-      core::encode_element(core::encode_key("b"), core::Kind::field, "f"), record(early, "old"));
+  place.host.store.rescue(core::encode_element(core::encode_key("b"), core::Kind::field, "f"),
+                          record(early, "old"));
   place.host.call({base}, true, [&](RecordAccess& records) {
     records.collection(base).put(types::Type::set, {.name = "m"});
     return core::Bytes{};
@@ -160,10 +160,8 @@ TEST_CASE("a rescued replacement deletes its key, and its elements follow") {
                                   .tombstone = true,
                                   .kind = core::ChangeKind::replacement,
                                   .amended = record(early + 2, "").head.stamp}};
-  Place place{{{"a", replacement}, {"z", record(early, "v")}}};
-  // It takes the place of the second record, so that the length of the list stays right.
-  place.host.store.rescued.erase(core::encode_key("z"));
-  place.host.store.rescued.emplace(core::encode_element(base, core::Kind::member, "m"), member);
+  Place place{{{"a", replacement}}};
+  place.host.store.rescue(core::encode_element(base, core::Kind::member, "m"), member);
   CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::written, Outcome::written});
   CHECK(place.host.store.records.at(base).head.tombstone);
 }
@@ -187,11 +185,31 @@ TEST_CASE("apply is answered when the written records are durable") {
 TEST_CASE("discarding removes the record from the list and writes nothing") {
   Place place{{{"a", record(later, "1")}, {"b", record(later, "2")}}};
   const auto key = core::encode_key("b");
-  CHECK(outcomes(place.done(Act::discard, {key, key + '\0'})) == std::vector{Outcome::discarded});
+  CHECK(outcomes(place.done(Act::discard, ports::rescue_places({key, key + '\0'}))) ==
+        std::vector{Outcome::discarded});
   CHECK(place.waiting() == 1);
   CHECK(answer(place.host.get("b")) == "(none)");
   place.done(Act::discard);
   CHECK(place.waiting() == 0);
+}
+
+TEST_CASE("of two listed versions the newer one is applied, and the older one stays listed") {
+  Place place{{{"a", record(early, "older")}, {"a", record(early + 1, "newer")}}};
+  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::written, Outcome::newer_here});
+  CHECK(answer(place.host.get("a")) == "newer");
+  CHECK(place.waiting() == 1);
+}
+
+TEST_CASE("an unmarked record is applied only on request") {
+  Place place{{{"sale", record(early, "1")}}};
+  auto& host = place.host;
+  host.store.rescue(core::encode_key("job"), record(early, "2"), ports::Mark::none);
+  host.deliver(LocalRescue{host.make_reply_to(800), Act::apply, core::all_keys(), SIZE_MAX,
+                           LocalRescue::Scope::unsent});
+  CHECK(answer(host.get("sale")) == "1");
+  CHECK(answer(host.get("job")) == "(none)");
+  CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::written});
+  CHECK(answer(host.get("job")) == "2");
 }
 
 TEST_CASE("a long list is handled in chunks") {
@@ -209,7 +227,7 @@ TEST_CASE("a long list is handled in chunks") {
 
 TEST_CASE("an unreadable record can be discarded, but not applied") {
   Place place{{{"a", record(later, "1")}}};
-  place.host.store.corrupt_rescued.insert(core::encode_key("a"));
+  place.host.store.corrupt_rescued.insert(place.host.store.rescued.begin()->first);
   CHECK(outcomes(place.done(Act::list)) == std::vector{Outcome::corrupt});
   CHECK(outcomes(place.done(Act::apply)) == std::vector{Outcome::corrupt});
   CHECK(place.waiting() == 1);

@@ -49,7 +49,6 @@ TEST_CASE("the mark of a new member does not prove that it has seen a write from
                                         .siblings = {},
                                         .stability = stability,
                                         .has_passed = [](const auto&) { return false; },
-                                        .has_written_stored = true,
                                         .now_ms = 1000});
     CHECK(decision.journals_loser == !is_named);
     CHECK(may_be_unseen(stability, winner, ours) == !is_named);
@@ -98,7 +97,6 @@ TEST_CASE("what happens to two records of one key") {
                         .siblings = {},
                         .stability = stability,
                         .has_passed = [&](const auto&) { return row.has_loser_passed; },
-                        .has_written_stored = true,
                         .now_ms = 1000}) == row.expected);
   }
 }

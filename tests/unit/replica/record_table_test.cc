@@ -233,12 +233,13 @@ TEST_CASE_FIXTURE(Fixture, "with the filter, only keys that were written are sou
 }
 
 TEST_CASE_FIXTURE(Fixture, "records enter and leave the rescue list with the turn's batch") {
-  table.rescue(key, stamped(10, "aside"));
+  const auto record = stamped(10, "aside");
+  const auto place = ports::rescue_place(key, record.head, ports::Mark::unsent);
+  table.rescue({key, record});
   write(1);
-  CHECK(store.rescued.at(key).value == "aside");
+  CHECK(store.rescued.at(place).value == "aside");
   CHECK(store.read(key, ports::Want::values).presence == ports::Presence::absent);
-  table.rescue(key, stamped(11, "again"));
-  table.drop_rescued(key);
+  table.drop_rescued(place);
   write(2);
   CHECK(store.rescued.empty());
 }

@@ -18,19 +18,19 @@ const core::Bytes the_key = core::encode_key("k");
 // A replica without a node, over a store in memory.
 struct Bare {
   // `acknowledged`, `shared`: see Persisted.
-  explicit Bare(core::Hlc completeness, core::Hlc acknowledged = {}, core::NodeId shared = {})
-      : bare{store, persisted(completeness, acknowledged, shared)} {
+  explicit Bare(core::Hlc completeness, core::Hlc acknowledged = {}, core::NodeId former = {})
+      : bare{store, persisted(completeness, acknowledged, former)} {
     stability::MembershipHistory members;
     members.add({.id = {1}});
     members.add({.id = {2}});
     replica.storage.stability.set_membership_history(members);
   }
-  static Persisted persisted(core::Hlc completeness, core::Hlc acknowledged, core::NodeId shared) {
+  static Persisted persisted(core::Hlc completeness, core::Hlc acknowledged, core::NodeId former) {
     Persisted recalled;
     recalled.horizon = horizon;
     recalled.completeness = completeness;
     recalled.acknowledged = acknowledged;
-    recalled.shared_since.origin = shared;
+    recalled.former_origin = former;
     return recalled;
   }
 
@@ -214,18 +214,18 @@ TEST_CASE("the version that is unreadable here comes back from any member, or a 
   }
 }
 
-TEST_CASE("what a copy may have acknowledged in our name is set aside, not dropped") {
+TEST_CASE("a write of the former id is marked as unsent unless the store has acknowledged it") {
   SUBCASE("written after our last acknowledgement") {
     Bare behind{{0}, {899}, {2}};
     behind.set_aside({2}, horizon);
     CHECK(behind.store.records.empty());
-    CHECK(behind.replica.storage.counters.rescued == 1);
+    CHECK(behind.replica.storage.records.rescued().unsent == 1);
   }
   SUBCASE("written before it") {
     Bare behind{{0}, {900}, {2}};
     behind.set_aside({2}, horizon);
     CHECK(behind.store.records.empty());
-    CHECK(behind.replica.storage.counters.rescued == 0);
+    CHECK(behind.replica.storage.records.rescued().unmarked == 1);
   }
 }
 
@@ -347,18 +347,33 @@ TEST_CASE("a current node that gains a record from below the horizon raises an a
 }
 
 TEST_CASE(
-    "a record that no current member holds is dropped, or rescued if its origin is no member") {
+    "a record that no current member holds is listed, and marked if its origin is no member") {
   Bare behind{{0}};
   SUBCASE("a member's") {
     behind.set_aside({2}, horizon);
     CHECK(behind.store.records.empty());
-    CHECK(behind.store.rescued.empty());
+    CHECK(behind.store.rescued.size() == 1);
+    CHECK(behind.replica.storage.records.rescued().unsent == 0);
   }
   SUBCASE("a stranger's") {
     behind.set_aside(stranger, horizon);
     CHECK(behind.store.records.empty());
-    CHECK(behind.store.rescued.at(the_key).value == "v");
-    CHECK(behind.replica.storage.counters.rescued == 1);
+    REQUIRE(behind.store.rescued.size() == 1);
+    CHECK(behind.store.rescued.begin()->second.value == "v");
+    CHECK(behind.replica.storage.records.rescued().unsent == 1);
+  }
+  SUBCASE("on a full disk, as long as the value fits") {
+    for (const std::uint64_t free_bytes : {0U, 1000U}) {
+      Bare full{{0}};
+      DiskMeasured measured{};
+      measured.total_bytes = 1 << 30;
+      measured.free_bytes = free_bytes;
+      full.replica.storage.disk.on_measured(measured);
+      REQUIRE(full.replica.storage.disk.is_full());
+      full.set_aside({2}, horizon);
+      CHECK(full.store.records.empty() == (free_bytes > 0));
+      CHECK(full.store.records.size() + full.store.rescued.size() == 1);
+    }
   }
   SUBCASE("another record by now") {
     behind.set_aside({2}, horizon, 901);

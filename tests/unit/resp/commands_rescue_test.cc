@@ -21,7 +21,7 @@ node::RescueEntry entry(const std::string& key, Outcome outcome) {
 
 node::RescueChunk chunk(std::vector<node::RescueEntry> entries, core::Range rest = {},
                         std::uint64_t left = 0) {
-  return {std::move(entries), std::move(rest), left};
+  return {std::move(entries), std::move(rest), {.unsent = left}};
 }
 
 bool says(const std::string& heard, const std::string& part) {
@@ -32,20 +32,21 @@ bool says(const std::string& heard, const std::string& part) {
 
 TEST_CASE("RESCUE LIST shows records and continues after a given one") {
   FakeServer server;
-  const core::Range rest{core::encode_key("b") + '\0', core::Bytes{core::keys_end}};
+  const core::Range rest{"uc", core::Bytes{core::keys_end}};
   server.node.rescues = {
       chunk({entry("a", Outcome::waits), entry("b", Outcome::newer_here)}, rest, 9)};
-  const auto heard = server.ask_words(
-      {"STARLING", "RESCUE", "LIST", "AFTER", core::encode_key("0", 2), "COUNT", "2"});
+  const auto cursor = ports::rescue_place(core::encode_key("0", 2), {}, ports::Mark::none);
+  const auto heard =
+      server.ask_words({"STARLING", "RESCUE", "LIST", "AFTER", cursor, "COUNT", "2"});
   CHECK(heard.starts_with("*3\r\n"));
   CHECK(says(heard, R"({"type":"rescued","key":"a","outcome":"waits","rescued":{"hlc":)"));
   CHECK(says(heard, R"("present":null)"));
   CHECK(says(heard, R"("key":"b","outcome":"newer_here")"));
-  CHECK(says(heard, R"("left":9,"trouble":"","next":"ub\u0000\u0001s"})"));
+  CHECK(says(heard, R"("left":9,"left_unmarked":0,"trouble":"","next":"uc"})"));
   REQUIRE(server.node.rescued.size() == 1);
   CHECK(server.node.rescued[0].act == Act::list);
   CHECK(server.node.rescued[0].records_max == 2);
-  CHECK(server.node.rescued[0].range.begin == core::encode_key("0", 2) + '\0');
+  CHECK(server.node.rescued[0].range.begin == cursor);
 }
 
 TEST_CASE("RESCUE LIST asks for chunks until it has COUNT records") {
@@ -69,8 +70,9 @@ TEST_CASE("RESCUE APPLY ALL handles all records and shows the first hundred") {
       chunk({entry("l", Outcome::newer_here), entry("m", Outcome::corrupt)}, {}, 2)};
   const auto heard = server.ask("STARLING RESCUE APPLY ALL");
   CHECK(heard.starts_with("*101\r\n"));
-  CHECK(says(heard, R"({"type":"summary","act":"apply","shown":152,"written":150,"discarded":0,)"
-                    R"("newer_here":1,"kept":1,"not_listed":0,"left":2,"trouble":""})"));
+  CHECK(says(heard,
+             R"({"type":"summary","act":"apply","shown":152,"written":150,"discarded":0,)"
+             R"("newer_here":1,"kept":1,"not_listed":0,"left":2,"left_unmarked":0,"trouble":""})"));
   CHECK(server.node.rescued[0].act == Act::apply);
 }
 
@@ -82,8 +84,9 @@ TEST_CASE("RESCUE DISCARD with keys handles each key and reports those that are 
   CHECK(says(heard, R"({"type":"rescued","key":"b","outcome":"not_listed"})"));
   CHECK(says(heard, R"("discarded":1,)"));
   const auto key = core::encode_key("b");
-  CHECK(server.node.rescued[2].range == core::Range{key, key + '\0'});
-  CHECK(server.node.rescued[3].range.contains(core::encode_element(key, core::Kind::field, "f")));
+  CHECK(server.node.rescued[2].range == ports::rescue_places({key, key + '\0'}));
+  CHECK(server.node.rescued[3].range.contains(ports::rescue_place(
+      core::encode_element(key, core::Kind::field, "f"), {}, ports::Mark::none)));
 }
 
 TEST_CASE("RESCUE LIST KEYS shows only the given keys") {
@@ -91,8 +94,18 @@ TEST_CASE("RESCUE LIST KEYS shows only the given keys") {
   server.node.rescues = {chunk({entry("a", Outcome::waits)}), chunk({}), chunk({}), chunk({})};
   CHECK(server.ask("STARLING RESCUE LIST KEYS a b").starts_with("*3\r\n"));
   CHECK(server.node.rescued[0].act == Act::list);
-  CHECK(server.node.rescued[2].range.begin == core::encode_key("b"));
+  CHECK(ports::key_at(server.node.rescued[2].range.begin) == core::encode_key("b"));
   CHECK(server.ask("STARLING RESCUE LIST KEYS") == "-ERR syntax error\r\n");
+}
+
+TEST_CASE("only a plain LIST and APPLY ALL leave out unmarked records") {
+  for (const std::string words : {"LIST", "APPLY ALL", "LIST ALL", "APPLY k", "DISCARD ALL"}) {
+    FakeServer server;
+    server.node.rescues = {chunk({}), chunk({})};
+    server.ask("STARLING RESCUE " + words);
+    CHECK((server.node.rescued.at(0).scope == node::LocalRescue::Scope::unsent) ==
+          (words == "LIST" || words == "APPLY ALL"));
+  }
 }
 
 TEST_CASE("with STREAM ON each record is a reply of its own") {

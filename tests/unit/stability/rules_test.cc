@@ -26,10 +26,9 @@ TEST_CASE("a node that is behind sends nothing from at or below the horizon") {
   CHECK(may_move(horizon, below, true));
 }
 
-TEST_CASE("a record that a current member lacks is dropped, or rescued if no other node knew it") {
-  CHECK(fate_of(horizon, above, false) == Fate::stays);
-  CHECK(fate_of(horizon, below, true) == Fate::dropped);
-  CHECK(fate_of(horizon, below, false) == Fate::rescued);
+TEST_CASE("a record that a current member lacks is set aside only at or below the horizon") {
+  CHECK(!is_set_aside(horizon, above));
+  CHECK(is_set_aside(horizon, horizon));
 }
 
 TEST_CASE("a horizon that a member has not acknowledged shows that a copy of its store did") {
@@ -39,21 +38,12 @@ TEST_CASE("a horizon that a member has not acknowledged shows that a copy of its
   CHECK(!shows_copy(horizon, nothing, horizon));  // It was there when the member joined.
 }
 
-TEST_CASE("after the last acknowledgement, a copy may have acknowledged what only this store has") {
-  constexpr core::NodeId shared{7};
-  CHECK(is_unheard({above, shared}, shared, horizon));
-  CHECK(!is_unheard({below, shared}, shared, horizon));
-  CHECK(!is_unheard({above, {8}}, shared, horizon));
-  CHECK(!is_unheard({above, {}}, {}, horizon));
-}
-
-TEST_CASE("an invited store treats its former id as shared, unless an earlier one still matters") {
-  constexpr core::NodeId earlier{7};
-  constexpr core::NodeId known{8};
-  CHECK(shared_after_invitation({}, known, true) == known);
-  CHECK(shared_after_invitation({}, known, false) == known);
-  CHECK(shared_after_invitation(earlier, known, true) == known);
-  CHECK(shared_after_invitation(earlier, known, false) == earlier);
+TEST_CASE("a record is unsent if the roster does not cover it, or the former id made it late") {
+  constexpr core::Stamp former{horizon, {7}};
+  CHECK(is_unsent({below, {8}}, false, former));
+  CHECK(is_unsent({above, {7}}, true, former));
+  CHECK(!is_unsent({horizon, {7}}, true, former));
+  CHECK(!is_unsent({above, {8}}, true, former));
 }
 
 TEST_CASE("a node that is behind keeps its tombstones") {

@@ -123,7 +123,7 @@ TEST_CASE("a store that is only marked as damaged keeps everything") {
   CHECK(opened.salvage->damaged.empty());
   CHECK(count_right(*opened.store) == records);
   CHECK(*opened.store->read_meta(ports::Meta::origin) == "12345678");
-  CHECK(*opened.store->count_rescued() == 1);
+  CHECK(opened.store->count_rescued()->total() == 1);
   const auto purgeable =
       opened.store->snapshot()->list_purgeable({}, {~std::uint64_t{0}}, unbounded);
   CHECK(purgeable->records.size() == (records + 6) / 7);

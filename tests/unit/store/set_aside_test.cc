@@ -75,7 +75,7 @@ TEST_CASE("large values are moved in several batches") {
   const auto before = disk.written();
   CHECK(set_aside_above(store, Hlc::from_ms(right)).value() == 5);
   CHECK(disk.written() - before == 4);  // The last batch sets the clock back.
-  CHECK(store.count_rescued().value() == 5);
+  CHECK(store.count_rescued()->unsent == 5);
 }
 
 }

@@ -18,7 +18,8 @@ TEST_CASE("an unreadable record has no details, and a key that is not UTF-8 is i
                                                                {"key_b64", "/w=="},
                                                                {"outcome", "corrupt"},
                                                                {"rescued", nullptr},
-                                                               {"present", nullptr}}));
+                                                               {"present", nullptr},
+                                                               {"unsent", true}}));
 }
 
 TEST_CASE("an entry shows the rescued record and the present one") {

@@ -247,10 +247,6 @@ Outcome<Exit> run(const Join& command, Context context) {
     context.output.line(plural(lost, "write or delete has", "writes or deletes have") +
                         " lost to the other side: starling conflicts list");
   }
-  if (command.is_forced && !has_data) {
-    context.output.line(
-        "when it has arrived, read starling conflicts list and starling rescue list");
-  }
   context.output.next(rescued > 0 ? "starling rescue list"
                       : has_data  ? "starling members"
                                   : "starling check --within 10m");

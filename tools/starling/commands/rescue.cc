@@ -13,6 +13,10 @@ namespace {
 constexpr std::size_t rescued_rows_max = 20;
 constexpr std::size_t asked_at_once = 256;
 
+bool takes_unmarked(const Rescue& command) {
+  return !command.keys.empty() || (command.is_all && command.action != Rescue::Action::apply);
+}
+
 class Round {
  public:
   Round(const Rescue& command, Context context, Client client)
@@ -27,6 +31,8 @@ class Round {
     if (!command_.keys.empty()) {
       words.push_back("KEYS");
       words.insert(words.end(), command_.keys.begin(), command_.keys.end());
+    } else if (takes_unmarked(command_)) {
+      words.push_back("ALL");
     }
     RescueTotals all;
     for (std::optional<std::string> after; all.shown == 0 || after;) {
@@ -46,10 +52,11 @@ class Round {
       all.kept += totals.kept;
       all.not_listed += totals.not_listed;
       all.left = totals.left;
+      all.left_unmarked = totals.left_unmarked;
       after = shown_ < shown_max_ || command_.action != Rescue::Action::list ? totals.next
                                                                              : std::nullopt;
       if (!after) break;
-      show_progress(all.left);
+      show_progress(all.left + (takes_unmarked(command_) ? all.left_unmarked : 0));
     }
     context_.output.end_progress();
     return all;
@@ -79,7 +86,7 @@ class Round {
 
   void show_kept() {
     if (kept_.empty()) return;
-    context_.output.table({"KEY", "WRITTEN", "BY", "BYTES", "HELD NOW"}, kept_);
+    context_.output.table({"KEY", "WRITTEN", "BY", "BYTES", "HELD NOW", "MARK"}, kept_);
   }
   std::uint64_t seen() const { return seen_; }
 
@@ -128,8 +135,9 @@ std::string command_of(const Rescue& command) {
 
 std::string question_of(const Rescue& command, std::uint64_t waiting) {
   const auto count = command.is_all ? waiting : command.keys.size();
-  const auto records = command.is_all ? plural(count, "record", "records")
-                                      : "The records of " + plural(count, "key", "keys");
+  const auto records =
+      command.is_all ? plural(count, "record", "records")
+                     : "All listed records of " + plural(count, "key", "keys") + ", unsent or not,";
   if (command.action == Rescue::Action::apply) {
     return records + " will be written again, here and then on every member, except where this " +
            "node holds a newer record. Keys that were deleted and purged meanwhile come back.";
@@ -138,6 +146,11 @@ std::string question_of(const Rescue& command, std::uint64_t waiting) {
 }
 
 void say_next(const Rescue& command, const RescueTotals& totals, Output& output) {
+  if (totals.left_unmarked > 0) {
+    output.line("the list has " +
+                plural(totals.left_unmarked, "unmarked record", "unmarked records") +
+                ", which the members have probably deleted: starling rescue list --all");
+  }
   if (totals.left == 0) return;
   if (command.action == Rescue::Action::list || command.is_dry_run) {
     output.next(
@@ -154,7 +167,9 @@ Outcome<Exit> run(const Rescue& command, Context context) {
   auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
   if (!asked) return std::unexpected(asked.error());
   const bool is_list = command.action == Rescue::Action::list || command.is_dry_run;
-  const auto waiting = number_field(asked->object, "rescued_records");
+  const auto waiting =
+      number_field(asked->object, "rescued_records") +
+      (takes_unmarked(command) ? number_field(asked->object, "rescued_unmarked") : 0);
   if (!is_list && waiting > 0) {
     const auto meant = agreed(command.has_yes, question_of(command, waiting), command_of(command));
     if (!meant) return std::unexpected(meant.error());
@@ -175,14 +190,16 @@ Outcome<Exit> run(const Rescue& command, Context context) {
         {"kept", totals->kept},
         {"not_listed", totals->not_listed},
         {"left", totals->left},
+        {"left_unmarked", totals->left_unmarked},
         {"trouble",
          totals->trouble}}.dump());
   } else if (context.output.shape() == Shape::people) {
     round.show_kept();
     if (is_list) {
-      context.output.line(totals->left == 0 ? "the rescue list is empty"
-                                            : plural(totals->left, "record waits", "records wait") +
-                                                  " for your decision");
+      context.output.line(totals->left + totals->left_unmarked == 0
+                              ? "the rescue list is empty"
+                              : plural(totals->left, "record waits", "records wait") +
+                                    " for your decision");
     } else {
       context.output.line(totals_text(*totals));
     }

@@ -14,6 +14,7 @@ RescueTotals totals_of(const Json& object) {
                       .kept = number_field(object, "kept"),
                       .not_listed = number_field(object, "not_listed"),
                       .left = number_field(object, "left"),
+                      .left_unmarked = number_field(object, "left_unmarked"),
                       .trouble = text_field(object, "trouble")};
   totals.next = bytes_field(object, "next");
   return totals;
@@ -49,18 +50,21 @@ Outcome<RescueItem> parse_rescue_item(const std::string& json) {
   Rescued one{*std::move(key), text_field(object, "outcome"), side_field(object, "rescued"),
               side_field(object, "present")};
   one.adds = text_field(object, "adds");
+  one.is_unsent = is_true(object, "unsent");
   return RescueItem{.rescued = std::move(one), .totals = {}};
 }
 
 std::vector<std::string> row_of(const Rescued& one) {
   const auto& side = one.rescued;
-  return {one.element.behind(shortened_key(one.space, one.key)), side ? stamp_of(*side) : "–",
+  return {one.element.behind(shortened_key(one.space, one.key)),
+          side ? stamp_of(*side) : "–",
           side ? shortened(side->origin, origin_columns_max) : "–",
           !side                ? "–"
           : !one.adds.empty()  ? "adds " + escaped(one.adds)
           : side->is_tombstone ? side->tombstone_text()
                                : grouped(side->bytes),
-          present_text(one)};
+          present_text(one),
+          one.is_unsent ? "unsent" : "–"};
 }
 
 std::vector<std::string> plain_row(const Rescued& one) {
@@ -83,7 +87,7 @@ std::string totals_text(const RescueTotals& totals) {
   add(totals.kept, "kept, because they could not be written");
   add(totals.not_listed, "not on the list");
   if (text.empty()) text = "nothing to do";
-  return text + "; " + grouped(totals.left) + " left on the list";
+  return text + "; " + grouped(totals.left + totals.left_unmarked) + " left on the list";
 }
 
 }

@@ -16,6 +16,7 @@ struct Rescued : KeptKey {
   std::optional<Side> rescued;
   std::optional<Side> present;
   std::string adds{};  // Of increments: the amount that applying them adds.
+  bool is_unsent = false;
 };
 
 struct RescueTotals {
@@ -25,7 +26,8 @@ struct RescueTotals {
   std::uint64_t newer_here = 0;
   std::uint64_t kept = 0;
   std::uint64_t not_listed = 0;
-  std::uint64_t left = 0;
+  std::uint64_t left = 0;  // Unsent records.
+  std::uint64_t left_unmarked = 0;
   std::optional<std::string> next{};  // For AFTER: where the next page of the list begins.
   std::string trouble{};
 };
@@ -37,7 +39,7 @@ struct RescueItem {
 
 Outcome<RescueItem> parse_rescue_item(const std::string& json);
 
-// Key, stamp, origin, bytes, and the record that the node holds now.
+// Key, stamp, origin, bytes, the record that the node holds now, and the mark.
 std::vector<std::string> row_of(const Rescued& rescued);
 // Key, outcome, stamp, origin, bytes, and stamp and origin of the record that the node holds now.
 // For an element, see ElementName::added_to.

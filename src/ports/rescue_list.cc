@@ -1,0 +1,50 @@
+#include "ports/rescue_list.h"
+
+namespace starling::ports {
+namespace {
+
+constexpr core::BytesView end_of_key{"\0\1", 2};
+
+// The key of a field is a prefix of the keys of its shares. Escaping keeps them in order.
+core::Bytes with_zeros_escaped(core::BytesView key) {
+  core::Bytes escaped;
+  for (const char byte : key) {
+    escaped += byte;
+    if (byte == '\0') escaped += '\xFF';
+  }
+  return escaped;
+}
+
+}
+
+core::Bytes rescue_place(core::BytesView key, const core::RecordHead& head, Mark mark) {
+  auto place = with_zeros_escaped(key);
+  place += end_of_key;
+  for (const auto& [hlc, origin] : {head.stamp, head.made()}) {
+    for (const auto number : {~hlc.value, ~origin.value}) {
+      for (int shift = 56; shift >= 0; shift -= 8) place += static_cast<char>(number >> shift);
+    }
+  }
+  place += static_cast<char>(mark);
+  return place;
+}
+
+core::Range rescue_places(const core::Range& keys) {
+  return {with_zeros_escaped(keys.begin), with_zeros_escaped(keys.end)};
+}
+
+core::Bytes key_at(core::BytesView place) {
+  const auto escaped = place.substr(0, place.find(end_of_key));
+  core::Bytes key;
+  for (std::size_t at = 0; at < escaped.size(); ++at) {
+    key += escaped[at];
+    if (escaped[at] == '\0') ++at;
+  }
+  return key;
+}
+
+Mark mark_at(core::BytesView place) {
+  return place.ends_with(static_cast<char>(Mark::none)) ? Mark::none : Mark::unsent;
+}
+
+}

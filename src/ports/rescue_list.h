@@ -1,0 +1,42 @@
+#pragma once
+// The entries of the rescue list, and the places under which a store keeps them:
+//
+//   place   encoded key, 0x00 as 0x00 0xFF   0x00 0x01   ~stamp   ~made()   mark
+//
+// So no version overwrites another. Entries are in key order, with the newest version first.
+
+#include <cstdint>
+
+#include "core/bytes.h"
+#include "core/range.h"
+#include "core/record.h"
+
+namespace starling::ports {
+
+// A hint for the operator: see stability::is_unsent.
+enum class Mark : std::uint8_t {
+  unsent,  // The members have probably never received the record.
+  none,    // They have probably deleted it.
+};
+
+struct Rescued {
+  core::Bytes key;
+  core::Record record;
+  Mark mark = Mark::unsent;
+};
+
+struct RescueCount {
+  std::uint64_t unsent = 0;
+  std::uint64_t unmarked = 0;
+
+  std::uint64_t& of(Mark mark) { return mark == Mark::unsent ? unsent : unmarked; }
+  std::uint64_t total() const { return unsent + unmarked; }
+};
+
+core::Bytes rescue_place(core::BytesView key, const core::RecordHead& head, Mark mark);
+// The places of all entries whose keys are in this range.
+core::Range rescue_places(const core::Range& keys);
+core::Bytes key_at(core::BytesView place);
+Mark mark_at(core::BytesView place);
+
+}
