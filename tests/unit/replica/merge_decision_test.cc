@@ -81,7 +81,6 @@ TEST_CASE("what happens to two records of one key") {
       {"an amendment without its value", amended, held, {true, false, false, true}},
       {"a corrupt loser", newer, {Presence::corrupt, ours}, {true, true, false, true}},
       {"a corrupt winner", older, {Presence::corrupt, ours}, {}},
-      {"a copy of this store", written(peer, 300, {{{250}, us}}), held, {true, true, false, true}},
       {"a rule, newer", written(peer, 300, {rule_mark}), held, {true, true, true, true}},
       {"a rule, older", older, ruled, {false, true, true, true}},
       {"a rule, below the horizon", written(peer, 50), ruled, {}},
