@@ -26,7 +26,7 @@ namespace fs = std::filesystem;
 using store::make_durable;
 using store::write_file;
 
-constexpr auto format = "2";  // Raise it with store::format_version: see parse_manifest.
+constexpr auto format = "3";  // Raise it with store::format_version: see parse_manifest.
 constexpr auto manifest_name = "manifest";
 constexpr auto store_name = "store";
 constexpr auto mark_name = "RESTORING";

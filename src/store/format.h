@@ -11,7 +11,7 @@ namespace starling::store {
 
 // The key in the column family `meta` that holds the version.
 inline constexpr std::string_view format_key = "format";
-inline constexpr std::string_view format_version = "11";
+inline constexpr std::string_view format_version = "12";
 
 // Fails with `format_unknown` unless `found`, the version of the store at `path`, is
 // `format_version`. The error names both versions and tells the operator how to move the data.

@@ -122,7 +122,7 @@ def restored(cluster):
         keys = write(a, "backed-up")
         contains(cli(a, "backup", folder), "backed up")
         contains(cli(a, "backup", folder, code=TROUBLE), "exists already")
-        contains((folder / "manifest").read_text(), "format 2\n", f"node {identity(a)}\n", "name edge-a\n")
+        contains((folder / "manifest").read_text(), "format 3\n", f"node {identity(a)}\n", "name edge-a\n")
         keys += write(a, "later")
     with checks.case("a backup restored on another host joins under a new id, with an invitation"):
         shutil.rmtree(data(d), ignore_errors=True)
@@ -139,9 +139,9 @@ def restored(cluster):
         d.stop()
         other = cluster.folder / "other"
         shutil.copytree(folder, other)
-        (other / "manifest").write_text((other / "manifest").read_text().replace("format 2", "format 3"))
+        (other / "manifest").write_text((other / "manifest").read_text().replace("format 3", "format 4"))
         empty = cluster.folder / "empty"
-        contains(cli(d, "restore", other, "--data-dir", empty, code=TROUBLE), "its format is 3")
+        contains(cli(d, "restore", other, "--data-dir", empty, code=TROUBLE), "its format is 4")
         assert not empty.exists()
         (data(d) / "RESTORING").write_text("")
         refused(d, "is half restored")

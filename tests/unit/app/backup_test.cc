@@ -41,7 +41,7 @@ TEST_CASE("a manifest can be read back, and an invalid one is refused") {
   CHECK(read->time.ms == manifest.time.ms);
   CHECK(parse_manifest("").error().code == core::Errc::format_unknown);
   CHECK(parse_manifest("format 1\n").error().code == core::Errc::format_unknown);
-  CHECK(parse_manifest("format 2\ncluster 5\nnode 0\n").error().code == core::Errc::malformed);
+  CHECK(parse_manifest("format 3\ncluster 5\nnode 0\n").error().code == core::Errc::malformed);
 }
 
 TEST_CASE("a restored store holds the records of the backup and gets a new node id") {

@@ -246,7 +246,7 @@ TEST_CASE("a new store has all column families and its format") {
   for (const auto* name : {"records", "values", "meta", "leaves", "rescue"}) raw.family(name);
   std::string format;
   REQUIRE(raw.db().Get({}, raw.family("meta"), "format", &format).ok());
-  CHECK(format == "11");
+  CHECK(format == "12");
 }
 
 TEST_CASE("a store of an unknown format is refused with its number and left unchanged") {
@@ -255,7 +255,7 @@ TEST_CASE("a store of an unknown format is refused with its number and left unch
   home.close();
   for (const auto& [format, said] :
        std::map<std::string, std::string>{{"10", "has format 10"},
-                                          {"12", "has format 12"},
+                                          {"13", "has format 13"},
                                           {"", "has format ;"},
                                           {"\x01\xFF", "has format (unreadable)"}}) {
     {
@@ -266,7 +266,7 @@ TEST_CASE("a store of an unknown format is refused with its number and left unch
     const auto error = error_of_opening(home.path());
     CHECK(error.code == Errc::format_unknown);
     CHECK(error.detail.contains(said));
-    CHECK(error.detail.contains("knows format 11"));
+    CHECK(error.detail.contains("knows format 12"));
     CHECK(error.detail.contains(home.path()));
     CHECK(files_of(home.path()) == before);
   }
