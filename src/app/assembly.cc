@@ -443,6 +443,7 @@ void Assembly::Inside::make_node() {
   options.sync_delay = settings.sync;
   options.disk = {.full = settings.disk_full_bytes, .tight = settings.disk_tight_bytes};
   options.history.is_on = settings.history_bytes > 0;
+  options.window = {.keep_ms = settings.keep_deletes_ms, .bytes_max = settings.keep_deletes_bytes};
   options.scrub_period = std::chrono::days{settings.scrub_days};
   node = std::make_unique<node::Node>(std::move(options), identity.persisted, *store,
                                       prng.fork("node"));

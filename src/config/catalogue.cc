@@ -159,6 +159,19 @@ constexpr std::array table{
           return value.text == "0" ||
                  put_between(parse_size(value.text), MiB, TiB, to.history_bytes);
         }},
+    Setting{"", "keep_deletes", Shape::text, "30d", "a time from 0s to 3650d, such as \"30d\"",
+            "How long tombstones and expired values are kept. Within this window, a restored or "
+            "returning host merges without an operator. The shortest window of any member applies",
+            [](const Written& value, Settings& to) {
+              return put_between(parse_milliseconds(value.text), 0, ms_of(std::chrono::days{3650}),
+                                 to.keep_deletes_ms);
+            }},
+    Setting{"", "keep_deletes_bytes", Shape::text, "16MiB", "a size up to 1TiB, such as \"16MiB\"",
+            "Disk space for tombstones and expired values. If they need more, the oldest ones are "
+            "purged before keep_deletes has passed",
+            [](const Written& value, Settings& to) {
+              return put_between(parse_size(value.text), 0, TiB, to.keep_deletes_bytes);
+            }},
     Setting{"", "anchor_seconds", Shape::number, "3600", "a whole number (2 to 3600)",
             "For tests and demonstrations: the length of the hour between two anchors. It must be "
             "equal on all members",

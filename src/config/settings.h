@@ -90,6 +90,8 @@ struct Settings {
   std::size_t disk_full_bytes = 0;  // This and the next: free space; 0: what the store needs.
   std::size_t disk_tight_bytes = 0;
   std::size_t history_bytes = 0;  // 0: off.
+  std::size_t keep_deletes_ms = 0;
+  std::size_t keep_deletes_bytes = 0;
   std::size_t anchor_seconds = 0;
   RespOptions resp;
   AdminOptions admin;

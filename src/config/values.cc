@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <limits>
+#include <span>
 
 #include "core/limits.h"
 #include "net/address.h"
@@ -21,11 +22,23 @@ std::optional<Number> parse_whole(std::string_view text, int base) {
 
 struct Unit {
   std::string_view name;
-  std::uint64_t bytes;
+  std::uint64_t factor;
 };
 // "B" must be last, because all other units end with it, too.
-constexpr std::array<Unit, 5> units{
+constexpr std::array<Unit, 5> size_units{
     {{"KiB", KiB}, {"MiB", MiB}, {"GiB", GiB}, {"TiB", TiB}, {"B", 1}}};
+// Likewise, "ms" must precede "s".
+constexpr std::array<Unit, 5> time_units{
+    {{"ms", 1}, {"s", 1000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}}};
+
+std::optional<std::uint64_t> parse_with_unit(std::string_view text, std::span<const Unit> units) {
+  const auto unit =
+      std::ranges::find_if(units, [&](const Unit& known) { return text.ends_with(known.name); });
+  if (unit == units.end()) return {};
+  const auto count = parse_number(text.substr(0, text.size() - unit->name.size()));
+  if (!count || *count > std::numeric_limits<std::uint64_t>::max() / unit->factor) return {};
+  return *count * unit->factor;
+}
 
 }
 
@@ -34,12 +47,7 @@ std::optional<std::uint64_t> parse_number(std::string_view text) {
 }
 
 std::optional<std::uint64_t> parse_size(std::string_view text) {
-  const auto unit =
-      std::ranges::find_if(units, [&](const Unit& known) { return text.ends_with(known.name); });
-  if (unit == units.end()) return {};
-  const auto count = parse_number(text.substr(0, text.size() - unit->name.size()));
-  if (!count || *count > std::numeric_limits<std::uint64_t>::max() / unit->bytes) return {};
-  return *count * unit->bytes;
+  return parse_with_unit(text, size_units);
 }
 
 std::optional<std::uint64_t> parse_rate(std::string_view text) {
@@ -49,11 +57,7 @@ std::optional<std::uint64_t> parse_rate(std::string_view text) {
 }
 
 std::optional<std::uint64_t> parse_milliseconds(std::string_view text) {
-  if (text.ends_with("ms")) return parse_number(text.substr(0, text.size() - 2));
-  if (!text.ends_with('s')) return {};
-  const auto seconds = parse_number(text.substr(0, text.size() - 1));
-  if (!seconds || *seconds > std::numeric_limits<std::uint64_t>::max() / 1000) return {};
-  return *seconds * 1000;
+  return parse_with_unit(text, time_units);
 }
 
 std::optional<unsigned> parse_mode(std::string_view text) {

@@ -17,7 +17,7 @@ inline constexpr std::uint64_t TiB = 1024 * GiB;
 std::optional<std::uint64_t> parse_size(std::string_view text);
 // "4MiB/s"
 std::optional<std::uint64_t> parse_rate(std::string_view text);
-// A whole number with a unit, in milliseconds: "10ms", "1s".
+// A whole number with a unit, in milliseconds: "10ms", "1s", "5m", "12h", "30d".
 std::optional<std::uint64_t> parse_milliseconds(std::string_view text);
 // Decimal, without sign.
 std::optional<std::uint64_t> parse_number(std::string_view text);

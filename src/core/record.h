@@ -67,6 +67,7 @@ struct RecordHead {
   constexpr bool is_expired(std::uint64_t at_ms) const {
     return is_reset() || (expiry_ms != 0 && expiry_ms <= at_ms);
   }
+  constexpr bool is_dead_when_made() const { return tombstone || is_reset(); }
   constexpr bool is_live(std::uint64_t at_ms) const { return !tombstone && !is_expired(at_ms); }
 };
 
@@ -107,6 +108,10 @@ Result<void> check_record(const Record& record);
 // context if there are any, then the value. Little-endian. Before the value lie at most
 // `record_header_bytes_max` bytes and those of the context.
 inline constexpr std::size_t record_header_bytes_max = 50;
+// About the space that a record takes in a store, before compression.
+constexpr std::uint64_t footprint(BytesView key, std::size_t value_bytes) {
+  return key.size() + record_header_bytes_max + value_bytes;
+}
 std::size_t encoded_size(const Context& context);
 Bytes encode_record(const Record& record);
 std::size_t encoded_size(const Record& record);

@@ -76,7 +76,8 @@ Status Node::status(core::Now now, Members members) {
   status.cut = index.newest_cut();
   if (exchange_.may_send_roots()) status.root = index.root(index.newest_cut());
   status.live_records = storage_.records.live_records();
-  status.expiring_records = storage_.records.expiring_records();
+  status.expiring_records =
+      storage_.records.dead().without_expired(storage_.records.expiring_records());
   status.keys = storage_.keys();
   status.max_ttl_seconds = storage_.max_ttl.seconds();
   for (const auto& [space, database] : storage_.max_ttl.databases()) {
@@ -161,6 +162,14 @@ void Node::add_stability(Status& status) {
     const auto now_ms = std::max(status.hlc.ms(), status.horizon.ms());
     status.horizon_age = std::chrono::milliseconds{now_ms - status.horizon.ms()};
   }
+  const auto& dead = storage_.records.dead();
+  status.expired_records = std::reduce(dead.expired().begin(), dead.expired().end());
+  status.expired_bytes = dead.expired_bytes();
+  status.dead_bytes = dead.bytes().total();
+  status.keep_deletes_bytes = options_.window.bytes_max;
+  status.keep_deletes = std::chrono::milliseconds{options_.window.keep_ms};
+  status.tombstone_window =
+      std::min(status.keep_deletes, status.horizon_age.value_or(status.keep_deletes));
   status.completeness = stability.completeness();
   status.is_current = stability.is_current();
   status.acknowledged = tracker_.acknowledgement();
@@ -334,8 +343,7 @@ void Node::watch_horizon() {
   const auto now = clock_.instant();
   const auto& stability = storage_.stability;
   HorizonWatch::Observation observation{.self = options_.id,
-                                        .is_waited_for = replica_.purger().has_purgeable_at(
-                                            core::end_of(storage_.index.newest_cut())),
+                                        .is_waited_for = tracker_.is_purge_overdue(),
                                         .is_frozen = shared_.is_frozen(),
                                         .newest = storage_.index.newest_cut(),
                                         .step_seconds = stability.step_seconds(),

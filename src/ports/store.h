@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/age_histogram.h"
 #include "core/by_space.h"
 #include "core/bytes.h"
 #include "core/function_ref.h"
@@ -73,35 +74,35 @@ struct Removal {
 
 // Facts about the node itself, persisted beside the records.
 enum class Meta : std::uint8_t {
-  identity,          // The node id and its key: node/api/entry.h.
-  incarnation,       // 8 bytes: this node's membership incarnation, raised at every start.
-  discards_records,  // 8 bytes: 1 if the next start must remove all records: store/discard.h.
-  clock_lease,       // 8 bytes: the bound above every stored stamp and every cut sent.
-  clock_confirmed,   // 8 bytes: node time when a member last agreed with it.
-  roster,            // membership/roster.h
-  horizon,           // 8 bytes.
-  completeness,      // 8 bytes.
-  frozen,            // 1 byte: 0 or 1.
-  heard,             // How far it holds the writes of each writer: replica/state/heard_writes.h.
-  acknowledged,      // 8 bytes: the largest acknowledgement given, under any id: stability.h.
-  tree,              // The tree that the saved leaves belong to: replica/jobs/leaf_saver.h.
-  live_records,      // core/by_space.h: records that are not deleted, database 0 left out.
-  stamped_up_to,     // 8 bytes: the next start sets aside what is stamped above: store/set_aside.h.
-  places_met,        // Where this node has met each member last.
-  role,              // 8 bytes: the membership::Role that tests have found.
-  dialled,           // The members that this node has dialled with success, one id per line.
-  purge_progress,    // stability/progress.h; empty: none.
-  max_ttl,           // core/by_space.h: the limits, in seconds, that all stored records obey.
-  delivered,         // Own writes that all members had got: replica/state/deliveries.h.
-  run_gaps,          // Times in which this store has issued no stamp: replica/write/runs.h.
-  last_write,        // 8 bytes: no write of this store is stamped later. 0: unknown.
-  split_call,        // The call that runs in parts; empty: none. See node/calls/split_call.h.
-  split_progress,    // How far that call has come.
-  first_sync,        // 8 bytes: a node::FirstSync.
-  forgotten_by,      // 8 bytes: the member that has said that this node was forgotten; 0: none.
-  forgotten_in,      // 8 bytes: this node's roster hash then. Under any other, that is void.
-  decision,          // The decision of the voters that this node follows, with its documents.
-  ballot,            // What this node has signed as a voter.
+  identity,         // The node id and its key: node/api/entry.h.
+  incarnation,      // 8 bytes: this node's membership incarnation, raised at every start.
+  discard_dead_at,  // 8 bytes: the next start discards keys that were dead then: store/discard.h.
+  clock_lease,      // 8 bytes: the bound above every stored stamp and every cut sent.
+  clock_confirmed,  // 8 bytes: node time when a member last agreed with it.
+  roster,           // membership/roster.h
+  horizon,          // 8 bytes.
+  completeness,     // 8 bytes.
+  frozen,           // 1 byte: 0 or 1.
+  heard,            // How far it holds the writes of each writer: replica/state/heard_writes.h.
+  acknowledged,     // 8 bytes: the largest acknowledgement given, under any id: stability.h.
+  tree,             // The tree that the saved leaves belong to: replica/jobs/leaf_saver.h.
+  live_records,     // core/by_space.h: records that are not deleted, database 0 left out.
+  stamped_up_to,    // 8 bytes: the next start sets aside what is stamped above: store/set_aside.h.
+  places_met,       // Where this node has met each member last.
+  role,             // 8 bytes: the membership::Role that tests have found.
+  dialled,          // The members that this node has dialled with success, one id per line.
+  purge_progress,   // stability/progress.h; empty: none.
+  max_ttl,          // core/by_space.h: the limits, in seconds, that all stored records obey.
+  delivered,        // Own writes that all members had got: replica/state/deliveries.h.
+  run_gaps,         // Times in which this store has issued no stamp: replica/write/runs.h.
+  last_write,       // 8 bytes: no write of this store is stamped later. 0: unknown.
+  split_call,       // The call that runs in parts; empty: none. See node/calls/split_call.h.
+  split_progress,   // How far that call has come.
+  first_sync,       // 8 bytes: a node::FirstSync.
+  forgotten_by,     // 8 bytes: the member that has said that this node was forgotten; 0: none.
+  forgotten_in,     // 8 bytes: this node's roster hash then. Under any other, that is void.
+  decision,         // The decision of the voters that this node follows, with its documents.
+  ballot,           // What this node has signed as a voter.
   followed,  // The versions of specifications that this node follows: policy/member_report.h.
   history,   // What the local history lacks: history/ledger.h.
 };
@@ -226,6 +227,7 @@ struct KeptListing {
 struct Purgeable {
   core::Bytes key;
   core::RecordHead head;
+  std::size_t value_bytes = 0;
 
   friend bool operator==(const Purgeable&, const Purgeable&) = default;
 };
@@ -249,6 +251,7 @@ struct PurgeCount {
   std::vector<core::Bytes> passed_keys;
   // The reading of the first record that the horizon has not passed.
   std::optional<core::Hlc> next;
+  core::AgeHistogram dead{};  // The core::footprint() of each record that is_dead_when_made().
 };
 
 class Snapshot {

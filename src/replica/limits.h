@@ -82,6 +82,12 @@ inline constexpr std::size_t cut_sums_bytes_max = 32 * 1024 * 1024;
 // A step of the horizon removes passed records from the tree in parts of this size, some
 // milliseconds each.
 inline constexpr std::size_t horizon_part_entries = 2 * 1024;
+// Expired records are counted in parts of this size. The sweeps of two parts must not pause
+// writers.
+inline constexpr std::size_t expiry_part_entries = sweeps_max / 8;
+// Memory for the changes of expired records while a part is listed. Beyond it, the part is listed
+// again.
+inline constexpr std::size_t expiry_missed_bytes_max = 1024 * 1024;
 // The store purges once a second, at most this many records or one percent of all, whichever is
 // more. This leaves time to notice a wrong horizon.
 inline constexpr std::uint64_t purge_pass_records_min = 10'000;

@@ -27,6 +27,7 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       on_written_here_{std::move(callbacks.on_written_here)},
       on_changed_{std::move(callbacks.on_changed)},
       expiry_watch_{storage, clock, std::move(callbacks.on_expired)},
+      expiry_counter_{storage, clock, sweeper, persisted.next_end_ms},
       purger_{storage, clock, sweeper, expiry_watch_},
       max_ttl_job_{
           storage, clock, writer, transaction, sweeper, purger_, persisted.max_ttl_seconds},
@@ -82,6 +83,7 @@ Requests Replica::end_turn() {
   range_loader.end_turn();
   in_flight_since_ms_ = std::exchange(open_since_ms_, std::nullopt).value_or(clock_.hlc().ms());
   expiry_watch_.end_turn(in_flight_since_ms_);
+  expiry_counter_.end_turn();
   purger_.end_turn();
   max_ttl_job_.end_turn();
   storage.update_loaded();

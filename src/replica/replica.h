@@ -13,6 +13,7 @@
 #include <optional>
 
 #include "core/time.h"
+#include "replica/jobs/expiry_counter.h"
 #include "replica/jobs/expiry_watch.h"
 #include "replica/jobs/leaf_saver.h"
 #include "replica/jobs/loader.h"
@@ -118,6 +119,7 @@ class Replica {
   std::uint64_t in_flight_since_ms_ = 0;
 
   ExpiryWatch expiry_watch_;
+  ExpiryCounter expiry_counter_;
   Purger purger_;  // Before `leaf_saver_`, whose constructor loads the index.
   MaxTtlJob max_ttl_job_;
   Loader loader_;

@@ -14,6 +14,7 @@ constexpr char space_local = 's';
 constexpr char index_purge = 'p';
 static_assert(space_local < core::first_space);
 constexpr std::size_t purge_key_bytes_min = 2 + sizeof(core::Hlc::value);
+constexpr std::size_t value_length_bytes = 4;
 
 }
 
@@ -41,8 +42,10 @@ core::Bytes value_key(core::BytesView key, const core::Stamp& stamp) {
   return out;
 }
 
-core::Bytes purge_value(const core::RecordHead& head) {
-  return core::encode_record({head, {}, false});
+core::Bytes purge_value(const PurgeValue& value) {
+  auto out = core::encode_record({value.head, {}, false});
+  if (value.value_bytes > 0) core::append_little_endian(out, value.value_bytes, value_length_bytes);
+  return out;
 }
 
 std::optional<core::PurgePoint> decode_purge_key(core::BytesView bytes) {
@@ -57,10 +60,11 @@ std::optional<core::PurgePoint> decode_purge_key(core::BytesView bytes) {
   return point;
 }
 
-std::optional<core::RecordHead> decode_purge_value(core::BytesView bytes) {
+std::optional<PurgeValue> decode_purge_value(core::BytesView bytes) {
   const auto header = core::decode_record_header(bytes);
   if (!header) return std::nullopt;
-  return header->head;
+  return PurgeValue{header->head,
+                    core::from_little_endian(bytes.substr(header->bytes, value_length_bytes))};
 }
 
 core::Bytes purge_keys_after(const core::PurgePoint& point) {
@@ -81,8 +85,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "clock_confirmed";
     case ports::Meta::roster:
       return "roster";
-    case ports::Meta::discards_records:
-      return "discards_records";
+    case ports::Meta::discard_dead_at:
+      return "discard_dead_at";
     case ports::Meta::horizon:
       return "horizon";
     case ports::Meta::completeness:

@@ -2,7 +2,7 @@
 // The keys under which the store keeps records and other entries.
 //
 //   'u' … or above                           a record, under its encoded key (core/key.h)
-//   's' 'p' <HLC, 8 bytes, big-endian> <key> the purge index: the head of the record
+//   's' 'p' <HLC, 8 bytes, big-endian> <key> the purge index: a PurgeValue
 //   's' 'd' …, 's' 'z' …                     derived entries: key metadata and indexes (core/key.h)
 //
 // The purge index holds one entry for each tombstone and each expiring record, ordered by the
@@ -18,12 +18,19 @@
 
 namespace starling::store {
 
+struct PurgeValue {
+  core::RecordHead head;
+  std::size_t value_bytes = 0;  // The length of the record's value.
+
+  friend bool operator==(const PurgeValue&, const PurgeValue&) = default;
+};
+
 core::Bytes purge_key(core::Hlc purgeable_from, core::BytesView key);
-core::Bytes purge_value(const core::RecordHead& head);
+core::Bytes purge_value(const PurgeValue& value);
 // None for bytes that purge_key cannot have made.
 std::optional<core::PurgePoint> decode_purge_key(core::BytesView bytes);
 // None for bytes that purge_value cannot have made.
-std::optional<core::RecordHead> decode_purge_value(core::BytesView bytes);
+std::optional<PurgeValue> decode_purge_value(core::BytesView bytes);
 // The part of the purge index after `point`: [begin, end).
 core::Bytes purge_keys_after(const core::PurgePoint& point);
 core::Bytes end_of_purge_keys();

@@ -76,11 +76,11 @@ bool PurgeListingBuilder::has_room(const core::PurgePoint& entry) {
   return seen_ == 0 || seen_ < entries_max_;
 }
 
-void PurgeListingBuilder::add(core::PurgePoint entry, const std::optional<core::RecordHead>& head) {
+void PurgeListingBuilder::add(core::PurgePoint entry, const std::optional<PurgeValue>& value) {
   STARLING_ASSERT(listing_.covered < entry);
   ++seen_;
-  if (head && core::purgeable_from(*head) == entry.hlc) {
-    listing_.records.push_back({entry.key, *head});
+  if (value && core::purgeable_from(value->head) == entry.hlc) {
+    listing_.records.push_back({entry.key, value->head, value->value_bytes});
   }
   listing_.covered = std::move(entry);
 }
@@ -90,13 +90,15 @@ ports::PurgeListing PurgeListingBuilder::take(bool complete) {
   return std::move(listing_);
 }
 
-void PurgeCounter::add(core::PurgePoint entry, const std::optional<core::RecordHead>& head) {
-  if (head && head->tombstone) {
+void PurgeCounter::add(core::PurgePoint entry, const std::optional<PurgeValue>& value) {
+  if (value && value->head.is_dead_when_made())
+    count_.dead.add(core::cut_of(entry.hlc), core::footprint(entry.key, value->value_bytes));
+  if (value && value->head.tombstone) {
     ++count_.tombstones;
     count_.tombstone_key_bytes += entry.key.size();
   }
   const auto space = core::space_of(entry.key);
-  if (!head || head->expiry_ms != 0) ++count_.expiring[space];
+  if (!value || value->head.expiry_ms != 0) ++count_.expiring[space];
   if (entry.hlc > horizon_) {
     if (!count_.next) count_.next = entry.hlc;
     return;

@@ -10,6 +10,7 @@
 #include "core/purge_point.h"
 #include "core/range.h"
 #include "ports/store.h"
+#include "store/key_layout.h"
 #include "store/stored_record.h"
 
 namespace starling::store {
@@ -56,8 +57,8 @@ class PurgeListingBuilder {
 
   // False if the listing ends before this entry of the purge index.
   bool has_room(const core::PurgePoint& entry);
-  // `head`: the head in the entry, if it can be read.
-  void add(core::PurgePoint entry, const std::optional<core::RecordHead>& head);
+  // `value`: none if it cannot be read.
+  void add(core::PurgePoint entry, const std::optional<PurgeValue>& value);
 
   // `complete`: the scan reached the end of the purge index.
   ports::PurgeListing take(bool complete);
@@ -74,8 +75,8 @@ class PurgeCounter {
  public:
   PurgeCounter(core::Hlc horizon, std::size_t keys_max) : horizon_{horizon}, keys_max_{keys_max} {}
 
-  // `head`: as above.
-  void add(core::PurgePoint entry, const std::optional<core::RecordHead>& head);
+  // `value`: as above.
+  void add(core::PurgePoint entry, const std::optional<PurgeValue>& value);
   ports::PurgeCount take() { return std::move(count_); }
 
  private:

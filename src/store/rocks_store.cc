@@ -372,7 +372,9 @@ void Inside::compose_write(rocksdb::WriteBatch& out, const ports::Change& change
   const auto new_entry = purgeable_from(change.after);
   if (old_entry && old_entry != new_entry)
     out.Delete(families[records], purge_key(*old_entry, key));
-  if (new_entry) out.Put(families[records], purge_key(*new_entry, key), purge_value(change.after));
+  if (new_entry)
+    out.Put(families[records], purge_key(*new_entry, key),
+            purge_value({change.after, change.value.size()}));
   if (lies_apart(change.value)) {
     out.Put(families[records], slice(key), encode_apart(change));
   } else if (!change.is_overwritten) {

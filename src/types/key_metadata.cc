@@ -24,6 +24,8 @@ constexpr std::array all_types{Type::string, Type::hash, Type::set,
 constexpr std::size_t numbers_max = 32;
 constexpr std::size_t sequence_numbers_max = 16;
 constexpr int sequence_bit = 16;
+// The place of `dead_weight` in visit_numbers(). `hidden_since_ms` and `removable_from` follow it.
+constexpr int dead_weight_place = 24;
 constexpr std::size_t mask_bytes = 2;
 using GenerationNumbers = std::array<std::uint64_t, 10>;
 
@@ -193,7 +195,7 @@ bool KeyMetadata::needs_sweep() const {
 
 bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
   const auto has_ended = [&](const auto& one) { return one.has_ended(horizon.ms(), horizon); };
-  return needs_sweep() || stream.waiting > 0 || is_empty() ||
+  return needs_sweep() || stream.waiting > 0 || (is_empty() && removable_from == core::Hlc{}) ||
          std::ranges::any_of(counts.generations, has_ended) ||
          (removable_from != core::Hlc{} && removable_from <= horizon) ||
          (counts.expiring > 0 && counts.last_expiry_ms <= horizon.ms());
@@ -435,6 +437,26 @@ KeyMetadata KeyMetadata::decode(core::BytesView bytes) {
   KeyMetadata entry;
   decode(bytes, entry);
   return entry;
+}
+
+// Every change of an entry needs this, so it does not decode the rest.
+KeyMetadata::Hidden KeyMetadata::hidden_in(core::BytesView bytes) {
+  if (bytes.size() < 8) return {};
+  const auto present = core::little_endian_at(bytes) >> 32;
+  if ((present >> dead_weight_place & 0b111) != 0b111) return {};
+  const auto before = std::popcount(present % (1U << dead_weight_place));
+  const auto at = 8 * static_cast<std::size_t>(1 + before);
+  if (bytes.size() < at + 3 * 8) return {};
+  const auto last_ms = std::min(core::little_endian_at(bytes, at + 8), core::Hlc::ms_max);
+  const auto first_ms = std::min(core::Hlc{core::little_endian_at(bytes, at + 16)}.ms(), last_ms);
+  return {core::cut_of(core::Hlc::from_ms((first_ms + last_ms) / 2)),
+          core::little_endian_at(bytes, at)};
+}
+
+std::uint64_t KeyMetadata::next_end_ms() const {
+  auto end_ms = counts.expiring > 0 ? counts.last_expiry_ms : 0;
+  for (const auto& one : counts.generations) end_ms = earlier_end(end_ms, one.end_ms());
+  return end_ms;
 }
 
 KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {

@@ -150,7 +150,9 @@ struct KeyMetadata {
   // The type that was written last. `has_fields`: not all fields have expired.
   Type newest_type(bool has_fields = true) const;
   // The key counts for DBSIZE, and its base record does not.
-  bool is_key() const { return !has_string && !is_empty(); }
+  bool is_key() const { return !has_live_string && !is_empty(); }
+  // When the first counted generation ends, or the last field with a TTL; 0: never.
+  std::uint64_t next_end_ms() const;
   bool needs_sweep() const;
   // A sweep may find something to do now, even if no change has asked for one.
   bool may_need_sweep(core::Hlc horizon) const;
@@ -186,6 +188,13 @@ struct KeyMetadata {
   static KeyMetadata in_doubt(core::BytesView bytes);
   // is_key() of an encoded entry.
   static bool is_key(core::BytesView bytes) { return !bytes.empty() && (bytes[0] & 1) != 0; }
+  // The records that have ended with their generations, by an encoded entry. If those ended at
+  // different times, a horizon at `ended` removes about half of them.
+  struct Hidden {
+    core::Cut ended{};
+    std::uint64_t weight = 0;
+  };
+  static Hidden hidden_in(core::BytesView bytes);
 
   // For tests: aborts if the counts and flags contradict each other. Call it on entries that a node
   // writes. decode() does not guarantee these invariants for arbitrary bytes.

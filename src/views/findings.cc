@@ -408,7 +408,11 @@ HealthFinding horizon(const Measurements& from) {
                 span_text(held->held_for),
             advice_about_holder(status)};
   }
-  return {"horizon", Level::ok, "deletes are purged when all members have them"};
+  if (status.keep_deletes == core::Duration{})
+    return {"horizon", Level::ok, "deletes are purged when all members have them"};
+  return {"horizon", Level::ok,
+          "deletes are kept for " + span_text(status.tombstone_window) +
+              ", and until all members have them"};
 }
 
 HealthFinding standing(const Status& status) {

@@ -206,7 +206,7 @@ inline ports::PurgeListing FakeStore::list_purgeable(const core::PurgePoint& aft
     }
     listing.is_complete = listing.records.size() < entries_max;
     if (!listing.is_complete) break;
-    listing.records.push_back({at->first.key, at->second});
+    listing.records.push_back({at->first.key, at->second, records.at(at->first.key).value.size()});
     listing.covered = at->first;
   }
   return listing;

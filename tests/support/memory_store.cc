@@ -276,7 +276,8 @@ void Disk::apply(const ports::Batch& batch) {
     if (!change.is_overwritten) next.records.put(key, core::Bytes{change.encoded});
     const auto new_entry = purgeable_from(change.after);
     if (new_entry) {
-      next.records.put(purge_key(*new_entry, key), purge_value(change.after));
+      next.records.put(purge_key(*new_entry, key),
+                       purge_value({change.after, change.value.size()}));
     }
   }
   for (const auto& change : batch.records.derived()) {

@@ -207,7 +207,7 @@ struct Status {
   core::Cut cut;                        // Newest applied.
   std::optional<merkle::Summary> root;  // At that cut; none while no root may be sent.
   core::BySpace live_records{};         // Not deleted; expired ones count until they are purged.
-  core::BySpace expiring_records{};     // Of live_records, those with an expiry.
+  core::BySpace expiring_records{};     // Of live_records, those with a TTL that is not over.
   core::BySpace keys{};                 // For each database, as DBSIZE counts them.
   core::BySpace max_ttl_seconds{};      // For each database; 0: it has none.
   std::map<core::Space, MaxTtlStatus> max_ttls{};  // For each database that ever had one.

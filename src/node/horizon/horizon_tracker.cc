@@ -6,6 +6,7 @@
 #include "core/guards.h"
 #include "core/little_endian.h"
 #include "stability/rules.h"
+#include "stability/window.h"
 
 namespace starling::node {
 namespace {
@@ -110,10 +111,10 @@ void HorizonTracker::end_turn() {
                                    storage_.stability.step_below(durable_completeness_));
     // Settling a reading that purges nothing would delay the next one by a whole round.
     const auto settled =
-        replica_.purger().has_purgeable_at(complete)
+        replica_.purger().has_purgeable_at(passable(complete))
             ? settling_.on_reached(complete, clock_.hlc(), storage_.stability.collection())
             : core::Hlc{};
-    const auto reached = storage_.stability.step_below(settled);
+    const auto reached = passable(storage_.stability.step_below(settled));
     const bool may_move = replica_.purger().has_purgeable_at(reached);
     if (may_move) raise_horizon(reached);
   }
@@ -127,7 +128,26 @@ bool HorizonTracker::has_use_of_its_own() const {
   if (!storage_.is_loaded()) return false;
   // Only what is durable lets the store purge, and lets the next start be current.
   if (durable_completeness_ < storage_.stability.must_be_complete_to()) return true;
-  return replica_.purger().has_purgeable_at(core::end_of(storage_.index.newest_cut()));
+  return replica_.purger().has_purgeable_at(passable(core::end_of(storage_.index.newest_cut())));
+}
+
+// Rounds up to a step, so that members whose counts differ a little choose the same horizon.
+// Settling has taken at least that long.
+core::Hlc HorizonTracker::passable(core::Hlc acknowledged) const {
+  const auto& stability = storage_.stability;
+  const auto limit =
+      stability::passable(window(), storage_.records.dead().bytes(), horizon_to_be(), acknowledged);
+  const auto step = core::end_of({stability.step_seconds()});
+  return std::min(acknowledged, stability.step_below({limit.value + step.value - 1}));
+}
+
+// The horizon stops one window before a member went away. So the first delete that this member
+// lacks is due when the oldest one is two windows old.
+bool HorizonTracker::is_purge_overdue() const {
+  const stability::Window doubled{2 * window().keep_ms, window().bytes_max};
+  return replica_.purger().has_purgeable_at(
+      stability::passable(doubled, storage_.records.dead().bytes(), horizon_to_be(),
+                          core::end_of(storage_.index.newest_cut())));
 }
 
 void HorizonTracker::start_from_nothing() {

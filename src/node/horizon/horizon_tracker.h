@@ -71,8 +71,15 @@ class HorizonTracker {
   // Whether completeness should move: this node needs it, or another member has acknowledged more
   // and waits for this node.
   bool has_use() const;
+  // Dead records wait that the tombstone window does not explain, so a member may be to blame.
+  bool is_purge_overdue() const;
 
  private:
+  const stability::Window& window() const {
+    return storage_.disk.is_tight() ? stability::no_window : options_.window;
+  }
+  // How far the tombstone window lets the horizon move, if all members acknowledge this reading.
+  core::Hlc passable(core::Hlc acknowledged) const;
   bool has_use_of_its_own() const;
   // No later cut may be acknowledged.
   core::Cut last_durable_cut() const;

@@ -91,7 +91,7 @@ void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
     next_ = core::Hlc{};
     return;
   }
-  for (const auto& [key, head] : listing.records) {
+  for (const auto& [key, head, value_bytes] : listing.records) {
     // If the record has changed since, on_changed() has reported its expiry.
     const bool is_news = has_ttl(key, head) && !changed->contains(key) && is_listed_in_time(head) &&
                          !reported_->has_passed(key, head);

@@ -244,10 +244,10 @@ void MaxTtlJob::on_aged_listed(core::Space space, core::Hlc up_to, ports::PurgeL
   }
   bool has_all = true;
   const auto purged_before = storage_.counters.purged;
-  for (const auto& [key, head] : listing.records) {
+  for (const auto& [key, head, value_bytes] : listing.records) {
     if (core::space_of(core::key_for_users(key)) != space) continue;
     if (touched->contains(key) || storage_.pending_reads().is_waited_for(key) ||
-        !records.remove(key, head)) {
+        !records.remove(key, head, value_bytes)) {
       has_all = false;
       continue;
     }

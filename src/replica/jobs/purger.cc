@@ -87,7 +87,7 @@ void Purger::ask_for_step() {
 
 void Purger::on_step_listed(core::Hlc up_to, ports::PurgeListing listing) {
   const auto point = listing.is_complete ? core::PurgePoint::end_of(up_to) : listing.covered;
-  for (const auto& [key, head] : listing.records) {
+  for (const auto& [key, head, value_bytes] : listing.records) {
     const auto base = core::key_for_users(key);
     if (head.expiry_ms != 0 && storage_.records.metadata_filter().may_have(base)) {
       sweeper_.visit(base, true);
@@ -125,7 +125,7 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
   // The bound may have fallen since the list was requested.
   const auto bound = core::PurgePoint::end_of(std::min(purge_bound_, stepped_));
   std::size_t removed = 0;
-  for (const auto& [key, head] : listing.records) {
+  for (const auto& [key, head, value_bytes] : listing.records) {
     if (!bound.has_passed(key, head)) continue;
     const auto base = core::key_for_users(key);
     const bool has_metadata = storage_.records.metadata_filter().may_have(base);
@@ -133,7 +133,7 @@ void Purger::on_purge_listed(core::PurgePoint after, core::Hlc up_to, ports::Pur
     const bool is_needed = has_metadata && !head.tombstone && sweeper_.is_behind_with(base);
     const bool is_free =
         !is_needed && !touched->contains(key) && !storage_.pending_reads().is_waited_for(key);
-    if (is_free && storage_.records.remove(key, head)) {
+    if (is_free && storage_.records.remove(key, head, value_bytes)) {
       ++removed;
       if (head.expiry_ms != 0 && !core::is_element(key)) ++expired_;
       // The key may no longer need its metadata.

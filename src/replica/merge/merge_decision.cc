@@ -33,7 +33,8 @@ bool is_conflict(const MergeFacts& facts, const core::Record& winner, const core
   // The mark of a context covers only what nodes wrote while they were members.
   const bool is_seen = core::has_seen(winner, stamp);
   const bool is_in_doubt =
-      (core::is_ruled(winner) && !is_covered) || is_mark_in_doubt(stability, winner, stamp);
+      (core::is_ruled(winner) && !is_covered && stamp.hlc <= winner.context.front().hlc) ||
+      is_mark_in_doubt(stability, winner, stamp);
   if (is_seen && !is_in_doubt) return false;
   if (value_hash == winner.head.value_hash && tombstone == winner.head.tombstone) return false;
   // A context leaves out no recent value, whatever a copy of its writer has acknowledged.

@@ -77,11 +77,18 @@ struct Persisted {
   // This start has taken the store back to a member's time. The node then starts as confirmed, or
   // it would again follow any member that is still ahead.
   bool was_clock_set_back = false;
+  std::uint64_t hidden_bytes = 0;  // The sum of KeyMetadata::hidden_in().
+  std::uint64_t next_end_ms = 0;   // The earliest KeyMetadata::next_end_ms().
 
-  // Call it for each entry of the key metadata, after `horizon` is set.
+  // Call it for each entry of the key metadata, after `horizon` and `purgeable` are set.
   void note_entry(core::BytesView key, core::BytesView value) {
     metadata_filter.on_change(core::base_of_derived(key), std::nullopt, value);
-    needs_sweeps = needs_sweeps || types::KeyMetadata::decode(value).may_need_sweep(horizon);
+    const auto entry = types::KeyMetadata::decode(value);
+    needs_sweeps = needs_sweeps || entry.may_need_sweep(horizon);
+    next_end_ms = types::earlier_end(next_end_ms, entry.next_end_ms());
+    const auto hidden = types::KeyMetadata::hidden_in(value);
+    purgeable.dead.add(hidden.ended, hidden.weight);
+    hidden_bytes += hidden.weight;
   }
 };
 

@@ -58,6 +58,7 @@ RecordTable::RecordTable(const ports::StoreView& store, merkle::Index& index,
       recorder_{options.history, persisted.ledger},
       siblings_{persisted.siblings},
       metadata_filter_{persisted.metadata_filter},
+      dead_{persisted},
       live_{persisted.live_records},
       live_saved_{persisted.live_records},
       expiring_{persisted.purgeable.expiring},
@@ -259,6 +260,7 @@ void RecordTable::write_derived(Pin pin, ports::ReadResult&& after) {
   if (!is_index_entry) {
     metadata_filter_.on_change(core::BytesView{key}.substr(core::metadata_prefix.size()),
                                derived_value(entry.stored), derived_value(after));
+    dead_.on_metadata(derived_value(entry.stored).value_or(""), derived_value(after).value_or(""));
   }
   if (!missing_.empty()) missing_.erase(key);
   const bool was_there = holds_value(entry.stored);
@@ -292,7 +294,8 @@ bool RecordTable::on_corrupt(const core::Bytes& key, const core::RecordHead& hea
   return true;
 }
 
-bool RecordTable::remove(const core::Bytes& key, const core::RecordHead& head) {
+bool RecordTable::remove(const core::Bytes& key, const core::RecordHead& head,
+                         std::size_t value_bytes) {
   auto* const known = find(key);
   if (known != nullptr) {
     const auto& [presence, record, bytes_left_out] = known->stored;
@@ -302,7 +305,7 @@ bool RecordTable::remove(const core::Bytes& key, const core::RecordHead& head) {
   }
   recorder_.on_purged(key, head, !core::is_element(key) && metadata_filter_.may_have(key));
   batch_.removals.push_back({key, head});
-  take_out(known != nullptr ? *known : open_.open(hashed(key)), head, {});
+  take_out(known != nullptr ? *known : open_.open(hashed(key)), head, value_bytes, {});
   return true;
 }
 
@@ -312,13 +315,14 @@ bool RecordTable::is_any_on_its_way(const core::PurgeSpan& span) const {
   });
 }
 
-void RecordTable::take_out(Entry& entry, const core::RecordHead& head,
+void RecordTable::take_out(Entry& entry, const core::RecordHead& head, std::size_t value_bytes,
                            const core::Stamp& ended_by) {
   const auto& key = entry.key;
   const bool is_missing = missing_.erase(key) > 0;
   if (core::space_of(key) == core::siblings) siblings_.remove(key);
   auto& removal = batch_.records.add(ports::Change::Kind::removal, key);
   removal.before = head;
+  removal.before_bytes = value_bytes;
   removal.is_before_corrupt = is_missing;
   removal.after.stamp = ended_by;
   note_change(entry, removal);
@@ -359,7 +363,7 @@ void RecordTable::remove_pinned(const core::Bytes& key, const core::Stamp& repla
                           ports::Ending::with_key);
   }
   if (before) batch_.removals.push_back({key, *before});
-  take_out(entry, head, core::is_element(key) ? replaced_by : core::Stamp{});
+  take_out(entry, head, stored.value_bytes(), core::is_element(key) ? replaced_by : core::Stamp{});
 }
 
 void RecordTable::rescue(ports::Rescued entry) {
@@ -387,6 +391,7 @@ void RecordTable::note_change(Entry& entry, const ports::Change& change) {
   ++use.changes;
   changed_.push_back(&entry);
   if (change.kind == ports::Change::Kind::loser) return;
+  dead_.on_change(change);
   use.batch = open_batch_;
   use.place = static_cast<std::uint32_t>(changed_.size() - 1);
   // New records of peers take only free room in the cache: a repair would evict all that clients
@@ -588,7 +593,7 @@ bool RecordTable::pass(const core::PurgePoint& point, std::vector<ports::Purgeab
   const auto changes = watch_.end();
   if (!changes) return false;
   std::vector<merkle::KeyHead> leaving;
-  for (auto& [key, head] : listed) {
+  for (auto& [key, head, value_bytes] : listed) {
     if (!changes->contains(key) && !is_missing(key)) leaving.push_back({std::move(key), head});
   }
   // For keys that changed since the snapshot, the present record decides.

@@ -15,6 +15,7 @@
 #include "merkle/index.h"
 #include "merkle/watch.h"
 #include "ports/store.h"
+#include "replica/state/dead_records.h"
 #include "replica/state/open_records.h"
 #include "replica/state/options.h"
 #include "replica/state/range_cache.h"
@@ -90,7 +91,7 @@ class RecordTable {
   // Removes the record from the store and from every cut, if it is still exactly `head`. The caller
   // knows this from the pinned copy, or from a listing whose watch shows no change of the key.
   // False, and nothing happens, if the key holds another record or was changed in this turn.
-  bool remove(const core::Bytes& key, const core::RecordHead& head);
+  bool remove(const core::Bytes& key, const core::RecordHead& head, std::size_t value_bytes);
   // A batch that the store has not taken yet brings a record into `span`. Changes of the open turn
   // do not count.
   bool is_any_on_its_way(const core::PurgeSpan& span) const;
@@ -98,6 +99,8 @@ class RecordTable {
   void note_purged(core::PurgeSpan span) { batch_.purged = std::move(span); }
   const SiblingPlaces& siblings() const { return siblings_; }
   const MetadataFilter& metadata_filter() const { return metadata_filter_; }
+  DeadRecords& dead() { return dead_; }
+  const DeadRecords& dead() const { return dead_; }
   StoredKeys& stored_keys() { return stored_keys_; }
   // Removes a sibling or an element that another write has replaced, even one that was written in
   // this turn. If a corrupt one is still needed, a peer will send its copy. Requires that the key
@@ -173,6 +176,7 @@ class RecordTable {
   std::uint64_t bytes_written() const { return bytes_written_; }
   // The number of elements and of their index entries whose changes are still kept in memory.
   std::size_t changed_elements() const { return open_.listed_count(); }
+  const ports::ChangeList& open_changes() const { return batch_.records; }
   // The size of the open turn's batch.
   std::size_t batch_bytes() const { return batch_.bytes; }
   bool does_batch_need_sync() const { return !batch_.may_be_lost(); }
@@ -211,7 +215,8 @@ class RecordTable {
   bool load(Entry& entry, ports::Want want);
   void mark_missing(Entry& entry) const;
   void release(Entry& entry);
-  void take_out(Entry& entry, const core::RecordHead& head, const core::Stamp& ended_by);
+  void take_out(Entry& entry, const core::RecordHead& head, std::size_t value_bytes,
+                const core::Stamp& ended_by);
   std::optional<core::RecordHead> withdraw_writes(const Entry& entry);
   void change(Entry& entry, core::Record&& after, bool is_ours);
   void note_change(Entry& entry, const ports::Change& change);
@@ -240,6 +245,7 @@ class RecordTable {
   merkle::Watch watch_;
   SiblingPlaces siblings_;          // With all changes so far.
   MetadataFilter metadata_filter_;  // Likewise.
+  DeadRecords dead_;
   RangeCache ranges_;
   std::size_t ranges_bytes_max_ = 0;
   std::list<RangeWatch> range_watches_;

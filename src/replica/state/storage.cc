@@ -37,7 +37,7 @@ void Storage::update_loaded() {
 }
 
 core::BySpace Storage::keys() const {
-  auto keys = records.live_records();
+  auto keys = records.dead().without_expired(records.live_records());
   std::ranges::transform(keys, records.metadata_filter().keys(), keys.begin(), std::plus{});
   return keys;
 }

@@ -51,7 +51,7 @@ class Storage {
   void update_loaded();
   // No root of an earlier cut may be sent: the store may hold stamps up to this cut.
   core::Cut first_sendable() const { return first_sendable_; }
-  // The number of keys in each database. Expired keys count until they are purged.
+  // The number of keys in each database. Expired keys count for about another second.
   core::BySpace keys() const;
   // The rules decide how keys with siblings are read, and which keys get new siblings.
   const core::ConflictRules& conflict_rules() const { return *conflict_rules_; }

@@ -85,7 +85,7 @@ bool KeySweep::step() {
     Stream{collection_}.release_some(progress_);
   } else if (entry_.needs_sweep()) {
     journal_hidden();
-  } else if (!reap(collection_.has_many_expired() ? now_ms_ : std::min(now_ms_, horizon_.ms()))) {
+  } else if (!reap(reap_bound_ms())) {
     drop_if_unused();
     return !entry_.needs_sweep();
   }
@@ -239,6 +239,15 @@ void KeySweep::remove_old_indexes() {
       (!entry_.indexes.has_names && remove_index_entries(names) > 0) ||
       Stream{collection_}.remove_ended_groups(
           [this](const auto& range) { return remove_index_entries(range); });
+}
+
+// Expired fields stay counted until the horizon passes them, unless they slow calls down, or would
+// keep an absent key in DBSIZE.
+std::uint64_t KeySweep::reap_bound_ms() {
+  const bool have_all_expired =
+      entry_.counts.expiring == entry_.elements() && entry_.counts.last_expiry_ms <= now_ms_;
+  return have_all_expired || collection_.has_many_expired() ? now_ms_
+                                                            : std::min(now_ms_, horizon_.ms());
 }
 
 // Takes some fields that have expired by this time out of the count. False: there were none.

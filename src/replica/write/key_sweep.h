@@ -41,6 +41,7 @@ class KeySweep {
   core::Bytes remove_marks(const core::Bytes& from);
   std::size_t remove_index_entries(const core::Range& range);
   void remove_old_indexes();
+  std::uint64_t reap_bound_ms();
   bool reap(std::uint64_t up_to_ms);
   void journal_hidden();
   void drop_if_unused();

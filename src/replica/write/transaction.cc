@@ -464,7 +464,8 @@ void Transaction::keep_max_ttl(core::BytesView key, core::RecordHead& head) {
 const core::Record* Transaction::change(Slot& slot, How how, core::Record&& after,
                                         Presence presence) {
   const auto& key = slot.pin.key();
-  const bool was_there = is_there(slot.present());
+  const bool was_there = is_there(slot.present()) && !storage_.records.dead().counts_as_expired(
+                                                         key, slot.present().record.head);
   std::erase_if(emptied_, [&](const core::Range& one) { return one.contains(key); });
   const auto is_own = [](How one) { return one == How::written || one == How::amended; };
   if (is_own(how) && !is_own(slot.how)) own_.push_back(&slot);

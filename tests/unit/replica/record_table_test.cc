@@ -139,13 +139,13 @@ TEST_CASE_FIXTURE(Fixture,
   merge_in(stamped(10, "a"));
   write(1);
   REQUIRE(table.pin(key, ports::Want::values));
-  CHECK_FALSE(table.remove(key, stamped(11, "another").head));
-  CHECK(table.remove(key, stamped(10, "a").head));
+  CHECK_FALSE(table.remove(key, stamped(11, "another").head, 7));
+  CHECK(table.remove(key, stamped(10, "a").head, 1));
   CHECK(table.batch_bytes() == key.size());  // The store writes no more for a removal.
   CHECK(table.pinned(key).presence == ports::Presence::absent);
   table.unpin(key);
   CHECK(read().presence == ports::Presence::absent);
-  CHECK_FALSE(table.remove(key, stamped(10, "a").head));
+  CHECK_FALSE(table.remove(key, stamped(10, "a").head, 1));
   CHECK(store.records.contains(key));
   write(2);
   CHECK_FALSE(store.records.contains(key));
@@ -158,9 +158,9 @@ TEST_CASE_FIXTURE(
     Fixture, "a key can be written after its removal in one turn, but not removed after a write") {
   merge_in(stamped(10, "a"));
   write(1);
-  REQUIRE(table.remove(key, stamped(10, "a").head));
+  REQUIRE(table.remove(key, stamped(10, "a").head, 1));
   CHECK(merge_in(stamped(5, "older")) == MergeOutcome::taken);
-  CHECK_FALSE(table.remove(key, stamped(5, "older").head));
+  CHECK_FALSE(table.remove(key, stamped(5, "older").head, 5));
   write(2);
   CHECK(store.records.at(key).value == "older");
   CHECK(index.newest().count == 1);
@@ -176,7 +176,7 @@ TEST_CASE_FIXTURE(Fixture,
   write(1);
   CHECK(table.end_watch()->at(key) == stamped(10, "a").head);
   table.begin_watch();
-  REQUIRE(table.remove(key, stamped(10, "a").head));
+  REQUIRE(table.remove(key, stamped(10, "a").head, 1));
   write(2);
   CHECK(table.end_watch()->at(key) == std::nullopt);
 }

@@ -28,7 +28,8 @@ TEST_CASE("a purge key decodes to its purge point, other keys do not decode") {
   CHECK(decode_purge_key("sp12345678") == std::nullopt);
   CHECK(decode_purge_key("") == std::nullopt);
   const core::RecordHead head{.stamp = {{7}, {1}}, .value_hash = 5, .expiry_ms = 9};
-  CHECK(decode_purge_value(purge_value(head)) == head);
+  CHECK(decode_purge_value(purge_value({head})) == PurgeValue{head});
+  CHECK(decode_purge_value(purge_value({head, 1 << 24})) == PurgeValue{head, 1 << 24});
   CHECK(decode_purge_value("t") == std::nullopt);
 
   CHECK(purge_keys_after(point) > purge_key(point.hlc, point.key));

@@ -62,9 +62,9 @@ TEST_CASE("a listing of purgeable records ends at its limit and says where to co
   const core::RecordHead head{.stamp = {{5}, {1}}, .tombstone = true};
   PurgeListingBuilder listing{{}, {7}, 2};
   CHECK(listing.has_room(at(5)));
-  listing.add(at(5), head);
+  listing.add(at(5), PurgeValue{head});
   CHECK(listing.has_room(at(6)));
-  listing.add(at(6), head);  // An entry that contradicts itself is skipped.
+  listing.add(at(6), PurgeValue{head});  // An entry that contradicts itself is skipped.
   CHECK_FALSE(listing.has_room(at(7)));
   const auto part = listing.take(false);
   CHECK(part.records == std::vector{ports::Purgeable{"uk", head}});

@@ -57,6 +57,18 @@ std::string horizon_text(const Json& status, const Output& output) {
   return shown;
 }
 
+// "kept for 44 min (keep_deletes: 30 d); 15 MiB of 16 MiB used, 2 MiB by expired values"
+std::string window_text(const Json& status) {
+  const auto actual = number_field(status, "tombstone_window_ms");
+  const auto wanted = number_field(status, "keep_deletes_ms");
+  auto shown = wanted == 0 ? "kept until all members have them" : "kept for " + age_of(actual);
+  if (actual < wanted) shown += " (keep_deletes: " + age_of(wanted) + ")";
+  shown += "; " + size_text(number_field(status, "dead_bytes"));
+  if (wanted != 0) shown += " of " + size_text(number_field(status, "keep_deletes_bytes"));
+  const auto expired = number_field(status, "expired_bytes");
+  return shown + " used" + (expired == 0 ? "" : ", " + size_text(expired) + " by expired values");
+}
+
 std::string currency_text(const Json& status, const Output& output) {
   if (is_true(status, "in_first_sync")) {
     return output.painted(Paint::bad, "first sync") + ": " +
@@ -135,6 +147,7 @@ std::vector<std::vector<std::string>> rows_of(const Json& status, const Output& 
            : plural(number_field(status, "sessions_open"), "session", "sessions") + " open"},
       {"writes",
        refusal.empty() ? "accepted" : output.painted(Paint::bad, "refused") + ": " + refusal},
+      {"deletes", window_text(status)},
       {"horizon", horizon_text(status, output)},
       {"standing", currency_text(status, output)},
       {"history", history_reach_text(status)},

@@ -1,0 +1,28 @@
+#include "replica/jobs/expiry_counter.h"
+
+#include "replica/limits.h"
+#include "types/generations.h"
+
+namespace starling::replica {
+
+void ExpiryCounter::end_turn() {
+  const auto up_to = core::end_of({clock_.hlc().ms() / 1000});
+  sweep_from_ms_ = types::earlier_end(sweep_from_ms_, up_to.ms());
+  auto& dead = storage_.records.dead();
+  if (!dead.needs_listing(up_to) || sweeper_.pending() >= limits::expiry_part_entries) return;
+  dead.begin_listing(up_to, storage_.records.open_changes());
+  storage_.outbox.before_batch(
+      ListPurgeable{dead.position(), up_to, limits::expiry_part_entries,
+                    [this](const ports::PurgeListing& listing) { on_listed(listing); }});
+}
+
+void ExpiryCounter::on_listed(const ports::PurgeListing& listing) {
+  storage_.records.dead().end_listing(listing);
+  for (const auto& [key, head, value_bytes] : listing.records) {
+    if (head.is_dead_when_made() || head.expiry_ms < sweep_from_ms_) continue;
+    const auto base = core::key_for_users(key);
+    if (storage_.records.metadata_filter().may_have(base)) sweeper_.visit(base);
+  }
+}
+
+}

@@ -1,0 +1,110 @@
+#include "replica/state/dead_records.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/assert.h"
+#include "core/time.h"
+#include "replica/limits.h"
+#include "types/key_metadata.h"
+
+namespace starling::replica {
+namespace {
+
+// The size of a corrupt record is unknown, so the sums may be inexact until the next start.
+void subtract_at_most(std::uint64_t& sum, std::uint64_t amount) { sum -= std::min(sum, amount); }
+
+}
+
+DeadRecords::DeadRecords(const Persisted& persisted)
+    : bytes_{persisted.purgeable.dead}, expired_bytes_{persisted.hidden_bytes} {
+  if (persisted.purgeable.expiring != core::BySpace{}) next_ = core::Hlc{};
+}
+
+void DeadRecords::each_purgeable(const ports::Change& change, const auto& visit) {
+  if (change.is_derived() || change.kind == ports::Change::Kind::loser) return;
+  if (change.before && core::purgeable_from(*change.before))
+    visit(Version{change.key, *change.before, change.before_bytes.value_or(0), Move::out});
+  if (change.kind != ports::Change::Kind::removal && core::purgeable_from(change.after))
+    visit(Version{change.key, change.after, change.value.size(), Move::in});
+}
+
+bool DeadRecords::is_counted(const Version& version) const {
+  return version.head.is_dead_when_made() || position_.has_passed(version.key, version.head);
+}
+
+void DeadRecords::on_change(const ports::Change& change) {
+  each_purgeable(change, [this](const Version& version) {
+    is_counted(version) ? count(version) : note_uncounted(version);
+  });
+}
+
+void DeadRecords::on_metadata(core::BytesView before, core::BytesView after) {
+  const auto added = types::KeyMetadata::hidden_in(after);
+  const auto removed = types::KeyMetadata::hidden_in(before);
+  bytes_.add(added.ended, added.weight);
+  bytes_.remove(removed.ended, removed.weight);
+  expired_bytes_ += added.weight;
+  subtract_at_most(expired_bytes_, removed.weight);
+}
+
+void DeadRecords::count(const Version& version) {
+  const auto cut = core::cut_of(*core::purgeable_from(version.head));
+  const auto bytes = core::footprint(version.key, version.value_bytes);
+  version.move == Move::in ? bytes_.add(cut, bytes) : bytes_.remove(cut, bytes);
+  if (version.head.is_dead_when_made()) return;
+  auto& records = expired_[core::space_of(version.key)];
+  if (version.move == Move::in) {
+    ++records;
+    expired_bytes_ += bytes;
+  } else {
+    subtract_at_most(records, 1);
+    subtract_at_most(expired_bytes_, bytes);
+  }
+}
+
+void DeadRecords::note_uncounted(const Version& version) {
+  const auto from = core::purgeable_from(version.head);
+  if (version.move == Move::in) core::take_earlier(next_, from);
+  if (!listing_ || *from > listing_->up_to) return;
+  listing_->missed_bytes += sizeof(Missed) + version.key.size();
+  if (listing_->missed_bytes > limits::expiry_missed_bytes_max) return;
+  listing_->missed.push_back(
+      {{core::Bytes{version.key}, version.head, version.value_bytes}, version.move});
+}
+
+void DeadRecords::begin_listing(core::Hlc up_to, const ports::ChangeList& unwritten) {
+  STARLING_ASSERT(needs_listing(up_to));
+  listing_ = Listing{up_to};
+  next_.reset();
+  for (const auto& change : unwritten.all()) {
+    each_purgeable(change, [this](const Version& version) {
+      if (!is_counted(version)) note_uncounted(version);
+    });
+  }
+}
+
+void DeadRecords::end_listing(const ports::PurgeListing& listed) {
+  STARLING_ASSERT(listing_.has_value());
+  const auto listing = *std::exchange(listing_, std::nullopt);
+  const bool is_usable = listing.missed_bytes <= limits::expiry_missed_bytes_max;
+  core::take_earlier(next_, is_usable && listed.is_complete ? listed.next : core::Hlc{});
+  if (!is_usable) return;
+
+  position_ = std::max(
+      position_, listed.is_complete ? core::PurgePoint::end_of(listing.up_to) : listed.covered);
+  const auto count_if_expired = [this](const ports::Purgeable& record, Move move) {
+    if (counts_as_expired(record.key, record.head))
+      count({record.key, record.head, record.value_bytes, move});
+  };
+  for (const auto& record : listed.records) count_if_expired(record, Move::in);
+  for (const auto& [record, move] : listing.missed) count_if_expired(record, move);
+}
+
+core::BySpace DeadRecords::without_expired(core::BySpace records) const {
+  for (std::size_t space = 0; space < records.size(); ++space)
+    subtract_at_most(records[space], expired_[space]);
+  return records;
+}
+
+}

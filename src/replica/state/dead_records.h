@@ -1,0 +1,82 @@
+#pragma once
+// Counts what the store keeps only for the tombstone window (stability/window.h): tombstones, reset
+// shares, expired records, and the elements of expired keys. The counts include all changes so far.
+// None is stored: a start derives them from the purge index and the key metadata.
+//
+// Expiry changes no record. So a position moves through the purge index as time passes
+// (replica/jobs/expiry_counter.h), and the records up to there count as expired.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "core/age_histogram.h"
+#include "core/by_space.h"
+#include "core/purge_point.h"
+#include "ports/store.h"
+#include "replica/state/options.h"
+
+namespace starling::replica {
+
+class DeadRecords {
+ public:
+  explicit DeadRecords(const Persisted& persisted);
+
+  // A change was added to the open batch.
+  void on_change(const ports::Change& change);
+  // An entry of the key metadata has changed. Empty: there is no entry.
+  void on_metadata(core::BytesView before, core::BytesView after);
+
+  // ---- expiry -----------------------------------------------------------------------------------
+  const core::PurgePoint& position() const { return position_; }
+  // Whether a listing up to this reading may find a record, and no other listing runs.
+  bool needs_listing(core::Hlc up_to) const { return !listing_ && next_ && *next_ <= up_to; }
+  // The store will list its purge index from position() to `up_to`. It lacks only `unwritten`.
+  void begin_listing(core::Hlc up_to, const ports::ChangeList& unwritten);
+  // Moves the position, unless too many expired records have changed meanwhile.
+  void end_listing(const ports::PurgeListing& listed);
+
+  // ---- results ----------------------------------------------------------------------------------
+  const core::AgeHistogram& bytes() const { return bytes_; }
+  // Whether a stored record with this head is among expired().
+  bool counts_as_expired(core::BytesView key, const core::RecordHead& head) const {
+    return !head.is_dead_when_made() && position_.has_passed(key, head);
+  }
+  const core::BySpace& expired() const { return expired_; }
+  core::BySpace without_expired(core::BySpace records) const;
+  std::uint64_t expired_bytes() const { return expired_bytes_; }
+
+ private:
+  enum class Move : std::uint8_t { in, out };
+  struct Version {
+    core::BytesView key;
+    const core::RecordHead& head;
+    std::size_t value_bytes;
+    Move move;
+  };
+  struct Missed {
+    ports::Purgeable record;
+    Move move;
+  };
+  struct Listing {
+    core::Hlc up_to;
+    std::vector<Missed> missed{};  // Changes in its span that its snapshot lacks, in order.
+    std::size_t missed_bytes = 0;
+  };
+
+  static void each_purgeable(const ports::Change& change, const auto& visit);
+  bool is_counted(const Version& version) const;
+  void count(const Version& version);
+  void note_uncounted(const Version& version);
+
+  core::AgeHistogram bytes_;
+  core::BySpace expired_{};
+  std::uint64_t expired_bytes_;
+  core::PurgePoint position_;
+  // No record after the position expires earlier, except those that the running listing will tell.
+  std::optional<core::Hlc> next_;
+  std::optional<Listing> listing_;
+};
+
+}
