@@ -12,6 +12,7 @@
 #include "core/prng.h"
 #include "core/range.h"
 #include "membership/roster.h"
+#include "store/discard.h"
 #include "store/set_aside.h"
 
 namespace starling::app {
@@ -58,6 +59,17 @@ core::Result<void> set_aside_what_was_ahead(ports::Store& store) {
   return write_durably(store, batch);
 }
 
+// The store has joined without its data.
+core::Result<void> discard_dead_keys_if_due(ports::Store& store) {
+  const auto at = read_number(store, ports::Meta::discard_dead_at);
+  if (!at) return std::unexpected(at.error());
+  if (*at == 0) return {};
+  if (auto done = store::discard_dead_keys(store, {*at}); !done) return done;
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::discard_dead_at, core::little_endian(0));
+  return write_durably(store, batch);
+}
+
 // Gives `visit` each key of the range and its value, which is empty if it is corrupt or not wanted.
 core::Result<void> visit_all(const ports::Store& store, core::Range rest, ports::Want want,
                              const std::function<void(core::BytesView, core::BytesView)>& visit) {
@@ -97,6 +109,7 @@ core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch)
 
 core::Result<Identity> recall_identity(ports::Store& store) {
   const bool sets_clock_back = read_number(store, ports::Meta::stamped_up_to).value_or(0) != 0;
+  if (auto done = discard_dead_keys_if_due(store); !done) return std::unexpected(done.error());
   if (auto done = set_aside_what_was_ahead(store); !done) return std::unexpected(done.error());
   Identity identity;
   Facts facts{store};

@@ -8,6 +8,7 @@
 #include "app/identity.h"
 #include "core/assert.h"
 #include "net/listener.h"
+#include "store/discard.h"
 #include "transport/admission.h"
 
 namespace starling::app {
@@ -115,14 +116,16 @@ void JoinService::enrol() {
 
 core::Result<void> JoinService::check_data() const {
   const auto status = parts_.node.status(parts_.loop.now());
-  const auto& live = status.live_records;
-  // The tombstone of a default would delete the real value.
-  const auto records = std::accumulate(live.begin(), live.end(), status.tombstones);
-  if (records == 0 || request_.options.keeps_data) return {};
+  if (request_.options.keeps_data) return {};
+  // Dead keys are discarded. A key that is being swept may turn out to be live.
+  const auto keys = std::reduce(status.keys.begin(), status.keys.begin() + core::documents + 1);
+  if (keys == 0 && status.pending_sweeps == 0) return {};
+  if (keys == 0)
+    return core::fail(core::Errc::refused, "this node is still removing deleted keys: try again");
   return core::fail(
       core::Errc::refused,
-      "this node holds data (" + std::to_string(records) +
-          " records, including deletes), which would replace older values on every member. If it "
+      "this node holds data (" + std::to_string(keys) +
+          " keys or rules), which would replace older values on every member. If it "
           "is only an application's defaults, start with an empty data directory; to take it into "
           "the cluster, type starling join --keep-data INVITATION");
 }
@@ -157,7 +160,7 @@ void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {
   parts_.driver.deliver(node::Welcomed{watched, identity::id_of_key(joined->key), joined->key,
                                        std::move(welcome.voucher), std::move(welcome.roster),
                                        joined->address, is_return(), request_.invitation.key,
-                                       request_.options.is_forced});
+                                       request_.options.is_forced, request_.options.keeps_data});
 }
 
 void JoinService::on_entered(node::LocalReply reply) {
@@ -185,10 +188,15 @@ core::Result<bool> join_before_start(const StartupJoin& join) {
       return std::unexpected(done.error());
     return false;
   }
-  const auto listed = join.store.snapshot()->list(
-      core::all_keys(), {.want = ports::Want::heads, .records_max = 1, .bytes_max = 1});
-  if (!listed) return std::unexpected(listed.error());
-  if (!listed->records.empty()) {
+  // After a start with an old date, the clock lease is closer to the truth.
+  const auto lease = read_number(join.store, ports::Meta::clock_lease);
+  if (!lease) return std::unexpected(lease.error());
+  const auto wall_ms =
+      static_cast<std::uint64_t>(std::max<std::int64_t>(join.loop.now().wall.ms, 1));
+  const auto now = std::max(core::Hlc{*lease}, core::Hlc::from_ms(wall_ms));
+  const auto has_data = store::has_live_keys(join.store, now);
+  if (!has_data) return std::unexpected(has_data.error());
+  if (*has_data) {
     return core::fail(core::Errc::bad_setting,
                       "[peers] join: this node holds data; to take it into the cluster, start the "
                       "node without this setting and type: starling join --keep-data INVITATION");
@@ -200,7 +208,8 @@ core::Result<bool> join_before_start(const StartupJoin& join) {
   if (!roster) return std::unexpected(roster.error());
   const auto taken = join_as(
       join.store,
-      {identity::id_of_key(key), key, welcome.voucher, *roster, invitation->key, address}, hash);
+      {identity::id_of_key(key), key, welcome.voucher, *roster, invitation->key, address, now},
+      hash);
   if (!taken) return std::unexpected(taken.error());
   return true;
 }

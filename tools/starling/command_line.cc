@@ -1121,8 +1121,9 @@ class CommandLine {
                      "Join only if this node will follow this decision: see starling voters")
         ->type_name("HASH");
     join->add_flag("--keep-data", join_.keeps_data,
-                   "Bring this node's keys into the cluster; otherwise the node must be empty. Old "
-                   "keys are set aside: see starling rescue list");
+                   "Bring this node's keys and deletes into the cluster. Without this, the node "
+                   "must have no keys, and its deletes are discarded");
+    join->add_flag("--yes", join_.has_yes, "Do not ask before bringing deletes");
     join->add_flag("--force", join_.is_forced,
                    "Join although hosts that this node has forgotten or expelled can come back");
     command("rotate-key", RotateKey{}, "Change the key with which this node proves its id",

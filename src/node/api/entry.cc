@@ -51,6 +51,9 @@ core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entr
   const auto zero = core::little_endian(0);
   if (core::holds(Guard::entry_horizon)) facts.emplace_back(ports::Meta::horizon, zero);
   if (core::holds(Guard::entry_completeness)) facts.emplace_back(ports::Meta::completeness, zero);
+  if (entry.discard_dead_at != core::Hlc{})
+    facts.emplace_back(ports::Meta::discard_dead_at,
+                       core::little_endian(entry.discard_dead_at.value));
   for (const auto& [id, member] : roster.contacts()) {
     if (entry.inviter_key.empty() || member.key != entry.inviter_key) continue;
     facts.emplace_back(ports::Meta::places_met,

@@ -15,6 +15,7 @@
 #include "core/bytes.h"
 #include "core/ids.h"
 #include "core/result.h"
+#include "core/stamp.h"
 #include "membership/roster.h"
 #include "ports/store.h"
 
@@ -49,6 +50,8 @@ struct Entry {
   // The hash of the inviter's key, and the address at which it was reached. Empty: no inviter.
   core::Bytes inviter_key{};
   membership::Address inviter_address{};
+  // The next start discards the keys that are dead at this reading. Zero: the store brings them.
+  core::Hlc discard_dead_at{};
 };
 
 // Returns the facts that make a store a member of the entry's roster, and behind. Its records stay.

@@ -137,6 +137,7 @@ struct Welcomed {
   bool is_return = false;       // This node returns to the cluster that has forgotten it.
   core::Bytes inviter_key{};    // Its hash.
   bool is_forced = false;
+  bool keeps_data = true;  // If not, its tombstones and expired keys are discarded.
 };
 
 // From now on this node has another key, for which its old key vouches. Answered by AdminResult,

@@ -229,6 +229,7 @@ void Joining::on_welcomed(Welcomed&& event) {
               there,    event.inviter_key,    event.address};
   if (event.is_return && core::holds(core::Guard::forgotten_stay))
     entry.roster = there.with(membership::Roster::of_forgotten(rosters_.newest(), there));
+  if (!event.keeps_data) entry.discard_dead_at = clock_.hlc();
   auto facts = facts_of_entry(identity_, std::move(entry));
   if (!facts) return reply(event.reply_to, false, facts.error().detail);
   if (!replica_.begin_renewing()) {

@@ -273,6 +273,7 @@ struct Join {
   bool keeps_data = false;
   bool is_forced = false;
   std::string decision{};  // The hash that --voters demands.
+  bool has_yes = false;
 };
 struct RotateKey {};
 struct Meet {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "tools/starling/client/ask.h"
+#include "tools/starling/client/consent.h"
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/client/roster.h"
 #include "tools/starling/commands/invocation.h"
@@ -117,6 +118,21 @@ Outcome<Reply> ask_to_join(Context context, const std::vector<std::string>& word
   return std::unexpected(trouble_of_error(reply->text));
 }
 
+// A FLUSHDB on a spare host would delete the keys of the whole fleet.
+Outcome<bool> may_bring_deletes(const Join& command, Context context) {
+  const auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
+  if (!asked) return std::unexpected(asked.error());
+  const auto deletes = number_field(asked->object, "tombstones");
+  const auto expired = number_field(asked->object, "expired_records");
+  if (deletes + expired == 0) return true;
+  context.output.note("This node brings " + plural(deletes, "delete", "deletes") + " and " +
+                      plural(expired, "expired record", "expired records") +
+                      ", including those that the cluster has already.\n"
+                      "If you have emptied this node on purpose, join without --keep-data.");
+  return agreed(command.has_yes, "They delete older values of their keys on every member.",
+                "starling join --keep-data INVITATION");
+}
+
 // Its hash; empty: none, or the daemon knows no votes.
 std::string followed_decision(const Access& access) {
   const auto asked = ask_for_object(access, {"STARLING", "VOTERS"});
@@ -183,7 +199,12 @@ Outcome<Exit> run(const Join& command, Context context) {
     if (auto started = start_service(context); !started) return std::unexpected(started.error());
   }
   std::vector<std::string> words{"STARLING", "JOIN", command.invitation};
-  if (command.keeps_data) words.emplace_back("KEEPDATA");
+  if (command.keeps_data) {
+    const auto is_meant = may_bring_deletes(command, context);
+    if (!is_meant) return std::unexpected(is_meant.error());
+    if (!*is_meant) return Exit::no;
+    words.emplace_back("KEEPDATA");
+  }
   if (command.is_forced) words.emplace_back("FORCE");
   if (!command.decision.empty()) words.insert(words.end(), {"VOTERS", command.decision});
   const auto reply = ask_to_join(context, words);
