@@ -95,13 +95,29 @@ struct RosterEntry {
   # From the member's first key to the present one, at most 64. A member's claim about its own key
   # is ignored: the link proves it.
   invitation @8 :UInt64;
-  # The id of the invitation that the member's host has used last. 0: none, or not known.
+  # The id of the member's token, or of the invitation that its host has used last. 0: none, or not known.
 }
 
 struct Removal {
   # For the log: the node `id` was forgotten on the member `by`.
   id @0 :UInt64;
   by @1 :UInt64;
+}
+
+enum TokenState {
+  valid @0;
+  revoked @1;
+}
+
+struct TokenEntry {
+  # A join token (src/membership/tokens.h). The token itself is never sent.
+  id @0 :UInt64;
+  # The first eight bytes of `key`, little-endian.
+  key @1 :Data;
+  # SHA-256 of the token's public key.
+  answerKey @2 :Data;
+  # 32 bytes, with which a member proves to a joining host that it knows the token.
+  state @3 :TokenState;
 }
 
 struct KeyChange {
@@ -163,4 +179,6 @@ struct Introduction {
   # Bit i: part i.
   removals @10 :List(Removal);
   # For at most 256 ids of `forgotten`.
+  tokens @11 :List(TokenEntry);
+  # At most 4096. They belong to parts by their ids, like members.
 }

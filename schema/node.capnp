@@ -319,6 +319,12 @@ struct Hello {
   # The version of the sender's program, such as "0.4.0". For display, like `name`.
   isTunnelled @16 :Bool;
   # The sender has dialled through an HTTP proxy, so the stream's source address is not its own.
+  tokenProof @17 :Data;
+  # Not empty: the public key of a join token, and its signature of this TLS session
+  # (src/identity/join_token.h). Only from the node that dialled, which repeats the receiver's
+  # `cluster`. Answered by a Welcome, which ends the stream.
+  isProbe @18 :Bool;
+  # With tokenProof: the sender asks for a report, and not to become a member.
 }
 
 struct Welcome {
@@ -333,4 +339,10 @@ struct Welcome {
   # The sender's signature under the receiver's key.
   decision @4 :Data;
   # The decision of the voters that the sender follows, if any (src/policy/decision.h).
+  tokenProof @5 :Data;
+  # If the sender knows the token that the receiver has proved: an HMAC of this TLS session, also
+  # beside a refusal. Without it, a receiver that has proved a token ignores all other fields.
+  report @6 :Data;
+  # The answer to a probe, instead of secret, roster and voucher: whether the sender is a member or
+  # waits for a cluster. At most 24 KiB.
 }

@@ -28,6 +28,7 @@
 #include "app/monitor.h"
 #include "app/process.h"
 #include "app/secure_peers.h"
+#include "app/token_service.h"
 #include "core/limits.h"
 #include "merkle/hash.h"
 #include "net/event_loop.h"
@@ -219,6 +220,7 @@ struct Assembly::Inside {
   std::unique_ptr<JoinService> joins;
   std::vector<PeerAddress> addresses = peer_addresses();  // As at the last look.
   std::unique_ptr<Auditor> auditor;
+  std::unique_ptr<TokenService> tokens;
   PeerAddress told = best_address();
   std::pair<std::uint64_t, std::uint32_t> roster_seen;  // Its two hashes, at the last copy.
   core::Instant copy_due_at{};
@@ -420,6 +422,7 @@ void Assembly::Inside::make_node() {
   // After a change of key, the first signer is this node itself.
   const auto signer = identity::signer_of(vouchers, key.hash());
   if (signer && signer->id != id) options.inviter = signer->id;
+  if (signer && signer->token != 0) options.invitation = signer->token;
   options.cluster_secret = secret;
   options.cut_sums_bytes_max = std::min(options.cut_sums_bytes_max, memory.settling);
   options.recent_records_bytes = memory.records;
@@ -468,6 +471,12 @@ void Assembly::Inside::make_node() {
   disk = std::make_unique<DiskMonitor>(DiskMonitor::Parts{
       loop, *workers, *store, *node, *driver, [this](const core::Error& error) { give_up(error); },
       [this](const std::string& why) { restart_process("store", why); }});
+  tokens = std::make_unique<TokenService>(
+      TokenService::Parts{settings.peers, node->roster(), *secure_peers, *workers, *audit,
+                          [this](node::Event event) {
+                            if (!lacks_permit(event)) driver->deliver(std::move(event));
+                          },
+                          [this](const core::Notice& what) { notice(what); }});
   monitor.show_rules(rules->enforcer());
   auditor = std::make_unique<Auditor>(*audit, rules->enforcer());
   anchoring = std::make_unique<AnchorService>(
@@ -500,6 +509,9 @@ bool Assembly::Inside::lacks_permit(const node::Event& event) const {
     return lacks_permit("forget " + forget->member, forget->reply_to.answer);
   if (const auto* meet = std::get_if<node::LocalMeet>(&event))
     return lacks_permit("meet " + meet->address, meet->reply_to.answer);
+  if (const auto* token = std::get_if<node::LocalToken>(&event))
+    return token->act != node::LocalToken::Act::revoke &&
+           lacks_permit("invite", token->reply_to.answer);
   const auto* order = std::get_if<node::LocalAdmin>(&event);
   return order != nullptr && order->act == node::LocalAdmin::Act::adopt &&
          lacks_permit("adopt", order->reply_to.answer);
@@ -609,7 +621,10 @@ core::Result<void> Assembly::Inside::open_clients() {
           },
           [this] { return node->has_caught_up() && !secure_peers->credentials().restored_from; },
           [this] { return reload_users(); },
-          [this] { return node->is_loading(); }});
+          [this] { return node->is_loading(); },
+          [this](const node::ReplyTo& reply_to, const resp::TokenCommand& command) {
+            tokens->carry_out(reply_to, command);
+          }});
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
   if (auto made = client_tls.load(address_texts(), told.text); !made) return made;
   for (const auto& address : settings.resp.listen) {
@@ -933,6 +948,7 @@ void Assembly::Inside::housekeep() {
   monitor.on_time(measured, loop.now());
   rules->on_time(measured, node_now());
   rules->publish_pops(settings.resp.allow_pops, status, node_now());
+  if (!is_backup_reader) tokens->on_time(loop.now().wall);
   auditor->on_time(measured, loop.now());
   write_audit();
   if (status.is_serving() && !std::exchange(was_ready, true)) {

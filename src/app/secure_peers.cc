@@ -13,7 +13,7 @@ constexpr std::size_t jobs_max = 512;
 }
 
 struct SecurePeers::Attempt {
-  identity::Invitation invitation;
+  transport::JoinCredential credential;
   wire::Hello self;
   core::Prng prng;
   Joining done;
@@ -58,6 +58,11 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                     [this](std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
                       return attempt_ && attempt_->enrolment && attempt_->key &&
                              attempt_->enrolment->take(stream, first);
+                    },
+                .answer_token = std::bind_front(&SecurePeers::answer_token, this),
+                .is_revoked =
+                    [this](std::uint64_t token) {
+                      return node_->roster().tokens().is(token, membership::TokenState::revoked);
                     }} {}
 
 SecurePeers::~SecurePeers() = default;
@@ -92,20 +97,25 @@ void SecurePeers::welcome(core::Bytes pass, core::Bytes joiner_key,
   }
   // This node is about to give up its id, so the host could be left without a source for its first
   // sync. Two hosts that join each other would only swap their clusters.
-  if (has_joined_ || (attempt_ && attempt_->done)) {
+  if (is_joining()) {
     return answer({.refusal = "the inviting node is joining a cluster itself; when that has ended, "
                               "type starling invite there again"});
   }
   auto on_voucher = [this, answer = std::move(answer)](Invitations::Outcome voucher) mutable {
     if (!voucher) return answer({.refusal = voucher.error().detail});
-    answer({.refusal = {},
-            .secret = credentials_.secret,
-            .roster = node_->encoded_roster(),
-            .voucher = *std::move(voucher),
-            .decision = decision_()});
+    answer(welcome_with(*std::move(voucher)));
   };
   invitations_->admit(std::move(pass), std::move(joiner_key), std::move(on_voucher));
 }
+
+wire::Welcome SecurePeers::welcome_with(core::Bytes voucher) const {
+  return {.secret = credentials_.secret,
+          .roster = node_->encoded_roster(),
+          .voucher = std::move(voucher),
+          .decision = decision_()};
+}
+
+bool SecurePeers::is_joining() const { return has_joined_ || (attempt_ && attempt_->done); }
 
 void SecurePeers::ask_membership(identity::Invitation invitation, const wire::Hello& self,
                                  const core::Prng& prng,
@@ -127,12 +137,12 @@ void SecurePeers::ask_membership(identity::Invitation invitation, const wire::He
                                              std::move(on_answer), core::Duration{}, proxy_);
 }
 
-void SecurePeers::join(const identity::Invitation& invitation, const wire::Hello& self,
+void SecurePeers::join(const transport::JoinCredential& credential, const wire::Hello& self,
                        const core::Prng& prng, core::Duration wait, Joining done) {
   if (attempt_ || has_joined_ || next_) {
     return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
   }
-  attempt_ = std::make_unique<Attempt>(invitation, self, prng, std::move(done));
+  attempt_ = std::make_unique<Attempt>(credential, self, prng, std::move(done));
   auto trouble = std::make_shared<core::Result<void>>();  // Filled by the worker.
   const bool is_taken = workers_.submit(
       [this, trouble] {
@@ -150,7 +160,7 @@ void SecurePeers::join(const identity::Invitation& invitation, const wire::Hello
         auto& attempt = *attempt_;
         attempt.self.node = attempt.key->id();
         attempt.enrolment = std::make_unique<transport::Enrolment>(
-            loop_, workers_, *attempt.tls, attempt.invitation, attempt.self, attempt.prng,
+            loop_, workers_, *attempt.tls, attempt.credential, attempt.self, attempt.prng,
             [this](core::Result<wire::Welcome> welcome) { on_welcome(std::move(welcome)); }, wait,
             proxy_);
       });
@@ -163,16 +173,17 @@ void SecurePeers::on_welcome(core::Result<wire::Welcome> welcome) {
   // Copied first: the argument that moves `welcome` may be evaluated before the other.
   auto secret = welcome->secret;
   auto decision = welcome->decision;
+  const auto* const invitation = std::get_if<identity::Invitation>(&attempt_->credential);
   const bool is_taken = workers_.submit(
       [this, kept, secret = std::move(secret), decision = std::move(decision),
-       id = identity::id_of_pass(attempt_->invitation.pass)] {
+       id = invitation ? identity::id_of_pass(invitation->pass) : 0] {
         *kept = set_next_decision(data_dir_, decision);
         if (*kept) *kept = keep_next_secret(data_dir_, secret, id);
       },
       [this, kept, welcome = *std::move(welcome)]() mutable {
         if (!*kept) return end_attempt(std::unexpected(kept->error()));
-        end_attempt(
-            Joined{attempt_->key->hash(), std::move(welcome), attempt_->enrolment->address()});
+        end_attempt(Joined{attempt_->key->hash(), std::move(welcome),
+                           attempt_->enrolment->address(), attempt_->enrolment->member_key()});
       });
   if (!is_taken) end_attempt(core::fail(core::Errc::refused, "this node is busy, try again"));
 }
@@ -231,8 +242,7 @@ void SecurePeers::use_key(std::move_only_function<void()> done) {
       [this, tls, done = std::move(done)]() mutable {
         if (!*tls) return;
         credentials_ = *std::exchange(next_, nullptr);
-        tls_ = std::move(*tls);
-        security_.tls = tls_.get();
+        tls_->swap(**tls);
         security_.voucher = credentials_.vouchers;
         security_.key = credentials_.key.hash();
         done();

@@ -355,6 +355,17 @@ constexpr std::array table{
         "With an empty data directory, refuse data commands until this node has joined a cluster "
         "and caught up",
         [](const Written& value, Settings& to) { return put_boolean(value, to.peers.await_join); }},
+    Setting{"peers", "token", Shape::text, "", "a random word of at least 32 characters",
+            "Join token of the cluster, as from starling token create. Prefer token_file",
+            [](const Written& value, Settings& to) {
+              to.peers.token = value.text;
+              return true;
+            }},
+    Setting{"peers", "token_file", Shape::text, "", "a path, or \"\" for none",
+            "File with the join token. The node notices new contents without a restart",
+            [](const Written& value, Settings& to) {
+              return put_path(value, 0, path_bytes_max, to.peers.token_file);
+            }},
     Setting{"peers", "proxy", Shape::text, "", "a URL of the form http://[USER:PASSWORD@]HOST:PORT",
             "HTTP proxy for connections to peers; by default the variable https_proxy",
             [](const Written& value, Settings& to) {

@@ -99,10 +99,12 @@ core::Result<void> overlay(std::vector<Assignment>& effective, std::vector<Assig
   return {};
 }
 
-// The value for errors and --print-config, without the credentials of a proxy.
+// The value for errors and --print-config, without a token or the credentials of a proxy.
 std::string redacted(const Assignment& assignment) {
   const auto& value = assignment.value;
-  if (assignment.key != "proxy" || value == from_words(Shape::text, "")) return to_toml(value);
+  if (value == from_words(Shape::text, "")) return to_toml(value);
+  if (assignment.key == "token") return "\"***\"";
+  if (assignment.key != "proxy") return to_toml(value);
   const auto proxy = net::Proxy::parse(value.text);
   if (!proxy) return "the value";
   return proxy->credentials.empty() ? to_toml(value) : "\"http://***@" + proxy->address + '"';

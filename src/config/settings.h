@@ -61,6 +61,8 @@ struct PeerOptions {
   std::string advertise;      // "host:port" at which peers reach this node; empty: `listen`.
   std::string join;           // An invitation; empty: none.
   bool await_join = false;
+  std::string token;  // A join token; empty: none. Never printed.
+  std::string token_file;
   std::optional<net::Proxy> proxy;  // From the setting or from https_proxy; none with `never`.
   UseProxy use_proxy = UseProxy::fallback;
   std::size_t links = 0;  // In a large cluster; 0: to all members.
@@ -71,6 +73,8 @@ struct PeerOptions {
   std::optional<node::Metering> metering;  // None: "auto".
   bool compression = true;
   std::bitset<core::databases> uncompressed_databases{};
+
+  bool has_token() const { return !token.empty() || !token_file.empty(); }
 };
 
 enum class LogFormat : std::uint8_t { logfmt, json };

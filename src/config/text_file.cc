@@ -58,6 +58,11 @@ core::Result<core::Bytes> read_password(const std::string& path) {
   return password;
 }
 
+core::Result<core::Bytes> read_token(const std::string& path) {
+  constexpr std::size_t token_file_bytes_max = 4096;
+  return read_file(path, token_file_bytes_max, Privacy::closed_to_others);
+}
+
 bool is_open_to_others(const std::string& path) {
   struct stat status{};
   return stat(path.c_str(), &status) == 0 && (status.st_mode & S_IRWXO) != 0;

@@ -21,6 +21,9 @@ core::Result<core::Bytes> read_file(const std::string& path, std::size_t bytes_m
 // must have no access.
 core::Result<core::Bytes> read_password(const std::string& path);
 
+// The text of a token file, which must be closed to others in the same way.
+core::Result<core::Bytes> read_token(const std::string& path);
+
 // False if there is no such file.
 bool is_open_to_others(const std::string& path);
 

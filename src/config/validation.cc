@@ -4,6 +4,7 @@
 
 #include "config/catalogue.h"
 #include "config/text_file.h"
+#include "identity/join_token.h"
 
 namespace starling::config {
 namespace {
@@ -21,7 +22,8 @@ class Validation {
       : settings_{settings}, assignments_{assignments}, environment_{environment} {}
 
   core::Result<std::vector<std::string>> run() {
-    for (const auto rule : {&Validation::resp, &Validation::admin, &Validation::proxy}) {
+    for (const auto rule :
+         {&Validation::resp, &Validation::admin, &Validation::token, &Validation::proxy}) {
       if (auto broken = (this->*rule)(); !broken) return std::unexpected(broken.error());
     }
     return std::move(warnings_);
@@ -111,6 +113,21 @@ class Validation {
                " is not loopback: everyone who can connect sees status, metrics and "
                "names of keys");
     }
+    return {};
+  }
+
+  core::Result<void> token() {
+    const auto& peers = settings_.peers;
+    if (!peers.has_token()) return {};
+    const bool is_file = !peers.token_file.empty();
+    const auto* const key = is_file ? "token_file" : "token";
+    if (is_file && !peers.token.empty())
+      return broken("peers", key, "set either token or token_file");
+    const auto text =
+        is_file ? read_token(peers.token_file) : core::Result<core::Bytes>{peers.token};
+    if (!text) return broken("peers", key, text.error().detail);
+    const auto parsed = identity::JoinToken::parse(*text);
+    if (!parsed) return broken("peers", key, parsed.error().detail);
     return {};
   }
 

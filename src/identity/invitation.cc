@@ -197,14 +197,14 @@ void Passes::remove_expired(core::WallTime now) {
   std::erase_if(entries_, [now](const auto& entry) { return entry.second.until < now; });
 }
 
-// ---- vouchers: id and public key of the signer, signature
-// ----------------------------------------
+// ---- vouchers: the signer's id, the token's id, the signer's public key, the signature ----------
 
 core::Result<core::Bytes> make_voucher(const NodeKey& key, core::NodeId signer,
-                                       core::BytesView joiner_key) {
-  const auto signature = key.sign(joiner_key, voucher_use);
+                                       core::BytesView joiner_key, std::uint64_t token) {
+  const auto signature = key.sign(core::little_endian(token).append(joiner_key), voucher_use);
   if (!signature) return signature;
-  return core::little_endian(signer.value) + key.public_key() + *signature;
+  return core::little_endian(signer.value) + core::little_endian(token) + key.public_key() +
+         *signature;
 }
 
 core::Result<Signer> signer_of(core::BytesView vouchers, core::BytesView joiner_key) {
@@ -212,11 +212,15 @@ core::Result<Signer> signer_of(core::BytesView vouchers, core::BytesView joiner_
     return fail(Errc::malformed, "no member vouches for this node");
   }
   const auto voucher = vouchers.substr(0, voucher_bytes);
-  const auto public_key = voucher.substr(8, public_key_bytes);
-  if (!is_signed_by(public_key, joiner_key, voucher_use, voucher.substr(8 + public_key_bytes))) {
+  const auto token = voucher.substr(8, 8);
+  const auto public_key = voucher.substr(16, public_key_bytes);
+  if (!is_signed_by(public_key, core::Bytes{token}.append(joiner_key), voucher_use,
+                    voucher.substr(16 + public_key_bytes))) {
     return fail(Errc::refused, "its voucher is for another key");
   }
-  return Signer{{core::from_little_endian(voucher.substr(0, 8))}, hash_of_key(public_key)};
+  return Signer{{core::from_little_endian(voucher.substr(0, 8))},
+                hash_of_key(public_key),
+                core::from_little_endian(token)};
 }
 
 std::vector<core::Bytes> keys_vouched_for(core::NodeId peer, const core::Bytes& key,

@@ -80,15 +80,17 @@ class Passes {
 
 inline constexpr std::uint16_t passes_uses_max = 4096;
 
-inline constexpr std::size_t voucher_bytes = 8 + public_key_bytes + signature_bytes;
+inline constexpr std::size_t voucher_bytes = 8 + 8 + public_key_bytes + signature_bytes;
 
-// `signer` vouches for the key with this hash. Signs: call it on a worker.
+// `signer` vouches for the key with this hash, whose host has proved the join token `token`, if
+// any. Signs: call it on a worker.
 core::Result<core::Bytes> make_voucher(const NodeKey& key, core::NodeId signer,
-                                       core::BytesView joiner_key);
+                                       core::BytesView joiner_key, std::uint64_t token = 0);
 
 struct Signer {
   core::NodeId id;
-  core::Bytes key;  // The hash of the key that signed.
+  core::Bytes key;          // The hash of the key that signed.
+  std::uint64_t token = 0;  // The voucher ends when this token is revoked; 0: none.
 };
 // The signer of the first voucher. An error means that no member vouches for the key. The caller
 // checks that the signer is a member with this key.

@@ -49,6 +49,12 @@ core::Bytes public_part(evp_pkey_st* key) {
   return bytes;
 }
 
+core::Bytes stored_form_of(core::BytesView seed) {
+  STARLING_ASSERT(seed.size() == seed_bytes);
+  core::Bytes bytes{reinterpret_cast<const char*>(stored_head.data()), stored_head.size()};
+  return bytes += seed;
+}
+
 core::Bytes seed_of(evp_pkey_st* key) {
   core::Bytes seed(seed_bytes, '\0');
   std::size_t size = 0;
@@ -88,10 +94,11 @@ core::Result<NodeKey> NodeKey::from_stored(core::BytesView stored) {
   return NodeKey{key};
 }
 
-core::Bytes NodeKey::stored() const {
-  core::Bytes bytes{reinterpret_cast<const char*>(stored_head.data()), stored_head.size()};
-  return bytes += seed_of(key_.get());
+core::Result<NodeKey> NodeKey::from_seed(core::BytesView seed) {
+  return from_stored(stored_form_of(seed));
 }
+
+core::Bytes NodeKey::stored() const { return stored_form_of(seed_of(key_.get())); }
 
 core::NodeId NodeKey::id() const { return id_of_key(hash_); }
 

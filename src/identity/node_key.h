@@ -25,6 +25,8 @@ class NodeKey {
   static core::Result<NodeKey> make();
   // `stored` is the result of stored().
   static core::Result<NodeKey> from_stored(core::BytesView stored);
+  // The same 32 secret bytes always give the same key.
+  static core::Result<NodeKey> from_seed(core::BytesView seed);
 
   // Secret: the seed as PKCS #8, which `openssl pkey -inform DER` can read.
   core::Bytes stored() const;

@@ -301,6 +301,14 @@ core::Bytes TlsSession::shared_secret(const char* use, std::size_t size) const {
   return export_secret(inside_->ssl.get(), use, size);
 }
 
+core::Bytes TlsSession::binding() const {
+  auto* const ssl = inside_->ssl.get();
+  const auto own_key = hash_of_key(SSL_get_privatekey(ssl));
+  STARLING_ASSERT(!own_key.empty());
+  const auto keys = SSL_is_server(ssl) == 1 ? peer_key() + own_key : own_key + peer_key();
+  return export_secret(ssl, "binding", key_hash_bytes) + keys;
+}
+
 void TlsSession::resume_at(const std::string& address) const {
   if (inside_->resumption) inside_->resumption->resume_at(address, inside_->ssl.get());
 }

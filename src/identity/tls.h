@@ -50,7 +50,10 @@ class TlsSession {
 
   // The following are valid after the handshake.
   const core::Bytes& peer_key() const;  // The hash of the peer's key; empty for an application.
-  std::string signature() const;        // The kind of the peer's key, such as "ML-DSA-65".
+  // A value that only the two ends of this connection between nodes know, and that covers both
+  // their keys (channel binding, as in RFC 9266).
+  core::Bytes binding() const;
+  std::string signature() const;  // The kind of the peer's key, such as "ML-DSA-65".
   bool was_resumed() const;
   std::string group() const;
   // A later connection to this address may begin with the secret of this one, whichever end has
@@ -112,6 +115,8 @@ class Tls {
 
   struct Inside;
   explicit Tls(std::unique_ptr<Inside> inside);  // For make().
+  // New sessions use the key of `other`. References to this context stay valid.
+  void swap(Tls& other) { inside_.swap(other.inside_); }
 
  private:
   std::unique_ptr<Inside> inside_;

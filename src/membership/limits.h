@@ -11,4 +11,8 @@ inline constexpr std::size_t roster_forgotten_max = 16 * 1024;
 // For this many recently forgotten nodes, a roster also says who has forgotten them.
 inline constexpr std::size_t roster_removals_max = 256;
 
+// Join tokens, including revoked ones, which must stay known. Enough for a daily rotation over
+// eleven years; 73 bytes each.
+inline constexpr std::size_t tokens_max = 4096;
+
 }

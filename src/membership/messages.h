@@ -14,6 +14,7 @@
 #include "core/ids.h"
 #include "core/stamp.h"
 #include "membership/parts.h"
+#include "membership/tokens.h"
 #include "stability/membership_interval.h"
 
 namespace starling::membership {
@@ -118,7 +119,7 @@ struct Contact {
   core::Bytes key{};       // SHA-256 of its public key. Empty while it is not known.
   core::NodeId inviter{};  // The member that vouched for it; zero: none, or not known.
   std::vector<KeyChange> key_changes{};
-  std::uint64_t invitation = 0;  // The id of the invitation that its host has used last; 0: none.
+  std::uint64_t invitation = 0;  // The id of its token, or of its host's last invitation; 0: none.
   friend bool operator==(const Contact&, const Contact&) = default;
 };
 
@@ -145,6 +146,7 @@ struct RosterContents {
   std::vector<RosterEntry> entries{};  // One entry for each member.
   std::vector<stability::MembershipInterval> forgotten{};
   std::vector<Removal> removals{};
+  std::vector<TokenEntry> tokens{};
   friend bool operator==(const RosterContents&, const RosterContents&) = default;
 };
 

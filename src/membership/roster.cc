@@ -29,7 +29,9 @@ constexpr std::size_t entry_bytes_max =
     core::limits::key_hash_bytes + core::limits::key_changes_max * 2 * number_bytes;
 static_assert(core::limits::roster_members_max * entry_bytes_max +
                   forgotten_held_max * (4 * number_bytes + 1) +
-                  limits::roster_removals_max * 2 * number_bytes + core::limits::hello_bytes_max <
+                  limits::roster_removals_max * 2 * number_bytes +
+                  limits::tokens_max * (number_bytes + 2 * core::limits::key_hash_bytes + 1) +
+                  core::limits::hello_bytes_max <
               core::limits::welcome_bytes_max);
 
 // Reads fields from the front. After the first field that is cut short, all others are empty.
@@ -123,6 +125,37 @@ std::uint64_t with_keys(std::uint64_t hash, const Contact& member) {
   return hash;
 }
 
+TokenEntry read_token(Reader& reader) {
+  return {reader.number(number_bytes), reader.text(core::limits::key_hash_bytes),
+          reader.text(core::limits::key_hash_bytes), static_cast<TokenState>(reader.number(1))};
+}
+
+// The ids that `history` has expelled and `roster` has not.
+std::vector<core::NodeId> missed_expulsions(const Roster& roster,
+                                            const stability::MembershipHistory& history) {
+  std::vector<core::NodeId> missed;
+  for (const auto& interval : history.intervals()) {
+    if (!interval.is_expelled()) continue;
+    const auto* const known = roster.membership_history().find(interval.id);
+    if (known == nullptr || !known->is_expelled()) missed.push_back(interval.id);
+  }
+  return missed;
+}
+
+// An expelled host may know any token, except one that an operator has added after the expulsion.
+TokenTable merged_tokens(const Roster& ours, const Roster& theirs,
+                         const stability::MembershipHistory& history) {
+  auto tokens = ours.tokens();
+  tokens.merge(theirs.tokens());
+  if (tokens.empty()) return tokens;
+  TokenTable spared;
+  for (const auto* const roster : {&ours, &theirs}) {
+    if (missed_expulsions(*roster, history).empty()) spared.merge(roster->tokens());
+  }
+  tokens.revoke_all(spared);
+  return tokens;
+}
+
 bool are_in_order(std::span<const stability::MembershipInterval> intervals) {
   core::NodeId last;
   return std::ranges::all_of(intervals, [&](const stability::MembershipInterval& interval) {
@@ -193,6 +226,9 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   for (const auto& [id, by] : contents.removals | std::views::take(limits::roster_removals_max))
     removals.emplace(id, by);
   roster.shared_->add_removals(removals);
+  auto tokens = TokenTable::from(contents.tokens);
+  if (!tokens) return std::unexpected{tokens.error()};
+  roster.shared_->tokens = *std::move(tokens);
   return roster;
 }
 
@@ -203,6 +239,7 @@ Roster Roster::of_forgotten(const Roster& roster, const Roster& there) {
     interval.reason = std::min(interval.reason, stability::RemovalReason::forgotten);
   Roster kept;
   kept.shared_->history.add(forgotten);
+  kept.shared_->tokens = roster.tokens().revoked();
   return kept;
 }
 
@@ -239,6 +276,7 @@ PartHashes Roster::parts() const {
     parts[part_of(interval.id)] += stability::hash_of(interval);
   }
   for (const auto& [id, contact] : contacts()) parts[part_of(id)] += with_keys(id.value, contact);
+  for (const auto& [id, token] : tokens().entries()) parts[part_of({id})] += hash_of(token);
   return parts;
 }
 
@@ -253,6 +291,7 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
   };
   add(whole.entries, contents.entries, [](const RosterEntry& entry) { return entry.interval.id; });
   add(whole.forgotten, contents.forgotten, &stability::MembershipInterval::id);
+  add(whole.tokens, contents.tokens, &TokenEntry::id);
   auto roster = from(std::move(whole));
   if (roster && roster->parts() != theirs) {
     return core::fail(core::Errc::malformed, "a roster that does not match its hashes");
@@ -272,6 +311,9 @@ RosterContents Roster::contents(PartSet parts) const {
   }
   for (const auto& [id, by] : shared_->removals) {
     if (is_in(parts, id)) contents.removals.push_back({id, by});
+  }
+  for (const auto& [id, token] : tokens().entries()) {
+    if (is_in(parts, {id})) contents.tokens.push_back(token);
   }
   return contents;
 }
@@ -295,6 +337,7 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
   // Equal rosters go on sharing their memory.
   Shared next{std::move(membership_history), std::move(followed), shared_->removals};
   next.add_removals(theirs.shared_->removals);
+  next.tokens = merged_tokens(*this, theirs, next.history);
   if (next != *shared_) shared_ = std::make_shared<Shared>(std::move(next));
   return {};
 }
@@ -330,11 +373,12 @@ bool Roster::set_keys(const Contact& member) {
 std::uint32_t Roster::hash_of_keys() const {
   std::uint64_t hash = 0;
   for (const auto& [id, contact] : contacts()) hash = with_keys(hash, contact);
+  for (const auto& [id, token] : tokens().entries()) hash += hash_of(token);
   return static_cast<std::uint32_t>(hash);
 }
 
 core::Bytes Roster::encode() const {
-  const auto [entries, forgotten, removals] = contents();
+  const auto [entries, forgotten, removals, tokens] = contents();
   core::Bytes bytes{format};
   core::append_little_endian(bytes, entries.size(), 2);
   for (const auto& [interval, name, address, key, inviter, key_changes, invitation] : entries) {
@@ -357,6 +401,12 @@ core::Bytes Roster::encode() const {
   for (const auto& entry : entries) append(bytes, {entry.invitation});
   core::append_little_endian(bytes, removals.size(), 2);
   for (const auto& [id, by] : removals) append(bytes, {id.value, by.value});
+  core::append_little_endian(bytes, tokens.size(), 2);
+  for (const auto& [id, key, answer_key, state] : tokens) {
+    append(bytes, {id});
+    bytes.append(key).append(answer_key);
+    core::append_little_endian(bytes, std::to_underlying(state), 1);
+  }
   return bytes;
 }
 
@@ -379,6 +429,9 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
     const core::NodeId id{reader.number(number_bytes)};
     contents.removals.push_back({id, {reader.number(number_bytes)}});
   }
+  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
+    contents.tokens.push_back(read_token(reader));
+  }
   if (!reader.is_at_end() || reader.is_short()) {
     return core::fail(core::Errc::malformed, "cut short, or followed by extra bytes");
   }
@@ -386,13 +439,8 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
 }
 
 std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware) {
-  std::vector<core::NodeId> inviters;
-  for (const auto& interval : aware.membership_history().intervals()) {
-    if (!interval.is_expelled()) continue;
-    // A roster that knows of the expulsion has only invitees that may stay.
-    const auto* const there = unaware.membership_history().find(interval.id);
-    if (there == nullptr || !there->is_expelled()) inviters.push_back(interval.id);
-  }
+  // A roster that knows of the expulsion has only invitees that may stay.
+  auto inviters = missed_expulsions(unaware, aware.membership_history());
   if (inviters.empty()) return {};
   // With the inviter, because a member that has only taken a new id keeps its invitation, too.
   std::map<std::pair<core::NodeId, std::uint64_t>, core::NodeId> expelled_by_invitation;
@@ -404,6 +452,11 @@ std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster
   std::multimap<core::NodeId, core::NodeId> unknown;  // By the node that may have let it in.
   for (const auto& [id, member] : unaware.contacts()) {
     if (aware.membership_history().find(id) != nullptr) continue;
+    if (unaware.tokens().find(member.invitation) != nullptr &&
+        !aware.tokens().is(member.invitation, TokenState::valid)) {
+      unknown.emplace(inviters.front(), id);
+      continue;
+    }
     const auto shared = expelled_by_invitation.find({member.inviter, member.invitation});
     unknown.emplace(shared == expelled_by_invitation.end() ? member.inviter : shared->second, id);
   }

@@ -47,9 +47,9 @@ class Roster {
   // Fails on an id that is zero, repeated or out of order, on too many entries, and on a text that
   // is too long.
   static core::Result<Roster> from(RosterContents contents);
-  // Returns only the forgotten ids of `roster`, which a node keeps when it returns. Ids that
-  // are members in `there` are left out. No id is marked as expelled, because that mark needs the
-  // list of members.
+  // Returns only the forgotten ids and revoked tokens of `roster`, which a node keeps when it
+  // returns. Ids that are members in `there` are left out. No id is marked as expelled, because
+  // that mark needs the list of members.
   static Roster of_forgotten(const Roster& roster, const Roster& there = {});
   // A list of the members and forgotten ids of both. To unite two clusters:
   // stability/history_merge.h.
@@ -63,6 +63,8 @@ class Roster {
   std::uint64_t hash() const { return shared_->history.hash(); }
   // In order of ids; exactly one contact for each member.
   const core::IdMap<Contact>& contacts() const { return shared_->contacts; }
+  const TokenTable& tokens() const { return shared_->tokens; }
+  void set_tokens(TokenTable tokens) { to_change().tokens = std::move(tokens); }
   // Null when `id` is not a member; valid until the roster changes.
   const Contact* find(core::NodeId id) const;
   // The members with this name, id (in hexadecimal digits) or address. May be none or several; an
@@ -79,7 +81,8 @@ class Roster {
 
   // Replaces the membership history. Contacts of members that are new here are taken from `theirs`,
   // and newer keys of all others. Fails and changes nothing when the history has more entries than
-  // a roster can store.
+  // a roster can store. Also merges the tokens. Those of a roster that lacks an expulsion are
+  // revoked, unless the other roster has all expulsions and still holds them valid.
   core::Result<void> follow(stability::MembershipHistory membership_history,
                             const Roster& theirs = {});
   // Takes over the present name and address of a member; empty ones are ignored, and so is a key if
@@ -91,7 +94,7 @@ class Roster {
   void add_removal(const Removal& removal) { to_change().add_removals({{removal.id, removal.by}}); }
   // Zero if it is not known.
   core::NodeId forgotten_by(core::NodeId id) const;
-  // Covers the keys of all members, which hash() does not.
+  // Covers the tokens and the keys of all members, which hash() does not.
   std::uint32_t hash_of_keys() const;
 
   // The stored form, little-endian: a format byte (7), the number of
@@ -99,7 +102,8 @@ class Roster {
   // and bytes of name, address and key, the id of its inviter (8), the number of changes of its key
   // (1), and for each one its key and when it was seen (8 each). Then the number of forgotten ids
   // (2), and for each one id, since, until, lost (8 each), and why it was removed (1). Then
-  // the invitation of each member (8), the number of removals (2), and the two ids of each.
+  // the invitation of each member (8), the number of removals (2), and the two ids of each. Last,
+  // the number of tokens (2), and for each its id (8), two keys (32 each) and state (1).
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 
@@ -112,6 +116,7 @@ class Roster {
     stability::MembershipHistory history;
     core::IdMap<Contact> contacts;
     std::map<core::NodeId, core::NodeId> removals{};  // See Removal.
+    TokenTable tokens{};
 
     void add_removals(const std::map<core::NodeId, core::NodeId>& more);
     friend bool operator==(const Shared&, const Shared&) = default;
@@ -122,9 +127,10 @@ class Roster {
 };
 
 // An expelled node remains a member for nodes that have not heard of the expulsion. Meanwhile it
-// can invite hosts, take a new id, or use its invitation again. Returns, in order of ids, the
-// members of `unaware` that may have joined this way: `aware` does not know them, and has expelled
-// their inviter or another user of their invitation. Hosts that these members invited are included.
+// can invite hosts, take a new id, or use its invitation or a token again. Returns, in order of
+// ids, the members of `unaware` that may have joined this way: `aware` does not know them, and has
+// expelled their inviter or another user of their invitation, or does not hold their token valid.
+// Hosts that these members invited are included.
 std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware);
 
 }

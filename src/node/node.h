@@ -160,6 +160,7 @@ class Node {
   void on(WallClockChecked&& event) { clock_guard_.set_wall_synchronised(event.is_synchronised); }
   void on(Welcomed&& event) { joining_.on_welcomed(std::move(event)); }
   void on(KeyRotated&& event) { joining_.on_key_rotated(std::move(event)); }
+  void on(LocalToken&& event) { joining_.on_token(event); }
 
   core::Result<void> on_body(core::NodeId peer, membership::Introduction&& theirs);
   core::Result<void> on_body(core::NodeId peer, gossip::FullHeartbeat&& full);

@@ -15,7 +15,7 @@ struct LinkCounters : identity::StreamTraffic {
   std::uint64_t tls_failed = 0;       // No TLS 1.3, another key exchange, or no key.
   std::uint64_t strangers = 0;        // The key is not in the roster, or belongs to another id.
   std::uint64_t forgotten = 0;        // The key of a forgotten member.
-  std::uint64_t passes_refused = 0;   // Invitations that were spent, expired or altered.
+  std::uint64_t passes_refused = 0;   // Invitations and tokens that were refused.
   std::uint64_t foreign_cluster = 0;  // Also another protocol version.
   std::uint64_t foreign_own_id = 0;
   std::uint64_t foreign_malformed = 0;

@@ -1,5 +1,6 @@
 #include "transport/enrolment.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -15,17 +16,32 @@ constexpr core::Duration answer_timeout = std::chrono::seconds{10};
 // An operator waits until one of several addresses answers.
 constexpr core::Duration connect_timeout = std::chrono::seconds{3};
 constexpr core::Duration round_pause = std::chrono::seconds{2};
+// A member closes the connections that exceed its budget for strangers. A host with a token tries
+// again, because "nobody is there" can lead to a new cluster.
+constexpr std::size_t drops_max = 3;
+constexpr std::uint64_t drop_pause_ms_max = 1000;
+
+std::vector<std::string> addresses_in(const JoinCredential& credential) {
+  if (const auto* const at = std::get_if<TokenAt>(&credential)) return {at->address};
+  return std::get<identity::Invitation>(credential).addresses;
+}
 
 }
 
+struct Enrolment::Proof {
+  core::Result<core::Bytes> bytes{};
+  bool is_wanted = true;  // Only the loop uses this.
+};
+
 Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::Tls& tls,
-                     identity::Invitation invitation, wire::Hello self, const core::Prng& prng,
+                     JoinCredential credential, wire::Hello self, const core::Prng& prng,
                      std::move_only_function<void(Outcome)> callback, core::Duration wait,
                      ProxyOptions proxy)
     : loop_{loop},
       workers_{workers},
       tls_{tls},
-      invitation_{std::move(invitation)},
+      credential_{std::move(credential)},
+      addresses_{addresses_in(credential_)},
       self_{std::move(self)},
       prng_{prng},
       callback_{std::move(callback)},
@@ -40,10 +56,14 @@ Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::T
   try_address();
 }
 
-Enrolment::~Enrolment() = default;
+Enrolment::~Enrolment() { abandon_proof(); }
+
+void Enrolment::abandon_proof() {
+  if (proof_) proof_->is_wanted = false;
+}
 
 void Enrolment::try_address() {
-  const auto& address = invitation_.addresses[tried_];
+  const auto& address = addresses_[tried_];
   is_incoming_ = false;
   dialler_ = std::make_unique<Dialler>(
       loop_, address, DialOptions{.timeout = connect_timeout, .proxy = proxy_}, prng_.fork(address),
@@ -55,9 +75,9 @@ void Enrolment::try_address() {
 }
 
 bool Enrolment::take(std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
-  if (outcome_ || !callback_ || is_connected_) return false;
+  if (!invitation() || outcome_ || !callback_ || is_connected_) return false;
   const auto token = identity::DialToken::find(first);
-  if (!token || !token->is_of_key(invitation_.key)) return false;
+  if (!token || !token->is_of_key(invitation()->key)) return false;
   is_incoming_ = true;
   dialler_->rest();
   next_try_.disarm();
@@ -68,8 +88,10 @@ bool Enrolment::take(std::unique_ptr<net::ByteStream>& stream, core::BytesView f
 void Enrolment::on_connected(std::unique_ptr<net::ByteStream> stream) {
   timeout_.arm(loop_.now().instant + answer_timeout);
   is_connected_ = true;
+  connected_at_ = loop_.now().instant;
   has_greeted_ = false;
-  reader_ = FrameReader{core::limits::welcome_bytes_max};
+  reader_ =
+      FrameReader{self_.is_probe ? core::limits::hello_bytes_max : core::limits::welcome_bytes_max};
   auto session = is_incoming_ ? tls_.accept() : tls_.connect(stream->peer());
   stream_ = std::make_unique<identity::SecureStream>(std::move(session), std::move(stream),
                                                      &workers_, counters_);
@@ -81,27 +103,47 @@ void Enrolment::on_connected(std::unique_ptr<net::ByteStream> stream) {
 
 // Before anything secret is sent.
 void Enrolment::on_ready() {
-  if (stream_->tls()->peer_key() == invitation_.key) {
+  member_key_ = stream_->tls()->peer_key();
+  if (!invitation() || member_key_ == invitation()->key) {
     if (is_incoming_) show_pass();  // The end that has accepted sends the first hello.
     return;
   }
   // An address inside the member's host or network may exist here, too.
-  if (is_incoming_ || invitation_.addresses.size() > 1 || address() == self_.address) {
+  if (is_incoming_ || addresses_.size() > 1 || address() == self_.address) {
     return on_unreachable("another node is there");
   }
   end(core::fail(core::Errc::refused,
-                 "the node at " + invitation_.addresses[tried_] +
+                 "the node at " + addresses_[tried_] +
                      " is not the one that made the invitation, or has a new key since"));
 }
 
 bool Enrolment::show_pass() {
   auto ours = self_;
-  ours.pass = invitation_.pass;
-  return stream_->write(make_frame(wire::encode_hello(ours, invitation_.cluster)));
+  ours.pass = invitation()->pass;
+  return stream_->write(make_frame(wire::encode_hello(ours, invitation()->cluster)));
+}
+
+void Enrolment::prove_token(core::ClusterId cluster) {
+  proof_ = std::make_shared<Proof>();
+  const bool is_taken = workers_.submit(
+      [proof = proof_, token = std::get<TokenAt>(credential_).token,
+       binding = stream_->tls()->binding()] { proof->bytes = token.prove(binding); },
+      [this, proof = proof_, cluster] {
+        if (!proof->is_wanted) return;
+        if (!proof->bytes) return end(core::fail(core::Errc::refused, proof->bytes.error().detail));
+        auto ours = self_;
+        ours.token_proof = *proof->bytes;
+        // A closed stream is reported by on_closed.
+        static_cast<void>(stream_->write(make_frame(wire::encode_hello(ours, cluster))));
+      });
+  if (!is_taken) end(core::fail(core::Errc::refused, "this node is busy, try again"));
 }
 
 void Enrolment::on_bytes(core::BytesView bytes) {
-  timeout_.arm(loop_.now().instant + answer_timeout);
+  // A stranger at a seed's address must not hold this host for ever by sending slowly.
+  const core::Duration longest =
+      self_.is_probe ? 2 * answer_timeout : core::Duration{limits::link_handshake_longest};
+  timeout_.arm(std::min(loop_.now().instant + answer_timeout, connected_at_ + longest));
   const auto read =
       reader_.read(bytes, [this](core::BytesView payload) { return on_payload(payload); });
   if (!read) end(core::fail(read.error().code, read.error().detail));
@@ -109,33 +151,59 @@ void Enrolment::on_bytes(core::BytesView bytes) {
 
 bool Enrolment::on_payload(core::BytesView payload) {
   if (outcome_) return false;
-  if (!std::exchange(has_greeted_, true)) {
-    const auto theirs = wire::decode_hello(payload, invitation_.cluster, self_.versions);
-    if (!theirs) {
-      end(core::fail(theirs.error().code, "the node at " + invitation_.addresses[tried_] +
-                                              " cannot invite this one: " + theirs.error().detail));
-      return false;
-    }
-    return is_incoming_ || show_pass();
-  }
-  auto welcome = wire::decode_welcome(payload);
-  if (welcome && !welcome->refusal.empty()) {
-    end(core::fail(core::Errc::refused, welcome->refusal));
-  } else {
-    end(std::move(welcome));
-  }
+  if (!std::exchange(has_greeted_, true)) return on_hello(payload);
+  end(judge_answer(payload));
   return false;
+}
+
+bool Enrolment::on_hello(core::BytesView payload) {
+  const auto cluster = invitation() ? invitation()->cluster
+                                    : wire::cluster_of_hello(payload).value_or(core::ClusterId{});
+  const auto theirs = wire::decode_hello(payload, cluster, self_.versions);
+  if (!theirs) {
+    end(core::fail(theirs.error().code, "the node at " + address() +
+                                            " cannot invite this one: " + theirs.error().detail));
+    return false;
+  }
+  if (invitation()) return is_incoming_ || show_pass();
+  prove_token(cluster);
+  return !outcome_;
+}
+
+Enrolment::Outcome Enrolment::judge_answer(core::BytesView payload) const {
+  auto welcome = wire::decode_welcome(payload);
+  if (!welcome) return welcome;
+  // This comparison need not take constant time: the right value is new in each session.
+  if (const auto* const at = std::get_if<TokenAt>(&credential_);
+      at && welcome->token_proof !=
+                identity::token_answer(at->token.answer_key(), stream_->tls()->binding())) {
+    return core::fail(core::Errc::refused, "the node at " + address() +
+                                               " does not know the token " +
+                                               core::to_hex(at->token.id()) +
+                                               ": compare it with starling token list there");
+  }
+  if (!welcome->refusal.empty()) return core::fail(core::Errc::refused, welcome->refusal);
+  return welcome;
 }
 
 void Enrolment::on_unreachable(const std::string& why) {
   if (outcome_) return;
-  trouble_ += (trouble_.empty() ? "" : "; ") + invitation_.addresses[tried_] + ": " + why;
+  trouble_ += (trouble_.empty() ? "" : "; ") + addresses_[tried_] + ": " + why;
   dialler_->rest();
   if (stream_) stream_->close();
-  is_connected_ = false;
+  abandon_proof();
+  const bool was_connected = std::exchange(is_connected_, false);
   timeout_.disarm();
   const auto now = loop_.now().instant;
-  tried_ = (tried_ + 1) % invitation_.addresses.size();
+  if (!invitation()) {
+    // A peer that has timed out instead must not hold this host up several times.
+    const bool is_dropped = was_connected && now < connected_at_ + connect_timeout;
+    if (!is_dropped || ++drops_ > drops_max)
+      return end(core::fail(core::Errc::unavailable, address() + ": " + why));
+    return next_try_.arm(
+        now + std::chrono::milliseconds{static_cast<std::int64_t>(prng_.below(drop_pause_ms_max))});
+  }
+  tried_ = (tried_ + 1) % addresses_.size();
   if (tried_ != 0) return next_try_.arm(now);
   if (now < waits_until_) {
     trouble_.clear();
@@ -147,6 +215,7 @@ void Enrolment::on_unreachable(const std::string& why) {
 void Enrolment::end(Outcome outcome) {
   if (outcome_) return;
   outcome_ = std::move(outcome);
+  abandon_proof();
   timeout_.disarm();
   dialler_->rest();
   if (stream_) stream_->close();

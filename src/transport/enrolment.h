@@ -2,15 +2,21 @@
 // The new host's side of an invitation: connects to the inviting member, checks its key, shows the
 // pass, and reports the answer once. A member behind a router cannot be dialled, so the
 // same exchange also runs on a connection that the member has dialled.
+//
+// With a join token, the member's key is not known beforehand. The host proves the token, which
+// reveals nothing, and believes no part of the answer unless that proves the token, too.
 
 #include <functional>
 #include <memory>
 #include <string>
+#include <variant>
+#include <vector>
 
 #include "core/limits.h"
 #include "core/prng.h"
 #include "core/result.h"
 #include "identity/invitation.h"
+#include "identity/join_token.h"
 #include "identity/secure_stream.h"
 #include "identity/tls.h"
 #include "net/event_loop.h"
@@ -23,6 +29,12 @@
 
 namespace starling::transport {
 
+struct TokenAt {
+  identity::JoinToken token;
+  std::string address;
+};
+using JoinCredential = std::variant<identity::Invitation, TokenAt>;
+
 class Enrolment {
  public:
   // The error is a sentence for people; `unavailable` if the member could not be reached.
@@ -31,7 +43,7 @@ class Enrolment {
   // `tls` holds the key with which this host will join, and `self` its id. All references outlive
   // this. `callback` may destroy it. For `wait`, it dials again and again, and waits to be dialled.
   Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::Tls& tls,
-            identity::Invitation invitation, wire::Hello self, const core::Prng& prng,
+            JoinCredential credential, wire::Hello self, const core::Prng& prng,
             std::move_only_function<void(Outcome)> callback, core::Duration wait = {},
             ProxyOptions proxy = {});
   ~Enrolment();
@@ -41,13 +53,23 @@ class Enrolment {
   bool take(std::unique_ptr<net::ByteStream>& stream, core::BytesView first);
 
   // Where the inviting member has answered; if it has dialled, one of its addresses.
-  const std::string& address() const { return invitation_.addresses[tried_]; }
+  const std::string& address() const { return addresses_[tried_]; }
+  // The hash of the key of the member that has answered.
+  const core::Bytes& member_key() const { return member_key_; }
 
  private:
+  // Null with a token.
+  const identity::Invitation* invitation() const {
+    return std::get_if<identity::Invitation>(&credential_);
+  }
   void try_address();
   void on_connected(std::unique_ptr<net::ByteStream> stream);
   void on_ready();
   bool show_pass();
+  void prove_token(core::ClusterId cluster);
+  void abandon_proof();
+  bool on_hello(core::BytesView payload);
+  Outcome judge_answer(core::BytesView payload) const;
   void on_bytes(core::BytesView bytes);
   bool on_payload(core::BytesView payload);
   // The member cannot be reached at this address: tries the next one.
@@ -57,7 +79,8 @@ class Enrolment {
   net::EventLoop& loop_;
   net::WorkerPool& workers_;
   identity::Tls& tls_;
-  const identity::Invitation invitation_;
+  const JoinCredential credential_;
+  const std::vector<std::string> addresses_;
   const wire::Hello self_;
   core::Prng prng_;
   std::move_only_function<void(Outcome)> callback_;
@@ -65,8 +88,14 @@ class Enrolment {
   const ProxyOptions proxy_;
   bool is_incoming_ = false;  // The peer has dialled `stream_`.
   bool is_connected_ = false;
+  core::Instant connected_at_{};
   std::size_t tried_ = 0;  // The index of the address being tried.
   std::string trouble_;
+  std::size_t drops_ = 0;  // Connections that the peer has accepted, but not answered.
+  core::Bytes member_key_;
+  // Shared with the worker that makes it. Replaced with each connection.
+  struct Proof;
+  std::shared_ptr<Proof> proof_;
   LinkCounters counters_;
   bool has_greeted_ = false;  // The member has sent its hello.
   FrameReader reader_{core::limits::welcome_bytes_max};

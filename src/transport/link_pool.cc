@@ -373,15 +373,19 @@ struct LinkPool::Inside final : LinkOwner {
   void on_pass(PeerLink& link) override {
     const bool is_question = link.peer().pass == identity::membership_question;
     const auto answer = [this, is_question, number = link.number()](const wire::Welcome& welcome) {
-      const bool is_admitted = welcome.refusal.empty();
-      if (!is_admitted && !is_question) ++counters.passes_refused;
+      const bool is_admitted = !welcome.voucher.empty();
+      if (!welcome.refusal.empty() && !is_question) ++counters.passes_refused;
       const auto found = std::ranges::find(greeting, number, &PeerLink::number);
       if (found == greeting.end()) return;
       // The host restarts as a member, and may have no way to this node.
       if (auto* const entry = dialled_by(**found); entry && is_admitted) entry->dialler->on_good();
       (*found)->answer(welcome);
     };
-    terms.security.welcome(link.peer().pass, link.tls().peer_key(), answer);
+    const auto& hello = link.peer();
+    const auto& key = link.tls().peer_key();
+    if (!hello.pass.empty()) return terms.security.welcome(hello.pass, key, answer);
+    terms.security.answer_token(
+        {hello.token_proof, link.tls().binding(), key, hello.node, hello.is_probe}, answer);
   }
 
   // Empty when the peer dialled.

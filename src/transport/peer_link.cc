@@ -336,9 +336,9 @@ void PeerLink::on_hello(core::BytesView payload) {
   peer_ = std::move(*hello);
   if (peer_.refusal != LinkRefusal::none) return on_refusal();
   const bool has_dialled = side_ == Side::dialled;
-  if (!peer_.pass.empty()) {
+  if (!peer_.pass.empty() || (!has_dialled && !peer_.token_proof.empty())) {
     if (has_dialled) write(wire::encode_hello(terms_.self, terms_.cluster));
-    state_ = State::refusing;  // One pass for each connection.
+    state_ = State::refusing;  // One pass or proof for each connection.
     return owner_.on_pass(*this);
   }
   // The node that accepted has not been asked for its vouchers yet.
@@ -474,6 +474,7 @@ bool PeerLink::is_vouched_for(PeerTrust trust) {
       peer_.node, key, peer_.voucher, trust != PeerTrust::stranger,
       [this](const identity::Signer& signer) {
         if (terms_.security.trust_of(signer.id, signer.key) != PeerTrust::member) return false;
+        if (terms_.security.is_revoked(signer.token)) return false;
         if (signer.id != peer_.node) inviter_ = signer.id;
         return true;
       });
@@ -520,7 +521,7 @@ void PeerLink::refuse(LinkRefusal reason) {
 void PeerLink::answer(const wire::Welcome& welcome) {
   if (state_ != State::refusing) return;
   write(wire::encode_welcome(welcome));
-  if (!welcome.refusal.empty()) return stream_.finish(terms_.times.handshake_timeout);
+  if (welcome.voucher.empty()) return stream_.finish(terms_.times.handshake_timeout);
   // A large roster needs time on a slow link.
   timer_.disarm();
   stream_.finish(terms_.times.handshake_longest);

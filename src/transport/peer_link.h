@@ -85,7 +85,7 @@ class LinkOwner {
   // The handshake has taken handshake_timeout. May it go on for a while? Short contacts end before
   // it does, and the kernel continues it in the next one.
   virtual bool may_take_longer(const PeerLink& link) = 0;
-  // The peer is no member and shows an invitation. Its owner replies with answer().
+  // The peer is no member and shows an invitation or a token. Its owner replies with answer().
   virtual void on_pass(PeerLink& link) = 0;
   // The last hello of the peer that has proved this key, if its link is asleep; otherwise null.
   virtual const wire::Hello* last_hello_of(const PeerLink& link) = 0;

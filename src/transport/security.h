@@ -14,18 +14,27 @@
 
 namespace starling::transport {
 
+using OnWelcome = std::move_only_function<void(wire::Welcome)>;
+
+// A stranger's claim to know a join token. Nothing of it is verified but `key`.
+struct TokenClaim {
+  core::Bytes proof;
+  core::Bytes binding;  // See identity::TlsSession::binding.
+  core::Bytes key;      // The hash of the stranger's key.
+  core::NodeId node;
+  bool is_probe = false;
+};
+
 // All that it refers to outlives the links.
 struct Security {
-  identity::Tls* tls;        // Replaced when the node changes its key; links that exist stay.
+  identity::Tls* tls;        // Links that exist stay when the node changes its key.
   net::WorkerPool& workers;  // For handshakes.
   SealedChannels& channels;  // Each new link opens one.
   core::Bytes voucher;       // For peers that do not know this node's key yet; may be empty.
   // Looks up a node with this key in the roster.
   std::function<node::PeerTrust(core::NodeId id, core::BytesView key)> trust_of;
   // Uses an invitation of this node for the host with `joiner_key`, and answers once, later.
-  std::function<void(core::Bytes pass, core::Bytes joiner_key,
-                     std::move_only_function<void(wire::Welcome)> answer)>
-      welcome;
+  std::function<void(core::Bytes pass, core::Bytes joiner_key, OnWelcome answer)> welcome;
   // The cluster's secret and the hash of this node's key, for identity/dial_token.h. Empty: this
   // node sends no tokens.
   core::Bytes secret{};
@@ -33,6 +42,10 @@ struct Security {
   // Takes an incoming connection away if this node waits for that inviter: see Enrolment::take.
   std::function<bool(std::unique_ptr<net::ByteStream>& stream, core::BytesView first)>
       take_inviter{};
+  // Answers once, now or later.
+  std::function<void(const TokenClaim& claim, OnWelcome answer)> answer_token =
+      [](const TokenClaim&, OnWelcome answer) { answer({.refusal = "unknown token"}); };
+  std::function<bool(std::uint64_t token)> is_revoked = [](std::uint64_t) { return false; };
 };
 
 }

@@ -30,6 +30,7 @@ constexpr bool are_equal(auto last_of_schema, auto last) {
 static_assert(are_equal(schema::MemberState::LEFT, membership::MemberState::left));
 static_assert(are_equal(schema::Question::ACK, std::variant_size_v<membership::Question> - 1));
 static_assert(are_equal(schema::Verdict::STALLED, reconcile::Verdict::stalled));
+static_assert(are_equal(schema::TokenState::REVOKED, membership::TokenState::revoked));
 static_assert(are_equal(schema::Role::SPOKE, membership::Role::spoke));
 static_assert(are_equal(schema::diff::Type::STREAM, types::Type::stream));
 static_assert(are_equal(schema::diff::Kind::INVISIBLE, diff::Kind::invisible));
@@ -181,6 +182,17 @@ core::Bytes encode_hello(const Hello& hello, core::ClusterId cluster) {
 }
 core::Result<Hello> decode_hello(core::BytesView bytes, core::ClusterId cluster, Versions spoken) {
   return decode<schema::Hello, Hello>(bytes, core::limits::hello_bytes_max, {cluster, spoken});
+}
+
+core::Result<core::ClusterId> cluster_of_hello(core::BytesView bytes) {
+  if (bytes.size() > core::limits::hello_bytes_max)
+    return fail(Errc::over_limit, "message too long");
+  core::ClusterId cluster;
+  const auto outcome = decode_message(bytes, [&](capnp::MessageReader& message, Intake&) {
+    cluster = {message.getRoot<schema::Hello>().getCluster()};
+  });
+  if (!outcome) return std::unexpected(outcome.error());
+  return cluster;
 }
 
 core::Bytes encode_welcome(const Welcome& welcome) { return encode<schema::Welcome>(welcome, {}); }

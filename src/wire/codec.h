@@ -42,6 +42,8 @@ core::Bytes encode_hello(const Hello& hello, core::ClusterId cluster);
 // `format_unknown` if its sender speaks none of these versions.
 core::Result<Hello> decode_hello(core::BytesView bytes, core::ClusterId cluster,
                                  Versions spoken = {});
+// For a host that does not know its cluster yet.
+core::Result<core::ClusterId> cluster_of_hello(core::BytesView bytes);
 
 core::Bytes encode_welcome(const Welcome& welcome);
 core::Result<Welcome> decode_welcome(core::BytesView bytes);

@@ -46,17 +46,22 @@ struct Hello {
   Versions versions{};
   std::string release{};      // The version of the sender's program.
   bool is_tunnelled = false;  // The sender has dialled through an HTTP proxy.
+  // The proof of a join token, if any (identity/join_token.h). Answered with a Welcome, too.
+  core::Bytes token_proof{};
+  bool is_probe = false;  // With a token: the sender asks for Welcome::report, and not to join.
 
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
-// The answer to a host that has shown an invitation.
+// The answer to a host that has shown an invitation or proved a token.
 struct Welcome {
   std::string refusal{};   // Not empty: why the invitation is not accepted.
   core::Bytes secret{};    // The cluster's secret.
   core::Bytes roster{};    // As encoded by membership/roster.h.
   core::Bytes voucher{};   // The inviting member's signature under the new member's key.
   core::Bytes decision{};  // The decision of the voters that the inviting member follows, if any.
+  core::Bytes token_proof{};  // That the sender knows the token, too; also with a refusal.
+  core::Bytes report{};  // The whole answer to a probe: the sender's state, as app/ encodes it.
 
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };

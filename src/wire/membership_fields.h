@@ -67,6 +67,13 @@ void fields(auto& pass, Is<membership::Removal> auto& removal) {
   pass(FIELD(By), removal.by);
 }
 
+void fields(auto& pass, Is<membership::TokenEntry> auto& token) {
+  pass(FIELD(Id), token.id);
+  pass(FIELD(Key), token.key, Blob{core::limits::key_hash_bytes, "key"});
+  pass(FIELD(AnswerKey), token.answer_key, Blob{core::limits::key_hash_bytes, "key"});
+  pass(FIELD(State), token.state, UpTo{membership::TokenState::revoked});
+}
+
 void fields(auto& pass, Is<membership::KeyChange> auto& change) {
   pass(FIELD(Key), change.key);
   pass(FIELD(Seen), change.seen);
@@ -95,6 +102,8 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
   pass(FIELD(PartsSent), ours.parts_sent);
   pass.optional(FIELD(Removals), ours.roster.removals,
                 AtMost{membership::limits::roster_removals_max, "removals"});
+  pass.optional(FIELD(Tokens), ours.roster.tokens,
+                AtMost{membership::limits::tokens_max, "tokens"});
 }
 
 }

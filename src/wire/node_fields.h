@@ -181,6 +181,8 @@ void fields(auto& pass, Is<Hello> auto& hello) {
   pass(FIELD(ProtocolVersion), hello.versions.oldest);
   pass(FIELD(NewerVersions), hello.versions.newer);
   pass.optional(FIELD(Release), hello.release, node_name);
+  pass.optional(FIELD(TokenProof), hello.token_proof, Blob{bytes_max, "proof"});
+  pass(FIELD(IsProbe), hello.is_probe);
 }
 
 void fields(auto& pass, Is<Welcome> auto& welcome) {
@@ -190,6 +192,9 @@ void fields(auto& pass, Is<Welcome> auto& welcome) {
   pass(FIELD(Roster), welcome.roster, Blob{bytes_max, "roster"});
   pass(FIELD(Voucher), welcome.voucher, Blob{bytes_max, "voucher"});
   pass(FIELD(Decision), welcome.decision, Blob{bytes_max, "decision"});
+  pass.optional(FIELD(TokenProof), welcome.token_proof,
+                Blob{core::limits::key_hash_bytes, "proof"});
+  pass.optional(FIELD(Report), welcome.report, Blob{core::limits::hello_bytes_max, "report"});
 }
 
 }

@@ -29,7 +29,7 @@ const CommandGroup command_groups[] = {
       "forecast", "tuning"}},
     {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
     {"Set up hosts",
-     {"init", "invite", "join", "forget", "meet", "expose", "rotate-key", "upgrade"}},
+     {"init", "invite", "join", "token", "forget", "meet", "expose", "rotate-key", "upgrade"}},
     {"Back up and move data", {"backup", "restore", "export", "import"}},
     {"Resolve conflicts and recover", {"conflicts", "precedents", "rescue", "adopt", "clock"}},
     {"Rules and reports", {"spec", "voters", "approve", "report"}}};
@@ -1083,9 +1083,9 @@ class CommandLine {
     forget->add_option("NODE", forget_.member, "Name, id, or peer address of the member")
         ->required();
     forget->add_flag("--yes", forget_.is_sure, "Do not ask for confirmation");
-    forget->add_flag(
-        "--expel", forget_.is_expulsion,
-        "Remove it even if it is alive. Hosts that it invites afterwards are also removed");
+    forget->add_flag("--expel", forget_.is_expulsion,
+                     "Remove it even if it is alive, and revoke all tokens. Hosts that it invites "
+                     "afterwards are also removed");
     auto* const invite = command(
         "invite", invite_, "Print an invitation, with which another host joins this cluster",
         "  starling invite                            for one host, valid for an hour\n"
@@ -1126,6 +1126,20 @@ class CommandLine {
     join->add_flag("--yes", join_.has_yes, "Do not ask before bringing deletes");
     join->add_flag("--force", join_.is_forced,
                    "Join although hosts that this node has forgotten or expelled can come back");
+    auto* const token = command(
+        "token", token_, "Manage join tokens, with which hosts join by themselves",
+        "  (umask 077; starling token create > token)  a new token; needs no running node\n"
+        "  starling token add token                    makes it valid in this cluster\n"
+        "  starling token list                         ids, states, and the hosts that used them\n"
+        "  starling token revoke 5d0c7e21a9b34f68      ends one; its hosts stay members\n"
+        "A host with [peers] token_file and seeds joins through any member. Anyone who has a "
+        "valid\n"
+        "token can join and read all data: keep it secret. To rotate, add a new token, give it to\n"
+        "the hosts, and revoke the old one. Expelling a host revokes all tokens.\n");
+    token->add_option("ACTION", token_.action, "create, add, list or revoke")
+        ->check(one_of({"create", "add", "list", "revoke"}));
+    token->add_option("ARGUMENT", token_.argument,
+                      "For add: a file, or - for standard input. For revoke: an id");
     command("rotate-key", RotateKey{}, "Change the key with which this node proves its id",
             "  starling rotate-key\n"
             "The id, the links and the data stay, and clients notice nothing. Invitations of this\n"
@@ -1473,6 +1487,7 @@ class CommandLine {
   Freeze thaw_{.is_on = false};
   Forget forget_;
   Invite invite_;
+  Token token_;
   Join join_;
   Voters voters_;
   Approve approve_;

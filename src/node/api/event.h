@@ -148,6 +148,18 @@ struct KeyRotated {
   core::Bytes voucher;
 };
 
+// Changes the join tokens of the cluster. Answered by AdminResult.
+struct LocalToken {
+  enum class Act {
+    add,
+    offer,  // Adds the token of the settings, unless the cluster has ever expelled a host.
+    revoke,
+  };
+  ReplyTo reply_to;
+  Act act;
+  membership::TokenEntry token;  // To revoke it, only its id.
+};
+
 // The send queue of the link has fallen below half of its limits.
 struct LinkDrained {
   core::NodeId peer;
@@ -197,8 +209,8 @@ using Event =
                  PeerRefused, CopyFound, LinkDown, LinkEnded, LinkMoved, FrameReceived, LinkDrained,
                  LinkMeasured, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
                  LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalAwait,
-                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalMeet,
-                 LocalFollowClock, WallClockChecked, Welcomed, KeyRotated, LoadMeasured,
+                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalToken,
+                 LocalMeet, LocalFollowClock, WallClockChecked, Welcomed, KeyRotated, LoadMeasured,
                  ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish, Listen,
                  LocalPast, HistoryRules, ApprovedTtls>;
 

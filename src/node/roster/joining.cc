@@ -296,7 +296,6 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   if (!has_all_parts(peer, theirs)) return {};
   const auto other = roster_of(peer, theirs);
   if (!other) return std::unexpected(other.error());
-  const auto& roster = other->has_value() ? **other : rosters_.committed();
   // A horizon in the future would drop recent records. Ignored without an error, since our clock
   // may be the wrong one.
   if (std::max(theirs.horizon, theirs.reach) > clock_.hlc()) return {};
@@ -305,15 +304,29 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
     renew("its store is an older copy: peers hold records of it that it does not remember");
     return {};
   }
+  const auto hash_before = rosters_.newest().hash();
   if (other->has_value()) {
-    if (auto fine = forget_invitees(roster); !fine) return fine;
+    if (auto fine = forget_invitees(**other); !fine) return fine;
   }
+  const bool has_expelled = rosters_.newest().hash() != hash_before;
+  auto merged = merge_roster(theirs, *other, effects);
+  // Not earlier: a roster with these expulsions, but without the peer's members, would make others
+  // expel those members, too.
+  if (has_expelled) commit();
+  return merged;
+}
+
+core::Result<void> Joining::merge_roster(const Introduction& theirs,
+                                         const std::optional<membership::Roster>& other,
+                                         membership::Effects& effects) {
+  const auto peer = theirs.self.id;
+  const auto& roster = other ? *other : rosters_.committed();
   const auto met = stability::merge_histories(
       position(),
       {peer, roster.membership_history(), theirs.horizon, theirs.reach, theirs.is_current});
   std::optional<membership::Roster> next;
   const bool has_news =
-      other->has_value() || met.membership_history != rosters_.newest().membership_history();
+      other.has_value() || met.membership_history != rosters_.newest().membership_history();
   if (met.relation == Relation::one && has_news) {
     next = rosters_.newest();
     if (auto fine = next->follow(met.membership_history, roster); !fine) return fine;
@@ -420,6 +433,7 @@ core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
   auto whom =
       membership::called(there != nullptr ? *there : *rosters_.newest().find(invitees.front()));
   if (invitees.size() > 1) whom += " and " + std::to_string(invitees.size() - 1) + " more";
+  const auto revoked = revoked_tokens_text(rosters_.newest());
   auto membership_history = rosters_.newest().membership_history();
   // One side has never heard of them, so no horizon has passed a record of theirs.
   for (const auto id : invitees)
@@ -429,12 +443,12 @@ core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
     rosters_.newest().add_removal({id, options_.id});
     drop_member(id);
   }
-  commit();
   out_.notice(core::Severity::warning, "roster",
               "this node forgets " + whom +
-                  ": the key or the invitation of an expelled node was used to join. If such a "
-                  "host is yours, type "
-                  "starling invite here, and starling join --keep-data INVITATION there");
+                  ": the key, the invitation or a token of an expelled node was used to join. If "
+                  "such a host is yours, run starling invite here, and starling join --keep-data "
+                  "INVITATION there" +
+                  revoked);
   return {};
 }
 
@@ -454,6 +468,7 @@ void Joining::unite(const stability::MergedHistory& met, std::optional<membershi
   // get its key back by a restart.
   const auto& before = rosters_.newest().membership_history();
   const bool may_wait = met.horizon == tracker_.horizon_to_be() &&
+                        (!next || next->tokens() == rosters_.newest().tokens()) &&
                         *before.find(id) == *met.membership_history.find(id) &&
                         before.forgotten() == met.membership_history.forgotten();
   if (next) take_members(*std::move(next));

@@ -66,6 +66,7 @@ class Joining {
   void on_meet(const LocalMeet& request);
   void on_welcomed(Welcomed&& event);
   void on_key_rotated(KeyRotated&& event);
+  void on_token(const LocalToken& request);
   // Restarts this node at an earlier time, under a new id. Records that are stamped above `bound`
   // move to the rescue list.
   void set_clock_back(core::Hlc bound);
@@ -131,6 +132,10 @@ class Joining {
 
   // Forgets the invitees of an expelled node, if only one of the two rosters knew of the expulsion.
   core::Result<void> forget_invitees(const membership::Roster& theirs);
+  // `other`: the result of roster_of().
+  core::Result<void> merge_roster(const membership::Introduction& theirs,
+                                  const std::optional<membership::Roster>& other,
+                                  membership::Effects& effects);
   // Adopts the merged membership history in `next`. `next` is none if this node has it already.
   void unite(const stability::MergedHistory& met, std::optional<membership::Roster> next);
   void take_members(membership::Roster next);

@@ -127,12 +127,16 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
 
 // A host that was given up may turn out to be stolen.
 void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
+  if (rosters_.newest().membership_history().find(id)->is_expelled())
+    return reply(reply_to, true, core::to_text(id) + " was expelled already; nothing has changed");
+  const auto revoked = revoked_tokens_text(rosters_.newest());
   if (auto fine = remove_members({&id, 1}, RemovalReason::expelled); !fine)
     return reply(reply_to, false, fine.error().detail);
   const auto text =
       core::to_text(id) +
       " was forgotten already, and is expelled now. Its invitation ends when its inviter hears of "
-      "this. Hosts that have joined meanwhile stay: look for them in starling members";
+      "this. Hosts that have joined meanwhile stay: look for them in starling members" +
+      revoked;
   out_.notice(core::Severity::info, "roster", text);
   reply(reply_to, true, text);
 }
@@ -174,6 +178,7 @@ void Joining::on_forget(const LocalForget& request) {
                   "try again in a minute; if it must be thrown out, type: starling forget " +
                   core::to_text(id) + " --expel");
   }
+  const auto revoked = revoked_tokens_text(rosters_.newest());
   const auto reason = request.is_expulsion ? RemovalReason::expelled : RemovalReason::forgotten;
   if (auto fine = remove_members({&id, 1}, reason); !fine) return refuse(fine.error().detail);
   auto text = whom +
@@ -188,13 +193,17 @@ void Joining::on_forget(const LocalForget& request) {
     text += ". Other members that have joined with its key stay (" + std::to_string(invitees) +
             "): starling members shows who has invited each, so expel those that are not yours";
   }
-  if (request.is_expulsion) text += invitation_text(contact, rosters_.newest());
+  if (request.is_expulsion) text += invitation_text(contact, rosters_.newest()) + revoked;
   out_.notice(core::Severity::info, "roster", text);
   reply(request.reply_to, true, text);
 }
 
 // The members of the backup may still run, and hold records that the backup lacks.
 void Joining::forget_all_others() {
+  // The backup also lacks later revocations and expulsions.
+  auto tokens = rosters_.newest().tokens();
+  tokens.revoke_all({});
+  rosters_.newest().set_tokens(std::move(tokens));
   auto history = rosters_.newest().membership_history();
   for (const auto id : rosters_.newest().ids()) {
     if (id == options_.id) continue;

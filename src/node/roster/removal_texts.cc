@@ -27,7 +27,7 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
 
 std::string invitation_text(const membership::Contact& expelled, const membership::Roster& roster) {
   constexpr std::size_t named_max = 20;
-  if (expelled.invitation == 0) return {};
+  if (expelled.invitation == 0 || roster.tokens().find(expelled.invitation) != nullptr) return {};
   std::string names;
   std::size_t count = 0;
   for (const auto& [id, member] : roster.contacts()) {
@@ -70,6 +70,15 @@ std::string missed_removals_text(const membership::Roster& ours, const membershi
          "Use the invitation of a member that is up to date. If there is none, type starling "
          "forget ID there for a lost host. Only for a stolen host add --expel there, which also "
          "removes the invitees that this member does not know. ";
+}
+
+std::string revoked_tokens_text(const membership::Roster& before) {
+  std::string ids;
+  for (const auto id : before.tokens().valid()) ids += (ids.empty() ? "" : ", ") + core::to_hex(id);
+  if (ids.empty()) return {};
+  return ". All join tokens are revoked, because an expelled host could know them: " + ids +
+         ". Members that have used them stay: check them in starling token list. For new hosts, "
+         "run starling token create > FILE and starling token add FILE";
 }
 
 }

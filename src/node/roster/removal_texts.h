@@ -17,4 +17,7 @@ std::string invitation_text(const membership::Contact& expelled, const membershi
 std::string missed_removals_text(const membership::Roster& ours, const membership::Roster& there,
                                  core::BytesView inviter_key);
 
+// What an expulsion does to the tokens of the roster `before` it. Begins with ". ", or is empty.
+std::string revoked_tokens_text(const membership::Roster& before);
+
 }

@@ -105,6 +105,13 @@ struct InvitationRequest {
   std::uint64_t id = 0;  // To revoke one.
 };
 
+struct TokenCommand {
+  enum class Act { add, list, revoke };
+  Act act = Act::list;
+  std::string token{};   // To add. Secret.
+  std::uint64_t id = 0;  // To revoke.
+};
+
 struct JoinOptions {
   bool keeps_data = false;
   bool is_forced = false;  // Also if the inviter has missed a removal.
@@ -152,6 +159,8 @@ struct World {
   std::function<core::Result<void>()> load_users = [] { return core::Result<void>{}; };
   // See node::Node::is_loading.
   std::function<bool()> is_loading = [] { return false; };
+  // Answered by node::AdminResult.
+  std::function<void(node::ReplyTo, const TokenCommand&)> token{};
 };
 
 // Per row of the command table.

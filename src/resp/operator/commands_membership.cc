@@ -1,5 +1,5 @@
-// STARLING CLOCK, FORGET, INVITE, JOIN, MEET, SPECIFY, PRECEDENT, REPORT and BACKUP: an operator's
-// commands, which reply with a text.
+// STARLING CLOCK, FORGET, INVITE, TOKEN, JOIN, MEET, SPECIFY, PRECEDENT, REPORT and BACKUP: an
+// operator's commands, which reply with a text.
 
 #include <algorithm>
 #include <chrono>
@@ -133,6 +133,27 @@ std::unique_ptr<Operation> starling_invite(Caller caller, Request& request, Repl
       caller, [wanted](const World& world, const node::ReplyTo& reply_to) {
         world.invite(reply_to.answer, *wanted);
       });
+}
+
+std::unique_ptr<Operation> starling_token(Caller caller, Request& request, Reply& reply) {
+  const auto& words = request.arguments;
+  const auto is = [&](core::BytesView action, std::size_t count) {
+    return words.size() == count && core::equals_ignoring_case(words[2], action);
+  };
+  TokenCommand command;
+  if (is("add", 4)) {
+    command = {.act = TokenCommand::Act::add, .token = words[3]};
+  } else if (is("revoke", 4)) {
+    const auto id = core::from_hex(words[3]);
+    if (!id) return refuse(reply, "ERR name the token by its id, which has 16 hexadecimal digits");
+    command = {.act = TokenCommand::Act::revoke, .id = *id};
+  } else if (!is("list", 3)) {
+    return refuse(reply, "ERR usage: STARLING TOKEN ADD token, or LIST, or REVOKE id");
+  }
+  return std::make_unique<TextOperation>(caller,
+                                         [command](const World& world, node::ReplyTo reply_to) {
+                                           world.token(std::move(reply_to), command);
+                                         });
 }
 
 std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply& reply) {
@@ -290,6 +311,11 @@ Rows membership_rows() {
        "[USES n] [SECONDS s]: returns an invitation with which hosts can join this cluster. LIST: "
        "those of this node, as JSON. REVOKE id: ends one.",
        starling_invite},
+      {"starling|token", -3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
+       "starling", "0.4.0",
+       "ADD token: lets hosts join with it. LIST: the join tokens of the cluster, as JSON. REVOKE "
+       "id: ends one on all members.",
+       starling_token},
       {"starling|join", -3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.1.0",
        "INVITATION [KEEPDATA] [FORCE] [VOTERS hash]: joins the cluster of the member that made the "

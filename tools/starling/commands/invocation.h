@@ -262,6 +262,10 @@ struct Forget {
   bool is_sure = false;
   bool is_expulsion = false;  // Also if the member is alive.
 };
+struct Token {
+  std::string action = "list";
+  std::optional<std::string> argument;  // A file to add, or an id to revoke.
+};
 struct Invite {
   unsigned uses = 1;
   Milliseconds valid_for{std::chrono::hours{1}};
@@ -296,8 +300,8 @@ using Command =
     std::variant<Init, Status, Metrics, Members, Survey, Streams, Health, Forecast, Tuning, Spec,
                  Report, Top, Doctor, Version, Get, Set, Del, Scan, Redis, Export, Import, Watch,
                  Check, Diff, Why, Conflicts, Precedents, Rescue, Adopt, Verify, Freeze, Forget,
-                 Invite, Join, RotateKey, Meet, Backup, Restore, Expose, Upgrade, MaxTtl, History,
-                 Undo, Points, Anchors, Evidence, Voters, Approve, Pairs, FollowClock>;
+                 Invite, Token, Join, RotateKey, Meet, Backup, Restore, Expose, Upgrade, MaxTtl,
+                 History, Undo, Points, Anchors, Evidence, Voters, Approve, Pairs, FollowClock>;
 
 struct Invocation {
   Access access;
@@ -352,6 +356,7 @@ Outcome<Exit> run(const Verify& command, Context context);
 Outcome<Exit> run(const Freeze& command, Context context);
 Outcome<Exit> run(const Forget& command, Context context);
 Outcome<Exit> run(const Invite& command, Context context);
+Outcome<Exit> run(const Token& command, Context context);
 Outcome<Exit> run(const Join& command, Context context);
 Outcome<Exit> run(const RotateKey& command, Context context);
 Outcome<Exit> run(const Meet& command, Context context);

@@ -1,0 +1,56 @@
+#include "identity/join_token.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+
+#include "identity/limits.h"
+
+namespace starling::identity {
+namespace {
+
+constexpr auto token_proof_use = "starling/token-proof/v1";
+
+std::unexpected<core::Error> bad_token(const std::string& rule) {
+  return core::fail(core::Errc::malformed,
+                    "a token must " + rule + ": make one with starling token create");
+}
+
+}
+
+core::Result<JoinToken> JoinToken::parse(std::string_view text) {
+  constexpr auto spaces = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(spaces), text.size()));
+  text = text.substr(0, text.find_last_not_of(spaces) + 1);
+  if (text.size() < limits::token_bytes_min || text.size() > limits::token_bytes_max) {
+    return bad_token("have " + std::to_string(limits::token_bytes_min) + " to " +
+                     std::to_string(limits::token_bytes_max) + " characters");
+  }
+  if (!std::ranges::all_of(text, [](char letter) { return letter > ' ' && letter <= '~'; }))
+    return bad_token("be one word of printable ASCII characters");
+  if (std::set<char>(text.begin(), text.end()).size() < limits::token_distinct_min)
+    return bad_token("be random");
+  const auto key = NodeKey::from_seed(hmac_sha256("starling/token/v1", text));
+  if (!key) return std::unexpected(key.error());
+  return JoinToken{*key};
+}
+
+core::Result<core::Bytes> JoinToken::prove(core::BytesView binding) const {
+  const auto signature = key_.sign(binding, token_proof_use);
+  if (!signature) return signature;
+  return key_.public_key() + *signature;
+}
+
+core::Bytes token_proved_by(core::BytesView proof, core::BytesView binding) {
+  if (proof.size() != token_proof_bytes) return {};
+  const auto public_key = proof.substr(0, public_key_bytes);
+  if (!is_signed_by(public_key, binding, token_proof_use, proof.substr(public_key_bytes)))
+    return {};
+  return hash_of_key(public_key);
+}
+
+core::Bytes token_answer(core::BytesView answer_key, core::BytesView binding) {
+  return hmac_sha256(answer_key, binding);
+}
+
+}

@@ -1,0 +1,58 @@
+#pragma once
+// The join tokens of a cluster, as part of its roster (identity/join_token.h has the proofs).
+//
+//   unknown ──add──▶ valid ──revoke, or any expulsion──▶ revoked
+//
+// Tables merge by union, and `revoked` wins. So all members agree, in any order of merges.
+
+#include <cstdint>
+#include <map>
+#include <span>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/result.h"
+
+namespace starling::membership {
+
+enum class TokenState : std::uint8_t { valid, revoked };
+
+// Enough to check a host's proof of a token and to answer it, but not to make such a proof.
+struct TokenEntry {
+  std::uint64_t id = 0;
+  core::Bytes key{};         // The hash of the token's public key.
+  core::Bytes answer_key{};  // Secret.
+  TokenState state = TokenState::valid;
+  friend bool operator==(const TokenEntry&, const TokenEntry&) = default;
+};
+
+std::uint64_t hash_of(const TokenEntry& token);
+
+class TokenTable {
+ public:
+  // Fails on too many entries, and on one that is malformed or repeated.
+  static core::Result<TokenTable> from(std::span<const TokenEntry> entries);
+
+  const std::map<std::uint64_t, TokenEntry>& entries() const { return entries_; }
+  bool empty() const { return entries_.empty(); }
+  // Null if the token is unknown.
+  const TokenEntry* find(std::uint64_t id) const;
+  bool is(std::uint64_t id, TokenState state) const;
+  std::vector<std::uint64_t> valid() const;
+  TokenTable revoked() const;
+
+  // Both may be repeated. An error is a sentence for people.
+  core::Result<void> add(const TokenEntry& token);
+  core::Result<void> revoke(std::uint64_t id);
+  // Revokes all tokens but those that are valid in `spared`.
+  void revoke_all(const TokenTable& spared);
+  // Never fails, so that a full table cannot hold up an expulsion.
+  void merge(const TokenTable& other);
+
+  friend bool operator==(const TokenTable&, const TokenTable&) = default;
+
+ private:
+  std::map<std::uint64_t, TokenEntry> entries_;  // By id.
+};
+
+}
