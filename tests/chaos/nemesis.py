@@ -337,7 +337,7 @@ class Nemesis:
     def _join(self, nodes, inviter=None):
         for node in nodes:
             line = self.field.ask(inviter, "INVITE").decode() if inviter else self.field.invitation(node)
-            if "of that cluster already" in self._starling(node, "join", line, "--keep-data").stdout:
+            if "of that cluster already" in self._starling(node, "join", line, "--keep-data", "--yes").stdout:
                 self.recorder.event("ignored", nodes=[node], text="join has changed nothing")
             self.field.wait_ready(node)
 

@@ -1,4 +1,5 @@
-"""A host works on while it is cut off, is forgotten, and joins again. After `rescue apply` the cluster holds what it held."""
+"""A host works on while it is cut off, is forgotten, and joins again beyond the tombstone window.
+After `rescue apply` the cluster holds what it held."""
 import pathlib
 import sys
 import tempfile
@@ -32,7 +33,7 @@ def play(node, part):
                 client.command(*command.replace("{}", key).split())
 
 
-with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "cluster"), 3) as cluster:
+with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "cluster"), 3, {"keep_deletes": "0s"}) as cluster:
     a, b, away = checks.nodes = cluster.nodes
     play(a, 0)
     cluster.wait_equal()
@@ -61,7 +62,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     with checks.case("check fails on a host that has heard that it is forgotten"):
         wait_until(lambda: away.status()["refused_peers"], 120, "a refusal", 0.5)
         equal(away.cli("check", "--within", "3s").returncode, 1)
-    away.cli("join", "--keep-data", a.invitation(), check=True)
+    away.cli("join", "--keep-data", "--yes", a.invitation(), check=True)
     b.cli("thaw", check=True)
     cluster.wait_equal()
     with checks.case("no host has a proof of a release whose first half is on the list"):
@@ -72,6 +73,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     with checks.case("the delete of a counter is listed as a delete"):
         contains(next(line for line in away.cli("rescue", "list").stdout.splitlines() if line.startswith("counter")), "deleted")
     with checks.case("the whole list can be applied"):
+        # The members had the first elements of these keys, so those are not marked as unsent.
+        away.cli("rescue", "apply", "session", "queue", "--yes", check=True)
         away.cli("rescue", "apply", "--all", "--yes", check=True)
     cluster.wait_equal()
     for name, (_, commands) in STORIES.items():

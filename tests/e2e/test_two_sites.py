@@ -1,10 +1,8 @@
-"""Two sites forget each other, and are joined again. `join` stops, and the command that it prints lists what is lost."""
-import json
+"""Two sites part, and are joined again within the tombstone window. The writes and deletes of both take effect."""
 import pathlib
 import shutil
 import sys
 import tempfile
-import time
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
@@ -16,11 +14,6 @@ TROUBLE = 2
 checks = Checks()
 
 
-def journaled(node):
-    lines = map(json.loads, node.cli("conflicts", "list", "--json").stdout.splitlines())
-    return sorted(line["key"] for line in lines if "key" in line)
-
-
 def restore(node, backup):
     node.stop()
     shutil.rmtree(node.folder / "data")
@@ -28,21 +21,18 @@ def restore(node, backup):
     node.start().wait_ready()
 
 
-def wait_for_purge(node):
-    now_ms = time.time() * 1000
-    wait_until(lambda: int(node.status()["horizon"].split("+")[0]) > now_ms, 150, "the purge", interval=0.5)
-
-
 def old_backup(cluster):
     a, b, c = checks.nodes = cluster.nodes
-    with checks.case("a join stops for a backup from the time when the first member was alone"):
+    with checks.case("a backup from the time when the first member was alone does not undo its deletes"):
         a.redis("SET", "session", "valid")
+        a.redis("SET", "coupon", "valid")
         a.cli("backup", cluster.folder / "backup", check=True)
+        a.redis("DEL", "coupon")
         b.cli("join", a.invitation(), check=True)
         restore(c, cluster.folder / "backup")
-        invitation = b.invitation()
-        contains(c.cli("join", "--keep-data", invitation).stderr, "deleted keys could come back")
-        c.cli("join", "--keep-data", "--force", invitation, check=True)
+        c.cli("join", "--keep-data", b.invitation(), check=True)
+        cluster.wait_equal()
+        equal(c.redis("MGET", "session", "coupon"), [b"valid", None])
     with checks.case("a member that turns up after adopt does not bring back what was deleted since"):
         a.cli("backup", cluster.folder / "later", check=True)
         cluster.stop()
@@ -53,11 +43,9 @@ def old_backup(cluster):
         shutil.copy(mark, a.folder / "data")  # As after a crash in the middle of adopt.
         a.start().wait_ready()
         a.redis("DEL", "session")
-        wait_for_purge(a)
-        b.start().wait_ready().cli("join", "--keep-data", "--force", a.invitation(), check=True)
+        b.start().wait_ready().cli("join", "--keep-data", "--force", "--yes", a.invitation(), check=True)
         cluster.wait_equal([a.name, b.name])
         equal(a.redis("GET", "session"), None)
-        contains(b.cli("rescue", "list").stdout, "session")
 
 
 def main():
@@ -80,25 +68,19 @@ def main():
         a.cli("forget", b.name, "--expel", "--yes", check=True)
         a.redis("SET", "new", "of the other site")
         b.redis("DEL", *deleted)
-        wait_for_purge(b)
-        time.sleep(3)
         invitation = a.invitation()
-        with checks.case("a join that would undo deletes stops, and changes nothing"):
+        with checks.case("a join that would let an expelled host back in stops, and changes nothing"):
             before = b.status()["id"]
-            stopped = b.cli("join", "--keep-data", invitation)
+            stopped = b.cli("join", "--keep-data", "--yes", invitation)
             equal(stopped.returncode, TROUBLE)
-            contains(stopped.stderr, "deleted keys could come back")
+            contains(stopped.stderr, a.name, "--force")
             assert not (b.folder / "data/cluster.secret.next").exists()
             equal((b.status()["id"], b.redis("EXISTS", *deleted), a.status()["roster_members"]), (before, 0, 1))
-        with checks.case("the command that it prints joins, and lists exactly the undone deletes"):
+        with checks.case("the command that it prints joins, and both sites keep their changes"):
             words = stopped.stderr[stopped.stderr.index("starling join"):].splitlines()[0].replace("INVITATION", invitation).split()[1:]
-            contains(b.cli(*words, check=True).stdout, "starling conflicts list")
+            b.cli(*words, "--yes", check=True)
             cluster.wait_equal()
-            equal(journaled(b), deleted)
-        with checks.case("restoring these entries deletes the keys again, on both sites"):
-            for place in (["session"], ["user", "token"], ["visits"]):
-                b.cli("conflicts", "restore", *place, check=True)
-            wait_until(lambda: a.redis("EXISTS", *deleted) == 0, 20, "the deletes on edge-a")
+            equal(a.redis("EXISTS", *deleted), 0)
             equal(b.redis("EXISTS", "new"), 1)
     checks.end()
 

@@ -1,0 +1,118 @@
+"""Within the tombstone window, a forgotten host returns as from a partition. Beyond it, each missing write is listed."""
+import json
+import pathlib
+import shutil
+import sys
+import tempfile
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+from contents import contents  # noqa: E402
+
+JOBS = 20_000  # More than one page of `rescue list` can skip.
+checks = Checks()
+
+
+def play(node, commands):
+    for command in commands.split(";"):
+        node.redis(*command.split())
+
+
+def listed(node, *options):
+    *entries, _ = map(json.loads, node.cli("rescue", "list", "--json", *options, check=True).stdout.splitlines())
+    return sorted(entry["key"] for entry in entries)
+
+
+def share(cluster):
+    play(cluster.nodes[0], "MSET price 1 offer 1 coupon 1; HSET cart apples 1 pears 1; INCRBY visits 10; RPUSH queue done open")
+    cluster.wait_equal()
+
+
+def part(cluster):
+    """The office forgets the shop, and both go on writing."""
+    office, shop = cluster.nodes
+    cluster.partition([office.name], [shop.name])
+    office.cli("forget", shop.name, "--expel", "--yes", check=True)
+    play(shop, "SET sale 1; DEL coupon; HSET cart plums 1; INCR visits; RPUSH queue new")
+    play(office, "SET price 2; DEL offer; HDEL cart pears; INCRBY visits 100; LPOP queue")
+
+
+def rejoin(cluster):
+    office, shop = cluster.nodes
+    cluster.heal()
+    shop.cli("join", "--keep-data", "--yes", office.invitation(), check=True)
+    cluster.wait_equal()
+
+
+def check_merged(cluster):
+    for node in cluster.nodes:
+        equal(node.redis("MGET", "price", "sale", "visits", "offer", "coupon"), [b"2", b"1", b"111", None, None], node.name)
+        equal(node.redis("HKEYS", "cart"), [b"apples", b"plums"], node.name)
+        equal(node.redis("LRANGE", "queue", 0, -1), [b"open", b"new"], node.name)
+
+
+def within_window(cluster):
+    office, shop = cluster.nodes
+    with checks.case("within the window, the writes and deletes of both sides merge, and nothing is listed"):
+        share(cluster)
+        part(cluster)
+        rejoin(cluster)
+        check_merged(cluster)
+        equal(listed(shop, "--all") + listed(office, "--all"), [])
+    with checks.case("a restored spare is flushed, and joins without --keep-data: the fleet loses nothing"):
+        spare, before = shop, contents(office.redis_port)
+        office.cli("backup", cluster.folder / "backup", check=True)
+        spare.stop()
+        office.cli("forget", spare.name, "--expel", "--yes", check=True)
+        shutil.rmtree(spare.folder / "data")
+        spare.cli("restore", cluster.folder / "backup", "--config", spare.config_path, check=True)
+        spare.start().wait_ready().redis("FLUSHALL")
+        spare.cli("join", office.invitation(), check=True)
+        cluster.wait_equal()
+        for node in cluster.nodes:
+            equal(contents(node.redis_port), before, node.name)
+
+
+def beyond_window(cluster):
+    office, shop = cluster.nodes
+    jobs = [f"job:{number}" for number in range(JOBS)]
+    batches = [jobs[first:first + 1000] for first in range(0, JOBS, 1000)]
+    unsent = ["cart", "coupon", "queue", "sale", "visits"]
+    with checks.case("beyond the window, every record that the office lacks is listed, and the shop's writes are marked"):
+        for batch in batches:
+            office.redis("MSET", *(word for job in batch for word in (job, "open")))
+        share(cluster)
+        part(cluster)
+        for batch in batches:
+            office.redis("DEL", *batch)
+        wait_until(lambda: office.status()["tombstones"] == 0, 150, "the purge", 0.5)
+        rejoin(cluster)
+        equal(shop.redis("EXISTS", "sale", "offer", jobs[0]), 0)
+        equal(listed(shop), unsent)
+        equal(listed(shop, "--all"), sorted(unsent + jobs + ["cart", "offer", "queue"]))
+        contains(shop.cli("doctor").stdout, "5 records wait")
+    with checks.case("after a restart, apply --all writes only the marked records"):
+        shop.stop()
+        shop.start().wait_ready().cli("rescue", "apply", "--all", "--yes", check=True)
+        cluster.wait_equal()
+        check_merged(cluster)
+        assert "starling rescue" not in shop.cli("doctor").stdout
+        contains(shop.cli("rescue", "list").stdout, f"{JOBS + 3:,} unmarked records", "starling rescue list --all")
+    with checks.case("an unmarked record can be applied by name, and discard --all removes the rest"):
+        shop.cli("rescue", "apply", "offer", "--yes", check=True)
+        shop.cli("rescue", "discard", "--all", "--yes", check=True)
+        cluster.wait_equal()
+        equal(office.redis("MGET", "offer", jobs[0]), [b"1", None])
+        contains(shop.cli("rescue", "list").stdout, "the rescue list is empty")
+
+
+def main():
+    for story, settings in (within_window, {}), (beyond_window, {"keep_deletes": "0s"}):
+        with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 2, settings) as cluster:
+            checks.nodes = cluster.nodes
+            story(cluster)
+    checks.end()
+
+
+main()
