@@ -314,8 +314,7 @@ struct Offer {
 
 struct OfferReply {
   # Which of the offered records the responder lacks or holds in an older version. They leave the
-  # initiator's tree. Records whose origin is in the roster are dropped, because every current
-  # member has known them; others go to the rescue list.
+  # initiator's tree for its rescue list.
   session @0 :UInt64;
   request @1 :UInt32;
   leave @2 :List(UInt32);
