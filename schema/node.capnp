@@ -84,6 +84,8 @@ struct Frame {
     boundsRequest @25 :Gossip.BoundsRequest;
     boundsReply @26 :Gossip.BoundsReply;
     meteringUpdate @27 :MeteringUpdate;
+    handoverRequest @28 :HandoverRequest;
+    handoverReply @29 :HandoverReply;
   }
   clockLead @11 :UInt64;
   # In milliseconds: how far `hlc` is ahead of the sender's wall clock.
@@ -125,6 +127,56 @@ enum Metering {
   wan @1;
   never @2;
   always @3;
+}
+
+struct HandoverRequest {
+  # From a node that accepts no more writes. Repeated until a reply confirms it.
+  purpose @0 :Purpose;
+  number @1 :UInt64;
+  # The same in all repetitions. The sender never uses it again.
+  cut @2 :UInt64;
+  # Contains all that the sender held when its writes ended.
+  records :group {
+    # Summary of all records that the sender holds now, as in Gossip.Heartbeat.
+    count @3 :UInt64;
+    low @4 :UInt64;
+    high @5 :UInt64;
+  }
+  rosterHash @6 :UInt64;
+
+  enum Purpose {
+    stop @0;
+    leave @1;
+    # Both ask whether the receiver holds all data of the sender.
+    remove @2;
+    # The sender has left for good, and asks to be removed from the roster.
+  }
+}
+
+struct HandoverReply {
+  # Only `ready` with `holdsAll` confirms a handover.
+  number @0 :UInt64;
+  standing @1 :Standing;
+  result @2 :Result;
+
+  enum Standing {
+    notReady @0;
+    # Also a node that is behind.
+    ready @1;
+    blocked @2;
+    # It accepts no records: it is frozen, or its disk is tight.
+    stopping @3;
+    leaving @4;
+  }
+
+  enum Result {
+    lacksRecords @0;
+    # Also if it has not removed the requester.
+    holdsAll @1;
+    # Durably: it has the same records and roster, or its frontier for the requester is at `cut`.
+    removed @2;
+    # Durably. The requester closes the link.
+  }
 }
 
 struct Publication {

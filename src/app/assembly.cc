@@ -69,7 +69,11 @@ constexpr core::Duration load_interval = 100ms;
 constexpr std::uint64_t commands_of_clients_min = 10;
 // While the node starts: a restart by systemd is over when the node is reported as ready.
 constexpr core::Duration starting_interval = 50ms;
+// What a shutdown waits for, in this order.
+enum class StopStep : std::uint8_t { clients, handover, node, links };
 constexpr core::Duration stop_timeout = 10s;
+// For the handover and the last sync, even if clients have used up the time above.
+constexpr core::Duration stop_timeout_after_clients = node::limits::shutdown_handover_timeout + 1s;
 constexpr core::Duration anew_timeout = 1s;
 // Addresses in the copy of the identity may be this old. Changes of members are copied at once.
 constexpr core::Duration identity_copy_interval = 60s;
@@ -232,7 +236,7 @@ struct Assembly::Inside {
   std::size_t files_in_quarantine = 0;
   bool is_backing_up = false;
   bool is_reporting = false;
-  bool has_left = false;  // The node has told its peers that it leaves, and has synced.
+  StopStep stop_step = StopStep::clients;
   core::Instant stop_deadline;
 };
 
@@ -871,7 +875,6 @@ void Assembly::Inside::restart_process(const std::string& topic, const std::stri
                                        core::Severity severity) {
   notice({severity, topic, reason});
   must_restart = true;
-  has_left = true;
   is_draining = true;
   disk->stop();
   stop_deadline = loop.now().instant + anew_timeout;
@@ -917,15 +920,25 @@ void Assembly::Inside::answer_from_worker(const node::OnReply& answer,
   answer(node::AdminResult{false, "too many operations are waiting, try again"});
 }
 
-// One step of the shutdown: first drains the clients, then stops the node (which syncs and tells
-// its peers), then waits until the last frames are sent.
+// One step of the shutdown: drains the clients, hands over, stops the node (which syncs and tells
+// its peers), and waits until the last frames are sent.
 void Assembly::Inside::continue_stop() {
-  const bool is_late = loop.now().instant >= stop_deadline;
-  if (!clients->is_drained() && !is_late) return housekeeping->arm(loop.now().instant + 10ms);
-  if (!has_left && !is_late) {
-    const auto leave = [this](const node::LocalReply&) { has_left = true; };
-    driver->deliver(node::LocalAdmin{{{}, leave}, node::LocalAdmin::Act::stop});
-    return housekeeping->arm(loop.now().instant + 10ms);
+  const auto now = loop.now().instant;
+  const auto order = [this](node::LocalAdmin::Act act, StopStep next) {
+    const auto on_done = [this, next](const node::LocalReply&) { stop_step = next; };
+    driver->deliver(node::LocalAdmin{{{}, on_done}, act});
+  };
+  if (stop_step == StopStep::clients && (clients->is_drained() || now >= stop_deadline)) {
+    stop_step = must_restart ? StopStep::links : StopStep::handover;
+    if (!must_restart) {
+      stop_deadline = std::max(stop_deadline, now + stop_timeout_after_clients);
+      order(node::LocalAdmin::Act::hand_over, StopStep::node);
+    }
+  }
+  const bool is_late = now >= stop_deadline;
+  if (stop_step != StopStep::links && !is_late) {
+    if (stop_step == StopStep::node) order(node::LocalAdmin::Act::stop, StopStep::links);
+    return housekeeping->arm(now + 10ms);
   }
   write_audit();
   const bool is_sent = links->queued_bytes() == 0 && !audit->is_writing();

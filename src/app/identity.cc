@@ -131,6 +131,8 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.run_gaps = facts.bytes(ports::Meta::run_gaps);
   persisted.purge_progress = facts.bytes(ports::Meta::purge_progress);
   persisted.last_write = {facts.number(ports::Meta::last_write)};
+  persisted.is_handed_over = facts.number(ports::Meta::handed_over) != 0;
+  persisted.left_as = {facts.number(ports::Meta::left_as)};
   persisted.ledger = facts.bytes(ports::Meta::history);
   persisted.tree = facts.bytes(ports::Meta::tree);
   persisted.leaves = facts.take(store.read_leaves());

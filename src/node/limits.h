@@ -215,4 +215,18 @@ inline constexpr std::size_t key_listings_max = 128;
 // One step of SCAN in a script ends after this many records, even if none has matched.
 inline constexpr std::size_t key_listing_looked_at_max = 32 * 1024;
 
+// A proof under writes takes up to three cuts. With 10 s for running commands, a shutdown stays
+// within the 20 s that the systemd unit and the container manifests allow.
+inline constexpr std::chrono::seconds shutdown_handover_timeout{5};
+// A live member answers a request of a handover within this time.
+inline constexpr std::chrono::seconds handover_reply_timeout{1};
+// Requests are repeated quickly at first, for a short shutdown, and then slowly, for metered links.
+inline constexpr std::chrono::milliseconds handover_pause_min{20};
+inline constexpr std::chrono::milliseconds handover_pause_max{1000};
+// The peers that are asked at a time. A hub has hundreds, and needs only one.
+inline constexpr std::size_t handover_peers_max = 8;
+// The link of a member that has left stays open this long at most, to confirm its removal.
+inline constexpr std::chrono::seconds removed_link_timeout{5};
+inline constexpr std::chrono::minutes stranded_writes_warned_every{1};
+
 }

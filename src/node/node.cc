@@ -59,6 +59,9 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
       local_calls_{shared_, second_holders_, persisted},
+      handover_{shared_,
+                {members_, neighbours_, joining_, readiness_, rumours_, exchange_, local_calls_},
+                persisted},
       clock_guard_{shared_, joining_},
       conflict_watch_{options.conflict_alarm} {
   tracker_.resume(persisted.purge_progress);
@@ -97,6 +100,7 @@ Effects Node::end_turn(core::Now now) {
   rumours_.end_turn();
   bounds_.end_turn();
   surveys_.end_turn();
+  handover_.end_turn();
   // Paused writes run now, so that they are in the batch of this turn.
   local_calls_.end_turn();
   rescue_.resume();
@@ -133,6 +137,7 @@ std::optional<core::Instant> Node::next_deadline() const {
   core::take_earlier(earliest, compares_.next_deadline());
   core::take_earlier(earliest, rumours_.next_deadline());
   core::take_earlier(earliest, local_calls_.next_deadline());
+  core::take_earlier(earliest, handover_.next_deadline());
   core::take_earlier(earliest, std::optional{exchange_.next_deadline()});
   return earliest;
 }
@@ -256,7 +261,7 @@ void Node::on(LinkUp&& event) {
 void Node::on(PeerRefused&& event) {
   const auto name = event.peer ? name_of(event.peer) : "";
   auto notice = refused_peers_.on_refused(event, name, clock_.instant(), joining_.is_alone());
-  if (notice) out_.at_once(*std::move(notice));
+  if (notice && !has_left()) out_.at_once(*std::move(notice));
   joining_.on_refused(event);
   readiness_.on_refused(event);
 }
@@ -436,6 +441,8 @@ void Node::on(LocalAdmin&& event) {
       out_.after_synced(std::move(reply));
       return;
     }
+    case LocalAdmin::Act::hand_over:
+      return handover_.on_shutdown(std::move(event.reply_to.answer));
     case LocalAdmin::Act::stop: {
       members_.leave();
       neighbours_.send_claims();

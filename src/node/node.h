@@ -41,6 +41,7 @@
 #include "node/replication/bound_exchange.h"
 #include "node/replication/coverage_proofs.h"
 #include "node/replication/forwarding.h"
+#include "node/replication/handover.h"
 #include "node/replication/heartbeat_exchange.h"
 #include "node/replication/publications.h"
 #include "node/replication/rumour_traffic.h"
@@ -82,6 +83,12 @@ class Node {
     return storage_.stability.has_caught_up() && !joining_.is_joiner() &&
            !readiness_.is_forgotten();
   }
+  // See Handover. A node that has left stays so after a restart, until it gets a new id.
+  LeaveState leave_state() const { return handover_.leave_state(); }
+  bool has_left() const { return handover_.has_left(); }
+  bool has_left_in_this_run() const { return handover_.has_left_in_this_run(); }
+  // A member has taken over this store's data, and no client has written since.
+  bool is_handed_over() const { return replica_.writer.is_handed_over(); }
   // For a reader of the history that has just taken its own snapshot.
   history::Circumstances circumstances() const { return past_.circumstances(); }
   // See Joining::trust_of.
@@ -156,6 +163,7 @@ class Node {
   void on(LocalAdmin&& event);
   void on(LocalForget&& event) { joining_.on_forget(event); }
   void on(LocalMeet&& event) { joining_.on_meet(event); }
+  void on(LocalLeave&& event) { handover_.on_leave(event); }
   void on(LocalFollowClock&& event) { clock_guard_.on_follow(event); }
   void on(WallClockChecked&& event) { clock_guard_.set_wall_synchronised(event.is_synchronised); }
   void on(Welcomed&& event) { joining_.on_welcomed(std::move(event)); }
@@ -224,6 +232,14 @@ class Node {
   }
   core::Result<void> on_body(core::NodeId peer, MeteringUpdate&& update) {
     metered_links_.on_update(peer, update);
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId peer, HandoverRequest&& request) {
+    handover_.on_request(peer, request);
+    return {};
+  }
+  core::Result<void> on_body(core::NodeId peer, HandoverReply&& reply) {
+    handover_.on_reply(peer, reply);
     return {};
   }
   core::Result<void> on_body(core::NodeId peer, Survey&& survey) {
@@ -300,6 +316,7 @@ class Node {
   KeyReports key_reports_;
   Publications publications_;
   LocalCalls local_calls_;
+  Handover handover_;
   Past past_{shared_, local_calls_};
   ClockGuard clock_guard_;
   HorizonWatch horizon_watch_;

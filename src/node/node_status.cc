@@ -32,6 +32,12 @@ const char* reason_of(Refusal refusal) {
       return "it violates the rules of the fleet";
     case Refusal::not_running:
       return "stopping";
+    case Refusal::leaving:
+      return "it is leaving the cluster";
+    case Refusal::left:
+      return "it has left the cluster";
+    case Refusal::forgotten:
+      return "it was removed from the cluster";
     case Refusal::record_ahead:
     case Refusal::corrupt:
     case Refusal::too_large:
@@ -61,6 +67,7 @@ Status Node::status(core::Now now, Members members) {
   status.uptime = clock_.uptime();
   const auto refusal = is_loading() ? Refusal::first_sync : replica_.writer.refusal();
   status.readiness = readiness_.readiness();
+  status.leave = handover_.status();
   status.forgotten_by = readiness_.forgotten_by();
   status.first_sync = readiness_.progress();
   status.records_loaded = replica_.records_loaded();

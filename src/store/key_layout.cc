@@ -115,6 +115,10 @@ core::BytesView name_of(ports::Meta meta) {
       return "run_gaps";
     case ports::Meta::last_write:
       return "last_write";
+    case ports::Meta::handed_over:
+      return "handed_over";
+    case ports::Meta::left_as:
+      return "left_as";
     case ports::Meta::split_call:
       return "split_call";
     case ports::Meta::role:

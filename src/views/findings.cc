@@ -57,6 +57,15 @@ std::string called(const MemberStatus& member, const Status& status) {
 }
 
 HealthFinding writes(const Status& status) {
+  if (status.readiness == node::Readiness::leaving) {
+    return {"node", Level::failure, status.name + " is leaving the cluster, and refuses writes",
+            "wait; it accepts writes again if no member takes over its data"};
+  }
+  if (status.readiness == node::Readiness::left) {
+    return {"node", Level::failure, status.leave.text,
+            "stop it; to let it return, run starling invite on a member, and starling join "
+            "--keep-data INVITATION here"};
+  }
   if (status.forgotten_by) {
     // This node cannot tell which side the operator regards as the cluster.
     const auto member = std::ranges::find(status.members, status.forgotten_by, &MemberStatus::id);

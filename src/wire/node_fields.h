@@ -45,7 +45,8 @@ void fields(auto& pass, Is<node::StreamBody> auto& body) {
               FIELD(Publication), FIELD(PublicationAck), FIELD(HasSubscribers), FIELD(Claims),
               FIELD(TreeUpdate), FIELD(NewHorizon), FIELD(LinkUse), FIELD(Survey),
               FIELD(SurveyReply), FIELD(RumourEcho), FIELD(Covered), FIELD(DialTest),
-              FIELD(BoundsRequest), FIELD(BoundsReply), FIELD(MeteringUpdate));
+              FIELD(BoundsRequest), FIELD(BoundsReply), FIELD(MeteringUpdate),
+              FIELD(HandoverRequest), FIELD(HandoverReply));
 }
 
 void fields(auto& pass, Is<node::LinkUse> auto& use) {
@@ -64,6 +65,20 @@ void fields(auto& pass, Is<node::DialTest> auto& test) {
 
 void fields(auto& pass, Is<node::MeteringUpdate> auto& update) {
   pass(FIELD(Metering), update.metering, UpTo{node::Metering::always});
+}
+
+void fields(auto& pass, Is<node::HandoverRequest> auto& request) {
+  pass(FIELD(Purpose), request.purpose, UpTo{node::HandoverRequest::Purpose::remove});
+  pass(FIELD(Number), request.number);
+  pass(FIELD(Cut), request.cut);
+  pass(FIELD(Records), request.records);
+  pass(FIELD(RosterHash), request.roster_hash);
+}
+
+void fields(auto& pass, Is<node::HandoverReply> auto& reply) {
+  pass(FIELD(Number), reply.number);
+  pass(FIELD(Standing), reply.standing, UpTo{node::HandoverReply::Standing::leaving});
+  pass(FIELD(Result), reply.result, UpTo{node::HandoverReply::Result::removed});
 }
 
 // ---- key reports --------------------------------------------------------------------------------

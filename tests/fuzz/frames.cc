@@ -21,14 +21,16 @@ constexpr core::NodeId forger{2};
 
 // The alternatives of node::StreamBody, then those of reconcile::Message.
 constexpr auto frame_kinds = std::to_array<std::string_view>(
-    {"Introduction",  "Rumours",      "RumourAck",      "FullHeartbeat", "HeartbeatRequest",
-     "Reconcile",     "Diff",         "Datagram",       "Publication",   "PublicationAck",
-     "Interest",      "Claims",       "TreeUpdate",     "NewHorizon",    "LinkUse",
-     "Survey",        "SurveyReply",  "RumourEcho",     "Covered",       "DialTest",
-     "BoundsRequest", "BoundsReply",  "MeteringUpdate", "Probe",         "ProbeReply",
-     "Descend",       "DescendReply", "Pull",           "PullReply",     "Push",
-     "PushReply",     "Abort",        "Offer",          "OfferReply",    "MoreCells",
-     "CellsReply",    "Seek",         "SeekReply"});
+    {"Introduction",     "Rumours",        "RumourAck",      "FullHeartbeat",
+     "HeartbeatRequest", "Reconcile",      "Diff",           "Datagram",
+     "Publication",      "PublicationAck", "Interest",       "Claims",
+     "TreeUpdate",       "NewHorizon",     "LinkUse",        "Survey",
+     "SurveyReply",      "RumourEcho",     "Covered",        "DialTest",
+     "BoundsRequest",    "BoundsReply",    "MeteringUpdate", "HandoverRequest",
+     "HandoverReply",    "Probe",          "ProbeReply",     "Descend",
+     "DescendReply",     "Pull",           "PullReply",      "Push",
+     "PushReply",        "Abort",          "Offer",          "OfferReply",
+     "MoreCells",        "CellsReply",     "Seek",           "SeekReply"});
 constexpr auto body_kinds = std::variant_size_v<node::StreamBody>;
 static_assert(frame_kinds.size() == body_kinds + std::variant_size_v<reconcile::Message>);
 

@@ -29,7 +29,8 @@ const CommandGroup command_groups[] = {
       "forecast", "tuning"}},
     {"Compare data", {"check", "diff", "why", "verify", "freeze", "thaw"}},
     {"Set up hosts",
-     {"init", "invite", "join", "token", "forget", "meet", "expose", "rotate-key", "upgrade"}},
+     {"init", "invite", "join", "leave", "token", "forget", "meet", "expose", "rotate-key",
+      "upgrade"}},
     {"Back up and move data", {"backup", "restore", "export", "import"}},
     {"Resolve conflicts and recover", {"conflicts", "precedents", "rescue", "adopt", "clock"}},
     {"Rules and reports", {"spec", "voters", "approve", "report"}}};
@@ -1072,6 +1073,18 @@ class CommandLine {
   }
 
   void add_membership() {
+    auto* const leave = command(
+        "leave", leave_, "Hand over this node's data, and remove it from the cluster",
+        "  starling leave --yes\n"
+        "  starling leave --yes --timeout 10m    for a large backlog on a slow link\n"
+        "The node refuses writes, waits until a member that stays holds all its data, and is then\n"
+        "removed. After exit 0 you can stop it and delete its data directory.\n"
+        "Exit 1: it has not left, and accepts writes again. Ctrl-C does not cancel the attempt.\n"
+        "For a host that no longer runs, use starling forget on another member.\n");
+    leave->add_option("--timeout", leave_timeout_, "How long to wait for a member to take the data")
+        ->capture_default_str()
+        ->type_name("TIME");
+    leave->add_flag("--yes", leave_.is_sure, "Do not ask for confirmation");
     auto* const forget = command(
         "forget", forget_, "Remove a member permanently, so that no member waits for it",
         "  starling forget edge-d --yes\n"
@@ -1241,6 +1254,10 @@ class CommandLine {
     redis.has_timeout = app_.get_option("--timeout")->count() > 0;
     if (!redis.words.empty()) return {};
     return trouble("redis: name the command to send", "starling redis PING");
+  }
+
+  Outcome<void> finish(Leave& leave) {
+    return read_time("--timeout", leave_timeout_, leave.timeout);
   }
 
   Outcome<void> finish(Diff& diff) {
@@ -1493,6 +1510,8 @@ class CommandLine {
   Approve approve_;
   Meet meet_;
   FollowClock follow_clock_;
+  Leave leave_;
+  std::string leave_timeout_ = "60s";
   Backup backup_;
   Restore restore_;
   Get get_;

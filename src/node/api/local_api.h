@@ -422,6 +422,7 @@ struct LocalAdmin {
   enum class Act {
     freeze,
     thaw,
+    hand_over,  // Once, before `stop`: see node/replication/handover.h. Writes end for good.
     stop,
     adopt,  // Declares this node complete; answered by Adopted.
   };
@@ -435,6 +436,13 @@ struct LocalForget {
   ReplyTo reply_to;
   std::string member;         // Name, id in hex, or address.
   bool is_expulsion = false;  // Also if the member is alive.
+};
+
+// Begins to leave the cluster, or sets a new timeout for that. Answered immediately by Done:
+// Status::leave has the progress and the result.
+struct LocalLeave {
+  ReplyTo reply_to;
+  core::Duration timeout;
 };
 
 // Adopts the time of a member whose clock is apart. To go back, the node sets aside the records

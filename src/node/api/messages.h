@@ -90,6 +90,32 @@ struct MeteringUpdate {
   friend bool operator==(const MeteringUpdate&, const MeteringUpdate&) = default;
 };
 
+// From a node that accepts no more writes: see node/replication/handover.h.
+struct HandoverRequest {
+  enum class Purpose : std::uint8_t {
+    stop,  // These two ask whether the receiver holds all data of the sender.
+    leave,
+    remove,  // The sender has left for good, and asks to be removed from the roster.
+  };
+
+  Purpose purpose = Purpose::stop;
+  std::uint64_t number = 0;   // The same in all repetitions. The sender never uses it again.
+  core::Cut cut{};            // Contains all that the sender held when its writes ended.
+  merkle::Summary records{};  // All that it holds now, whatever their cuts.
+  std::uint64_t roster_hash = 0;
+  friend bool operator==(const HandoverRequest&, const HandoverRequest&) = default;
+};
+// Only `ready` with `holds_all` confirms a handover.
+struct HandoverReply {
+  enum class Standing : std::uint8_t { not_ready, ready, blocked, stopping, leaving };
+  enum class Result : std::uint8_t { lacks_records, holds_all, removed };  // Each is durable.
+
+  std::uint64_t number = 0;
+  Standing standing = Standing::not_ready;
+  Result result = Result::lacks_records;
+  friend bool operator==(const HandoverReply&, const HandoverReply&) = default;
+};
+
 // A question to all members (node/inspect/surveys.h).
 struct Survey {
   enum class Topic : std::uint8_t { root, key, metrics };
@@ -132,12 +158,13 @@ struct SurveyReply {
 
 // One frame of a link. A Datagram in it has neither sender nor clock reading: those of the frame
 // count.
-using StreamBody = std::variant<membership::Introduction, gossip::Rumours, gossip::RumourAck,
-                                gossip::FullHeartbeat, gossip::HeartbeatRequest, reconcile::Message,
-                                diff::Message, Datagram, Publication, PublicationAck, Interest,
-                                membership::Claims, gossip::TreeUpdate, gossip::NewHorizon, LinkUse,
-                                Survey, SurveyReply, gossip::RumourEcho, gossip::Covered, DialTest,
-                                gossip::BoundsRequest, gossip::BoundsReply, MeteringUpdate>;
+using StreamBody =
+    std::variant<membership::Introduction, gossip::Rumours, gossip::RumourAck,
+                 gossip::FullHeartbeat, gossip::HeartbeatRequest, reconcile::Message, diff::Message,
+                 Datagram, Publication, PublicationAck, Interest, membership::Claims,
+                 gossip::TreeUpdate, gossip::NewHorizon, LinkUse, Survey, SurveyReply,
+                 gossip::RumourEcho, gossip::Covered, DialTest, gossip::BoundsRequest,
+                 gossip::BoundsReply, MeteringUpdate, HandoverRequest, HandoverReply>;
 struct Frame {
   core::Hlc hlc;  // The sender's, in every frame.
   StreamBody body;

@@ -70,6 +70,7 @@ struct Persisted : replica::Persisted {
   FirstSync first_sync = FirstSync::done;  // These three as in ports::Meta.
   core::NodeId forgotten_by{};
   std::uint64_t forgotten_in = 0;
+  core::NodeId left_as{};      // See Meta::left_as.
   CoherenceHours coherence{};  // From the audit log.
   core::Bytes purge_progress{};
 };

@@ -38,6 +38,10 @@ std::string Status::why_not_ready() const {
       break;
     case Readiness::forgotten:
       return "a member has forgotten it";
+    case Readiness::leaving:
+      return "it is leaving the cluster";
+    case Readiness::left:
+      return "it has left the cluster";
     case Readiness::stopping:
       return "it is stopping";
   }

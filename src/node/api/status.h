@@ -179,7 +179,17 @@ enum class Readiness : std::uint8_t {
   loading,   // Clients must wait for the first sync.
   ready,
   forgotten,  // Commands work, but the data no longer follows the cluster.
+  leaving,    // These two answer reads, and refuse writes: see LeaveStatus.
+  left,
   stopping,
+};
+
+// The progress of `starling leave`: see node/replication/handover.h.
+enum class LeaveState : std::uint8_t { none, handing_over, failed, awaiting_removal, removed };
+struct LeaveStatus {
+  LeaveState state = LeaveState::none;
+  std::string receiver{};  // The member that has taken over the data; empty after a restart.
+  std::string text{};      // A sentence for operators.
 };
 
 struct FirstSyncProgress {
@@ -193,6 +203,7 @@ struct Status {
   std::string name;
   core::Duration uptime{};
   Readiness readiness = Readiness::starting;
+  LeaveStatus leave{};
   std::optional<FirstSyncProgress> first_sync{};  // Until it ends, also if the node serves early.
   std::uint64_t records_loaded = 0;               // Read from the store to fill the index.
   bool is_frozen = false;
@@ -274,7 +285,7 @@ struct Status {
     return readiness != Readiness::starting && readiness != Readiness::stopping;
   }
   // The node answers commands on its data.
-  bool is_serving() const { return is_ready() || readiness == Readiness::forgotten; }
+  bool is_serving() const { return is_running() && readiness != Readiness::loading; }
   // A clause for operators; empty if the node is ready.
   std::string why_not_ready() const;
   // "5000 of about 20000 records (25 %)", and what hinders the sync. Requires `first_sync`.

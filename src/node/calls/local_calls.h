@@ -48,6 +48,7 @@ class LocalCalls {
   void on_time();
   std::optional<core::Instant> next_deadline() const;
   std::size_t paused() const { return paused_.size(); }
+  bool has_split_call() const { return !split_call_.is_idle(); }
   // Number of the turn that ended last, as in Ran::turn.
   std::uint64_t last_turn() const { return turn_ - 1; }
 

@@ -179,6 +179,12 @@ void HeartbeatExchange::on_someone_waits() {
   hurries_until_ = clock_.instant() + client_asks_again_within;
 }
 
+void HeartbeatExchange::compare_now(core::NodeId peer) {
+  if (rumours_.is_saturated(peer)) return;  // Such a link compares the roots of its rounds.
+  send_root_to(peer);
+  router_.send_frame(peer, gossip::HeartbeatRequest{});
+}
+
 // Asks the neighbours whose roots are needed sooner than they would come.
 void HeartbeatExchange::ask_for_roots(core::Cut newest) {
   const bool is_hurried = clock_.instant() < hurries_until_;

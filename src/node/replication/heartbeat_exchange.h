@@ -78,6 +78,8 @@ class HeartbeatExchange {
   // ---- for operators and surveys ----------------------------------------------------------------
   // A client waits for equality, so this node asks its neighbours for their roots for a while.
   void on_someone_waits();
+  // Exchanges roots with this peer now, however rarely its link does that.
+  void compare_now(core::NodeId peer);
   bool has_saturated_link() const;
   // False while the index is loading or between two horizons: its roots then prove nothing.
   bool may_send_roots() const;

@@ -383,9 +383,13 @@ void RumourTraffic::review_gaps() {
   after_arrived([&recorder, heard = shared_.gaps.review(is_large)] { recorder.set_heard(heard); });
 }
 
-void RumourTraffic::on_stopping() {
+void RumourTraffic::flush() {
   may_push_ = true;
   for (const auto peer : shared_.links.up()) acknowledge(peer);
+}
+
+void RumourTraffic::on_stopping() {
+  flush();
   gaps_due_at_ = {};
   review_gaps();
   storage_.records.recorder().save_ledger();
@@ -464,7 +468,8 @@ void RumourTraffic::push() {
 }
 
 bool RumourTraffic::may_delay(core::NodeId peer) const {
-  return shared_.links.is_metered(peer) && storage_.lifecycle() == replica::Lifecycle::serving;
+  return shared_.links.is_metered(peer) && storage_.lifecycle() == replica::Lifecycle::serving &&
+         !replica_.writer.departure();
 }
 
 std::optional<core::Instant> RumourTraffic::delayed_until(core::NodeId peer,

@@ -103,6 +103,8 @@ class RumourTraffic {
   // Sends rumours and acknowledgements, and answers WAIT calls that are fulfilled.
   void end_turn();
 
+  // Sends the rumours and acknowledgements that metered links have delayed. Writes have ended.
+  void flush();
   // Saves how far each writer was heard, so that a gap of the next process begins no earlier.
   // Nothing is delayed from now on.
   void on_stopping();

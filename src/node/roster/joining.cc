@@ -527,10 +527,10 @@ void Joining::note_loss() {
   commit();
 }
 
-void Joining::drop_member(core::NodeId id) {
+void Joining::drop_member(core::NodeId id, bool closes_link) {
   members_.forget(id);
   links_.forget(id);
-  if (links_.is_up(id) || rosters_.committed().contains(id)) {
+  if (closes_link && (links_.is_up(id) || rosters_.committed().contains(id))) {
     out_.at_once(DropLink{id, "it was forgotten", true});
   }
 }

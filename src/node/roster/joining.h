@@ -149,7 +149,7 @@ class Joining {
   void on_committed();
   void note_loss();
   void expel_forgotten(core::NodeId id, const ReplyTo& reply_to);
-  void drop_member(core::NodeId id);
+  void drop_member(core::NodeId id, bool closes_link = true);
 
   bool misses_member() const;
   // The roster with the addresses where members were met: announced ones may be unreachable.

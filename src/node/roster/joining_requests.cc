@@ -118,7 +118,8 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
     const auto* const member = before.find(id);
     if (member == nullptr) continue;
     rosters_.newest().add_removal({id, options_.id});
-    drop_member(id);
+    // A member that leaves waits for the result, so Handover closes that link later.
+    drop_member(id, reason != RemovalReason::left);
     out_.notice(core::Severity::info, "roster", removal_text(*member, rosters_.newest()));
   }
   commit();

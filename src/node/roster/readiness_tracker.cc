@@ -27,9 +27,12 @@ ReadinessTracker::ReadinessTracker(Shared& shared, const membership::Membership&
       forgotten_in_{persisted.forgotten_in} {}
 
 Readiness ReadinessTracker::readiness() const {
-  if (storage_.lifecycle() == replica::Lifecycle::stopping) return Readiness::stopping;
+  const auto refusal = shared_.replica.writer.refusal();
+  if (refusal == Refusal::not_running) return Readiness::stopping;
+  if (refusal == Refusal::left) return Readiness::left;
   if (!shared_.replica.has_begun()) return Readiness::starting;
   if (is_loading()) return Readiness::loading;
+  if (refusal == Refusal::leaving) return Readiness::leaving;
   return is_forgotten() ? Readiness::forgotten : Readiness::ready;
 }
 

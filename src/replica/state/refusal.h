@@ -24,6 +24,9 @@ enum class Refusal : std::uint8_t {
   not_running,        // The node is stopping.
   alone,              // The write asks for a second host, and none can confirm it.
   unconfirmed,        // Likewise, but that was found when the write had been made. It stays.
+  leaving,            // The node is handing over its data, to leave the cluster.
+  left,               // It has done so.
+  forgotten,          // It has handed over at its last shutdown, and was forgotten afterwards.
 };
 
 enum class Lifecycle : std::uint8_t { starting, serving, renewing, stopping };
@@ -34,6 +37,7 @@ struct Hindrances {
   bool is_disk_full = false;
   bool is_out_of_room = false;  // The disk has refused what the store holds already.
   bool are_rules_broken = false;
+  std::optional<Refusal> departure{};  // See LocalWriter::set_departure.
 };
 
 struct Change {
@@ -47,6 +51,7 @@ constexpr std::optional<Refusal> refusal_of(const Change& change, const Hindranc
   if (hindrances.lifecycle == Lifecycle::stopping) return Refusal::not_running;
   if (hindrances.lifecycle == Lifecycle::renewing) return Refusal::new_id;
   if (hindrances.lifecycle == Lifecycle::starting) return Refusal::no_roster;
+  if (hindrances.departure) return hindrances.departure;
   if (hindrances.is_disk_full) {
     // A change that frees space is accepted, even against the rules.
     if (change.needs_room || hindrances.is_out_of_room) return Refusal::disk_full;

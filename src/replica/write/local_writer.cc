@@ -35,14 +35,16 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
             persisted.run_gaps},
       heard_{storage.options.id, storage.stability, persisted.heard, persisted.clock_lease},
       former_last_write_{persisted.last_write},
-      durable_below_{persisted.clock_lease} {}
+      durable_below_{persisted.clock_lease},
+      was_handed_over_at_start_{persisted.is_handed_over} {}
 
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
   const auto admission = admission_of(storage_.disk);
   return refusal_of(change, {.lifecycle = storage_.lifecycle(),
                              .is_disk_full = !admission.client_writes,
                              .is_out_of_room = !admission.client_deletes,
-                             .are_rules_broken = is_refused_by_rules_});
+                             .are_rules_broken = is_refused_by_rules_,
+                             .departure = departure_});
 }
 
 std::uint64_t LocalWriter::amount_of(Refusal why) const {
@@ -66,6 +68,10 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
   ++storage_.counters.local_writes;
   last_stamp_ = record.head.made().hlc;
   if (!oldest_in_batch_) oldest_in_batch_ = last_stamp_;
+  if (core::space_of(key) != core::documents) {
+    last_client_stamp_ = last_stamp_;
+    set_handed_over(false);
+  }
   // An amendment keeps its value, but that of a share changes.
   if (!record.head.tombstone && (is_write || core::is_element(key))) {
     record.head.value_hash = merkle::value_hash(record.value);
@@ -290,6 +296,11 @@ void LocalWriter::end_turn() {
 
 // The first write of a burst clears the saved stamp, in its own batch. The new stamp goes with a
 // batch of a later cut that is synced anyway. So there are at most two entries for each cut.
+void LocalWriter::set_handed_over(bool is_handed_over) {
+  if (std::exchange(is_handed_over_, is_handed_over) == is_handed_over) return;
+  records_.write_meta(ports::Meta::handed_over, core::little_endian(is_handed_over ? 1 : 0));
+}
+
 void LocalWriter::save_last_write() {
   if (last_stamp_ == core::Hlc{} || last_stamp_ == saved_last_write_) return;
   const bool has_paused =

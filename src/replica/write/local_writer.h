@@ -31,6 +31,9 @@ class LocalWriter {
   // Why such a change is refused now; none if it is accepted.
   std::optional<Refusal> refusal(const Change& change = {}) const;
   void refuse_by_rules(bool refuses) { is_refused_by_rules_ = refuses; }
+  // The node hands over its data, or has done so. It refuses every change for this reason.
+  void set_departure(std::optional<Refusal> why) { departure_ = why; }
+  std::optional<Refusal> departure() const { return departure_; }
   // The number in the error text of a refusal: see node::Refused.
   std::uint64_t amount_of(Refusal why) const;
   // Returns a new stamp of this node; none if `floor` is in the future.
@@ -66,6 +69,11 @@ class LocalWriter {
   void keep_context_of_removed(const core::Bytes& key, const core::Record& removed);
 
   // ---- what the members have got ----------------------------------------------------------------
+  // A member has taken over all data. The mark is stored, and the next write of a client clears it.
+  // Documents do not count, because a node writes some by itself.
+  void mark_handed_over() { set_handed_over(true); }
+  bool is_handed_over() const { return is_handed_over_; }
+  bool was_handed_over_at_start() const { return was_handed_over_at_start_; }
   // All other members hold the writes of this process up to here.
   void on_delivered(core::Hlc up_to) { delivered_ = std::max(delivered_, up_to); }
   // The process ends. Keeps that knowledge for the next ones.
@@ -98,6 +106,8 @@ class LocalWriter {
   bool may_send(const core::Record& record) const;
   // The newest stamp of a record that this process has written; zero if there is none.
   core::Hlc last_stamp() const { return last_stamp_; }
+  // The same without documents.
+  core::Hlc last_client_stamp() const { return last_client_stamp_; }
   // No earlier process has written after this reading. It is exactly their last write, unless a
   // crash followed that write within about a second.
   core::Hlc last_stamp_before_start() const;
@@ -115,6 +125,7 @@ class LocalWriter {
                 std::span<const core::Record* const> seen) const;
   core::Context take_lost_context(const core::Bytes& key);
   void renew_lease();
+  void set_handed_over(bool is_handed_over);
   void save_last_write();
   void maintain_heard();
   void note_when_durable(core::Hlc bound);
@@ -140,6 +151,7 @@ class LocalWriter {
 
   std::deque<std::pair<core::Hlc, std::size_t>> calls_;  // Until their batch is written.
   core::Hlc last_stamp_;
+  core::Hlc last_client_stamp_;
   const core::Hlc former_last_write_;  // Meta::last_write at the start, and now.
   core::Hlc saved_last_write_ = former_last_write_;
   core::Hlc durable_below_;
@@ -148,6 +160,10 @@ class LocalWriter {
   // The oldest stamp of this node in the open batch, and in the batch that is being written.
   std::optional<core::Hlc> oldest_in_batch_;
   std::optional<core::Hlc> oldest_in_flight_;
+
+  std::optional<Refusal> departure_;
+  const bool was_handed_over_at_start_;
+  bool is_handed_over_ = was_handed_over_at_start_;
 };
 
 }

@@ -82,6 +82,13 @@ std::string text_of(const node::Refused& refused) {
       return "ERR too many calls wait for the disk, try again";
     case node::Refusal::not_running:
       return "ERR starling is stopping";
+    case node::Refusal::leaving:
+      return "READONLY this node is leaving the cluster; write to another member";
+    case node::Refusal::left:
+      return "READONLY this node has left the cluster; write to a member";
+    case node::Refusal::forgotten:
+      return "READONLY this node was removed from the cluster after its last shutdown; see "
+             "starling doctor";
     case node::Refusal::alone:
       return "NOREPLICAS no second host can confirm the write, so it was not made: " +
              advice_for(refused.hindrance);

@@ -1,5 +1,5 @@
-// STARLING CLOCK, FORGET, INVITE, TOKEN, JOIN, MEET, SPECIFY, PRECEDENT, REPORT and BACKUP: an
-// operator's commands, which reply with a text.
+// STARLING CLOCK, FORGET, INVITE, TOKEN, JOIN, LEAVE, MEET, SPECIFY, PRECEDENT, REPORT and BACKUP:
+// an operator's commands, which reply with a text.
 
 #include <algorithm>
 #include <chrono>
@@ -15,6 +15,7 @@
 #include "resp/operator/text_operation.h"
 #include "resp/operator/vote_operation.h"
 #include "resp/protocol/numbers.h"
+#include "views/leave_json.h"
 #include "views/precedent_json.h"
 
 namespace starling::resp::commands {
@@ -23,6 +24,24 @@ namespace {
 constexpr auto precedent_usage =
     "ERR usage: STARLING PRECEDENT DRAFT|ADD RULE PREFIX p [PREFER member]... [AFTER key] "
     "[UNTIL ms], or REVOKE id";
+
+class LeaveOperation final : public AskingOperation {
+ public:
+  LeaveOperation(Caller caller, core::Duration timeout)
+      : AskingOperation{caller}, timeout_{timeout} {}
+
+  void ask() override { service_.world.submit(node::LocalLeave{reply_to_, timeout_}); }
+  std::size_t held_bytes() const override { return sizeof *this; }
+
+  Step on_reply(node::LocalReply answer, Reply& reply) override {
+    if (!std::holds_alternative<node::Done>(answer)) return fail(reply, trouble_of(answer));
+    reply.bulk(views::leave_json(service_.world.status()));
+    return Step::done;
+  }
+
+ private:
+  core::Duration timeout_;
+};
 
 // RULE PREFIX p [PREFER member]... [AFTER key] [UNTIL ms]. The error is a sentence.
 std::expected<policy::Precedent, std::string> precedent_of(const Request& request,
@@ -109,6 +128,19 @@ std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Repl
       caller, [member = words[2], is_expulsion](const World& world, node::ReplyTo reply_to) {
         world.submit(node::LocalForget{std::move(reply_to), member, is_expulsion});
       });
+}
+
+std::unique_ptr<Operation> starling_leave(Caller caller, Request& request, Reply& reply) {
+  constexpr std::uint64_t day_ms = 24 * 60 * 60 * 1000;
+  const auto& word = request.arguments[2];
+  if (core::equals_ignoring_case(word, "status")) {
+    reply.bulk(views::leave_json(caller.service.world.status()));
+    return nullptr;
+  }
+  const auto ms = parse_unsigned(word).value_or(0);
+  if (ms == 0 || ms > day_ms)
+    return refuse(reply, "ERR usage: STARLING LEAVE TIMEOUT (1 to 86400000 ms), or STATUS");
+  return std::make_unique<LeaveOperation>(caller, std::chrono::milliseconds{ms});
 }
 
 std::unique_ptr<Operation> starling_clock(Caller caller, Request& request, Reply& reply) {
@@ -306,6 +338,11 @@ Rows membership_rows() {
        "starling", "0.1.0",
        "NODE [EXPEL]: removes a member from the cluster for good, with EXPEL also if it is alive.",
        starling_forget},
+      {"starling|leave", 3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
+       "starling", "0.4.0",
+       "TIMEOUT in ms: begins to hand over this node's data and to leave the cluster. STATUS: "
+       "changes nothing. Both return the progress as JSON.",
+       starling_leave},
       {"starling|invite", -2, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.1.0",
        "[USES n] [SECONDS s]: returns an invitation with which hosts can join this cluster. LIST: "

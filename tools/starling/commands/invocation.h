@@ -283,6 +283,10 @@ struct RotateKey {};
 struct Meet {
   std::string address;
 };
+struct Leave {
+  Milliseconds timeout{60'000};
+  bool is_sure = false;
+};
 struct FollowClock {
   std::string member;
   bool is_sure = false;
@@ -296,12 +300,12 @@ struct Restore {
   std::string config;
 };
 
-using Command =
-    std::variant<Init, Status, Metrics, Members, Survey, Streams, Health, Forecast, Tuning, Spec,
-                 Report, Top, Doctor, Version, Get, Set, Del, Scan, Redis, Export, Import, Watch,
-                 Check, Diff, Why, Conflicts, Precedents, Rescue, Adopt, Verify, Freeze, Forget,
-                 Invite, Token, Join, RotateKey, Meet, Backup, Restore, Expose, Upgrade, MaxTtl,
-                 History, Undo, Points, Anchors, Evidence, Voters, Approve, Pairs, FollowClock>;
+using Command = std::variant<Init, Status, Metrics, Members, Survey, Streams, Health, Forecast,
+                             Tuning, Spec, Report, Top, Doctor, Version, Get, Set, Del, Scan, Redis,
+                             Export, Import, Watch, Check, Diff, Why, Conflicts, Precedents, Rescue,
+                             Adopt, Verify, Freeze, Leave, Forget, Invite, Token, Join, RotateKey,
+                             Meet, Backup, Restore, Expose, Upgrade, MaxTtl, History, Undo, Points,
+                             Anchors, Evidence, Voters, Approve, Pairs, FollowClock>;
 
 struct Invocation {
   Access access;
@@ -360,6 +364,7 @@ Outcome<Exit> run(const Token& command, Context context);
 Outcome<Exit> run(const Join& command, Context context);
 Outcome<Exit> run(const RotateKey& command, Context context);
 Outcome<Exit> run(const Meet& command, Context context);
+Outcome<Exit> run(const Leave& command, Context context);
 Outcome<Exit> run(const FollowClock& command, Context context);
 Outcome<Exit> run(const Backup& command, Context context);
 Outcome<Exit> run(const Restore& command, Context context);

@@ -1,8 +1,10 @@
-// forget, rotate-key, meet and clock: change the roster, or this node's key, links or time.
+// leave, forget, rotate-key, meet and clock: change the roster, or this node's key, links or time.
 
 #include <unistd.h>
 
+#include <chrono>
 #include <iostream>
+#include <thread>
 
 #include "tools/starling/commands/invocation.h"
 #include "tools/starling/format/fields.h"
@@ -20,6 +22,36 @@ Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string
   std::getline(std::cin, answer);
   if (answer == "y" || answer == "yes") return {};
   return trouble("not confirmed; nothing was changed", again + " --yes");
+}
+
+// Begins the leave, and shows its progress. Returns the node's last report.
+Outcome<Json> await_leave(const Leave& command, Context context) {
+  using namespace std::chrono_literals;
+  constexpr auto removal_timeout = 10s;
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  const auto began = std::chrono::steady_clock::now();
+  auto note_at = began + 1s;
+  std::optional<std::uint64_t> sent_before;
+  for (auto argument = std::to_string(command.timeout.count());; argument = "STATUS") {
+    const auto reply = client->ask({"STARLING", "LEAVE", argument});
+    if (!reply) return std::unexpected(reply.error());
+    auto report = parse_json(reply->text);
+    const auto state = text_field(report, "state");
+    if (state.empty()) return cannot_parse("the node's reply to STARLING LEAVE");
+    const auto now = std::chrono::steady_clock::now();
+    const bool awaits_removal =
+        state == "awaiting_removal" && now < began + command.timeout + removal_timeout;
+    if (state != "handing_over" && !awaits_removal) return report;
+    const auto sent = number_field(report, "records_sent");
+    if (!sent_before) sent_before = sent;
+    if (now >= note_at) {
+      note_at = now + 5s;
+      context.output.note(escaped(text_field(report, "text")) + " (" +
+                          std::to_string(sent - *sent_before) + " records sent)");
+    }
+    std::this_thread::sleep_for(100ms);
+  }
 }
 
 }
@@ -45,6 +77,32 @@ Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, 
     return std::unexpected(std::move(why));
   }
   return show_done(context, reply->text, type, argument.value_or(words.back()), next);
+}
+
+Outcome<Exit> run(const Leave& command, Context context) {
+  if (auto sure = ask_first(command.is_sure, "leaving the cluster", "starling leave"); !sure) {
+    return std::unexpected(sure.error());
+  }
+  const auto report = await_leave(command, context);
+  if (!report) return std::unexpected(report.error());
+  const auto state = text_field(*report, "state");
+  const auto text = escaped(text_field(*report, "text"));
+  auto& output = context.output;
+  if (output.is_json()) output.line(report->dump(-1, ' ', false, Json::error_handler_t::replace));
+  if (state == "awaiting_removal") {
+    return trouble(text,
+                   "starling leave --yes waits again; or stop this node, and run on a "
+                   "member: starling forget " +
+                       escaped(text_field(*report, "id")));
+  }
+  if (!output.is_json()) output.line(text);
+  if (state == "removed") {
+    output.next("stop starlingd; its data directory is no longer needed");
+    return Exit::yes;
+  }
+  if (is_true(*report, "accepts_writes")) output.note("the node accepts writes");
+  output.next("starling doctor");
+  return Exit::no;
 }
 
 Outcome<Exit> run(const Forget& command, Context context) {

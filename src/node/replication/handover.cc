@@ -1,0 +1,412 @@
+#include "node/replication/handover.h"
+
+#include <algorithm>
+#include <chrono>
+#include <tuple>
+#include <utility>
+
+#include "core/assert.h"
+#include "core/little_endian.h"
+#include "node/limits.h"
+
+namespace starling::node {
+namespace {
+
+using HandoverPurpose = HandoverRequest::Purpose;
+using HandoverResult = HandoverReply::Result;
+using Standing = HandoverReply::Standing;
+
+const char* clause_of(const std::optional<HandoverReply>& reply) {
+  if (!reply) return " has not answered";
+  switch (reply->standing) {
+    case Standing::ready:
+      break;
+    case Standing::not_ready:
+      return " is not ready, or is behind";
+    case Standing::blocked:
+      return " is frozen, or its disk is too full";
+    case Standing::stopping:
+      return " is stopping";
+    case Standing::leaving:
+      return " is leaving";
+  }
+  return " has not caught up with this node";
+}
+
+}
+
+Handover::Handover(Shared& shared, Parts parts, const Persisted& persisted)
+    : shared_{shared}, parts_{parts} {
+  if (persisted.left_as && persisted.left_as == shared.options.id) enter(State::awaiting_removal);
+}
+
+void Handover::enter(State state) {
+  state_ = state;
+  attempt_.reset();
+  writer_.set_departure(refusal());
+}
+
+std::optional<Refusal> Handover::refusal() const {
+  switch (state_) {
+    case State::serving:
+      break;
+    case State::leaving:
+      return Refusal::leaving;
+    case State::awaiting_removal:
+    case State::removed:
+      return Refusal::left;
+    case State::stopping:
+    case State::stopped:
+      return Refusal::not_running;
+  }
+  // Such a host was taken out of service in order. Any other may be a shop that is still at work.
+  if (writer_.is_handed_over() && parts_.readiness.is_forgotten()) return Refusal::forgotten;
+  return std::nullopt;
+}
+
+void Handover::end_turn() {
+  close_links_of_removed();
+  const auto now = clock_.instant();
+  switch (state_) {
+    case State::serving:
+      writer_.set_departure(refusal());
+      return warn_of_stranded_writes();
+    case State::leaving:
+      if (auto why = objection(); !why.empty()) return fail_leave(std::move(why));
+      if (now >= attempt_->ends_at)
+        return fail_leave("no member has taken over its data in time: " + obstacle());
+      break;
+    case State::awaiting_removal:
+      if (parts_.readiness.forgotten_by()) return finish_leave();
+      if (!attempt_) begin(HandoverPurpose::remove, core::Instant::max());
+      break;
+    case State::stopping:
+      if (now >= attempt_->ends_at || !is_shutdown_worth_delaying()) return finish_shutdown({});
+      break;
+    case State::removed:
+    case State::stopped:
+      return;
+  }
+  if (!attempt_->ask_at || now < *attempt_->ask_at) return;
+  attempt_->ask_at.reset();
+  // By then the tree has all accepted writes, and the decision to leave survives power loss.
+  out_.after_synced([this, number = attempt_->request.number] {
+    if (attempt_ && attempt_->request.number == number) ask();
+  });
+}
+
+std::optional<core::Instant> Handover::next_deadline() const {
+  if (!attempt_) return std::nullopt;
+  return std::min(attempt_->ends_at, attempt_->ask_at.value_or(attempt_->ends_at));
+}
+
+// ---- asking -------------------------------------------------------------------------------------
+
+void Handover::begin(HandoverPurpose purpose, core::Instant ends_at) {
+  STARLING_ASSERT(writer_.departure().has_value());
+  attempt_ = Attempt{.request = {.purpose = purpose,
+                                 .number = parts_.neighbours.next_number(),
+                                 .cut = core::cut_of(clock_.hlc())},
+                     .began_at = clock_.instant(),
+                     .ends_at = ends_at,
+                     .ask_at = clock_.instant()};
+  parts_.rumours.flush();
+}
+
+void Handover::ask() {
+  const auto now = clock_.instant();
+  attempt_->ask_at =
+      now + std::clamp<core::Duration>((now - attempt_->began_at) / 8, limits::handover_pause_min,
+                                       limits::handover_pause_max);
+  if (!storage_.is_loaded()) return;
+  auto& request = attempt_->request;
+  request.records = storage_.index.newest();
+  request.roster_hash = storage_.stability.roster_hash();
+  const auto cut = storage_.index.newest_cut();
+  const bool is_new_cut = std::exchange(attempt_->roots_sent_at, cut) != cut;
+  for (const auto peer : candidates()) {
+    attempt_->asked[peer].at = now;
+    out_.at_once(SendFrame{peer, {clock_.hlc(), request}});
+    if (is_new_cut && !has_left()) parts_.exchange.compare_now(peer);
+  }
+}
+
+// Members that are ready stay candidates. The others take turns, those on the LAN first.
+std::vector<core::NodeId> Handover::candidates() const {
+  // Each member that removes this node makes a roster of its own, which all others must merge.
+  if (has_left() && shared_.links.is_up(receiver_) &&
+      clock_.instant() < attempt_->began_at + limits::handover_reply_timeout)
+    return {receiver_};
+  auto peers = parts_.neighbours.linked();
+  std::erase_if(peers, [this](core::NodeId peer) {
+    const auto* const member = parts_.members.members().find(peer);
+    return !shared_.links.is_up(peer) || (member != nullptr && member->is_gone());
+  });
+  std::ranges::sort(peers, {}, [this](core::NodeId peer) {
+    const auto asked = asked_of(peer);
+    const bool is_ready = asked.reply && asked.reply->standing == Standing::ready;
+    return std::tuple{is_ready ? core::Instant::min() : asked.at, shared_.links.is_metered(peer),
+                      peer};
+  });
+  peers.resize(std::min(peers.size(), limits::handover_peers_max));
+  return peers;
+}
+
+Handover::Asked Handover::asked_of(core::NodeId peer) const {
+  const auto found = attempt_->asked.find(peer);
+  return found == attempt_->asked.end() ? Asked{} : found->second;
+}
+
+void Handover::on_reply(core::NodeId peer, const HandoverReply& reply) {
+  if (!attempt_ || reply.number != attempt_->request.number || !attempt_->asked.contains(peer))
+    return;
+  attempt_->asked.at(peer).reply = reply;
+  if (state_ == State::awaiting_removal) {
+    if (reply.result == HandoverResult::removed) finish_leave();
+    return;
+  }
+  if (reply.result != HandoverResult::holds_all) return;
+  if (reply.standing == Standing::stopping) shared_up_to_ = writer_.last_stamp();
+  if (reply.standing != Standing::ready) return;
+  state_ == State::leaving ? commit_leave(peer) : finish_shutdown(peer);
+}
+
+std::string Handover::obstacle() const {
+  if (shared_.is_frozen()) return "this node is frozen";
+  if (!storage_.is_loaded()) return "this node is still reading its store";
+  auto peers = candidates();
+  std::ranges::sort(peers);
+  std::string text;
+  for (const auto peer : peers)
+    text += (text.empty() ? "" : "; ") + name_of(peer) + clause_of(asked_of(peer).reply);
+  return text.empty() ? "no member is reachable" : text;
+}
+
+std::string Handover::name_of(core::NodeId id) const {
+  const auto* const contact = parts_.joining.roster().find(id);
+  return contact == nullptr || contact->name.empty() ? core::to_text(id) : contact->name;
+}
+
+// ---- leaving ------------------------------------------------------------------------------------
+
+void Handover::on_leave(const LocalLeave& request) {
+  if (state_ == State::stopping || state_ == State::stopped)
+    return shared_.refuse(request.reply_to, Refusal::not_running);
+  const auto ends_at = clock_.instant() + request.timeout;
+  if (state_ == State::leaving) attempt_->ends_at = ends_at;
+  if (state_ == State::serving) {
+    failure_ = objection();
+    if (failure_.empty()) {
+      enter(State::leaving);
+      begin(HandoverPurpose::leave, ends_at);
+      out_.notice(core::Severity::info, "leave",
+                  "this node is leaving the cluster: it refuses writes, and hands over its data");
+    }
+  }
+  out_.at_once(Reply{request.reply_to.answer, Done{}});
+}
+
+std::string Handover::objection() const {
+  const auto& roster = parts_.joining.roster();
+  if (storage_.lifecycle() != replica::Lifecycle::serving)
+    return "it is starting or restarting; try again";
+  if (roster.size() <= 1)
+    return "it is the only member, so no other host can take over its data; to keep the data, run "
+           "starling backup";
+  if (parts_.readiness.is_forgotten())
+    return "it was forgotten, so no member accepts its data; starling doctor shows how it returns";
+  if (shared_.is_frozen()) return "it is frozen; run starling thaw";
+  if (parts_.calls.has_split_call()) return "a large command is still running; try again";
+  if (storage_.records.rescued().total() > 0)
+    return "no other host has the records on its rescue list; run starling rescue list, and apply "
+           "or discard them";
+  if (roster.forgotten_count() >= membership::forgotten_max_for(stability::RemovalReason::left))
+    return "the cluster has no room for another removed id; see starling doctor";
+  return {};
+}
+
+void Handover::fail_leave(std::string why) {
+  failure_ = std::move(why);
+  enter(State::serving);
+  out_.notice(core::Severity::warning, "leave", status().text);
+}
+
+// There is no way back from here, because a member may remove this node without its knowledge.
+void Handover::commit_leave(core::NodeId receiver) {
+  if (auto why = objection(); !why.empty()) return fail_leave(std::move(why));
+  receiver_ = receiver;
+  writer_.mark_handed_over();
+  storage_.records.write_meta(ports::Meta::left_as, core::little_endian(shared_.options.id.value));
+  enter(State::awaiting_removal);
+}
+
+void Handover::finish_leave() {
+  enter(State::removed);
+  for (const auto peer : shared_.links.up()) out_.at_once(DropLink{peer, "this node has left"});
+  out_.notice(core::Severity::info, "leave", status().text);
+}
+
+LeaveState Handover::leave_state() const {
+  if (state_ == State::leaving) return LeaveState::handing_over;
+  if (state_ == State::awaiting_removal) return LeaveState::awaiting_removal;
+  if (state_ == State::removed) return LeaveState::removed;
+  return failure_.empty() ? LeaveState::none : LeaveState::failed;
+}
+
+LeaveStatus Handover::status() const {
+  LeaveStatus status{.state = leave_state(), .receiver = receiver_ ? name_of(receiver_) : ""};
+  const auto held = [&] {
+    return (receiver_ ? status.receiver : "a member") + " has taken over this node's data";
+  };
+  switch (status.state) {
+    case LeaveState::none:
+      break;
+    case LeaveState::handing_over:
+      status.text = "handing over: " + obstacle();
+      break;
+    case LeaveState::failed:
+      status.text = "this node has not left, because " + failure_;
+      break;
+    case LeaveState::awaiting_removal:
+      status.text = held() + ", but no member has confirmed its removal yet";
+      break;
+    case LeaveState::removed:
+      status.text = shared_.options.name + " has left the cluster: " + held();
+      break;
+  }
+  return status;
+}
+
+// ---- shutdown -----------------------------------------------------------------------------------
+
+void Handover::on_shutdown(OnReply answer) {
+  STARLING_ASSERT(state_ != State::stopping && state_ != State::stopped);
+  if (has_left()) return out_.at_once(Reply{std::move(answer), Done{}});
+  if (state_ == State::leaving) failure_ = "it is stopping";
+  on_stopped_ = std::move(answer);
+  enter(State::stopping);
+  begin(HandoverPurpose::stop, clock_.instant() + limits::shutdown_handover_timeout);
+}
+
+bool Handover::is_shutdown_worth_delaying() const {
+  if (shared_.is_frozen() || storage_.is_renewing() || parts_.readiness.is_loading()) return false;
+  const bool has_unsent = has_unsent_writes();
+  const bool is_early = clock_.instant() < attempt_->began_at + limits::handover_reply_timeout;
+  return std::ranges::any_of(candidates(), [&](core::NodeId peer) {
+    const auto reply = asked_of(peer).reply;
+    if (!reply) return is_early || has_unsent;
+    if (reply->standing == Standing::ready) return true;
+    // The others cannot confirm, but a second copy of a write is better than none.
+    return has_unsent && reply->standing != Standing::blocked &&
+           reply->result == HandoverResult::lacks_records;
+  });
+}
+
+bool Handover::has_unsent_writes() const {
+  if (writer_.is_handed_over() || shared_up_to_ == writer_.last_stamp()) return false;
+  if (parts_.readiness.is_loading() || (storage_.is_loaded() && storage_.index.newest().count == 0))
+    return false;
+  const auto& stability = storage_.stability;
+  const bool are_earlier_held = writer_.was_handed_over_at_start() || shared_up_to_ ||
+                                stability.has_covered_one_after(writer_.last_stamp_before_start());
+  const auto last = writer_.last_client_stamp();
+  const bool are_recent_held = last == core::Hlc{} || shared_.rumours.held_by(last) > 0 ||
+                               stability.has_covered_one_after(last);
+  return !are_earlier_held || !are_recent_held;
+}
+
+void Handover::finish_shutdown(core::NodeId receiver) {
+  // Not Outgoing::notice(), which waits for the disk.
+  const auto log = [this](core::Severity severity, std::string text) {
+    out_.at_once(core::Notice{severity, "handover", std::move(text)});
+  };
+  const bool has_members = parts_.joining.roster().size() > 1;
+  if (receiver) {
+    writer_.mark_handed_over();
+    log(core::Severity::info, name_of(receiver) + " holds all data of this node");
+  } else if (has_members && has_unsent_writes()) {
+    log(core::Severity::warning,
+        "this node stops with writes that no other host has confirmed (" + obstacle() +
+            "). Keep its data directory: the writes are sent after its next start");
+  } else if (has_members) {
+    log(core::Severity::info, "no member has taken over this node's data (" + obstacle() +
+                                  "), but its own writes have reached another host");
+  }
+  enter(State::stopped);
+  out_.at_once(Reply{std::move(on_stopped_), Done{}});
+}
+
+// ---- answering ----------------------------------------------------------------------------------
+
+void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
+  if (!parts_.joining.roster().contains(peer)) return;
+  if (request.purpose == HandoverPurpose::remove) return remove(peer, request.number);
+  parts_.rumours.acknowledge(peer);
+  const auto& stability = storage_.stability;
+  // Equal records need no cut to pass. While others write, only the frontier can give the proof.
+  const bool is_equal = storage_.is_loaded() && request.records == storage_.index.newest() &&
+                        request.roster_hash == stability.roster_hash();
+  if (is_equal && request.purpose == HandoverPurpose::stop &&
+      writer_.has_stored_up_to(writer_.last_stamp()))
+    shared_up_to_ = writer_.last_stamp();
+  const bool holds_all = is_equal || stability.frontier_of(peer) >= request.cut;
+  reply(peer, request.number,
+        holds_all ? HandoverResult::holds_all : HandoverResult::lacks_records);
+}
+
+void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult result) {
+  const auto send = [this, peer, number, result] {
+    const HandoverReply message{number, standing(result == HandoverResult::holds_all), result};
+    out_.at_once(SendFrame{peer, {clock_.hlc(), message}});
+  };
+  if (result == HandoverResult::lacks_records) return send();
+  // One at a time, so that a slow disk cannot make them pile up.
+  if (!syncing_for_.insert(peer).second && result != HandoverResult::removed) return;
+  out_.after_synced([this, peer, send] {
+    syncing_for_.erase(peer);
+    send();
+  });
+}
+
+Standing Handover::standing(bool holds_all) const {
+  if (!holds_all && (shared_.is_frozen() || storage_.disk.is_tight())) return Standing::blocked;
+  if (state_ == State::leaving || has_left()) return Standing::leaving;
+  if (parts_.readiness.readiness() == Readiness::stopping) return Standing::stopping;
+  // A node that is behind may still set aside what it holds.
+  const bool is_ready = storage_.lifecycle() == replica::Lifecycle::serving &&
+                        parts_.readiness.is_source() && storage_.stability.is_current();
+  return is_ready ? Standing::ready : Standing::not_ready;
+}
+
+// A member that is about to go might never pass the new roster on.
+void Handover::remove(core::NodeId peer, std::uint64_t number) {
+  if (standing(true) != Standing::ready ||
+      !parts_.joining.remove_members({&peer, 1}, stability::RemovalReason::left))
+    return reply(peer, number, HandoverResult::lacks_records);
+  closing_.emplace(peer, clock_.instant() + limits::removed_link_timeout);
+  reply(peer, number, HandoverResult::removed);
+}
+
+void Handover::close_links_of_removed() {
+  std::erase_if(closing_, [this](const auto& one) {
+    const auto& [peer, deadline] = one;
+    if (shared_.links.is_up(peer) && clock_.instant() < deadline) return false;
+    out_.at_once(DropLink{peer, "it has left the cluster", true});
+    return true;
+  });
+}
+
+// ---- a node that was forgotten ------------------------------------------------------------------
+
+void Handover::warn_of_stranded_writes() {
+  const auto last = writer_.last_client_stamp();
+  if (std::exchange(last_write_seen_, last) == last || clock_.instant() < may_warn_at_ ||
+      !parts_.readiness.is_forgotten())
+    return;
+  may_warn_at_ = clock_.instant() + limits::stranded_writes_warned_every;
+  out_.notice(core::Severity::warning, "handover",
+              "clients write to this node although it was forgotten. These writes do not reach the "
+              "cluster until it joins again: keep its data directory, and run starling doctor");
+}
+
+}

@@ -1,0 +1,128 @@
+#pragma once
+// Hands this node's data over to a member that stays, for `starling leave` and before a shutdown.
+// Also answers the members that do the same. Rumours and repairs move the records as always: this
+// class only stops the writes, and asks for proof. See "Handover" in ../README.md.
+//
+//   serving ──leave──▶ leaving ──confirmed──▶ awaiting_removal ──a member has done it──▶ removed
+//     │ ▲────timeout────┘ │                   (survives a restart)
+//     └─────shutdown──────┴──▶ stopping ──confirmed, timeout, or nobody to wait for──▶ stopped
+//
+// Invariant: a node confirms only while it is `serving`, and asks only after it has left that
+// state. So its own handover includes all that it has confirmed, and no cycle can lose data.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "membership/membership.h"
+#include "node/calls/local_calls.h"
+#include "node/context/shared.h"
+#include "node/overlay/neighbours.h"
+#include "node/replication/heartbeat_exchange.h"
+#include "node/replication/rumour_traffic.h"
+#include "node/roster/joining.h"
+#include "node/roster/readiness_tracker.h"
+
+namespace starling::node {
+
+class Handover {
+ public:
+  struct Parts {
+    const membership::Membership& members;
+    Neighbours& neighbours;
+    Joining& joining;
+    const ReadinessTracker& readiness;
+    RumourTraffic& rumours;
+    HeartbeatExchange& exchange;
+    const LocalCalls& calls;
+  };
+
+  // All references outlive this.
+  Handover(Shared& shared, Parts parts, const Persisted& persisted);
+
+  void on_leave(const LocalLeave& request);
+  // At most once. Answers with Done within limits::shutdown_handover_timeout.
+  void on_shutdown(OnReply answer);
+  void on_request(core::NodeId peer, const HandoverRequest& request);
+  void on_reply(core::NodeId peer, const HandoverReply& reply);
+  void end_turn();
+  std::optional<core::Instant> next_deadline() const;
+
+  bool has_left() const { return state_ == State::awaiting_removal || state_ == State::removed; }
+  bool has_left_in_this_run() const { return has_left() && receiver_; }
+  LeaveState leave_state() const;
+  LeaveStatus status() const;
+
+ private:
+  enum class State : std::uint8_t {
+    serving,
+    leaving,
+    awaiting_removal,
+    removed,
+    stopping,
+    stopped
+  };
+  struct Asked {
+    core::Instant at{};
+    std::optional<HandoverReply> reply{};  // The newest one.
+  };
+  // The requests of one state. They are repeated, so their receivers need to remember nothing.
+  struct Attempt {
+    HandoverRequest request;
+    core::Instant began_at;
+    core::Instant ends_at;
+    std::optional<core::Instant> ask_at;  // None: the next requests wait for the disk.
+    core::Cut roots_sent_at{};
+    std::map<core::NodeId, Asked> asked{};
+  };
+
+  void enter(State state);
+  void begin(HandoverRequest::Purpose purpose, core::Instant ends_at);
+  void ask();
+  std::vector<core::NodeId> candidates() const;
+  Asked asked_of(core::NodeId peer) const;
+  // Why this node must not leave now, as a sentence; empty if it may.
+  std::string objection() const;
+  // Why no member has confirmed yet, as a clause.
+  std::string obstacle() const;
+  void commit_leave(core::NodeId receiver);
+  void fail_leave(std::string why);
+  void finish_leave();
+  bool is_shutdown_worth_delaying() const;
+  // `receiver` is zero if no member has confirmed.
+  void finish_shutdown(core::NodeId receiver);
+  // Whether this store may have own writes that no other host has.
+  bool has_unsent_writes() const;
+
+  HandoverReply::Standing standing(bool holds_all) const;
+  void remove(core::NodeId peer, std::uint64_t number);
+  void reply(core::NodeId peer, std::uint64_t number, HandoverReply::Result result);
+  void close_links_of_removed();
+
+  std::optional<Refusal> refusal() const;
+  void warn_of_stranded_writes();
+  std::string name_of(core::NodeId id) const;
+
+  Shared& shared_;
+  replica::Storage& storage_ = shared_.replica.storage;
+  replica::LocalWriter& writer_ = shared_.replica.writer;
+  replica::Clock& clock_ = shared_.clock;
+  Outgoing& out_ = shared_.out;
+  const Parts parts_;
+  State state_ = State::serving;
+  std::optional<Attempt> attempt_;  // Only in `leaving`, `awaiting_removal` and `stopping`.
+  core::NodeId receiver_;           // The member that has confirmed this process's leave.
+  std::string failure_;             // Why the last leave has failed.
+  OnReply on_stopped_;
+  // A member that was shutting down held all writes of this store up to this last_stamp().
+  std::optional<core::Hlc> shared_up_to_;
+  std::set<core::NodeId> syncing_for_;             // Peers whose reply waits for the disk.
+  std::map<core::NodeId, core::Instant> closing_;  // Removed members, until their links close.
+  core::Hlc last_write_seen_;
+  core::Instant may_warn_at_{};
+};
+
+}
