@@ -124,14 +124,14 @@ groups:
             This costs disk space only. Worry when the alert TombstonesGrowing fires, too.
 
       - alert: TombstonesGrowing
-        expr: min_over_time(starling_tombstones[10m]) > 100000 and delta(starling_tombstones[1h]) > 0
+        expr: min_over_time(starling_dead_bytes[10m]) > 2 * starling_keep_deletes_bytes and delta(starling_dead_bytes[1h]) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps more and more deletes"
-          description: "More than 100,000 deletes have been waiting for an hour, and their number grows."
+          description: "For an hour, tombstones and expired values have taken over twice keep_deletes_bytes, and they keep growing."
           runbook: |
-            Normally a delete is purged within about a minute. Here something prevents that.
+            Beyond keep_deletes_bytes, the oldest deletes are normally purged within minutes. Here something prevents that.
             To see the member that is being waited for, type: starling status
             Then do what the runbook of HorizonHeld says.
             Worry if the disk fills up: the dashboard shows its free space.

@@ -16,7 +16,8 @@ tests:
       - {series: 'starling_same_stamp_conflicts_total{job="starling", instance="a"}', values: '0x120'}
       - {series: 'starling_foreign_frames_total{reason="own_id", job="starling", instance="a"}', values: '0x120'}
       - {series: 'starling_foreign_frames_total{reason="tls", job="starling", instance="a"}', values: '0+1x120'}
-      - {series: 'starling_tombstones{job="starling", instance="a"}', values: '300x120'}
+      - {series: 'starling_dead_bytes{job="starling", instance="a"}', values: '300x120'}
+      - {series: 'starling_keep_deletes_bytes{job="starling", instance="a"}', values: '50000x460'}
       - {series: 'starling_rescued_records{job="starling", instance="a"}', values: '0x120'}
       - {series: 'starling_corrupt_records_total{where="store", job="starling", instance="a"}', values: '0x120'}
       - {series: 'starling_store_files_in_quarantine{job="starling", instance="a"}', values: '0x120'}
@@ -49,7 +50,8 @@ tests:
       - {series: 'starling_horizon_held_seconds{job="starling", instance="a"}', values: '0+60x360'}
       - {series: 'starling_horizon_held_by_info{peer="edge-e", job="starling", instance="a"}', values: '1x360'}
       # Many deletes, but they are purged before an hour has passed.
-      - {series: 'starling_tombstones{job="starling", instance="a"}', values: '0+9000x58 0+9000x58 0+9000x58 0x240'}
+      - {series: 'starling_dead_bytes{job="starling", instance="a"}', values: '0+9000x58 0+9000x58 0+9000x58 0x240'}
+      - {series: 'starling_keep_deletes_bytes{job="starling", instance="a"}', values: '50000x460'}
       - {series: 'starling_rescued_records{job="starling", instance="a"}', values: '0x40 1x14 0x360'}
       - {series: 'starling_conflicts_last_hour{job="starling", instance="a"}', values: '99x420'}
       - {series: 'starling_conflict_alarm{job="starling", instance="a"}', values: '100x420'}
@@ -84,7 +86,8 @@ tests:
       - {series: 'starling_foreign_frames_total{reason="own_id", job="starling", instance="a"}', values: '0x59 1x400'}
       - {series: 'starling_horizon_held_seconds{job="starling", instance="a"}', values: '_x59 0+60x400'}
       - {series: 'starling_horizon_held_by_info{peer="edge-e", job="starling", instance="a"}', values: '_x59 1x400'}
-      - {series: 'starling_tombstones{job="starling", instance="a"}', values: '300x59 100000+10x400'}
+      - {series: 'starling_dead_bytes{job="starling", instance="a"}', values: '300x59 100000+10x400'}
+      - {series: 'starling_keep_deletes_bytes{job="starling", instance="a"}', values: '50000x460'}
       - {series: 'starling_rescued_records{job="starling", instance="a"}', values: '0x59 1x400'}
       - {series: 'starling_corrupt_records_total{where="store", job="starling", instance="a"}', values: '0x59 1x400'}
       - {series: 'starling_lost_below_horizon_total{job="starling", instance="a"}', values: '0x59 1x400'}

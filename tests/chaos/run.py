@@ -51,7 +51,7 @@ class Run:
             raise NotAvailable("a sanitizer does not work with a preloaded clock")
         with open_field(self.options.field, self.folder / "field", self.options.bin_folder) as self.field:
             try:
-                self.field.start(self.options.nodes, {"*": dict(self.plan.settings)}, clocks=clocks,
+                self.field.start(self.options.nodes, {"*": {"keep_deletes": "0s", **dict(self.plan.settings)}}, clocks=clocks,
                                  disk_mib=self.plan.disk_mib)
                 try:
                     self._play()

@@ -109,7 +109,7 @@ def metric_names(node):
 
 
 def live(folder):
-    with Cluster(folder / "c", 2) as cluster, Prometheus(folder / "prometheus", cluster.nodes) as prometheus:
+    with Cluster(folder / "c", 2, {"keep_deletes": "0s"}) as cluster, Prometheus(folder / "prometheus", cluster.nodes) as prometheus:
         a, b = checks.nodes = cluster.nodes
         cluster.wait_linked()
         wait_until(prometheus.is_ready, 60, "Prometheus")

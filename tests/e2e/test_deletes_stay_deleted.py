@@ -39,7 +39,7 @@ def main():
     options = parser.parse_args()
     gone = [f"gone:{i}" for i in range(options.keys)]
     kept = [f"kept:{i}" for i in range(200)]
-    with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "cluster"), 2) as cluster:
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "cluster"), 2, {"keep_deletes": "0s"}) as cluster:
         a, b = cluster.nodes
         cluster.wait_linked()
         pipelined(a, [["SET", key, f"value of {key}"] for key in gone + kept])

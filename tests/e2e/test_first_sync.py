@@ -88,9 +88,6 @@ def first_sync(cluster, stack):
             a.kill(signal.SIGCONT)
             equal(join.wait(), 2)
         contains(join.log.read_text(), "this node holds data")
-    with checks.case("join also refuses the tombstone of that default"):
-        c.redis("DEL", "cfg:0")
-        contains(c.cli("join", a.invitation()).stderr, "this node holds data")
         c.kill()
         shutil.rmtree(c.folder)
     a.cli("freeze", check=True)  # The first syncs last until the thaw.

@@ -37,6 +37,9 @@ def run(site):
     office, second, moved = site.host("office", 11), site.host("office-2", 12), site.host("moved", 13)
     shop, other = shops = [site.host(f"shop-{number}", 20 + number, is_behind_nat=True) for number in (1, 2)]
     hosts, star = {host.name: host for host in site.hosts}, [office, *shops]
+    if "--purge" in sys.argv:
+        for host in star:
+            host.settings["keep_deletes"] = "0s"
     backup = office.folder.parent / "starling-monday"
     with checks.case("an office and two shops are set up"):
         follow(hosts, PAGE, "Set up head office")

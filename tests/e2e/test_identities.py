@@ -196,7 +196,7 @@ def late_members(a, b, c):
         b.stop()
         c.start().wait_ready()
         wait_until(lambda: "it does not know this node's key yet" in a.cli("doctor").stdout, 60, "the refusal", 0.5)
-        c.cli("join", "--keep-data", invitation(a), check=True)
+        c.cli("join", "--keep-data", "--yes", invitation(a), check=True)
         b.start().wait_ready()
         a.cluster.wait_linked()
         equal(a.status()["id"], first_id)
@@ -258,7 +258,7 @@ def forgotten(a, b, c):
         cluster.heal()
         wait_until(lambda: not any(node.members()["edge-a"]["linked"] for node in (b, c)), 20, "no link to edge-a")
         for node in (b, c):
-            node.cli("join", "--keep-data", invitation(a), check=True)
+            node.cli("join", "--keep-data", "--yes", invitation(a), check=True)
         cluster.wait_linked()
         cluster.wait_equal()
 

@@ -56,11 +56,11 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             client(a).mset({f"session:{i}": i for i in range(1000)})
             wait_until(lambda: client(b).dbsize() == 1000, 10, "the other node has the sessions")
             b.kill()
-            wait_until(lambda: client(a).dbsize() == 0, 20, "the expired sessions are purged")
+            wait_until(lambda: a.status()["counters"]["purged"] >= 1000, 20, "the expired sessions are purged")
             b.start()
             b.wait_ready()
             equal(b.status()["life_max"], a.status()["life_max"])
-            wait_until(lambda: client(b).dbsize() == 0, 20, "the node that was down has purged them, too")
+            wait_until(lambda: client(b).dbsize() == 0 and b.status()["expired_records"] == 0, 20, "the node that was down has purged them, too")
             equal((client(a).dbsize(), client(b, 0).get("kept")), (0, "v"))
         with checks.case("it allows FLUSHDB, but no shorter limit while it has keys"):
             cluster.wait_equal(timeout=30)

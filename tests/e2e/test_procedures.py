@@ -36,7 +36,7 @@ def expect(nodes, *prices):
         equal(node.status()["rescued_records"], 0, node.name)
 
 
-with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 3) as cluster:
+with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 3, {"keep_deletes": "0s"} if "--purge" in sys.argv else {}) as cluster:
     cluster.nodes.append(Node(cluster, 3))
     a, b, c, spare = checks.nodes = cluster.nodes
     hosts = {"edge-a": a, "edge-b": b, "edge-c": c, "spare": spare}

@@ -53,7 +53,7 @@ def main():
     timeout = 150 + len(keys) / 5000
     checks = Checks()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "cluster"), 3) as cluster:
+            Cluster(pathlib.Path(folder, "cluster"), 3, {"keep_deletes": "0s"}) as cluster:
         a, b, c = checks.nodes = cluster.nodes
         write(a, [f"kept:{i}" for i in range(KEPT)], "kept")
 
@@ -97,7 +97,7 @@ def main():
             wait_until(lambda: a.status()["horizon"] > written and b.status()["horizon"] > written, 150,
                        "a horizon above the writes of the absent one", 1)
             cluster.heal()
-            c.cli("join", "--keep-data", a.invitation(), check=True)
+            c.cli("join", "--keep-data", "--yes", a.invitation(), check=True)
             wait_until(lambda: is_home_anew(c, former, 3), 90, "edge-c taken in under a new id", 0.5)
             cluster.wait_equal(timeout=60)
             for node in cluster.nodes:

@@ -92,6 +92,7 @@ def main():
         office, north, south = hosts
         north.settings["peers.compression"] = options.compression
         for host in hosts:
+            host.settings["keep_deletes"] = "0s"
             host.start()
         for shop in north, south:
             shop.join(office)

@@ -23,6 +23,7 @@ node::NodeOptions options_of(core::NodeId id) {
   options.recent_records_bytes = id.value == 3 ? 0 : 64 * 1024;
   options.sketch_cells = id.value == 3 ? 0 : 64;
   options.horizon_step_seconds = 2;
+  options.window = stability::no_window;
   return options;
 }
 

@@ -74,7 +74,7 @@ def main():
     parser.add_argument("--lasting", type=int, default=0, help="keys without a TTL that are stored beside them")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "cluster"), 1) as cluster:
+            Cluster(pathlib.Path(folder, "cluster"), 1, {"keep_deletes": "0s"}) as cluster:
         each, _ = measure(cluster.nodes[0], options.keys, options.lasting)
         print(f"{options.keys:,} expired keys beside {options.lasting:,} others: "
               f"{each:.1f} µs of processor time per key", flush=True)

@@ -33,7 +33,7 @@ KEYS = 5000
 def two_nodes():
     """With history, and without. They are not linked."""
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:
-        cluster = Cluster(pathlib.Path(folder, "c"), 2)
+        cluster = Cluster(pathlib.Path(folder, "c"), 2, {"keep_deletes": "0s"})
         on, off = cluster.nodes
         try:
             yield on.start().wait_ready(), off.start(history="0").wait_ready()

@@ -8,6 +8,16 @@ class ReplyError(Exception):
     """An error reply of the server."""
 
 
+def encode(commands):
+    parts = []
+    for words in commands:
+        parts.append(b"*%d\r\n" % len(words))
+        for word in words:
+            data = word if isinstance(word, bytes) else str(word).encode()
+            parts.append(b"$%d\r\n%s\r\n" % (len(data), data))
+    return b"".join(parts)
+
+
 class Connection:
     def __init__(self, address, timeout=10):
         """`address`: a port of 127.0.0.1, (host, port), or the path of a unix socket."""
@@ -41,13 +51,7 @@ class Connection:
         return [self._reply() for _ in commands]
 
     def send(self, commands):
-        parts = []
-        for words in commands:
-            parts.append(b"*%d\r\n" % len(words))
-            for word in words:
-                data = word if isinstance(word, bytes) else str(word).encode()
-                parts.append(b"$%d\r\n%s\r\n" % (len(data), data))
-        self.socket.sendall(b"".join(parts))
+        self.socket.sendall(encode(commands))
 
     def receive(self):
         reply = self._reply()

@@ -30,6 +30,7 @@ class Machine:
     def __init__(self, node, timeline, trace):
         self.node, self.name, self.timeline, self.trace = node, node.name, timeline, trace
         self.clock = Clock(node.folder)
+        node.settings["keep_deletes"] = "0s"  # The default would outlast the month, and no purge would be tested.
         node.wrapper = timeline.wrapper(self.clock)
         (node.folder / "log").touch()
         self.log = open(node.folder / "log", errors="replace")

@@ -32,6 +32,7 @@ NodeOptions FakeHost::options_of(std::uint64_t id) {
   options.name = "n" + std::to_string(id);
   options.address = "host-" + std::to_string(id) + ":1";
   options.cluster_secret = "a secret of the test";
+  options.window = stability::no_window;  // Many tests wait for a purge.
   return options;
 }
 
