@@ -151,6 +151,8 @@ inline replica::Persisted FakeStore::tree(core::Hlc horizon) const {
     const auto from = core::purgeable_from(record.head);
     if (!from) continue;
     auto& count = found.purgeable;
+    if (record.head.is_dead_when_made())
+      count.dead.add(core::cut_of(*from), core::footprint(key, record.value.size()));
     if (record.head.tombstone) {
       ++count.tombstones;
       count.tombstone_key_bytes += key.size();

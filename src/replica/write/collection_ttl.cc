@@ -150,7 +150,7 @@ bool Collection::may_be_set_aside(const types::Candidate& candidate) {
   }
   if (candidate.end_ms == 0 || storage_.stability.is_current()) return false;
   const auto head = is_of_string(id) ? base_ : head_at(core::encode_key_ttl(key_, id));
-  return head && head->stamp.hlc <= storage_.stability.since() &&
+  return head && head->stamp.hlc <= horizon() &&
          !storage_.stability.membership_history().covers(head->stamp.origin, head->stamp.hlc);
 }
 

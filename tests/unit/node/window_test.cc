@@ -1,0 +1,103 @@
+// The tombstone window of a whole node: stability/window.h, as HorizonTracker applies it.
+
+#include <doctest/doctest.h>
+
+#include "fake_host.h"
+
+namespace starling::node::window_test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::FakeHost;
+
+constexpr std::uint64_t budget = 10'000;
+constexpr auto purge_time = 150s;
+
+struct Keeping {
+  explicit Keeping(const Persisted& persisted = {}) : host{options(), persisted} { host.start(); }
+
+  static NodeOptions options() {
+    auto options = FakeHost::options_of(1);
+    options.window = {.keep_ms = 1'200'000, .bytes_max = budget};
+    return options;
+  }
+  void pass(core::Duration duration) {
+    for (; duration > 0s; duration -= 1s) host.pass(1s);
+  }
+  void delete_keys(int count) {
+    for (int i = 0; i < count; ++i) {
+      const auto key = std::to_string(next_key++);
+      host.set(key, "v");
+      host.del(key);
+    }
+  }
+  Status status() { return host.node.status(host.now); }
+
+  FakeHost host;
+  int next_key = 1000;
+};
+
+TEST_CASE_FIXTURE(Keeping,
+                  "a delete is purged when it leaves the window, and costs no writes before") {
+  delete_keys(1);
+  pass(19min);
+  CHECK_FALSE(host.store.meta.contains(ports::Meta::completeness));
+  pass(1min);
+  CHECK(status().tombstones == 1);
+  pass(purge_time);
+  CHECK(status().dead_bytes == 0);
+  CHECK(status().tombstone_window == 20min);
+}
+
+TEST_CASE_FIXTURE(Keeping, "over budget, only the oldest deletes are purged") {
+  for (; status().dead_bytes <= budget; pass(30s)) delete_keys(10);
+  pass(purge_time);
+  CHECK(status().dead_bytes <= budget * 3 / 4);
+  CHECK(status().dead_bytes > budget * 2 / 3);
+  CHECK(status().tombstone_window < 10min);
+}
+
+TEST_CASE_FIXTURE(Keeping, "a value counts against the budget once it has expired") {
+  const auto key = core::encode_key("session");
+  const auto end_ms = status().hlc.ms() + 200'000;
+  host.call({key}, true, [&](RecordAccess& records) {
+    records.put(key, core::Bytes(budget, 'v'), end_ms);
+    return core::Bytes{};
+  });
+  pass(199s);
+  CHECK(status().keys[0] == 1);
+  CHECK(status().dead_bytes == 0);
+  pass(2s);
+  CHECK(status().keys[0] == 0);
+  CHECK(status().expired_bytes > budget);
+  pass(purge_time);
+  CHECK(host.store.records.empty());
+  CHECK(status().expired_bytes == 0);
+}
+
+TEST_CASE_FIXTURE(Keeping, "a tight disk has no window") {
+  delete_keys(1);
+  host.deliver(DiskMeasured{.free_bytes = 10 << 20, .total_bytes = 1000 << 20});
+  REQUIRE(status().is_disk_tight);
+  pass(purge_time);
+  CHECK(status().tombstones == 0);
+}
+
+TEST_CASE("an absent member is blamed only for what the window does not explain") {
+  Persisted persisted;
+  persisted.roster =
+      testing::make_roster({{{1}, "n1", "host-1:1"}, {{2}, "n2", "host-2:1"}}).encode();
+  Keeping node{persisted};
+  node.delete_keys(1);
+  node.pass(25min);
+  CHECK_FALSE(node.status().held_by);
+  SUBCASE("by age") { node.pass(15min); }
+  SUBCASE("by size") { node.delete_keys(200); }
+  node.pass(purge_time);
+  REQUIRE(node.status().held_by);
+  CHECK(node.status().held_by->name == "n2");
+  CHECK(node.status().horizon == core::Hlc{});
+}
+
+}
+}
