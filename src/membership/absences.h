@@ -1,0 +1,49 @@
+#pragma once
+// How long each member has been away, as one node has observed it. Only the time during which that
+// node runs is counted. So a wrong date has no effect, and a node that was off blames nobody.
+
+#include <map>
+#include <span>
+
+#include "core/bytes.h"
+#include "core/ids.h"
+#include "core/time.h"
+
+namespace starling::membership {
+
+class Absences {
+ public:
+  // From save(). Malformed bytes are ignored, which only delays removals.
+  explicit Absences(core::BytesView stored = {});
+
+  // Drops the entries of all but `members`, which are in order of ids.
+  void keep_only(std::span<const core::NodeId> members);
+  void on_seen(core::NodeId id);
+  void on_missed(core::NodeId id, core::Duration elapsed);
+
+  core::Duration away_for(core::NodeId id) const;
+  // False for a member that this node has never seen: a new host does not prolong an absence.
+  bool was_seen_within(core::NodeId id, core::Duration time) const;
+
+  enum class Stored {
+    exact,
+    too_short,  // A crash would delay a removal.
+    too_long,   // A member has returned. After a crash it could be removed too early.
+  };
+  // How the last result of save() compares with the present state.
+  Stored stored() const { return stored_; }
+  // For each member, little-endian: its id (8 bytes), seconds away (4), whether it was seen (1).
+  core::Bytes save();
+
+ private:
+  struct Entry {
+    core::Duration away_for{};
+    bool was_seen = false;
+    bool is_stored_as_away = false;
+  };
+
+  std::map<core::NodeId, Entry> entries_;
+  Stored stored_ = Stored::exact;
+};
+
+}

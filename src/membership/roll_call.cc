@@ -1,0 +1,75 @@
+#include "membership/roll_call.h"
+
+#include <algorithm>
+
+#include "core/assert.h"
+
+namespace starling::membership {
+namespace {
+
+struct RollCount {
+  std::size_t voters = 0;  // These two are present.
+  std::size_t established = 0;
+  std::size_t missing = 0;
+  // Missing members that have not handed over. Candidates count, because they may be voters by now.
+  std::size_t rivals = 0;
+};
+
+RollCount count_roll(Roll roll) {
+  RollCount count;
+  for (const auto& [id, standing, presence] : roll) {
+    if (presence == Presence::present) {
+      if (standing.is_voter()) ++count.voters;
+      if (standing.is_established()) ++count.established;
+    } else {
+      ++count.missing;
+      if (!standing.is_handed_over()) ++count.rivals;
+    }
+  }
+  return count;
+}
+
+Standing standing_in(Roll roll, core::NodeId id) {
+  const auto entry = std::ranges::find(roll, id, &RollEntry::id);
+  STARLING_ASSERT(entry != roll.end());
+  STARLING_ASSERT(entry->presence == Presence::present);
+  return entry->standing;
+}
+
+}
+
+bool has_quorum(Roll roll) {
+  const auto count = count_roll(roll);
+  if (count.missing == 0) return true;  // This is how a cluster gets its first voters.
+  if (count.voters != count.rivals) return count.voters > count.rivals;
+  // The other side has at most a tie, too. Only one side can have most of all members.
+  return count.established > count.missing;
+}
+
+RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room) {
+  RosterChanges changes;
+  if (standing_in(roll, caller).is_expired() || !has_quorum(roll)) return changes;
+  for (const auto& [id, standing, presence] : roll) {
+    // Even if it is back: an earlier quorum may have removed it.
+    if (standing.is_expired()) changes.removals.push_back(id);
+  }
+  if (changes.removals.size() > room) return {};
+  room -= changes.removals.size();
+  for (const auto& [id, standing, presence] : roll) {
+    if (presence == Presence::overdue && !standing.is_expired() && room > 0) {
+      --room;
+      changes.standings[id] = {standing.steps, Standing::Tenure::expired};
+    } else if (presence == Presence::present && standing.is_candidate()) {
+      changes.standings[id] = {standing.in(Standing::Phase::voter).steps, Standing::Tenure::established};
+    }
+  }
+  return changes;
+}
+
+bool can_spare_vote(Roll roll, core::NodeId self) {
+  if (!standing_in(roll, self).is_voter()) return true;
+  const auto count = count_roll(roll);
+  return count.voters > std::max<std::size_t>(count.rivals, 1);
+}
+
+}
