@@ -96,6 +96,18 @@ struct RosterEntry {
   # is ignored: the link proves it.
   invitation @8 :UInt64;
   # The id of the member's token, or of the invitation that its host has used last. 0: none, or not known.
+  steps @9 :UInt32;
+  # Its phase in roll calls, modulo 3. 0: a candidate; 1: a voter; 2: it has handed over at shutdown.
+  # This field and the next merge by their maximum, and the hash of the keys covers them.
+  tenure @10 :Tenure;
+
+  enum Tenure {
+    newcomer @0;
+    established @1;
+    # It has been a voter.
+    expired @2;
+    # It was away for too long. The next roll call with a quorum removes it.
+  }
 }
 
 struct Removal {

@@ -202,7 +202,7 @@ struct Survey {
   number @1 :UInt64;
   # Larger in each survey of the requester. It ends the one before it of the same topic.
   heartbeat @2 :Gossip.Heartbeat;
-  # The requester's heartbeat. For other topics than the root, only the hash of the roster is set.
+  # The requester's heartbeat. For other topics than the root, only the hashes of the roster are set.
   dialler @3 :UInt64;
   # Not 0: nothing is asked, but this member is to dial the requester, which cannot reach it.
   topic @4 :Topic;
@@ -219,6 +219,9 @@ enum Topic {
   key @1;
   # What does each member hold of the key?
   metrics @2;
+  rollCall @3;
+  # Which members durably hold a roster with the heartbeat's hashes of the roster and of the keys?
+  # They answer in `equal`, and put the members that must not be forgotten yet into `different`.
 }
 
 struct SurveyReply {

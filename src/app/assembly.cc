@@ -443,6 +443,7 @@ void Assembly::Inside::make_node() {
   options.pairs = {settings.resp.ack, std::chrono::milliseconds{settings.resp.ack_timeout_ms},
                    settings.resp.answers_alone};
   options.role = settings.peers.role;
+  options.forget_after = std::chrono::milliseconds{settings.peers.forget_after_ms};
   options.metering = settings.peers.metering;
   options.release = version;
   options.serves_while_loading = settings.resp.serve_while_loading || is_backup_reader;

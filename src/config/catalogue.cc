@@ -407,6 +407,18 @@ constexpr std::array table{
               to.peers.role = value.text == "hub" ? hub : value.text == "spoke" ? spoke : unknown;
               return to.peers.role != unknown || value.text == "auto";
             }},
+    Setting{"peers", "forget_after", Shape::text, "off",
+            "\"off\", or a time from 5s to 3650d, such as \"7d\"",
+            "Remove members that have been away for this long. Set it on all members. A removed "
+            "host rejoins by itself if it has a token. "
+            "A return after more than the tombstone window (keep_deletes) counts as an accident: "
+            "its unsent writes go to the rescue list",
+            [](const Written& value, Settings& to) {
+              to.peers.forget_after_ms = 0;
+              return value.text == "off" ||
+                     put_between(parse_milliseconds(value.text), ms_of(std::chrono::seconds{5}),
+                                 ms_of(std::chrono::days{3650}), to.peers.forget_after_ms);
+            }},
     Setting{"peers", "metered", Shape::text, "auto", "\"auto\", \"all\" or \"none\"",
             "Which links save traffic at the price of latency; \"auto\": those that leave the "
             "local network",

@@ -22,7 +22,9 @@ Absences::Absences(core::BytesView stored) {
 }
 
 void Absences::keep_only(std::span<const core::NodeId> members) {
-  const auto dropped = std::erase_if(entries_, [&](const auto& entry) { return !std::ranges::binary_search(members, entry.first); });
+  const auto dropped = std::erase_if(entries_, [&](const auto& entry) {
+    return !std::ranges::binary_search(members, entry.first);
+  });
   if (dropped > 0) stored_ = Stored::too_long;
 }
 

@@ -14,6 +14,7 @@
 #include "core/ids.h"
 #include "core/stamp.h"
 #include "membership/parts.h"
+#include "membership/standing.h"
 #include "membership/tokens.h"
 #include "stability/membership_interval.h"
 
@@ -120,6 +121,7 @@ struct Contact {
   core::NodeId inviter{};  // The member that vouched for it; zero: none, or not known.
   std::vector<KeyChange> key_changes{};
   std::uint64_t invitation = 0;  // The id of its token, or of its host's last invitation; 0: none.
+  Standing standing{};
   friend bool operator==(const Contact&, const Contact&) = default;
 };
 
@@ -131,6 +133,7 @@ struct RosterEntry {
   core::NodeId inviter{};
   std::vector<KeyChange> key_changes{};
   std::uint64_t invitation = 0;
+  Standing standing{};
   friend bool operator==(const RosterEntry&, const RosterEntry&) = default;
 };
 

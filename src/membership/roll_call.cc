@@ -60,7 +60,8 @@ RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room) {
       --room;
       changes.standings[id] = {standing.steps, Standing::Tenure::expired};
     } else if (presence == Presence::present && standing.is_candidate()) {
-      changes.standings[id] = {standing.in(Standing::Phase::voter).steps, Standing::Tenure::established};
+      changes.standings[id] = {standing.in(Standing::Phase::voter).steps,
+                               Standing::Tenure::established};
     }
   }
   return changes;

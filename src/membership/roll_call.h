@@ -41,7 +41,8 @@ struct RosterChanges {
 
   bool is_empty() const { return standings.empty() && removals.empty(); }
 };
-// What `caller` changes in its roster after this roll call. Empty without a quorum. The list of forgotten ids has `room` for this many more.
+// What `caller` changes in its roster after this roll call. Empty without a quorum. The list of
+// forgotten ids has `room` for this many more.
 RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room);
 
 // Whether `self`, which has handed over at shutdown, should give up its vote. That is always safe,

@@ -25,7 +25,7 @@ static_assert(core::limits::roster_members_max <= 0xFFFF);
 static_assert(forgotten_held_max <= 0xFFFF);
 static_assert(core::limits::key_changes_max <= 0xFF);
 constexpr std::size_t entry_bytes_max =
-    5 * number_bytes + 5 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
+    5 * number_bytes + 10 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
     core::limits::key_hash_bytes + core::limits::key_changes_max * 2 * number_bytes;
 static_assert(core::limits::roster_members_max * entry_bytes_max +
                   forgotten_held_max * (4 * number_bytes + 1) +
@@ -111,6 +111,9 @@ core::Result<void> check_entry(const RosterEntry& entry) {
   if (!entry.key.empty() && entry.key.size() != core::limits::key_hash_bytes) {
     return core::fail(core::Errc::malformed, "a key hash of another length");
   }
+  if (entry.standing.tenure > Standing::Tenure::expired) {
+    return core::fail(core::Errc::malformed, "an unknown tenure");
+  }
   if (entry.key_changes.size() > core::limits::key_changes_max) {
     return core::fail(core::Errc::over_limit, "too many changes of a key");
   }
@@ -122,7 +125,8 @@ std::uint64_t with_keys(std::uint64_t hash, const Contact& member) {
                    core::from_little_endian(core::BytesView{member.key}.substr(0, number_bytes)));
   // Not the times: a member's own time for its key does not count elsewhere, so they may differ.
   for (const auto& change : member.key_changes) hash = core::mix(hash ^ change.key);
-  return hash;
+  const auto [steps, tenure] = member.standing;
+  return core::mix(hash ^ (std::uint64_t{steps} << 8 | std::to_underlying(tenure)));
 }
 
 TokenEntry read_token(Reader& reader) {
@@ -218,9 +222,10 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   }
   if (auto fine = check_size(membership_history); !fine) return std::unexpected{fine.error()};
   contacts.reserve(members.size());
-  for (auto& [interval, name, address, key, inviter, key_changes, invitation] : contents.entries) {
+  for (auto& [interval, name, address, key, inviter, key_changes, invitation, standing] :
+       contents.entries) {
     contacts.emplace(interval.id, {interval.id, std::move(name), std::move(address), std::move(key),
-                                   inviter, std::move(key_changes), invitation});
+                                   inviter, std::move(key_changes), invitation, standing});
   }
   std::map<core::NodeId, core::NodeId> removals;
   for (const auto& [id, by] : contents.removals | std::views::take(limits::roster_removals_max))
@@ -307,7 +312,7 @@ RosterContents Roster::contents(PartSet parts) const {
     if (!is_in(parts, id)) continue;
     contents.entries.push_back({*membership_history().find(id), contact.name, contact.address,
                                 contact.key, contact.inviter, contact.key_changes,
-                                contact.invitation});
+                                contact.invitation, contact.standing});
   }
   for (const auto& [id, by] : shared_->removals) {
     if (is_in(parts, id)) contents.removals.push_back({id, by});
@@ -332,6 +337,7 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
     if (there == nullptr) continue;
     if (contact.address.empty()) contact.address = there->address;
     if (contact.invitation == 0) contact.invitation = there->invitation;
+    contact.standing = merge(contact.standing, there->standing);
     combine_keys(contact, *there);
   }
   // Equal rosters go on sharing their memory.
@@ -354,7 +360,8 @@ bool Roster::set_contact(const Contact& present) {
       std::tie(known->name, known->address, known->key, known->inviter, known->invitation)) {
     return false;
   }
-  Contact changed{present.id, name, address, key, inviter, known->key_changes, invitation};
+  Contact changed{present.id,         name,       address,        key, inviter,
+                  known->key_changes, invitation, known->standing};
   to_change().contacts.at(present.id) = std::move(changed);
   return true;
 }
@@ -370,6 +377,15 @@ bool Roster::set_keys(const Contact& member) {
   return true;
 }
 
+bool Roster::raise_standing(core::NodeId id, Standing standing) {
+  const auto* const known = find(id);
+  if (known == nullptr) return false;
+  const auto merged = merge(known->standing, standing);
+  if (merged == known->standing) return false;
+  to_change().contacts.at(id).standing = merged;
+  return true;
+}
+
 std::uint32_t Roster::hash_of_keys() const {
   std::uint64_t hash = 0;
   for (const auto& [id, contact] : contacts()) hash = with_keys(hash, contact);
@@ -381,7 +397,8 @@ core::Bytes Roster::encode() const {
   const auto [entries, forgotten, removals, tokens] = contents();
   core::Bytes bytes{format};
   core::append_little_endian(bytes, entries.size(), 2);
-  for (const auto& [interval, name, address, key, inviter, key_changes, invitation] : entries) {
+  for (const auto& [interval, name, address, key, inviter, key_changes, invitation, standing] :
+       entries) {
     append(bytes, {interval.id.value, interval.since.value, interval.lost.value});
     core::append_little_endian(bytes, name.size(), 1);
     bytes += name;
@@ -398,7 +415,11 @@ core::Bytes Roster::encode() const {
     append(bytes, {id.value, since.value, until.value, lost.value});
     core::append_little_endian(bytes, std::to_underlying(reason), 1);
   }
-  for (const auto& entry : entries) append(bytes, {entry.invitation});
+  for (const auto& entry : entries) {
+    append(bytes, {entry.invitation});
+    core::append_little_endian(bytes, entry.standing.steps, 4);
+    core::append_little_endian(bytes, std::to_underlying(entry.standing.tenure), 1);
+  }
   core::append_little_endian(bytes, removals.size(), 2);
   for (const auto& [id, by] : removals) append(bytes, {id.value, by.value});
   core::append_little_endian(bytes, tokens.size(), 2);
@@ -424,7 +445,11 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
       return core::fail(core::Errc::malformed, "an unknown reason for a removal");
     }
   }
-  for (auto& entry : contents.entries) entry.invitation = reader.number(number_bytes);
+  for (auto& entry : contents.entries) {
+    entry.invitation = reader.number(number_bytes);
+    entry.standing.steps = static_cast<std::uint32_t>(reader.number(4));
+    entry.standing.tenure = static_cast<Standing::Tenure>(reader.number(1));
+  }
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     const core::NodeId id{reader.number(number_bytes)};
     contents.removals.push_back({id, {reader.number(number_bytes)}});

@@ -90,11 +90,13 @@ class Roster {
   bool set_contact(const Contact& present);
   // Replaces what this roster says about the keys of a member. Returns true when that is new.
   bool set_keys(const Contact& member);
+  // Merges this into the standing of a member. Returns true when that is new.
+  bool raise_standing(core::NodeId id, Standing standing);
   // Notes who has forgotten a node, unless that is known.
   void add_removal(const Removal& removal) { to_change().add_removals({{removal.id, removal.by}}); }
   // Zero if it is not known.
   core::NodeId forgotten_by(core::NodeId id) const;
-  // Covers the tokens and the keys of all members, which hash() does not.
+  // Covers the tokens and the keys and standings of all members, which hash() does not.
   std::uint32_t hash_of_keys() const;
 
   // The stored form, little-endian: a format byte (7), the number of
@@ -102,8 +104,9 @@ class Roster {
   // and bytes of name, address and key, the id of its inviter (8), the number of changes of its key
   // (1), and for each one its key and when it was seen (8 each). Then the number of forgotten ids
   // (2), and for each one id, since, until, lost (8 each), and why it was removed (1). Then
-  // the invitation of each member (8), the number of removals (2), and the two ids of each. Last,
-  // the number of tokens (2), and for each its id (8), two keys (32 each) and state (1).
+  // the invitation (8), steps (4) and tenure (1) of each member, the number of removals (2), and
+  // the two ids of each. Last, the number of tokens (2), and for each its id (8), two keys (32
+  // each) and state (1).
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 

@@ -31,6 +31,10 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
           {.has_root = [this](const auto& theirs) { return exchange_.has_root_of(theirs); },
            .look_up = [this](auto key, auto done) { key_reports_.look_up(key, std::move(done)); },
            .measure = [this] { return own_metrics(); },
+           .answer_roll_call =
+               [this](const Survey& call) {
+                 return has_left() ? std::nullopt : roll_calls_.answer(call);
+               },
            .on_frontiers_wanted =
                [this] { frontier_gossip_.on_surveyed(storage_.index.newest_cut()); },
            .on_covered_by = [this](auto member, auto cut) { rumours_.on_equal(member, cut); },
@@ -55,6 +59,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 {members_, neighbours_, heartbeats_, router_, frontier_gossip_},
                 {tracker_, rumours_, sessions_, joining_, readiness_}},
       compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
+      roll_calls_{shared_, members_, neighbours_, joining_, surveys_, persisted},
       rescue_{shared_},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
@@ -100,6 +105,7 @@ Effects Node::end_turn(core::Now now) {
   rumours_.end_turn();
   bounds_.end_turn();
   surveys_.end_turn();
+  roll_calls_.end_turn();
   handover_.end_turn();
   // Paused writes run now, so that they are in the batch of this turn.
   local_calls_.end_turn();
@@ -164,6 +170,7 @@ void Node::watch() {
   membership::Effects effects;
   neighbours_.poll(effects);
   dial_tests_.poll(effects);
+  roll_calls_.poll(readiness_.readiness(), effects);
   perform(std::move(effects));
   send_condition();
   metered_links_.poll();
@@ -442,7 +449,10 @@ void Node::on(LocalAdmin&& event) {
       return;
     }
     case LocalAdmin::Act::hand_over:
-      return handover_.on_shutdown(std::move(event.reply_to.answer));
+      return handover_.on_shutdown([this, answer = event.reply_to.answer](core::NodeId receiver) {
+        roll_calls_.on_handed_over(receiver,
+                                   [this, answer] { out_.at_once(Reply{answer, Done{}}); });
+      });
     case LocalAdmin::Act::stop: {
       members_.leave();
       neighbours_.send_claims();
@@ -462,6 +472,7 @@ void Node::perform(membership::Effects effects) {
     } else if (auto* changed = std::get_if<membership::Changed>(&effect)) {
       joining_.on_changed(*changed);
       neighbours_.on_changed(*changed);
+      roll_calls_.on_changed(*changed);
       second_holders_.on_members_changed();
       if (changed->after != membership::MemberState::alive) {
         forwarding_.trees().on_peer_silent(changed->id);

@@ -30,6 +30,7 @@
 #include "node/inspect/key_reports.h"
 #include "node/inspect/past.h"
 #include "node/inspect/rescue.h"
+#include "node/inspect/roll_calls.h"
 #include "node/inspect/surveys.h"
 #include "node/overlay/datagram_paths.h"
 #include "node/overlay/dial_tests.h"
@@ -312,6 +313,7 @@ class Node {
   HeartbeatExchange exchange_;
   BoundExchange bounds_{shared_, readiness_, [this](core::NodeId id) { return name_of(id); }};
   Compares compares_;
+  RollCalls roll_calls_;
   Rescue rescue_;
   KeyReports key_reports_;
   Publications publications_;

@@ -115,6 +115,7 @@ Status Node::status(core::Now now, Members members) {
   status.horizon_step_seconds = storage_.stability.step_seconds();
   status.unsynced_bytes = storage_.outbox.unsynced_bytes();
   status.roster_hash = storage_.stability.roster_hash();
+  status.forgotten_ids = joining_.roster().forgotten_count();
   status.roster_members = replica_.has_begun() ? joining_.roster().size() : 0;
   status.is_joiner = joining_.is_joiner();
   status.refused_peers = refused_peers_.list(clock_.instant());
@@ -292,7 +293,9 @@ void Node::add_members(Status& status) {
     add_age(row, member, trusts_reports);
     if (row.is_in_roster || row.is_linked) status.members.push_back(std::move(row));
   }
+  status.overdue_without_quorum = roll_calls_.overdue_without_quorum();
   for (const auto& [id, contact] : roster.contacts()) {
+    if (!contact.standing.is_voter()) status.non_voters.push_back(id);
     if (id == status.id || members_.members().find(id) != nullptr) continue;
     // This member has not been heard since the start, but it still counts for the horizon.
     status.members.push_back(

@@ -92,6 +92,7 @@ enum class Meta : std::uint8_t {
   role,             // 8 bytes: the membership::Role that tests have found.
   dialled,          // The members that this node has dialled with success, one id per line.
   purge_progress,   // stability/progress.h; empty: none.
+  absences,         // How long each member has been away: membership/absences.h.
   max_ttl,          // core/by_space.h: the limits, in seconds, that all stored records obey.
   delivered,        // Own writes that all members had got: replica/state/deliveries.h.
   run_gaps,         // Times in which this store has issued no stamp: replica/write/runs.h.

@@ -123,6 +123,8 @@ core::BytesView name_of(ports::Meta meta) {
       return "split_call";
     case ports::Meta::role:
       return "role";
+    case ports::Meta::absences:
+      return "absences";
     case ports::Meta::dialled:
       return "dialled";
     case ports::Meta::split_progress:

@@ -6,6 +6,7 @@
 #include <map>
 #include <ranges>
 
+#include "membership/roster.h"
 #include "node/api/options.h"
 #include "views/pairs.h"
 
@@ -98,15 +99,17 @@ bool is_away(const MemberStatus& member) {
 }
 
 // Whether this node is in contact with more than half of the roster, or with the half that has the
-// smallest id. At most one side of a partition is.
+// smallest id. At most one side of a partition is, because hosts that join a minority get no vote.
 bool reaches_majority(const Status& status) {
   std::ptrdiff_t lead = 0;
   std::map<core::NodeId, bool> reached;
   for (const auto& member : status.members) {
     if (!member.is_in_roster) continue;
     const bool is_proven = member.is_linked || member.is_equal();
-    reached[member.id] = member.is_self || (member.state == MemberState::alive && is_proven);
-    lead += reached[member.id] ? 1 : -1;
+    const bool is_reached = member.is_self || (member.state == MemberState::alive && is_proven);
+    if (is_reached && std::ranges::binary_search(status.non_voters, member.id)) continue;
+    reached[member.id] = is_reached;
+    lead += is_reached ? 1 : -1;
   }
   return lead > 0 || (lead == 0 && !reached.empty() && reached.begin()->second);
 }
@@ -185,6 +188,28 @@ std::string names_of_those(const Status& status, Predicate is_meant) {
   }
   if (count > named_max) names += " and " + std::to_string(count - named_max) + " more";
   return names;
+}
+
+void removals(const Status& status, Findings& findings) {
+  const auto overdue = names_of_those(status, [&](const MemberStatus& member) {
+    return std::ranges::binary_search(status.overdue_without_quorum, member.id);
+  });
+  if (!overdue.empty()) {
+    findings.push_back({"roster", Level::warning,
+                        "forget_after cannot remove " + overdue + ": this node reaches no majority",
+                        "start those hosts, or connect them again; only for a host that you know "
+                        "to be destroyed or retired: starling forget NODE"});
+  }
+  constexpr auto limit = membership::forgotten_max_for(stability::RemovalReason::absent);
+  if (status.forgotten_ids < limit * 3 / 4) return;
+  const bool is_full = status.forgotten_ids >= limit;
+  findings.push_back({"roster", is_full ? Level::failure : Level::warning,
+                      "this cluster has forgotten " + std::to_string(status.forgotten_ids) +
+                          " ids; forget_after and leave " + (is_full ? "have stopped" : "stop") +
+                          " at " + std::to_string(limit) + ", and forget stops at " +
+                          std::to_string(membership::forgotten_max),
+                      "let hosts keep their data directories; to empty the list, move the data to "
+                      "a new cluster with starling export and starling import"});
 }
 
 // What the members say about themselves. data() has those that differ.
@@ -591,6 +616,7 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   look_for_others(status, findings);
   members(status, findings);
   conditions(status, findings);
+  removals(status, findings);
   network(status, findings);
   data(facts, sights, findings);
   refused(status, findings);

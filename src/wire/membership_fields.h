@@ -60,6 +60,8 @@ void fields(auto& pass, Is<membership::RosterEntry> auto& entry) {
   pass.optional(FIELD(KeyChanges), entry.key_changes,
                 AtMost{core::limits::key_changes_max, "changes of a key"});
   pass(FIELD(Invitation), entry.invitation);
+  pass(FIELD(Steps), entry.standing.steps);
+  pass(FIELD(Tenure), entry.standing.tenure, UpTo{membership::Standing::Tenure::expired});
 }
 
 void fields(auto& pass, Is<membership::Removal> auto& removal) {

@@ -127,7 +127,7 @@ void fields(auto& pass, Is<node::Survey> auto& survey) {
   pass(FIELD(Number), survey.number);
   pass(FIELD(Heartbeat), survey.heartbeat);
   pass(FIELD(Dialler), survey.dialler, or_none);
-  pass(FIELD(Topic), survey.topic, UpTo{node::Survey::Topic::metrics});
+  pass(FIELD(Topic), survey.topic, UpTo{node::Survey::Topic::roll_call});
   pass.optional(FIELD(Key), survey.key, encoded_key);
   pass(FIELD(WantsFrontiers), survey.wants_frontiers);
   pass.require(survey.key.empty() != (survey.topic == node::Survey::Topic::key),

@@ -26,7 +26,14 @@ using Ids = std::bitset<ids_max>;
 const Ids everybody = Ids{}.set();
 
 // Each one takes a part out of the rule.
-enum class Flaw { none, joiner_votes, restarted_votes, removes_at_once, any_roster_answers, pardons };
+enum class Flaw {
+  none,
+  joiner_votes,
+  restarted_votes,
+  removes_at_once,
+  any_roster_answers,
+  pardons
+};
 
 struct ToyRoster {
   Ids known, removed, left;
@@ -77,7 +84,8 @@ class Hosts {
     if (hosts_[id].state == State::left) return;
     hosts_[id] = {hosts_[id].roster};
     using enum Standing::Phase;
-    if (own(id).is_handed_over()) own(id) = own(id).in(flaw_ == Flaw::restarted_votes ? voter : candidate);
+    if (own(id).is_handed_over())
+      own(id) = own(id).in(flaw_ == Flaw::restarted_votes ? voter : candidate);
   }
 
   void ask(std::size_t caller, std::size_t id) {
@@ -85,7 +93,8 @@ class Hosts {
     if (!is_up(caller) || !is_up(id)) return;
     if (host.asked_with != host.roster) host.answered.reset();
     host.asked_with = host.roster;
-    if (hosts_[id].roster == host.roster || flaw_ == Flaw::any_roster_answers) host.answered.set(id);
+    if (hosts_[id].roster == host.roster || flaw_ == Flaw::any_roster_answers)
+      host.answered.set(id);
   }
   void conclude(std::size_t caller, Ids overdue) {
     auto& host = hosts_[caller];
@@ -95,7 +104,8 @@ class Hosts {
     for (std::size_t id = 0; id < size(); ++id) {
       if (!host.roster.members()[id]) continue;
       const auto absence = overdue[id] ? Presence::overdue : Presence::away;
-      roll.push_back({{id}, host.roster.standings[id], host.answered[id] ? Presence::present : absence});
+      roll.push_back(
+          {{id}, host.roster.standings[id], host.answered[id] ? Presence::present : absence});
     }
     const auto changes = membership::changes_after(roll, {caller}, ids_max);
     ToyRoster news;
@@ -135,7 +145,10 @@ class Hosts {
   // Ends all faults. True if one cluster remains, which the removed hosts can rejoin.
   bool heal() {
     Ids rest;
-    for_each(everybody, [&](auto id) { restart(id); rest[id] = is_up(id); });
+    for_each(everybody, [&](auto id) {
+      restart(id);
+      rest[id] = is_up(id);
+    });
     for (const auto& host : hosts_) rest &= ~host.roster.removed;
     for_each(rest, [&](auto from) { for_each(rest, [&](auto to) { send_roster(from, to); }); });
     bool is_one = rest.any();
@@ -186,16 +199,38 @@ Outcome play(std::uint64_t seed, Flaw flaw) {
     const auto side = partition[one] ? partition : ~partition;
     const Ids overdue = prng.chance(1, 2) ? everybody : Ids{prng.next() & prng.next()};
     switch (prng.below(16)) {
-      case 0: partition = prng.next(); break;
-      case 1: partition.flip(one); break;
-      case 2: hosts.admit(one); break;
-      case 3: hosts.hand_over(one, other); break;
-      case 4: case 5: case 6: hosts.restart(one); break;
-      case 7: hosts.send_roster(one, other); break;
-      case 8: case 9: hosts.ask(one, other); break;
-      case 10: hosts.conclude(one, overdue); break;
-      case 11: if (seed % 4 == 0) hosts.leave(one, other); break;
-      default: hosts.meet(side, one, overdue);
+      case 0:
+        partition = prng.next();
+        break;
+      case 1:
+        partition.flip(one);
+        break;
+      case 2:
+        hosts.admit(one);
+        break;
+      case 3:
+        hosts.hand_over(one, other);
+        break;
+      case 4:
+      case 5:
+      case 6:
+        hosts.restart(one);
+        break;
+      case 7:
+        hosts.send_roster(one, other);
+        break;
+      case 8:
+      case 9:
+        hosts.ask(one, other);
+        break;
+      case 10:
+        hosts.conclude(one, overdue);
+        break;
+      case 11:
+        if (seed % 4 == 0) hosts.leave(one, other);
+        break;
+      default:
+        hosts.meet(side, one, overdue);
     }
     if (!hosts.are_removals_ordered()) return {.is_safe = false};
   }
@@ -228,7 +263,8 @@ TEST_CASE("forget_after: a million histories" * doctest::test_suite("long")) {
 
 TEST_CASE("forget_after: each part of the rule is needed") {
   using enum Flaw;
-  for (const auto flaw : {joiner_votes, restarted_votes, removes_at_once, any_roster_answers, pardons}) {
+  for (const auto flaw :
+       {joiner_votes, restarted_votes, removes_at_once, any_roster_answers, pardons}) {
     constexpr std::uint64_t seeds_max = 100'000;
     std::uint64_t seed = 0;
     while (seed < seeds_max && play(seed, flaw).is_safe) ++seed;

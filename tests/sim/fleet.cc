@@ -40,6 +40,7 @@ Knobs knobs_of_fleet(const FleetOptions& options) {
   knobs.work_spread = 2ms;
   knobs.history.is_on = options.has_history;
   knobs.misses_per_1000 = options.misses_per_1000;
+  knobs.forget_after = options.forget_after;
   return knobs;
 }
 
@@ -78,6 +79,7 @@ void Fleet::found(std::size_t members) {
   for (std::size_t i = 0; i < members; ++i) {
     const auto contact = hosts_[i]->enrol(*hosts_[0]);
     contents.entries.push_back({{contact.id}, contact.name, hosts_[i]->place(), contact.key});
+    contents.entries.back().standing = {1, membership::Standing::Tenure::established};
   }
   const auto first = contents.entries.front().interval.id;
   std::ranges::sort(contents.entries, {}, [](const auto& entry) { return entry.interval.id; });

@@ -31,6 +31,7 @@ struct FleetOptions {
   bool has_history = false;
   std::uint64_t misses_per_1000 = 0;  // Of reads from a store's memory.
   bool is_metered = false;            // All links are.
+  core::Duration forget_after{};
 };
 
 class Fleet final : private Receiver, private Surroundings {

@@ -119,6 +119,7 @@ void Host::start() {
   node_options.run_seed = prng_.fork("runs" + std::to_string(lives_)).next();
   node_options.address = address();
   node_options.site = options_.site;
+  node_options.forget_after = knobs_.forget_after;
   node_options.pairs.answers_alone = knobs_.pairs.answers_alone;
   // Small, so that thousands of hosts fit into memory.
   node_options.sketch_cells = config::limits::sketch_cells_least;

@@ -135,6 +135,7 @@ struct Knobs {
   bool has_streams = false;
   // Host i is on the LAN i % lans. Links between LANs are metered, whatever their delay.
   std::size_t lans = 1;
+  core::Duration forget_after{};
 };
 
 struct PlanOptions {

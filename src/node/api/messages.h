@@ -118,7 +118,7 @@ struct HandoverReply {
 
 // A question to all members (node/inspect/surveys.h).
 struct Survey {
-  enum class Topic : std::uint8_t { root, key, metrics };
+  enum class Topic : std::uint8_t { root, key, metrics, roll_call };
 
   core::NodeId requester;
   std::uint64_t number = 0;       // Larger in each survey of the requester.
@@ -148,6 +148,7 @@ struct KeyVersion {
 struct SurveyReply {
   core::NodeId requester;
   std::uint64_t number = 0;
+  // In a roll call: the members that have answered, and those whose removal they veto.
   gossip::MemberSet equal{};
   gossip::MemberSet different{};  // From the root; for a key: from all of `versions`.
   std::vector<KeyVersion> versions{};

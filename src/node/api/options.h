@@ -43,6 +43,7 @@ struct NodeOptions : replica::Options {
   std::string release;                                // Likewise.
   membership::Role role = membership::Role::unknown;  // Unknown: tests decide.
   std::optional<Metering> metering{};                 // None: each link is measured.
+  core::Duration forget_after{};                      // Zero: never. See node/inspect/roll_calls.h.
   PairOptions pairs{};
   bool serves_while_loading = false;  // Clients need not wait for the first sync.
 };
@@ -65,6 +66,7 @@ struct Persisted : replica::Persisted {
   core::Bytes places_met;  // "ID ADDRESS", one line for each member: where it was met last.
   std::uint64_t role = 0;  // These two as in ports::Meta.
   core::Bytes dialled{};
+  core::Bytes absences{};    // See membership/absences.h.
   core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
   FirstSync first_sync = FirstSync::done;  // These three as in ports::Meta.

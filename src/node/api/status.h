@@ -253,6 +253,10 @@ struct Status {
   std::uint64_t unsynced_bytes = 0;
   std::uint64_t roster_hash = 0;
   std::size_t roster_members = 0;
+  std::size_t forgotten_ids = 0;
+  // These two are filled with `members`, in order of ids. See membership/roll_call.h.
+  std::vector<core::NodeId> non_voters{};
+  std::vector<core::NodeId> overdue_without_quorum{};
   bool is_large = false;  // In a large cluster this node has links to some members only.
   core::Hlc horizon;      // 0: it has never moved.
   std::optional<core::Duration> horizon_age{};  // How far the horizon is behind our clock.

@@ -12,7 +12,6 @@ namespace {
 
 using namespace std::chrono_literals;
 using membership::Presence;
-using membership::Standing;
 
 // With the setting on, a member that has restarted should vote again before the next one stops.
 constexpr core::Duration roll_tick_when_on = 1s;
@@ -45,7 +44,7 @@ void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
   if (!shared_.replica.has_begun() || shared_.replica.storage.is_renewing()) return;
   if (farewell_ || readiness == Readiness::stopping) return;
   if (own_standing().is_handed_over())
-    joining_.raise_standings({{self_, own_standing().in(Standing::Phase::candidate)}});
+    joining_.raise_standings({{self_, own_standing().in(membership::Standing::Phase::candidate)}});
   for (const auto id : std::exchange(silent_, {})) members_.suspect(id, now(), effects);
   // Polls come about once a second, so one that is slightly early counts, too.
   const auto elapsed = now() - ticked_at_.value_or(now());
@@ -54,7 +53,8 @@ void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
   measure_absences(std::min(elapsed, observed_step_max));
   if (readiness != Readiness::ready || is_calling_ || !is_call_due()) return;
   is_calling_ = true;
-  surveys_.call_roll(joining_.hash_of_keys(), [this](const auto&, const SurveyReply& answers) { conclude(answers); });
+  surveys_.call_roll(joining_.hash_of_keys(),
+                     [this](const auto&, const SurveyReply& answers) { conclude(answers); });
 }
 
 // ---- absences -----------------------------------------------------------------------------------
@@ -77,7 +77,8 @@ void RollCalls::measure_absences(core::Duration elapsed) {
   // Absences from an earlier time with the setting on must not count when it is turned on again.
   const auto watched = is_on() ? joining_.roster().ids() : std::vector<core::NodeId>{};
   absences_.keep_only(watched);
-  for (const auto id : watched) seems_present(id) ? absences_.on_seen(id) : absences_.on_missed(id, elapsed);
+  for (const auto id : watched)
+    seems_present(id) ? absences_.on_seen(id) : absences_.on_missed(id, elapsed);
   using enum membership::Absences::Stored;
   const bool may_wait = now() < saved_at_ + std::min(forget_after_ / 16, absences_save_pause_max);
   if (absences_.stored() == exact || (absences_.stored() == too_short && may_wait)) return;
@@ -110,7 +111,8 @@ std::vector<core::NodeId> RollCalls::overdue_without_quorum() const {
 
 membership::RosterChanges RollCalls::changes_after(membership::Roll roll) const {
   constexpr auto limit = membership::forgotten_max_for(stability::RemovalReason::absent);
-  return membership::changes_after(roll, self_, limit - std::min(limit, joining_.roster().forgotten_count()));
+  return membership::changes_after(roll, self_,
+                                   limit - std::min(limit, joining_.roster().forgotten_count()));
 }
 
 bool RollCalls::is_call_due() {
@@ -122,13 +124,15 @@ bool RollCalls::is_call_due() {
   }
   const auto roll = expected_roll();
   // A member that dies together with all its neighbours seems alive until somebody asks for it.
-  const bool is_check_due =
-      is_on() && now() >= called_at_ + std::max(forget_after_ / 4, roster_spread_time) &&
-      std::ranges::any_of(roll, [this](const auto& entry) {
-        return entry.id != self_ && entry.presence == Presence::present && !shared_.links.is_up(entry.id);
-      });
-  const bool has_work = now() >= called_at_ + backoff_ && !changes_after(roll).is_empty();
-  if (!has_work && !is_check_due) {
+  const bool is_check_due = is_on() &&
+                            now() >= called_at_ + std::max(forget_after_ / 4, roster_spread_time) &&
+                            std::ranges::any_of(roll, [this](const auto& entry) {
+                              return entry.id != self_ && entry.presence == Presence::present &&
+                                     !shared_.links.is_up(entry.id);
+                            });
+  const bool has_work = !changes_after(roll).is_empty();
+  if (!has_work) backoff_ = {};
+  if ((!has_work && !is_check_due) || now() < called_at_ + backoff_) {
     wanted_since_.reset();
     return false;
   }
@@ -144,7 +148,8 @@ std::optional<gossip::MemberSet> RollCalls::answer(const Survey& call) {
   if (call.heartbeat.keys_hash != joining_.hash_of_keys()) return std::nullopt;
   called_at_ = now();
   wanted_since_.reset();
-  backoff_ = std::min({2 * backoff_ + tick_, roll_backoff_max, is_on() ? forget_after_ / 4 : roll_backoff_max});
+  backoff_ = std::min(
+      {2 * backoff_ + tick_, roll_backoff_max, is_on() ? forget_after_ / 4 : roll_backoff_max});
   gossip::MemberSet vetoed;
   for (std::size_t place = 0; const auto id : joining_.roster().ids()) {
     if (!is_on() || absences_.was_seen_within(id, forget_after_)) vetoed.insert(place);
@@ -159,7 +164,8 @@ void RollCalls::conclude(const SurveyReply& answers) {
   if (version_of(joining_.newest_roster()) != roster_version_) return;
   if (shared_.replica.storage.is_renewing() || farewell_) return;
   auto roll = expected_roll();
-  const bool suspects = is_on() && now() >= roster_changed_at_ + roster_spread_time && !neighbours_.isolated_since();
+  const bool suspects =
+      is_on() && now() >= roster_changed_at_ + roster_spread_time && !neighbours_.isolated_since();
   for (std::size_t place = 0; place < roll.size(); ++place) {
     auto& [id, standing, presence] = roll[place];
     if (answers.equal.contains(place)) {
@@ -174,24 +180,29 @@ void RollCalls::conclude(const SurveyReply& answers) {
     }
   }
   const auto changes = changes_after(roll);
-  if (!changes.removals.empty() && !joining_.remove_members(changes.removals, stability::RemovalReason::absent)) return;
+  if (!changes.removals.empty() &&
+      !joining_.remove_members(changes.removals, stability::RemovalReason::absent))
+    return;
   joining_.raise_standings(changes.standings);
 }
 
 // ---- shutdown -----------------------------------------------------------------------------------
 
-Standing RollCalls::own_standing() const { return joining_.newest_roster().find(self_)->standing; }
+membership::Standing RollCalls::own_standing() const {
+  return joining_.newest_roster().find(self_)->standing;
+}
 
 void RollCalls::on_handed_over(core::NodeId receiver, std::move_only_function<void()> done) {
-  if (!is_on() || farewell_ || shared_.replica.storage.is_renewing()) return done();
+  if (!is_on() || !receiver || shared_.replica.storage.is_renewing()) return done();
   auto roll = expected_roll();
   // When many members stop together, their marks may still be on the way.
   std::erase_if(roll, [this](const auto& entry) {
     const auto* const member = members_.members().find(entry.id);
-    return member != nullptr && member->state == membership::MemberState::left && now() < member->since + roster_spread_time;
+    return member != nullptr && member->state == membership::MemberState::left &&
+           now() < member->since + roster_spread_time;
   });
   if (!membership::can_spare_vote(roll, self_)) return done();
-  joining_.raise_standings({{self_, own_standing().in(Standing::Phase::handed_over)}});
+  joining_.raise_standings({{self_, own_standing().in(membership::Standing::Phase::handed_over)}});
   farewell_ = {receiver, now() + farewell_timeout, std::move(done)};
 }
 

@@ -32,8 +32,8 @@ class RollCalls {
   void on_changed(const membership::Changed& change);
   // Returns the members whose removal this node vetoes; none if the caller has other standings.
   std::optional<gossip::MemberSet> answer(const Survey& call);
-  // This node is shutting down, and `receiver` holds all its data. Marks that in the roster, and
-  // calls `done` when the receiver has the mark, or after a short timeout.
+  // This node is shutting down, and `receiver` holds all its data, unless it is zero. Marks that in
+  // the roster, and calls `done` when the receiver has the mark, or after a short timeout.
   void on_handed_over(core::NodeId receiver, std::move_only_function<void()> done);
   void end_turn();
 

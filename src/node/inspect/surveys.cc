@@ -50,6 +50,13 @@ void Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
       std::move(done));
 }
 
+void Surveys::call_roll(std::uint32_t keys_hash, OnAnswers done) {
+  ask({.requester = shared_.options.id,
+       .heartbeat = {.keys_hash = keys_hash},
+       .topic = Topic::roll_call},
+      std::move(done));
+}
+
 void Surveys::on_local(LocalSurvey call) {
   if (!shared_.replica.has_begun()) return shared_.refuse(call.reply_to, Refusal::loading);
   if (instant() < metrics_kept_until_)
@@ -141,6 +148,12 @@ void Surveys::answer(const Survey& survey) {
     case Topic::metrics:
       ours.metrics.emplace_back(callbacks_.measure()).place = place;
       return on_reply(ours);
+    case Topic::roll_call:
+      if (auto vetoed = callbacks_.answer_roll_call(survey)) {
+        ours.equal = self;
+        ours.different = *std::move(vetoed);
+      }
+      return on_reply(ours);
     case Topic::key:
       if (looking_up_ >= limits::surveys_max) return;
       ++looking_up_;
@@ -180,6 +193,7 @@ void Surveys::on_reply(const SurveyReply& reply) {
   if (found == open_.end()) return;
   auto& open = found->second;
   add(open, reply);
+  open.answered.unite(found->first.second == Topic::roll_call ? reply.equal : reply.different);
   if (!open.has_news || reply_at_) return;
   // In a small cluster nearly all members answer the requester directly.
   const bool collects = neighbours_.is_large() || found->first.second == Topic::root;
@@ -207,7 +221,6 @@ void Surveys::add(Open& open, const SurveyReply& reply) const {
     found.frontiers.push_back(frontier);
     open.has_news = true;
   }
-  open.answered.unite(reply.different);
   for (const auto& metrics : reply.metrics) {
     if (open.answered.contains(metrics.place)) continue;
     open.answered.insert(metrics.place);
@@ -255,7 +268,7 @@ bool Surveys::have_all_answered(const Open& own, const std::vector<core::NodeId>
 }
 
 void Surveys::end_awaited() {
-  for (const auto topic : {Topic::key, Topic::metrics}) {
+  for (const auto topic : {Topic::key, Topic::metrics, Topic::roll_call}) {
     const auto awaited = awaited_.find(topic);
     if (awaited == awaited_.end()) continue;
     const auto own = open_.find({shared_.options.id, topic});

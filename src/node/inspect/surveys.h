@@ -1,14 +1,14 @@
 #pragma once
 // Asks all members one question, by flooding: whether they have this node's root, which version of
-// a key they hold, or what their metrics are. The question crosses every link once. Each node
-// replies to the neighbour from which it came first, and again when the nodes behind it have added
-// answers. So no node waits for another, and a failed node loses only the answers of its branch.
+// a key they hold, what their metrics are, or who is present. The question crosses every link once.
+// Each node replies to the neighbour from which it came first, and again when the nodes behind it
+// have added answers. So no node waits for another, and a failed node loses only the answers of its
+// branch.
 //
 //   requester ──Survey──▶ a ──Survey──▶ b          requester ◀──{a}── a,  then  ◀──{a, b}── a
 //   ◀──{b}── b
 //
-// A node has one survey of each topic at a time. Only WAIT relies on a result; no rule of deletes
-// does.
+// A node has one survey of each topic at a time. Only WAIT and roll calls rely on a result.
 
 #include <functional>
 #include <map>
@@ -28,6 +28,7 @@ class Surveys {
     std::function<std::optional<bool>(const gossip::Heartbeat&)> has_root;  // None: unknown.
     std::function<void(core::Bytes key, std::move_only_function<void(KeyFinding)>)> look_up;
     std::function<MemberMetrics()> measure;
+    std::function<std::optional<gossip::MemberSet>(const Survey&)> answer_roll_call;
     std::function<void()> on_frontiers_wanted;
     // This member holds durably all that this node held at the cut, or successors.
     std::function<void(core::NodeId, core::Cut)> on_covered_by;
@@ -50,6 +51,8 @@ class Surveys {
   void ask_for_root(const gossip::Heartbeat& ours);
   // Requires that the last such question has been answered.
   void ask_for_key(core::Bytes key, OnAnswers done);
+  // Likewise. See roll_calls.h.
+  void call_roll(std::uint32_t keys_hash, OnAnswers done);
   void on_local(LocalSurvey call);
   // Asks a member that this node cannot reach to dial it.
   void call(core::NodeId member);
@@ -75,7 +78,7 @@ class Surveys {
     gossip::Heartbeat heartbeat;
     core::Instant until;
     SurveyReply found;
-    gossip::MemberSet answered{};  // Members that have given a version, metrics or a frontier.
+    gossip::MemberSet answered{};  // Members that have given a version, metrics or the like.
     bool has_news = false;
   };
   // A survey of this node for which somebody waits.

@@ -279,11 +279,11 @@ LeaveStatus Handover::status() const {
 
 // ---- shutdown -----------------------------------------------------------------------------------
 
-void Handover::on_shutdown(OnReply answer) {
+void Handover::on_shutdown(OnHandedOver done) {
   STARLING_ASSERT(state_ != State::stopping && state_ != State::stopped);
-  if (has_left()) return out_.at_once(Reply{std::move(answer), Done{}});
+  if (has_left()) return done({});
   if (state_ == State::leaving) failure_ = "it is stopping";
-  on_stopped_ = std::move(answer);
+  on_stopped_ = std::move(done);
   enter(State::stopping);
   begin(HandoverPurpose::stop, clock_.instant() + limits::shutdown_handover_timeout);
 }
@@ -333,7 +333,7 @@ void Handover::finish_shutdown(core::NodeId receiver) {
                                   "), but its own writes have reached another host");
   }
   enter(State::stopped);
-  out_.at_once(Reply{std::move(on_stopped_), Done{}});
+  std::exchange(on_stopped_, {})(receiver);
 }
 
 // ---- answering ----------------------------------------------------------------------------------

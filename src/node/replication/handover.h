@@ -11,6 +11,7 @@
 // state. So its own handover includes all that it has confirmed, and no cycle can lose data.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -44,8 +45,10 @@ class Handover {
   Handover(Shared& shared, Parts parts, const Persisted& persisted);
 
   void on_leave(const LocalLeave& request);
-  // At most once. Answers with Done within limits::shutdown_handover_timeout.
-  void on_shutdown(OnReply answer);
+  // `receiver` holds all data of this node; zero: no member has confirmed that.
+  using OnHandedOver = std::move_only_function<void(core::NodeId receiver)>;
+  // At most once. Calls `done` within limits::shutdown_handover_timeout.
+  void on_shutdown(OnHandedOver done);
   void on_request(core::NodeId peer, const HandoverRequest& request);
   void on_reply(core::NodeId peer, const HandoverReply& reply);
   void end_turn();
@@ -116,7 +119,7 @@ class Handover {
   std::optional<Attempt> attempt_;  // Only in `leaving`, `awaiting_removal` and `stopping`.
   core::NodeId receiver_;           // The member that has confirmed this process's leave.
   std::string failure_;             // Why the last leave has failed.
-  OnReply on_stopped_;
+  OnHandedOver on_stopped_;
   // A member that was shutting down held all writes of this store up to this last_stamp().
   std::optional<core::Hlc> shared_up_to_;
   std::set<core::NodeId> syncing_for_;             // Peers whose reply waits for the disk.

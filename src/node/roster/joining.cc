@@ -487,6 +487,20 @@ void Joining::take_members(membership::Roster next) {
   rosters_.newest() = std::move(next);
 }
 
+void Joining::raise_standings(const std::map<core::NodeId, membership::Standing>& standings) {
+  bool is_news = false;
+  for (const auto& [id, standing] : standings)
+    is_news |= rosters_.newest().raise_standing(id, standing);
+  if (is_news) commit();
+}
+
+bool Joining::has_our_entry(core::NodeId peer) const {
+  const auto theirs = parts_of_peers_.find(peer);
+  const auto part = membership::part_of(options_.id);
+  return theirs != parts_of_peers_.end() && theirs->second[part] == rosters_.parts()[part] &&
+         *rosters_.committed().find(options_.id) == *rosters_.newest().find(options_.id);
+}
+
 void Joining::commit_soon() {
   if (!rosters_.defer_commit()) commit();
 }

@@ -63,6 +63,8 @@ class Joining {
   // changes nothing if the list of forgotten ids has no room.
   core::Result<void> remove_members(std::span<const core::NodeId> ids,
                                     stability::RemovalReason reason);
+  // Merges these into the roster, and commits it if that is a change.
+  void raise_standings(const std::map<core::NodeId, membership::Standing>& standings);
   void on_meet(const LocalMeet& request);
   void on_welcomed(Welcomed&& event);
   void on_key_rotated(KeyRotated&& event);
@@ -77,6 +79,10 @@ class Joining {
   std::optional<core::Instant> next_deadline() const;
 
   const membership::Roster& roster() const { return rosters_.committed(); }
+  // With the changes that are not durable yet.
+  const membership::Roster& newest_roster() const { return rosters_.newest(); }
+  // Whether the peer's last introduction has shown that it holds this node's newest entry.
+  bool has_our_entry(core::NodeId peer) const;
   bool is_large() const { return neighbours_.is_large(); }
   std::uint32_t hash_of_keys() const { return rosters_.hash_of_keys(); }
   // Whether the node `id`, which has proved that it owns the key with this hash, may have a link.
