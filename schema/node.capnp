@@ -383,7 +383,7 @@ struct Hello {
 }
 
 struct Welcome {
-  # At most 8 MiB.
+  # At most 9 MiB.
   refusal @0 :Text;
   # Not empty: the invitation is not accepted, for this reason. Then the other fields are empty.
   secret @1 :Data;

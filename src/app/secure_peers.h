@@ -110,6 +110,8 @@ class SecurePeers {
   wire::Welcome welcome_with(core::Bytes voucher) const;
   bool is_joining() const;
   void answer_token(const transport::TokenClaim& claim, transport::OnWelcome answer);
+  // Also for the node that asks: with a revoked token, an expelled host could pose as the cluster.
+  core::Result<void> check_not_revoked(std::uint64_t token) const;
   // The token with this key hash, from the roster or the settings.
   std::optional<membership::TokenEntry> find_token(core::BytesView key) const;
   // For the operator of a host that has proved `token`; empty: the claim is granted.

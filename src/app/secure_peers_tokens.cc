@@ -17,8 +17,10 @@ std::unique_ptr<transport::Enrolment> SecurePeers::probe(
   STARLING_ASSERT(has_token());
   auto hello = self;
   hello.is_probe = true;
-  auto on_answer = [done = std::move(done)](transport::Enrolment::Outcome answer) mutable {
+  auto on_answer = [this, token = token_->id(),
+                    done = std::move(done)](transport::Enrolment::Outcome answer) mutable {
     if (!answer) return done(std::unexpected(answer.error()));
+    if (auto fine = check_not_revoked(token); !fine) return done(std::unexpected(fine.error()));
     done(std::move(answer->report));
   };
   return std::make_unique<transport::Enrolment>(
@@ -29,7 +31,17 @@ std::unique_ptr<transport::Enrolment> SecurePeers::probe(
 void SecurePeers::join_by_token(const std::string& address, const wire::Hello& self,
                                 const core::Prng& prng, Joining done) {
   STARLING_ASSERT(has_token());
+  if (auto fine = check_not_revoked(token_->id()); !fine)
+    return done(std::unexpected(fine.error()));
   join(transport::TokenAt{*token_, address}, self, prng, {}, std::move(done));
+}
+
+core::Result<void> SecurePeers::check_not_revoked(std::uint64_t token) const {
+  if (!security_.is_revoked(token)) return {};
+  return core::fail(
+      core::Errc::refused,
+      "the token " + core::to_hex(token) +
+          " is revoked: give this host a valid one (see starling token list on a member)");
 }
 
 bool SecurePeers::admits_by_token() const {
@@ -45,14 +57,13 @@ std::optional<membership::TokenEntry> SecurePeers::find_token(core::BytesView ke
 
 std::string SecurePeers::refusal_of(const transport::TokenClaim& claim, std::uint64_t token) const {
   const auto& roster = node_->roster();
-  const auto name = "the token " + core::to_hex(token);
   if (roster.membership_history().removal_reason(claim.node) == stability::RemovalReason::expelled)
     return "this host was expelled: to let it return, run starling invite on a member";
-  if (roster.tokens().is(token, membership::TokenState::revoked))
-    return name + " is revoked: give this host a valid one (see starling token list on a member)";
+  if (auto fine = check_not_revoked(token); !fine) return fine.error().detail;
   if (!admits_by_token()) return claim.is_probe ? "" : "that node has yet to join a cluster itself";
   if (roster.tokens().is(token, membership::TokenState::valid)) return "";
-  return name + " has not been added to the cluster: run starling token add on a member";
+  return "the token " + core::to_hex(token) +
+         " has not been added to the cluster: run starling token add on a member";
 }
 
 // A member remembers nothing about a host that it admits: the host enters the roster with its first

@@ -296,7 +296,7 @@ std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply&
   }
   return std::make_unique<TextOperation>(
       caller, [address](const World& world, node::ReplyTo reply_to) {
-        world.submit(node::LocalMeet{std::move(reply_to), address, {}});
+        world.submit(node::LocalMeet{std::move(reply_to), address});
       });
 }
 

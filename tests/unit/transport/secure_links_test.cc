@@ -600,7 +600,7 @@ TEST_CASE(
   Enrolment enrolment{loop,
                       host.workers,
                       *host.tls,
-                      {ours, inviter.key.hash(), "the pass", {"127.0.0.1:1"}},
+                      identity::Invitation{ours, inviter.key.hash(), "the pass", {"127.0.0.1:1"}},
                       {.node = host.key.id()},
                       core::Prng{1},
                       [&](auto result) { outcome = std::move(result); },
