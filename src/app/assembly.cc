@@ -20,6 +20,7 @@
 #include "app/disk_monitor.h"
 #include "app/driver.h"
 #include "app/fleet_policy.h"
+#include "app/host_check.h"
 #include "app/identity.h"
 #include "app/identity_copy.h"
 #include "app/join_service.h"
@@ -28,6 +29,7 @@
 #include "app/monitor.h"
 #include "app/process.h"
 #include "app/secure_peers.h"
+#include "app/seed_service.h"
 #include "app/token_service.h"
 #include "core/limits.h"
 #include "merkle/hash.h"
@@ -95,6 +97,7 @@ struct Assembly::Inside {
   core::Result<void> open_store();
   core::Result<void> open_and_recall();
   core::Result<void> note_salvage(const store::Salvage& salvage);
+  core::Result<void> prepare_identity();
   core::Result<void> open_secure_peers();
   core::Result<void> open_peers();
   core::Result<void> open_clients();
@@ -145,6 +148,7 @@ struct Assembly::Inside {
   std::function<void(const core::Notice&)> notifier() {
     return [this](const core::Notice& what) { notice(what); };
   }
+  node::Status node_status() const;
   views::Measurements measure() const;
   std::string look();  // At the monitor.
   void report(const node::OnReply& answer, std::size_t minutes, bool is_full);
@@ -222,6 +226,7 @@ struct Assembly::Inside {
   std::unique_ptr<FleetPolicy> rules;
   std::unique_ptr<AnchorService> anchoring;
   std::unique_ptr<JoinService> joins;
+  std::unique_ptr<SeedService> seeds;
   std::vector<PeerAddress> addresses = peer_addresses();  // As at the last look.
   std::unique_ptr<Auditor> auditor;
   std::unique_ptr<TokenService> tokens;
@@ -274,9 +279,7 @@ core::Result<void> Assembly::Inside::open_and_recall() {
     if (is_backup_reader) return core::fail(core::Errc::io, "the backup is damaged");
     if (auto noted = note_salvage(*opened->salvage); !noted) return noted;
   }
-  if (settings.peers.await_join) {
-    if (auto marked = await_join_if_new(*store); !marked) return marked;
-  }
+  if (auto prepared = prepare_identity(); !prepared) return prepared;
   if (auto made = open_secure_peers(); !made) return made;
   const auto joined =
       join_before_start({loop, *store, *secure_peers, settings.peers, hello(), prng.fork("join"),
@@ -313,6 +316,25 @@ core::Result<void> Assembly::Inside::note_salvage(const store::Salvage& salvage)
             "the damage has hit this node's own metadata: it rejoins its cluster under a new id"});
   }
   return note_loss(*store);
+}
+
+core::Result<void> Assembly::Inside::prepare_identity() {
+  if (settings.peers.await_join) {
+    if (auto marked = await_join_if_new(*store); !marked) return marked;
+  }
+  const auto is_waiting = settings.peers.has_token() ? await_join_if_unused(*store) : false;
+  if (!is_waiting) return std::unexpected(is_waiting.error());
+  return check_host(settings.data_dir, settings.host_id, [&](const auto& evidence) {
+    // Each copy of a waiting store gets its own id when it joins.
+    if (*is_waiting) return core::Result<void>{};
+    const auto stored = read_identity(*store);
+    if (stored && stored->id) {
+      notice({core::Severity::warning, "identity",
+              evidence + ", so this node takes a new id. If the original no longer runs: " +
+                  "starling forget " + core::to_text(stored->id)});
+    }
+    return renew_identity(*store);
+  });
 }
 
 core::Result<void> Assembly::Inside::open_secure_peers() {
@@ -473,6 +495,10 @@ void Assembly::Inside::make_node() {
       std::make_unique<JoinService>(JoinService::Parts{loop, *node, *driver, *secure_peers,
                                                        rules->votes(), [this] { return hello(); }},
                                     prng.fork("join"));
+  seeds = std::make_unique<SeedService>(
+      SeedService::Parts{loop, *node, *driver, *secure_peers, *joins, settings,
+                         [this] { return hello(); }, notifier()},
+      prng.fork("seeds"));
   disk = std::make_unique<DiskMonitor>(DiskMonitor::Parts{
       loop, *workers, *store, *node, *driver, [this](const core::Error& error) { give_up(error); },
       [this](const std::string& why) { restart_process("store", why); }});
@@ -591,7 +617,7 @@ core::Result<void> Assembly::Inside::open_clients() {
             // Large buffers do not fit into the gaps that small records leave.
             if (makes_room) return_memory_now();
           },
-          [this] { return node->status(loop.now()); },
+          [this] { return node_status(); },
           [this] { return loop.now(); },
           [this] { return measure(); },
           [this](const node::OnReply& answer, const std::string& folder) {
@@ -860,6 +886,7 @@ void Assembly::Inside::on_signal() {
   if (is_draining) std::_Exit(EXIT_SUCCESS);  // The second signal. Acknowledged writes are logged.
   is_draining = true;
   disk->stop();
+  seeds->stop();
   stop_deadline = loop.now().instant + stop_timeout;
   supervisor.stopping();
   auditor->note_hour();
@@ -878,6 +905,7 @@ void Assembly::Inside::restart_process(const std::string& topic, const std::stri
   must_restart = true;
   is_draining = true;
   disk->stop();
+  seeds->stop();
   stop_deadline = loop.now().instant + anew_timeout;
   clients->drain();
   links->stop_listening();
@@ -958,6 +986,7 @@ void Assembly::Inside::housekeep() {
   follow_roster();
   const auto measured = measure();
   const auto& status = measured.node;
+  seeds->on_status(status);
   count_traffic(status);
   monitor.on_time(measured, loop.now());
   rules->on_time(measured, node_now());
@@ -1015,8 +1044,14 @@ core::Duration Assembly::Inside::look_at_turns() {
   return longest;
 }
 
+node::Status Assembly::Inside::node_status() const {
+  auto status = node->status(loop.now());
+  status.join_obstacle = seeds->obstacle();
+  return status;
+}
+
 views::Measurements Assembly::Inside::measure() const {
-  views::Measurements measured{.node = node->status(loop.now()), .daemon = {}};
+  views::Measurements measured{.node = node_status(), .daemon = {}};
   auto& daemon = measured.daemon;
   daemon.version = version;
   daemon.is_restored = secure_peers->credentials().restored_from.has_value();

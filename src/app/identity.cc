@@ -229,6 +229,21 @@ core::Result<void> await_join_if_new(ports::Store& store) {
   return write_durably(store, batch);
 }
 
+core::Result<bool> await_join_if_unused(ports::Store& store) {
+  const auto roster = read_roster(store);
+  if (!roster) return std::unexpected(roster.error());
+  if (roster->size() > 1 || roster->forgotten_count() > 0 || !roster->tokens().empty())
+    return false;
+  const auto listed = store.snapshot()->list(
+      core::all_keys(), {.want = ports::Want::heads, .records_max = 1, .bytes_max = 1});
+  if (!listed) return std::unexpected(listed.error());
+  if (!listed->records.empty()) return false;
+  ports::Batch batch;
+  set_first_sync(batch, node::FirstSync::blocking);
+  if (auto done = write_durably(store, batch); !done) return std::unexpected(done.error());
+  return true;
+}
+
 std::uint64_t draw_entropy() {
   std::random_device device;
   auto entropy = std::uint64_t{device()} << 32 | device();

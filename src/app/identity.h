@@ -38,6 +38,10 @@ core::Result<void> note_loss(ports::Store& store);
 // sync.
 core::Result<void> await_join_if_new(ports::Store& store);
 
+// Blocks. The same for any store that has never had a peer or a token, and holds no record. Returns
+// whether this is such a store.
+core::Result<bool> await_join_if_unused(ports::Store& store);
+
 // Both functions block. A number that is not stored reads as zero.
 core::Result<std::uint64_t> read_number(const ports::Store& store, ports::Meta name);
 core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch);

@@ -68,7 +68,7 @@ void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invit
     return reply_to.answer(
         node::AdminResult{false, "this node is changing its id or its key already"});
   }
-  request_ = {reply_to, std::move(invitation), std::move(options)};
+  request_ = {reply_to, Purpose::invitation, std::move(invitation), std::move(options)};
   // With --keep-data, SecurePeers refuses the invitation if it leads to this very process.
   if (request_.invitation.key == parts_.peers.credentials().key.hash() &&
       !request_.options.keeps_data) {
@@ -82,6 +82,24 @@ void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invit
                               [this](core::Result<bool> is_member) { on_membership(is_member); });
 }
 
+void JoinService::join_by_token(const std::string& address, Purpose purpose,
+                                std::function<void(const std::string& why)> on_refused) {
+  STARLING_ASSERT(state_ == State::idle);
+  const auto answer = [on_refused = std::move(on_refused)](const node::LocalReply& reply) {
+    const auto& [is_done, text] = std::get<node::AdminResult>(reply);
+    if (!is_done) on_refused(text);
+  };
+  request_ = {{{}, answer}, purpose, {}, {.keeps_data = purpose == Purpose::rejoin}};
+  move_to(State::enrolling);
+  parts_.peers.join_by_token(address, parts_.hello(), prng_,
+                             [this](auto joined) { on_enrolled(std::move(joined)); });
+}
+
+membership::Holdings JoinService::holdings() const {
+  return parts_.node.is_empty() || parts_.node.is_handed_over() ? membership::Holdings::nothing_new
+                                                                : membership::Holdings::own_changes;
+}
+
 // A script may repeat its join. Only the inviting member knows whether it has forgotten this node:
 // a link that it has ended during a partition still looks alive here.
 bool JoinService::seems_member() const {
@@ -93,6 +111,7 @@ bool JoinService::seems_member() const {
 }
 
 bool JoinService::is_return() const {
+  if (request_.purpose != Purpose::invitation) return request_.purpose == Purpose::rejoin;
   return request_.invitation.cluster == parts_.peers.cluster_of_data();
 }
 
@@ -130,7 +149,27 @@ core::Result<void> JoinService::check_data() const {
           "the cluster, type starling join --keep-data INVITATION");
 }
 
-core::Result<void> JoinService::check_welcome(const wire::Welcome& welcome) const {
+core::Result<void> JoinService::check_welcome(const SecurePeers::Joined& joined) const {
+  if (request_.purpose == Purpose::invitation) return check_invited(joined.welcome);
+  return request_.purpose == Purpose::rejoin ? check_rejoin(joined) : check_data();
+}
+
+core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) const {
+  const auto& credentials = parts_.peers.credentials();
+  const auto& ours = parts_.node.roster();
+  // Another cluster may have the same token, but not the same secret. Comparing hashes keeps the
+  // timing independent of that secret.
+  if (identity::sha256(joined.welcome.secret) != identity::sha256(credentials.secret))
+    return core::fail(core::Errc::refused, joined.address + " belongs to another cluster");
+  // An expelled host knows the secret, and could pose as the cluster with a revoked token.
+  if (ours.tokens().is(parts_.peers.token()->id(), membership::TokenState::revoked))
+    return core::fail(core::Errc::refused, "its token is revoked");
+  const auto theirs = membership::Roster::decode(joined.welcome.roster);
+  if (!theirs) return std::unexpected(theirs.error());
+  return membership::may_rejoin({credentials.id, holdings(), ours, *theirs, joined.inviter_key});
+}
+
+core::Result<void> JoinService::check_invited(const wire::Welcome& welcome) const {
   // An application may have stored its defaults while this node waited for the inviter.
   if (auto fine = check_data(); !fine) {
     return core::fail(core::Errc::refused,
@@ -150,7 +189,7 @@ core::Result<void> JoinService::check_welcome(const wire::Welcome& welcome) cons
 void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {
   if (!joined) return finish(false, joined.error().detail);
   auto& welcome = joined->welcome;
-  if (auto fine = check_welcome(welcome); !fine) {
+  if (auto fine = check_welcome(*joined); !fine) {
     parts_.peers.abandon_join();
     return finish(false, fine.error().detail);
   }
@@ -159,7 +198,7 @@ void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {
   watched.answer = [this](node::LocalReply reply) { on_entered(std::move(reply)); };
   parts_.driver.deliver(node::Welcomed{watched, identity::id_of_key(joined->key), joined->key,
                                        std::move(welcome.voucher), std::move(welcome.roster),
-                                       joined->address, is_return(), request_.invitation.key,
+                                       joined->address, is_return(), joined->inviter_key,
                                        request_.options.is_forced, request_.options.keeps_data});
 }
 
@@ -203,7 +242,7 @@ core::Result<bool> join_before_start(const StartupJoin& join) {
   }
   const auto joined = await_welcome(join, *invitation);
   if (!joined) return std::unexpected(joined.error());
-  const auto& [key, welcome, address] = *joined;
+  const auto& [key, welcome, address, inviter_key] = *joined;
   const auto roster = membership::Roster::decode(welcome.roster);
   if (!roster) return std::unexpected(roster.error());
   const auto taken = join_as(

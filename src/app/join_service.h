@@ -15,6 +15,7 @@
 #include "app/secure_peers.h"
 #include "app/votes.h"
 #include "config/settings.h"
+#include "membership/rejoin_rules.h"
 #include "resp/dispatch/service.h"
 
 namespace starling::app {
@@ -26,6 +27,12 @@ class JoinService {
     asking,     // Whether this node is still in the inviter's roster.
     enrolling,  // The member checks the credential, and vouches for the next key.
     entering,   // The node stores its new identity.
+  };
+
+  enum class Purpose : std::uint8_t {
+    invitation,
+    first_join,  // With the token, for an empty store.
+    rejoin,      // With the token and the store's data, into its former cluster only.
   };
 
   // All outlive the service.
@@ -44,12 +51,18 @@ class JoinService {
   void join(const node::ReplyTo& reply_to, identity::Invitation invitation,
             resp::JoinOptions options);
 
+  // Joins through the member at `address`. Requires `idle`. On success the process restarts.
+  void join_by_token(const std::string& address, Purpose purpose,
+                     std::function<void(const std::string& why)> on_refused);
+
   State state() const { return state_; }
+  membership::Holdings holdings() const;
 
  private:
   struct Request {
     node::ReplyTo reply_to;
-    identity::Invitation invitation;
+    Purpose purpose;
+    identity::Invitation invitation;  // Empty with a token.
     resp::JoinOptions options;
   };
 
@@ -63,7 +76,9 @@ class JoinService {
   bool seems_member() const;
   bool is_return() const;
   core::Result<void> check_data() const;
-  core::Result<void> check_welcome(const wire::Welcome& welcome) const;
+  core::Result<void> check_welcome(const SecurePeers::Joined& joined) const;
+  core::Result<void> check_invited(const wire::Welcome& welcome) const;
+  core::Result<void> check_rejoin(const SecurePeers::Joined& joined) const;
 
   Parts parts_;
   core::Prng prng_;

@@ -8,6 +8,11 @@ namespace starling::app::limits {
 // Vouchers in one hello, see core::limits::hello_bytes_max.
 inline constexpr std::size_t vouchers_max = 4;
 
+// Seeds that are asked at the same time: each question costs a handshake.
+inline constexpr std::size_t seed_probes_max = 8;
+// Addresses in one round. A DNS answer has 64 KiB at most, which is room for about this many.
+inline constexpr std::size_t seed_addresses_max = 4096;
+
 // Blocks of the store that the loop reads from the kernel's page cache in one turn: some
 // milliseconds. Workers read the others, and all blocks above store::limits::cached_read_bytes_max.
 inline constexpr std::size_t cached_reads_per_turn = 512;

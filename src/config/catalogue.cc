@@ -10,6 +10,7 @@
 #include "config/values.h"
 #include "core/limits.h"
 #include "identity/invitation.h"
+#include "membership/founding.h"
 
 namespace starling::config {
 namespace {
@@ -17,6 +18,8 @@ namespace {
 using core::Severity;
 
 constexpr std::size_t path_bytes_max = 4096;
+constexpr std::size_t host_id_bytes_max = 256;
+constexpr std::size_t seeds_max = 32;               // One name can stand for any number of hosts.
 constexpr std::size_t socket_path_bytes_max = 107;  // Limit of the operating system (sun_path).
 
 template <typename T>
@@ -81,6 +84,11 @@ bool put_addresses(const Written& value, std::vector<net::SocketAddress>& into) 
   return true;
 }
 
+bool put_set(const Written& value, std::size_t most, auto is_valid, std::set<std::string>& into) {
+  into = {value.items.begin(), value.items.end()};
+  return into.size() <= most && std::ranges::all_of(into, is_valid);
+}
+
 constexpr std::string_view pop_prefixes_allowed =
     "a list of at most 32 prefixes of up to 128 bytes, such as [\"queue:\"], or [\"\"] for all "
     "keys";
@@ -115,6 +123,13 @@ constexpr std::array table{
     Setting{"", "data_dir", Shape::text, "/var/lib/starling", "a path", "Directory of the store",
             [](const Written& value, Settings& to) {
               return put_path(value, 1, path_bytes_max, to.data_dir);
+            }},
+    Setting{"", "host_id", Shape::text, "", "a text of at most 256 bytes, or \"\" if unknown",
+            "Identifies this machine. When it changes, the node takes a new id. The systemd "
+            "service sets it from the firmware",
+            [](const Written& value, Settings& to) {
+              to.host_id = value.text;
+              return value.text.size() <= host_id_bytes_max;
             }},
     Setting{"", "memory", Shape::text, "96MiB", "a size from 32MiB to 1TiB, such as \"96MiB\"",
             "Memory for the whole daemon: caches, memtables, clients, sessions, queues",
@@ -365,6 +380,19 @@ constexpr std::array table{
             "File with the join token. The node notices new contents without a restart",
             [](const Written& value, Settings& to) {
               return put_path(value, 0, path_bytes_max, to.peers.token_file);
+            }},
+    Setting{
+        "peers", "seeds", Shape::list, "",
+        "a list of at most 32 addresses, such as [\"office.example.com:7381\"]",
+        "Where a node with a token looks for its cluster. A DNS name stands for all its addresses",
+        [](const Written& value, Settings& to) {
+          return put_set(value, seeds_max, is_reachable, to.peers.seeds);
+        },
+        true},
+    Setting{"peers", "founders", Shape::list, "", "a list of at most 16 names of nodes",
+            "Nodes that together found the cluster, if all are empty and no seed is a member",
+            [](const Written& value, Settings& to) {
+              return put_set(value, membership::founders_max, is_name, to.peers.founders);
             }},
     Setting{"peers", "proxy", Shape::text, "", "a URL of the form http://[USER:PASSWORD@]HOST:PORT",
             "HTTP proxy for connections to peers; by default the variable https_proxy",

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -61,7 +62,9 @@ struct PeerOptions {
   std::string advertise;      // "host:port" at which peers reach this node; empty: `listen`.
   std::string join;           // An invitation; empty: none.
   bool await_join = false;
-  std::string token;  // A join token; empty: none. Never printed.
+  std::set<std::string> seeds;     // "host:port"
+  std::set<std::string> founders;  // Names of nodes.
+  std::string token;               // A join token; empty: none. Never printed.
   std::string token_file;
   std::optional<net::Proxy> proxy;  // From the setting or from https_proxy; none with `never`.
   UseProxy use_proxy = UseProxy::fallback;
@@ -88,6 +91,7 @@ struct LogOptions {
 struct Settings {
   std::string name;
   std::string data_dir;
+  std::string host_id;               // Empty: unknown.
   std::size_t scrub_days = 0;        // 0: never.
   std::uint64_t conflict_alarm = 0;  // Conflicts in an hour; 0: never.
   std::size_t memory_bytes = 0;

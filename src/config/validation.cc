@@ -22,8 +22,8 @@ class Validation {
       : settings_{settings}, assignments_{assignments}, environment_{environment} {}
 
   core::Result<std::vector<std::string>> run() {
-    for (const auto rule :
-         {&Validation::resp, &Validation::admin, &Validation::token, &Validation::proxy}) {
+    for (const auto rule : {&Validation::resp, &Validation::admin, &Validation::token,
+                            &Validation::seeds, &Validation::proxy}) {
       if (auto broken = (this->*rule)(); !broken) return std::unexpected(broken.error());
     }
     return std::move(warnings_);
@@ -128,6 +128,17 @@ class Validation {
     if (!text) return broken("peers", key, text.error().detail);
     const auto parsed = identity::JoinToken::parse(*text);
     if (!parsed) return broken("peers", key, parsed.error().detail);
+    return {};
+  }
+
+  core::Result<void> seeds() {
+    const auto& peers = settings_.peers;
+    if (!peers.has_token() && !(peers.seeds.empty() && peers.founders.empty())) {
+      return broken("peers", peers.seeds.empty() ? "founders" : "seeds",
+                    "needs a token: run starling token create, and set [peers] token_file");
+    }
+    if (peers.seeds.empty() && peers.founders.size() > 1)
+      return broken("peers", "founders", "they must find each other: list all in [peers] seeds");
     return {};
   }
 

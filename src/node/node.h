@@ -69,6 +69,8 @@ class Node {
   const membership::MemberTable& members() const { return members_.members(); }
   // The members to which this node has a link, in a large cluster.
   const std::vector<core::NodeId>& neighbours() const { return neighbours_.linked(); }
+  // Whether the store has no record, not even a tombstone. False until all are counted.
+  bool is_empty() const;
   bool is_repairing() const { return sessions_.open() > 0; }
   const replica::DiskWatch& disk() const { return storage_.disk; }
   // Node time, which stamps and TTLs use: see core/hybrid_clock.h.

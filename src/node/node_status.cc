@@ -58,6 +58,11 @@ core::WallTime Node::time(core::Now now) {
   return {static_cast<std::int64_t>(clock_.hlc().ms())};
 }
 
+bool Node::is_empty() const {
+  return storage_.is_loaded() && storage_.records.tombstones() == 0 &&
+         storage_.records.live_records() == core::BySpace{};
+}
+
 Status Node::status(core::Now now, Members members) {
   shared_.set_now(now);
   const auto& index = storage_.index;

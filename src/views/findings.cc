@@ -58,6 +58,16 @@ std::string called(const MemberStatus& member, const Status& status) {
 }
 
 HealthFinding writes(const Status& status) {
+  if (status.awaits_cluster()) {
+    return {"node", Level::failure, status.name + " is " + status.first_sync_text(),
+            "start a member, or all founders of a new cluster; compare token, seeds and founders "
+            "under [peers] on all nodes"};
+  }
+  if (!status.join_obstacle.empty()) {
+    return {"node", Level::failure, status.name + " cannot join by itself: " + status.join_obstacle,
+            "check token and seeds under [peers]; or run starling invite on a member, and starling "
+            "join --keep-data INVITATION here"};
+  }
   if (status.readiness == node::Readiness::leaving) {
     return {"node", Level::failure, status.name + " is leaving the cluster, and refuses writes",
             "wait; it accepts writes again if no member takes over its data"};
@@ -450,6 +460,9 @@ HealthFinding horizon(const Measurements& from) {
 }
 
 HealthFinding standing(const Status& status) {
+  // The advice below would found a second cluster.
+  if (status.awaits_cluster())
+    return {"standing", Level::warning, "this node has no data yet", "see the line about the node"};
   if (status.first_sync) {
     return {"standing", Level::warning, "this node may lack keys until its first sync ends",
             "keep it connected to a member that is ready (to serve without one: [resp] "

@@ -14,6 +14,7 @@ std::string progress_text(const FirstSyncProgress& progress) {
 }
 
 std::string Status::first_sync_text() const {
+  if (awaits_cluster()) return "waiting for a cluster: " + join_obstacle;
   const auto text = progress_text(first_sync.value());
   if (forgotten_by) return text + "; a member has forgotten this node";
   if (roster_members == 1) return text + "; this node is alone: type starling join INVITATION";
@@ -33,6 +34,7 @@ std::string Status::why_not_ready() const {
     case Readiness::starting:
       return "no member has answered yet";
     case Readiness::loading:
+      if (awaits_cluster()) return "it is " + first_sync_text();
       return "its first sync is running: " + first_sync_text();
     case Readiness::ready:
       break;

@@ -279,6 +279,8 @@ struct Status {
   HistoryStatus history{};
   PairStatus pairs{};
   std::vector<RefusedPeer> refused_peers;
+  // Why the node cannot join or rejoin with its token, as a clause. Set by the driver.
+  std::string join_obstacle{};
   core::NodeId forgotten_by{};  // The member that says that this node was forgotten; zero: none.
   std::vector<MemberStatus> members;  // This node, then by name: other members, and nodes alive.
   Counters counters;
@@ -290,6 +292,9 @@ struct Status {
   }
   // The node answers commands on its data.
   bool is_serving() const { return is_running() && readiness != Readiness::loading; }
+  bool awaits_cluster() const {
+    return first_sync && roster_members == 1 && !join_obstacle.empty();
+  }
   // A clause for operators; empty if the node is ready.
   std::string why_not_ready() const;
   // "5000 of about 20000 records (25 %)", and what hinders the sync. Requires `first_sync`.

@@ -1,0 +1,51 @@
+#include "membership/rejoin_rules.h"
+
+#include <optional>
+
+namespace starling::membership {
+namespace {
+
+// A node of which the cluster has never heard depends on the voucher of its inviter, or of its own
+// former id. So it shares the fate of the first id in that chain that the cluster knows.
+// Revoking a token ends its vouchers, which is an operator's decision.
+std::optional<stability::RemovalReason> inherited_removal(const Rejoin& rejoin) {
+  const auto& history = rejoin.theirs.membership_history();
+  auto id = rejoin.self;
+  for (auto steps = rejoin.ours.size(); steps > 0 && history.find(id) == nullptr; --steps) {
+    const auto* const contact = rejoin.ours.find(id);
+    if (contact == nullptr) break;
+    if (rejoin.theirs.tokens().is(contact->invitation, TokenState::revoked))
+      return stability::RemovalReason::forgotten;
+    id = contact->inviter;
+  }
+  return history.removal_reason(id);
+}
+
+bool is_inviter_trusted(const Rejoin& rejoin) {
+  for (const auto& [id, contact] : rejoin.theirs.contacts()) {
+    if (contact.key != rejoin.inviter_key) continue;
+    const auto reason = rejoin.ours.membership_history().removal_reason(id);
+    return !reason || *reason == stability::RemovalReason::absent;
+  }
+  return false;
+}
+
+}
+
+core::Result<void> may_rejoin(stability::RemovalReason reason, Holdings holdings) {
+  using enum stability::RemovalReason;
+  if (reason == expelled) return core::fail(core::Errc::refused, "it was expelled");
+  if (reason == absent || holdings == Holdings::nothing_new) return {};
+  return core::fail(core::Errc::refused,
+                    "an operator has removed it, and it holds data that it has not handed over");
+}
+
+core::Result<void> may_rejoin(const Rejoin& rejoin) {
+  if (!is_inviter_trusted(rejoin))
+    return core::fail(core::Errc::refused, "it has removed the member that would admit it");
+  const auto reason = inherited_removal(rejoin);
+  if (!reason) return core::fail(core::Errc::refused, "the member does not list it as removed");
+  return may_rejoin(*reason, rejoin.holdings);
+}
+
+}
