@@ -138,9 +138,9 @@ core::Result<void> JoinService::check_data() const {
   if (request_.options.keeps_data) return {};
   // Dead keys are discarded. A key that is being swept may turn out to be live.
   const auto keys = std::reduce(status.keys.begin(), status.keys.begin() + core::documents + 1);
-  if (keys == 0 && status.pending_sweeps == 0) return {};
+  if (keys == 0 && status.is_index_loaded && status.pending_sweeps == 0) return {};
   if (keys == 0)
-    return core::fail(core::Errc::refused, "this node is still removing deleted keys: try again");
+    return core::fail(core::Errc::refused, "this node is still counting its keys: try again");
   return core::fail(
       core::Errc::refused,
       "this node holds data (" + std::to_string(keys) +

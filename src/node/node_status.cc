@@ -75,6 +75,7 @@ Status Node::status(core::Now now, Members members) {
   status.leave = handover_.status();
   status.forgotten_by = readiness_.forgotten_by();
   status.first_sync = readiness_.progress();
+  status.is_index_loaded = storage_.is_loaded();
   status.records_loaded = replica_.records_loaded();
   status.is_frozen = shared_.is_frozen();
   if (refusal) status.refuses_writes = reason_of(*refusal);

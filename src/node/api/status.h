@@ -206,6 +206,7 @@ struct Status {
   LeaveStatus leave{};
   std::optional<FirstSyncProgress> first_sync{};  // Until it ends, also if the node serves early.
   std::uint64_t records_loaded = 0;               // Read from the store to fill the index.
+  bool is_index_loaded = true;                    // Until then, the numbers of keys are too low.
   bool is_frozen = false;
   std::string refuses_writes;  // The reason; empty: writes are accepted.
   bool is_disk_tight = false;  // Repair brings the node only deletes.
