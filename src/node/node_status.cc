@@ -301,7 +301,6 @@ void Node::add_members(Status& status) {
   }
   status.overdue_without_quorum = roll_calls_.overdue_without_quorum();
   for (const auto& [id, contact] : roster.contacts()) {
-    if (!contact.standing.is_voter()) status.non_voters.push_back(id);
     if (id == status.id || members_.members().find(id) != nullptr) continue;
     // This member has not been heard since the start, but it still counts for the horizon.
     status.members.push_back(
@@ -313,6 +312,8 @@ void Node::add_members(Status& status) {
          .inviter = contact.inviter,
          .key = contact.key});
   }
+  for (auto& row : status.members)
+    row.counts_for_majority = row.is_in_roster && roster.find(row.id)->standing.is_voter();
   std::ranges::sort(status.members.begin() + 1, status.members.end(), {}, &MemberStatus::name);
 }
 

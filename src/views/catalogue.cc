@@ -341,6 +341,9 @@ constexpr Metric rows[] = {
     // Members.
     gauge("roster_members", Unit::count, "Members on the roster, this node included.",
           status<&Status::roster_members>),
+    gauge("forgotten_ids", Unit::count,
+          "Ids that were removed from the roster. They are kept for ever, up to a limit.",
+          status<&Status::forgotten_ids>),
     gauge("members_alive", Unit::count, {"members", "state=alive"},
           "Members by state, this node included.", members<MemberState::alive>),
     gauge("members_suspect", Unit::count, {"members", "state=suspect"}, "",

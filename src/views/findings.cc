@@ -117,7 +117,7 @@ bool reaches_majority(const Status& status) {
     if (!member.is_in_roster) continue;
     const bool is_proven = member.is_linked || member.is_equal();
     const bool is_reached = member.is_self || (member.state == MemberState::alive && is_proven);
-    if (is_reached && std::ranges::binary_search(status.non_voters, member.id)) continue;
+    if (is_reached && !member.counts_for_majority) continue;
     reached[member.id] = is_reached;
     lead += is_reached ? 1 : -1;
   }

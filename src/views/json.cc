@@ -96,6 +96,7 @@ Json member_json(const node::MemberStatus& member) {
             {"state", membership::name_of(member.state)},
             {"self", member.is_self},
             {"in_roster", member.is_in_roster},
+            {"counts_for_majority", member.counts_for_majority},
             {"site", member.site},
             {"linked", member.is_linked},
             {"distant", member.is_distant},

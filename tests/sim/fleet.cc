@@ -41,6 +41,7 @@ Knobs knobs_of_fleet(const FleetOptions& options) {
   knobs.history.is_on = options.has_history;
   knobs.misses_per_1000 = options.misses_per_1000;
   knobs.forget_after = options.forget_after;
+  knobs.keep_deletes = options.keep_deletes;
   return knobs;
 }
 
@@ -94,9 +95,13 @@ void Fleet::found(std::size_t members) {
   }
 }
 
-void Fleet::invite(std::size_t host) {
-  hosts_[host]->join(*hosts_[0]);
+void Fleet::invite(std::size_t host, std::size_t inviter) {
+  hosts_[host]->join(*hosts_[inviter]);
   start(host);
+}
+
+void Fleet::rejoin(std::size_t host, std::size_t inviter) {
+  if (hosts_[host]->join(*hosts_[inviter])) rejoining_.insert(host);
 }
 
 void Fleet::start(std::size_t host) {
@@ -122,7 +127,13 @@ void Fleet::on_down(std::size_t host, bool is_noticed) {
 }
 
 void Fleet::on_restart_process(std::size_t host, const std::string& reason) {
-  broken_.push_back(std::format("host {} restarts: {}", host, reason));
+  if (rejoining_.erase(host) == 0)
+    return broken_.push_back(std::format("host {} restarts: {}", host, reason));
+  // Not within the host's own turn.
+  timeline_.after(0s, [this, host] {
+    kill(host);
+    start(host);
+  });
 }
 
 void Fleet::call(std::size_t host, const core::Bytes& key,

@@ -32,6 +32,7 @@ struct FleetOptions {
   std::uint64_t misses_per_1000 = 0;  // Of reads from a store's memory.
   bool is_metered = false;            // All links are.
   core::Duration forget_after{};
+  core::Duration keep_deletes{};
 };
 
 class Fleet final : private Receiver, private Surroundings {
@@ -41,8 +42,10 @@ class Fleet final : private Receiver, private Surroundings {
   // ---- what happens -----------------------------------------------------------------------------
   // The first `members` hosts start within two seconds, as members of one roster.
   void found(std::size_t members);
-  // The host joins with an invitation of the first one.
-  void invite(std::size_t host);
+  // The host joins with an invitation of another one.
+  void invite(std::size_t host, std::size_t inviter = 0);
+  // A running host joins with its data, and restarts under a new id.
+  void rejoin(std::size_t host, std::size_t inviter);
   void start(std::size_t host);
   // `is_noticed`: its links are closed at once, as if only the process had ended.
   void lose_power(std::size_t host, bool is_noticed = false);
@@ -164,6 +167,7 @@ class Fleet final : private Receiver, private Surroundings {
   core::IdMap<std::size_t> host_of_id_;
   std::vector<std::multiset<std::size_t>> dials_;  // By host.
   std::set<std::size_t> were_down_;
+  std::set<std::size_t> rejoining_;
   std::set<std::size_t> writers_;
   std::set<std::size_t> audited_;
   std::map<core::Bytes, core::RecordHead> book_;  // The newest version of each key.

@@ -111,6 +111,7 @@ struct MemberStatus {
   membership::MemberState state = membership::MemberState::alive;
   bool is_self = false;
   bool is_in_roster = false;  // False: a node that is alive and about to join, or was forgotten.
+  bool counts_for_majority = true;  // It is a voter: see membership/standing.h.
   bool is_linked = false;
   bool is_metered = false;
   LinkProtection protection{};  // Of its link; empty without one.
@@ -255,8 +256,7 @@ struct Status {
   std::uint64_t roster_hash = 0;
   std::size_t roster_members = 0;
   std::size_t forgotten_ids = 0;
-  // These two are filled with `members`, in order of ids. See membership/roll_call.h.
-  std::vector<core::NodeId> non_voters{};
+  // Members that `forget_after` cannot remove, in order of ids. Filled together with `members`.
   std::vector<core::NodeId> overdue_without_quorum{};
   bool is_large = false;  // In a large cluster this node has links to some members only.
   core::Hlc horizon;      // 0: it has never moved.

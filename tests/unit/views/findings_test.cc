@@ -165,6 +165,31 @@ TEST_CASE("exactly one side of any partition is told to forget the other") {
   for (unsigned side = 1; side < 15; ++side) CHECK(is_told(side) != is_told(15 - side));
 }
 
+TEST_CASE("hosts that join a minority do not make it advise forget") {
+  auto status = healthy().node;
+  for (const std::size_t away : {1U, 2U}) {
+    status.members[away].state = MemberState::dead;
+    status.members[away].heard_ago = 200h;
+  }
+  for (const unsigned id : {4U, 5U}) status.members.push_back(member(id, "new"));
+  CHECK(is_long_gone(status.members[1], status));
+  status.members[3].counts_for_majority = status.members[4].counts_for_majority = false;
+  CHECK_FALSE(is_long_gone(status.members[1], status));
+}
+
+TEST_CASE("doctor warns before the list of forgotten ids is full") {
+  const auto level = [](std::size_t ids) {
+    auto from = healthy();
+    from.node.forgotten_ids = ids;
+    const auto findings = findings_of(from, {}, now);
+    const auto found = std::ranges::find(findings, "roster", &HealthFinding::topic);
+    return found == findings.end() ? Level::ok : found->level;
+  };
+  CHECK(level(8'447) == Level::ok);
+  CHECK(level(8'448) == Level::warning);
+  CHECK(level(11'264) == Level::failure);
+}
+
 TEST_CASE("each cause that holds the purge back has its own remedy") {
   const auto advice = [](const std::function<void(Measurements&)>& plant) {
     auto from = healthy();

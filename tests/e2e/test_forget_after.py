@@ -1,0 +1,146 @@
+"""`forget_after` removes members that stay away, and their hosts return by themselves with a token. After `leave` or
+`forget`, only a store without writes of its own does so."""
+import contextlib
+import pathlib
+import secrets
+import shutil
+import sys
+import tempfile
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(TOP / "tools/harness"))
+
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+
+checks = Checks()
+
+
+def wait_for_status(node, holds, what):
+    def is_so():
+        with contextlib.suppress(OSError):
+            return holds(node.status())
+
+    wait_until(is_so, 60, lambda: f"{what} on {node.name}:\n{node.log_tail()}", interval=0.1)
+
+
+def wait_for_members(node, count):
+    wait_for_status(node, lambda status: status["roster_members"] == count, f"{count} members")
+
+
+def wait_for_return(node, old_id):
+    wait_for_status(node, lambda status: status["id"] != old_id and status["ready"] and not status["rejoining"], "a new id")
+
+
+def start_refused(node, reason, **settings):
+    start = len(node.log())
+    node.start(**settings)
+    wait_until(lambda: any("cannot join by itself" in line and reason in line for line in node.log()[start:].splitlines()),
+               60, lambda: f"{reason!r} in the log of {node.name}:\n{node.log_tail()}")
+
+
+def wipe(node):
+    node.kill()
+    shutil.rmtree(node.folder / "data")
+    node.write_config()
+
+
+def partition(cluster):
+    a, b, c, d = cluster.nodes
+    with checks.case("the majority forgets a host behind a partition; the minority forgets nobody, and doctor says why"):
+        a.redis("MSET", "deleted by a", 1, "deleted by c", 1)
+        cluster.wait_equal("abc")
+        wait_until(lambda: all(member["counts_for_majority"] for member in a.members().values()), 30, "three voters")
+        cluster.partition("ab", "cd")
+        d.start(peers__seeds=[c.peer_address, a.peer_address]).wait_ready()
+        old = {node: node.status()["id"] for node in (c, d)}
+        wait_for_members(a, 2)
+        contains(a.log(), "away for longer than forget_after")
+        wait_until(lambda: "forget_after cannot remove edge-a, edge-b" in c.cli("doctor").stdout, 60, "doctor's warning", 0.5)
+        equal(c.status()["roster_members"], 4)
+
+    with checks.case("that host returns by itself with its writes and deletes, and so does one that joined it meanwhile"):
+        a.redis("DEL", "deleted by a")
+        c.redis("DEL", "deleted by c")
+        for node in (a, c, d):
+            node.redis("SET", node.name, 1)
+            node.redis("INCR", "counter")
+        cluster.heal()
+        for node in (c, d):
+            wait_for_return(node, old[node])
+        for status in cluster.wait_equal():
+            equal((status["roster_members"], status["rescued_records"]), (4, 0))
+        equal(sorted(b.redis("KEYS", "*")), [b"counter", b"edge-a", b"edge-c", b"edge-d"])
+        equal(b.redis("GET", "counter"), b"3")
+
+
+def scale_down(cluster):
+    a, b, c, d = cluster.nodes
+    old = {node: node.status()["id"] for node in cluster.nodes}
+    with checks.case("one member forgets three that have handed over at shutdown"):
+        for node in (d, c, b):
+            node.stop()
+        wait_for_members(a, 1)
+
+    with checks.case("a removed host refuses another cluster with the same token, and then returns to its own"):
+        wipe(d)
+        d.start(peers__seeds=[d.peer_address], peers__founders=[d.name]).wait_ready()
+        cluster.partition("a", "c")
+        start_refused(c, "another cluster", peers__seeds=[d.peer_address])
+        equal((c.status()["id"], d.status()["roster_members"], d.redis("DBSIZE")), (old[c], 1, 0))
+        d.kill()
+        c.redis("SET", "late", 1)
+        c.stop()
+        cluster.heal()
+        c.write_config()
+        wait_for_return(c.start(), old[c])
+        cluster.wait_equal("ac")
+        equal(a.redis("GET", "late"), b"1")
+
+    with checks.case("after forget, a store that was handed over returns"):
+        contains(a.cli("forget", old[b], "--yes", check=True).stdout, "is forgotten now")
+        wait_for_return(b.start(), old[b])
+
+
+def by_operator(cluster):
+    a, b, c, _ = cluster.nodes
+    with checks.case("after leave, a store returns at its next start"):
+        old = b.status()["id"]
+        b.cli("leave", "--yes", check=True)
+        wait_for_members(a, 2)
+        equal(b.status()["id"], old)
+        b.stop()
+        wait_for_return(b.start(), old)
+
+    with checks.case("after forget, a store with writes of its own stays out, and an empty one joins"):
+        old = c.status()["id"]
+        cluster.partition("ab", "c")
+        c.redis("SET", "unsent", 1)
+        c.kill()
+        cluster.heal()
+        wait_until(lambda: a.cli("forget", old, "--yes").returncode == 0, 60, "forget", 0.5)
+        cluster.wait_equal("ab")
+        start_refused(c, "starling join")
+        equal((c.status()["id"], c.redis("GET", "unsent"), a.redis("GET", "unsent")), (old, b"1", None))
+        wipe(c)
+        wait_for_return(c.start(), old)
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        cluster = Cluster(pathlib.Path(folder, "c"), 4)
+        checks.nodes = cluster.nodes
+        first = cluster.nodes[0]
+        cluster.settings = {"peers.token": secrets.token_hex(24), "peers.seeds": [first.peer_address],
+                            "peers.founders": [first.name], "peers.forget_after": "5s"}
+        try:
+            for node in cluster.nodes[:3]:
+                node.start().wait_ready()
+            for part in (partition, scale_down, by_operator):
+                part(cluster)
+        finally:
+            cluster.destroy()
+    checks.end()
+
+
+main()

@@ -1,0 +1,83 @@
+// The safety of the rule is tested in tests/model/forget_after_test.cc.
+
+#include "membership/roll_call.h"
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+
+#include "membership/absences.h"
+#include "support/rosters.h"
+
+namespace starling::membership::roll_call_test {
+namespace {
+
+using namespace std::chrono_literals;
+using enum Presence;
+
+constexpr Standing voter{1, Standing::Tenure::established};
+constexpr Standing stopped = voter.in(Standing::Phase::handed_over);
+
+TEST_CASE("no member expires for which the list of forgotten ids has no room") {
+  std::vector<RollEntry> roll{
+      {{1}, voter, present}, {{2}, stopped, overdue}, {{3}, stopped, overdue}};
+  for (const std::size_t room : {0U, 1U, 2U})
+    CHECK(changes_after(roll, {1}, room).standings.size() == room);
+  roll[2].standing.tenure = Standing::Tenure::expired;
+  CHECK(changes_after(roll, {1}, 1).removals.size() == 1);
+  CHECK(changes_after(roll, {1}, 1).standings.empty());
+  CHECK(changes_after(roll, {1}, 0).is_empty());
+}
+
+TEST_CASE("a member that shuts down keeps a vote that the others cannot spare") {
+  std::vector<RollEntry> roll{{{1}, voter, present}, {{2}, {}, present}};
+  CHECK_FALSE(can_spare_vote(roll, {1}));
+  roll[1].standing = voter;
+  roll.push_back({{3}, voter, away});
+  CHECK(can_spare_vote(roll, {1}));
+  roll.push_back({{4}, voter, away});
+  CHECK_FALSE(can_spare_vote(roll, {1}));
+}
+
+TEST_CASE("a standing is stored and merged with the roster, and leaves roots comparable") {
+  const auto before = starling::testing::make_roster({{{1}, "a", ""}, {{2}, "b", ""}});
+  auto after = before;
+  CHECK(after.raise_standing({2}, stopped));
+  CHECK_FALSE(after.raise_standing({2}, voter));
+  CHECK(after.set_contact({{2}, "renamed"}));
+  CHECK(after.hash() == before.hash());
+  CHECK(after.hash_of_keys() != before.hash_of_keys());
+  CHECK(Roster::decode(after.encode()).value() == after);
+  CHECK(before.with(after).find({2})->standing == stopped);
+  CHECK(after.with(before).find({2})->standing == stopped);
+}
+
+TEST_CASE("the strictest reason of a removal counts, in either order") {
+  using enum stability::RemovalReason;
+  stability::MembershipHistory one, other;
+  one.forget({1}, {5}, absent);
+  other.forget({1}, {5}, forgotten);
+  CHECK(one.hash() != other.hash());
+  one.forget({1}, {5}, forgotten);
+  other.forget({1}, {5}, absent);
+  CHECK(one == other);
+  CHECK(one.removal_reason({1}) == forgotten);
+}
+
+TEST_CASE("absences survive a restart, and a return must be saved at once") {
+  Absences first;
+  first.on_seen({1});
+  first.on_missed({1}, 9s);
+  first.on_missed({2}, 9s);
+  Absences second{first.save()};
+  CHECK(second.was_seen_within({1}, 10s));
+  CHECK_FALSE(second.was_seen_within({1}, 9s));
+  CHECK_FALSE(second.was_seen_within({2}, 10s));
+  CHECK(second.stored() == Absences::Stored::exact);
+  second.on_seen({1});
+  CHECK(second.stored() == Absences::Stored::too_long);
+  CHECK(Absences{first.save() + "x"}.away_for({1}).count() == 0);
+}
+
+}
+}
