@@ -143,6 +143,7 @@ struct HandoverRequest {
     high @5 :UInt64;
   }
   rosterHash @6 :UInt64;
+  # The exclusive or of `rosterHash` and `keysHash` of its heartbeats.
 
   enum Purpose {
     stop @0;
@@ -173,7 +174,7 @@ struct HandoverReply {
     lacksRecords @0;
     # Also if it has not removed the requester.
     holdsAll @1;
-    # Durably: it has the same records and roster, or its frontier for the requester is at `cut`.
+    # Durably: it has the same roster, and the same records or a frontier that has reached `cut`.
     removed @2;
     # Durably. The requester closes the link.
   }

@@ -75,7 +75,7 @@ constexpr core::Duration starting_interval = 50ms;
 enum class StopStep : std::uint8_t { clients, handover, node, links };
 constexpr core::Duration stop_timeout = 10s;
 // For the handover and the last sync, even if clients have used up the time above.
-constexpr core::Duration stop_timeout_after_clients = node::limits::shutdown_handover_timeout + 1s;
+constexpr core::Duration stop_timeout_after_clients = node::limits::shutdown_handover_timeout + 3s;
 constexpr core::Duration anew_timeout = 1s;
 // Addresses in the copy of the identity may be this old. Changes of members are copied at once.
 constexpr core::Duration identity_copy_interval = 60s;

@@ -33,7 +33,9 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
            .measure = [this] { return own_metrics(); },
            .answer_roll_call =
                [this](const Survey& call) {
-                 return has_left() ? std::nullopt : roll_calls_.answer(call);
+                 // Its receiver would not learn what a node has agreed to after its handover.
+                 const bool is_going = has_left() || leave_state() == LeaveState::handing_over;
+                 return is_going ? std::nullopt : roll_calls_.answer(call);
                },
            .on_frontiers_wanted =
                [this] { frontier_gossip_.on_surveyed(storage_.index.newest_cut()); },

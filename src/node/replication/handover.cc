@@ -121,7 +121,7 @@ void Handover::ask() {
   if (!storage_.is_loaded()) return;
   auto& request = attempt_->request;
   request.records = storage_.index.newest();
-  request.roster_hash = storage_.stability.roster_hash();
+  request.roster_hash = roster_version();
   const auto cut = storage_.index.newest_cut();
   const bool is_new_cut = std::exchange(attempt_->roots_sent_at, cut) != cut;
   for (const auto peer : candidates()) {
@@ -180,6 +180,10 @@ std::string Handover::obstacle() const {
   for (const auto peer : peers)
     text += (text.empty() ? "" : "; ") + name_of(peer) + clause_of(asked_of(peer).reply);
   return text.empty() ? "no member is reachable" : text;
+}
+
+std::uint64_t Handover::roster_version() const {
+  return storage_.stability.roster_hash() ^ parts_.joining.hash_of_keys();
 }
 
 std::string Handover::name_of(core::NodeId id) const {
@@ -303,10 +307,12 @@ bool Handover::is_shutdown_worth_delaying() const {
 }
 
 bool Handover::has_unsent_writes() const {
-  if (writer_.is_handed_over() || shared_up_to_ == writer_.last_stamp()) return false;
+  if (shared_up_to_ == writer_.last_stamp()) return false;
   if (parts_.readiness.is_loading() || (storage_.is_loaded() && storage_.index.newest().count == 0))
     return false;
   const auto& stability = storage_.stability;
+  if (inherited_at_ && !stability.has_covered_one_after(*inherited_at_)) return true;
+  if (writer_.is_handed_over()) return false;
   const bool are_earlier_held = writer_.was_handed_over_at_start() || shared_up_to_ ||
                                 stability.has_covered_one_after(writer_.last_stamp_before_start());
   const auto last = writer_.last_client_stamp();
@@ -344,12 +350,13 @@ void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
   parts_.rumours.acknowledge(peer);
   const auto& stability = storage_.stability;
   // Equal records need no cut to pass. While others write, only the frontier can give the proof.
-  const bool is_equal = storage_.is_loaded() && request.records == storage_.index.newest() &&
-                        request.roster_hash == stability.roster_hash();
+  const bool is_equal = storage_.is_loaded() && request.records == storage_.index.newest();
   if (is_equal && request.purpose == HandoverPurpose::stop &&
       writer_.has_stored_up_to(writer_.last_stamp()))
     shared_up_to_ = writer_.last_stamp();
-  const bool holds_all = is_equal || stability.frontier_of(peer) >= request.cut;
+  // The peer may be the only member that knows of an expulsion, or of the result of a roll call.
+  const bool holds_all = request.roster_hash == roster_version() &&
+                         (is_equal || stability.frontier_of(peer) >= request.cut);
   reply(peer, request.number,
         holds_all ? HandoverResult::holds_all : HandoverResult::lacks_records);
 }
@@ -383,6 +390,8 @@ void Handover::remove(core::NodeId peer, std::uint64_t number) {
   if (standing(true) != Standing::ready ||
       !parts_.joining.remove_members({&peer, 1}, stability::RemovalReason::left))
     return reply(peer, number, HandoverResult::lacks_records);
+  inherited_at_ = clock_.hlc();
+  shared_up_to_.reset();
   closing_.emplace(peer, clock_.instant() + limits::removed_link_timeout);
   reply(peer, number, HandoverResult::removed);
 }

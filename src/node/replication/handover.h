@@ -97,7 +97,7 @@ class Handover {
   bool is_shutdown_worth_delaying() const;
   // `receiver` is zero if no member has confirmed.
   void finish_shutdown(core::NodeId receiver);
-  // Whether this store may have own writes that no other host has.
+  // Whether this store may be the only one with its own writes, or those of a member that left.
   bool has_unsent_writes() const;
 
   HandoverReply::Standing standing(bool holds_all) const;
@@ -107,6 +107,7 @@ class Handover {
 
   std::optional<Refusal> refusal() const;
   void warn_of_stranded_writes();
+  std::uint64_t roster_version() const;
   std::string name_of(core::NodeId id) const;
 
   Shared& shared_;
@@ -122,6 +123,7 @@ class Handover {
   OnHandedOver on_stopped_;
   // A member that was shutting down held all writes of this store up to this last_stamp().
   std::optional<core::Hlc> shared_up_to_;
+  std::optional<core::Hlc> inherited_at_;          // When a member last left its data to this node.
   std::set<core::NodeId> syncing_for_;             // Peers whose reply waits for the disk.
   std::map<core::NodeId, core::Instant> closing_;  // Removed members, until their links close.
   core::Hlc last_write_seen_;

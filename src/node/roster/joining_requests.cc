@@ -186,6 +186,7 @@ void Joining::on_forget(const LocalForget& request) {
               " is forgotten: every member that learns of this stops waiting for it; its links "
               "end. To let it return, type starling invite here, and starling join --keep-data "
               "INVITATION there";
+  if (!request.is_expulsion) text += ". Writes that it has not handed over exist only on its disk";
   const auto invitees =
       std::ranges::count_if(rosters_.newest().contacts(), [&](const auto& member) {
         return member.second.inviter == id && member.first != options_.id;
