@@ -10,7 +10,7 @@ spec:
     spec:
       nodeSelector: {starling: "yes"}
       hostNetwork: true                   # Addresses of hosts stay, those of Pods do not.
-      terminationGracePeriodSeconds: 20   # The node needs up to 10.
+      terminationGracePeriodSeconds: 20   # The node needs up to 18.
       automountServiceAccountToken: false
       enableServiceLinks: false           # Else a Service "starling-peers" would look like a setting.
       securityContext:

@@ -19,7 +19,7 @@ spec:
   template:
     metadata: {labels: {app: shop}}
     spec:
-      terminationGracePeriodSeconds: 20   # For the application and then the node, which needs up to 10.
+      terminationGracePeriodSeconds: 20   # For the application and then the node, which needs up to 18.
       automountServiceAccountToken: false
       enableServiceLinks: false           # Else a Service "starling-peers" would look like a setting.
       securityContext:

@@ -59,7 +59,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         follow(hosts, "members.md", "Replace a host")
         expect([a, b, c], b"1", b"1", b"2")
     with checks.case("a host is removed, and returns without what was deleted meanwhile"):
-        follow(hosts, "members.md", "Remove a host")
+        follow(hosts, "removing-hosts.md", "Remove a running host")
         a.redis("DEL", "price:salt")
         await_purge([a, b])
         stolen = follow(hosts, "members.md", "Let a forgotten host return")

@@ -216,6 +216,11 @@ inline std::vector<NamedFrame> frames() {
           .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90});
   add("node/link_use", node::LinkUse{true, 1, {98}, true, {{102}}});
   add("node/metering_update", node::MeteringUpdate{node::Metering::always});
+  add("node/handover_request",
+      node::HandoverRequest{
+          node::HandoverRequest::Purpose::leave, 103, {1'700'000'003}, {104, {105, 106}}, 107});
+  add("node/handover_reply", node::HandoverReply{103, node::HandoverReply::Standing::stopping,
+                                                 node::HandoverReply::Result::holds_all});
   add("node/dial_test", node::DialTest{true, true});
   add("node/survey",
       node::Survey{{91}, 92, {.cut = {1'700'000'002}, .root = {93, {94, 95}}}, {96}});

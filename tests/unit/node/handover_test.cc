@@ -1,0 +1,203 @@
+#include <doctest/doctest.h>
+
+#include <chrono>
+
+#include "fake_trio.h"
+
+namespace starling::node::handover_test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::FakeHost;
+
+struct Members : testing::FakeTrio {
+  Members() {
+    start();
+    pass(5s);
+    a.set("k", "v");
+    pass(5s);
+  }
+};
+
+void leave(FakeHost& host) { host.deliver(LocalLeave{host.make_reply_to(++host.tickets), 10s}); }
+
+constexpr std::uint64_t shutdown_ticket = 1000;
+void shut_down(FakeHost& host) {
+  host.deliver(LocalAdmin{host.make_reply_to(shutdown_ticket), LocalAdmin::Act::hand_over});
+}
+bool may_stop(FakeHost& host) { return host.reply_to(shutdown_ticket).has_value(); }
+bool has_warned(FakeHost& host) { return host.has_noticed("no other host has confirmed"); }
+
+std::string progress_of(FakeHost& host) { return host.node.status(host.now).leave.text; }
+
+std::optional<Refusal> try_write(FakeHost& host) {
+  const auto reply = host.set("probe", "v").value();
+  const auto* const refused = std::get_if<Refused>(&reply);
+  return refused == nullptr ? std::nullopt : std::optional{refused->why};
+}
+
+void sync(FakeHost& host) {
+  host.answers_syncs = true;
+  for (const auto& one : std::exchange(host.unsynced, {})) host.deliver(Synced{one.sync});
+}
+
+std::uint64_t stored(FakeHost& host, ports::Meta name) {
+  return decode_meta_number(host.store.meta[name]);
+}
+
+Persisted persisted_by(FakeHost& host) {
+  Persisted persisted;
+  persisted.roster = host.store.meta.at(ports::Meta::roster);
+  persisted.is_handed_over = stored(host, ports::Meta::handed_over) != 0;
+  persisted.left_as = {stored(host, ports::Meta::left_as)};
+  return persisted;
+}
+
+TEST_CASE_FIXTURE(Members, "leave: each step waits for the disk of the node that takes it") {
+  send_away(c);
+  b.answers_syncs = false;
+  a.set("last", "v");
+  leave(a);
+  CHECK(try_write(a) == Refusal::leaving);
+  pass(100ms, 20ms);
+  CHECK(a.node.leave_state() == LeaveState::handing_over);
+
+  a.answers_syncs = false;
+  sync(b);
+  pass(100ms, 20ms);
+  CHECK(a.node.leave_state() == LeaveState::awaiting_removal);
+  CHECK(b.node.roster().contains({1}));
+
+  b.answers_syncs = false;
+  sync(a);
+  pass(100ms, 20ms);
+  CHECK(a.node.leave_state() == LeaveState::awaiting_removal);
+
+  sync(b);
+  carry();
+  CHECK(a.node.leave_state() == LeaveState::removed);
+  CHECK(a.node.has_left_in_this_run());
+  CHECK(b.node.roster().membership_history().removal_reason({1}) == stability::RemovalReason::left);
+  CHECK(testing::answer(b.get("last")) == "v");
+  CHECK(b.dropped.empty());
+  b.pass(limits::removed_link_timeout);
+  CHECK(std::ranges::any_of(b.dropped, &DropLink::is_forgotten));
+
+  FakeHost restarted{FakeHost::options_of(1), persisted_by(a)};
+  restarted.start();
+  CHECK(try_write(restarted) == Refusal::left);
+  CHECK(restarted.node.status(restarted.now).readiness == Readiness::left);
+  CHECK_FALSE(restarted.node.has_left_in_this_run());
+}
+
+TEST_CASE_FIXTURE(Members, "leave: members that are leaving or stopping confirm nothing") {
+  leave(a);
+  leave(b);
+  shut_down(c);
+  pass(9s);
+  CHECK(progress_of(a) == "handing over: n2 is leaving; n3 is stopping");
+  pass(1s);
+  for (auto* const host : {&a, &b}) {
+    CHECK(host->node.leave_state() == LeaveState::failed);
+    CHECK_FALSE(try_write(*host));
+  }
+}
+
+TEST_CASE_FIXTURE(Members, "leave: a confirmation of an earlier attempt does not count") {
+  send_away(c);
+  leave(a);
+  for (auto& one : std::exchange(a.frames, {})) {
+    if (one.peer == core::NodeId{2}) b.deliver(FrameReceived{{1}, one.frame});
+  }
+  const auto late = b.frames.back().frame;
+  REQUIRE(std::get<HandoverReply>(late.body).result == HandoverReply::Result::holds_all);
+  a.pass(10s);
+  REQUIRE_FALSE(try_write(a));
+  leave(a);
+  a.deliver(FrameReceived{{2}, late});
+  CHECK(a.node.leave_state() == LeaveState::handing_over);
+}
+
+TEST_CASE_FIXTURE(Members, "leave: the receiver is responsible for the writes that it took over") {
+  send_away(c);
+  a.set("of a", "v");
+  leave(a);
+  pass(1s);
+  REQUIRE(a.node.leave_state() == LeaveState::removed);
+  send_away(a);
+  SUBCASE("when it shuts down") {
+    shut_down(b);
+    CHECK(has_warned(b));
+  }
+  SUBCASE("when it leaves") {
+    leave(b);
+    bring_back(c);
+    for (int step = 0; step < 500 && !b.node.has_left(); ++step) pass(20ms, 20ms);
+    CHECK(b.node.has_left());
+    CHECK(testing::answer(c.get("of a")) == "v");
+  }
+}
+
+TEST_CASE_FIXTURE(Members, "leave: refused for the only member, and with a rescue list") {
+  Persisted persisted;
+  std::string advice = "starling backup";
+  SUBCASE("alone") {}
+  SUBCASE("rescue list") {
+    persisted = persisted_by(a);
+    persisted.rescued_records.unmarked = 1;
+    advice = "starling rescue list";
+  }
+  FakeHost host{FakeHost::options_of(1), persisted};
+  host.start();
+  leave(host);
+  CHECK(host.node.leave_state() == LeaveState::failed);
+  CHECK(progress_of(host).contains(advice));
+}
+
+TEST_CASE_FIXTURE(Members, "shutdown: idle nodes stop one after another without any delay") {
+  for (auto* const host : {&a, &b, &c}) {
+    shut_down(*host);
+    carry();
+    CHECK(may_stop(*host));
+    CHECK(host->node.is_handed_over() == (host != &c));
+    CHECK_FALSE(has_warned(*host));
+    send_away(*host);
+  }
+}
+
+TEST_CASE_FIXTURE(Members, "shutdown: silent members delay it longer if writes are unsent") {
+  deaf = {&b, &c};
+  bool has_unsent = false;
+  SUBCASE("nothing is unsent") {}
+  SUBCASE("a write is unsent") { has_unsent = !try_write(a); }
+  shut_down(a);
+  pass((has_unsent ? limits::shutdown_handover_timeout : limits::handover_reply_timeout) - 250ms);
+  CHECK_FALSE(may_stop(a));
+  pass(250ms);
+  CHECK(may_stop(a));
+  CHECK(has_warned(a) == has_unsent);
+  CHECK_FALSE(a.node.is_handed_over());
+}
+
+TEST_CASE_FIXTURE(Members, "shutdown: a node that is forgotten afterwards starts no new writes") {
+  shut_down(a);
+  carry();
+  FakeHost host{FakeHost::options_of(1), persisted_by(a)};
+  host.start();
+  const PeerRefused verdict{"host-2:1", {2}, LinkRefusal::forgotten, true};
+  SUBCASE("it has not written since") {
+    host.deliver(verdict);
+    CHECK(try_write(host) == Refusal::forgotten);
+  }
+  SUBCASE("it is at work, so it goes on and warns") {
+    REQUIRE_FALSE(try_write(host));
+    CHECK(decode_meta_number(host.store.meta.at(ports::Meta::handed_over)) == 0);
+    host.deliver(verdict);
+    CHECK_FALSE(host.has_noticed("clients write to this node"));
+    CHECK_FALSE(try_write(host));
+    CHECK(host.has_noticed("clients write to this node"));
+  }
+}
+
+}
+}
