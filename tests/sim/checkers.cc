@@ -14,6 +14,10 @@ bool has_passed(core::Hlc horizon, const core::RecordHead& head) {
   return from && *from <= horizon;
 }
 
+bool has_value(const core::RecordHead& head, core::Hlc now) {
+  return head.is_live(now.ms()) && !head.is_reset();
+}
+
 namespace {
 
 std::string text_of(const core::Bytes& key) { return text_of_key(key); }
@@ -140,6 +144,20 @@ Violations check_purged(std::size_t host, const Contents& contents, core::Hlc ho
   return {{"purgeable records are purged",
            std::format("host {} still holds {} at {}", host, text_of(left->first),
                        stamp_text(left->second.head.stamp))}};
+}
+
+Violations check_kept(const Contents& before, const Contents& after,
+                      const std::set<std::pair<core::Bytes, core::Stamp>>& listed, core::Hlc now) {
+  Violations violations;
+  for (const auto& [key, record] : before) {
+    const auto& head = record.head;
+    if (after.contains(key) || !has_value(head, now)) continue;
+    if (listed.contains({core::Bytes{core::key_for_users(key)}, head.stamp})) continue;
+    violations.push_back(
+        {always::no_live_record_dropped,
+         std::format("a start removes {} at {}", text_of(key), stamp_text(head.stamp))});
+  }
+  return violations;
 }
 
 Violations check_counts(const node::Status& status, const Contents& contents) {

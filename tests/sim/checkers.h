@@ -19,6 +19,12 @@ namespace starling::sim {
 
 using Contents = std::map<core::Bytes, core::Record>;
 bool has_passed(core::Hlc horizon, const core::RecordHead& head);
+// False for a tombstone, an expired record, and a share whose whole sum is taken.
+bool has_value(const core::RecordHead& head, core::Hlc now);
+
+// The start of a node removes no record with a value, unless it is `listed` afterwards.
+Violations check_kept(const Contents& before, const Contents& after,
+                      const std::set<std::pair<core::Bytes, core::Stamp>>& listed, core::Hlc now);
 
 // The newest record of each key on any rescue list.
 using Rescued = std::map<core::Bytes, Rank>;

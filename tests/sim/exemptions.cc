@@ -10,7 +10,6 @@ namespace {
 
 constexpr auto all_profiles = Profile::ordinary;
 constexpr auto accident_and_overlapping = Profile::accident;
-constexpr auto overlapping_only = Profile::overlapping;
 
 // Name, profiles, limit or known issue, ceiling in percent of a basis, and what it covers.
 constexpr Terms all_terms[] = {
@@ -26,26 +25,26 @@ constexpr Terms all_terms[] = {
     {Exemption::rescue_list, "rescue_list", accident_and_overlapping, "Rescued writes", 1,
      Basis::writes,
      "writes up to the version of their key that is on a rescue list; the next read of that key"},
-    {Exemption::held_by_forgotten_host, "held_by_forgotten_host", overlapping_only, "KI-101", 0.05,
-     Basis::writes,
-     "writes of a host that only forgotten hosts held when its old disk was put back, and what "
-     "they had replaced; also if the holders were forgotten later, and have reached no other host"},
     {Exemption::purged_before_join, "purged_before_join", accident_and_overlapping,
-     "Purged deletes", 0.1, Basis::writes,
+     "Deletes purged apart", 0.1, Basis::writes,
      "versions that a host had purged when it took a new id; writes only if no other host has had "
      "them"},
     {Exemption::ttl_of_forgotten_host, "ttl_of_forgotten_host", accident_and_overlapping,
-     "TTLs from outside", 0.01, Basis::writes,
+     "Beyond the window", 0.01, Basis::writes,
      "TTLs of a value whose last TTL was set by a forgotten id, and has ended below the horizon"},
-    {Exemption::removed_outside, "removed_outside", accident_and_overlapping,
-     "Deletes from outside", 0.15, Basis::typed_commands,
+    {Exemption::removed_outside, "removed_outside", accident_and_overlapping, "Beyond the window",
+     0.15, Basis::typed_commands,
      "elements and increments whose removal is stamped outside the membership of its host"},
-    {Exemption::confirmed_by_copy, "confirmed_by_copy", accident_and_overlapping, "Cloned disk",
-     1.5, Basis::writes,
+    {Exemption::confirmed_by_copy, "confirmed_by_copy", accident_and_overlapping,
+     "Unnoticed copies", 1.5, Basis::writes,
      "records that a horizon or a first sync passes while another disk has acknowledged under the "
      "id of a member"},
-    {Exemption::stamp_of_copies, "stamp_of_copies", accident_and_overlapping, "Duplicate stamps",
+    {Exemption::stamp_of_copies, "stamp_of_copies", accident_and_overlapping, "Unnoticed copies",
      0.2, Basis::writes, "stamps that two hosts have issued under one id"},
+    {Exemption::conflict_of_copies, "conflict_of_copies", accident_and_overlapping,
+     "Unnoticed copies", 2, Basis::entries,
+     "losers and siblings, if they or their winner were written under an id after its disk was "
+     "copied unnoticed"},
     {Exemption::corrupt_record, "corrupt_record", accident_and_overlapping, "Corruption", 15,
      Basis::hosts,
      "records that the plan has corrupted; root, key metadata and open repairs of their host"},
@@ -78,7 +77,7 @@ constexpr Terms all_terms[] = {
     {Exemption::ttl_before_value, "ttl_before_value", all_profiles, "KI-30", 0.05,
      Basis::typed_commands,
      "changes of a TTL without their full effect, on a host that lacks a SET of that key or field"},
-    {Exemption::ttl_from_outside, "ttl_from_outside", accident_and_overlapping, "TTLs from outside",
+    {Exemption::ttl_from_outside, "ttl_from_outside", accident_and_overlapping, "Beyond the window",
      0.15, Basis::typed_commands,
      "writes whose TTL is on a rescue list, or is stamped outside the membership of its host"},
     {Exemption::write_before_catching_up, "write_before_catching_up", all_profiles, "Catching up",
@@ -138,16 +137,19 @@ constexpr Terms all_terms[] = {
      "keys that a member which is not selected has written and deleted within one second"},
 
     // Expected failures, with their causes.
-    {Exemption::conflict_of_copies, "conflict_of_copies", accident_and_overlapping, "KI-16", 2,
-     Basis::entries,
-     "losers and siblings, if they or their winner were written under an id after its disk was "
-     "copied",
-     "contexts and acknowledgements name ids, so the writes of two disks look like one sequence"},
     {Exemption::saturated_host, "saturated_host", all_profiles, "KI-51", 1, Basis::hosts,
      "lag, late proofs and purges, and warnings of a backlog, under steady writes, if a narrow "
      "host has three links or more, except in a full mesh without typed clients",
      "a proof needs up to four repairs, each of which gets only one link's share of the line"},
 };
+
+constexpr Exemption only_beyond_window[] = {
+    Exemption::rescue_list,           Exemption::purged_before_join,
+    Exemption::ttl_of_forgotten_host, Exemption::removed_outside,
+    Exemption::confirmed_by_copy,     Exemption::deleted_meanwhile,
+    Exemption::ttl_from_outside,      Exemption::write_before_catching_up,
+    Exemption::gap_after_join,        Exemption::extended_ttl,
+    Exemption::past_of_returned};
 
 struct Sample {
   std::string_view name;
@@ -181,6 +183,10 @@ const Terms& terms_of(Exemption exemption) {
   const auto* found = std::ranges::find(all_terms, exemption, &Terms::exemption);
   STARLING_ASSERT(found != std::end(all_terms));
   return *found;
+}
+
+bool applies_within_window(Exemption exemption) {
+  return !std::ranges::contains(only_beyond_window, exemption);
 }
 
 Tally& Tally::operator+=(const Tally& other) {

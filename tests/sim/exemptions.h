@@ -20,12 +20,12 @@ enum class Exemption {
   power_loss,
   lost_disk,
   rescue_list,
-  held_by_forgotten_host,
   purged_before_join,
   ttl_of_forgotten_host,
   removed_outside,
   confirmed_by_copy,
   stamp_of_copies,
+  conflict_of_copies,
   corrupt_record,
   older_read_under_rule,
   deleted_meanwhile,
@@ -59,7 +59,6 @@ enum class Exemption {
   undo_within_step,
   undo_across_gap,
   undo_of_brief_write,
-  conflict_of_copies,
   saturated_host,
 };
 
@@ -104,6 +103,8 @@ struct Terms {
 };
 std::span<const Terms> exemptions();
 const Terms& terms_of(Exemption exemption);
+// False if the exemption needs a purge. It is then forbidden within the tombstone window.
+bool applies_within_window(Exemption exemption);
 
 // How often each exemption was used, in one run or in many.
 class Tally {

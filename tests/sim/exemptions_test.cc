@@ -7,7 +7,6 @@
 #include <chrono>
 #include <fstream>
 
-#include "core/key.h"
 #include "sim/world.h"
 
 namespace starling::sim::exemptions_test {
@@ -104,43 +103,9 @@ TEST_CASE("a hash does not count a field that the horizon ends after the clock w
   CHECK(outcome.violations.empty());
 }
 
-TEST_CASE("two sites that are joined again list the deletes that this undoes") {
-  auto plan = with_restored_inviter();
-  plan.knobs.keys = 400;
-  plan.knobs.think_time = 50ms;
-  SUBCASE("after they have forgotten each other") {
-    plan.faults = {{FaultKind::mutual_forget, 12s, 27s, {1}}};
-  }
-  SUBCASE("if they come from one image") {
-    plan.spares = 2;
-    plan.faults = {{FaultKind::copied_image, 12s, 27s, {2, 3}}};
-  }
-  const auto outcome = World{plan, false}.run();
-  INFO(outcome.text());
-  CHECK(outcome.violations.empty());
-  CHECK(outcome.stats.deletes_undone > 0);
-}
-
-TEST_CASE("a value that returns after its tombstone was purged must be listed") {
-  const auto key = core::encode_key("k");
-  const core::Record value{{.stamp = {{10}, {1}}}, "v"};
-  const core::Record tombstone{{.stamp = {{20}, {1}}, .tombstone = true}};
-  ports::Batch batch;
-  batch.records.add_write(key, {}, value);
-  JoinBook book;
-  book.on_batch(0, batch, {});
-  batch.removals.push_back({key, tombstone.head});
-  book.on_batch(0, batch, {30});
-  CHECK(book.violations().size() == 1);
-  batch.conflicts.push_back({key, tombstone, value});
-  book.on_batch(1, batch, {});
-  CHECK(book.violations().empty());
-}
-
 TEST_CASE("each expected failure still occurs in its plan") {
   using enum Exemption;
   const std::map<Exemption, Plan> plans{
-      {conflict_of_copies, drawn(7020159)},
       {saturated_host, make_plan({.seed = 11, .is_steady = true, .profile = Profile::ordinary})},
   };
   for (const auto& terms : exemptions()) {

@@ -202,6 +202,16 @@ TEST_CASE("if a node that is behind keeps all its records, a promise is broken")
   CHECK(found_without(core::Guard::behind_lets_go, with_returning_host, 1) != "");
 }
 
+Plan with_long_window(std::uint64_t seed) {
+  auto plan = with_returning_host(seed);
+  plan.knobs.keep_deletes = plan.ample_window();
+  return plan;
+}
+TEST_CASE("if the horizon ignores the tombstone window, a promise is broken") {
+  CHECK(found_without(core::Guard::tombstone_window, with_long_window, 1) ==
+        "no horizon enters the window");
+}
+
 Plan with_stranger(std::uint64_t seed) {
   return quiet_but(seed, {{FaultKind::stranger, 6s, 3s, {0}}});
 }
@@ -216,8 +226,8 @@ Plan with_expelled(std::uint64_t seed) {
 TEST_CASE("if a forgotten member gets a link, a promise is broken") {
   CHECK(found_without(core::Guard::forgotten_refused, with_expelled, 1) != "");
 }
-TEST_CASE("if a node with a new id does not know who was forgotten, a promise is broken") {
-  CHECK(found_without(core::Guard::forgotten_stay, with_expelled, 1) != "");
+TEST_CASE("if a node with a new id does not keep its roster, a promise is broken") {
+  CHECK(found_without(core::Guard::entry_keeps_roster, with_expelled, 1) != "");
 }
 
 // An expelled host takes a new id at a member that has not heard of the expulsion. It is kept apart
@@ -261,18 +271,6 @@ TEST_CASE("if a node takes a copy of its disk for itself, a promise is broken") 
 Plan with_restart(std::uint64_t seed) { return quiet_but(seed, {{FaultKind::kill, 8s, 2s, {2}}}); }
 TEST_CASE("if each new process of a member counts as a copy, a promise is broken") {
   CHECK(found_without(core::Guard::only_overlap_is_copy, with_restart, 1) != "");
-}
-
-// A disk is copied. Both copies go on with a member of their own, until one site joins the other.
-Plan with_two_sites(std::uint64_t seed) {
-  auto plan = quiet_but(seed, {{FaultKind::copied_image, 8s, 21s, {2, 3}}});
-  plan.hosts = plan.spares = 2;
-  plan.knobs.think_time = 150ms;
-  return plan;
-}
-TEST_CASE("if a joiner ignores that its history has diverged, a promise is broken") {
-  CHECK(found_without(core::Guard::diverged_rescues, with_two_sites, 1) != "");
-  CHECK(found_without(core::Guard::undone_listed, with_two_sites, 1) != "");
 }
 
 constexpr std::int64_t hour_ms = 3'600'000;

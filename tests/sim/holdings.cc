@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "core/key.h"
-#include "core/little_endian.h"
 #include "membership/roster.h"
+#include "node/api/entry.h"
 #include "node/api/options.h"
 #include "sim/checkers.h"
 #include "support/writes.h"
@@ -17,6 +17,15 @@ namespace {
 
 std::string text_of(const core::Bytes& key, const Rank& rank) {
   return text_of_key(key) + " of " + rank_text(rank);
+}
+
+bool is_entry(const ports::Batch& changes) {
+  const auto enters = [](const node::MetaFact& fact) {
+    return fact.first == ports::Meta::identity &&
+           node::StoredIdentity::decode(fact.second)->phase == node::StoredIdentity::Phase::entered;
+  };
+  return std::ranges::any_of(changes.meta, enters) &&
+         std::ranges::contains(changes.meta, ports::Meta::horizon, &node::MetaFact::first);
 }
 
 Holdings::Version version_of(const testing::Write& change) {
@@ -31,28 +40,20 @@ Holdings::Version version_of(const testing::Write& change) {
 
 }
 
-void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Batch& changes) {
-  for (const auto& removal : changes.removals) remove(node, batch, removal, changes);
+void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Batch& changes,
+                        core::Hlc now) {
+  for (const auto& removal : changes.removals) remove(node, batch, removal, changes, now);
   for (const auto& one : testing::writes_of(changes)) check_not_dead(node, one);
   for (const auto& one : testing::writes_of(changes)) change(node, batch, one);
-  for (const auto& key : changes.rescues_dropped) nodes_[node].rescued.erase(key);
-  for (const auto& [key, record] : changes.rescues) {
+  for (const auto& place : changes.rescues_dropped)
+    nodes_[node].rescued.erase(ports::key_at(place));
+  for (const auto& [key, record, mark] : changes.rescues) {
     auto& aside = nodes_[node].rescued[key];
     aside = std::max(aside, Rank{record.head});
   }
-  // A new id: this batch belongs to the node's next start.
-  if (std::ranges::contains(changes.meta, ports::Meta::origin,
-                            &std::pair<ports::Meta, core::Bytes>::first)) {
-    return;
-  }
+  // The roster and horizon of this batch belong to the node's next id.
+  if (is_entry(changes)) return;
   nodes_[node].marks.push_back({batch, nodes_[node].horizon, nodes_[node].completeness});
-  // A node that resets its completeness takes over the horizon of the others.
-  const auto nothing = core::little_endian(0);
-  const bool gives_up =
-      std::ranges::contains(changes.meta, std::pair{ports::Meta::completeness, nothing}) &&
-      std::ranges::contains(changes.meta, ports::Meta::horizon,
-                            &std::pair<ports::Meta, core::Bytes>::first);
-  if (gives_up) nodes_[node].horizon = {};
   // A horizon that arrives with a roster belongs to the members of that roster.
   for (const auto& [meta, bytes] : changes.meta) {
     if (meta != ports::Meta::roster) continue;
@@ -105,7 +106,7 @@ bool Holdings::is_dead(const Versions& versions, core::Hlc horizon, const core::
 }
 
 void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal& removal,
-                      const ports::Batch& changes) {
+                      const ports::Batch& changes, core::Hlc now) {
   auto& node = nodes_[id];
   const auto& [key, head] = removal;
   const Rank rank{head};
@@ -129,9 +130,14 @@ void Holdings::remove(core::NodeId id, std::uint64_t batch, const ports::Removal
       return add("no purge above completeness", id, key, rank);
     }
   }
-  const bool is_put_aside = std::ranges::contains(changes.rescues, key, &ports::KeyedRecord::key);
-  if (!is_swept && !is_put_aside && !was_known_elsewhere(id, removal)) {
-    add("only known records are removed", id, key, rank);
+  const bool is_put_aside = std::ranges::contains(changes.rescues, key, &ports::Rescued::key);
+  if (!is_swept && !is_put_aside) {
+    const bool is_damaged = node.rotten.contains(key) && !node.newest.contains(key);
+    if (has_value(head, now) && !is_damaged) {
+      add(always::no_live_record_dropped, id, key, rank);
+    } else if (!was_known_elsewhere(id, removal)) {
+      add("only known records are removed", id, key, rank);
+    }
   }
   node.newest.erase(key);
   node.unsynced.push_back({batch, key, std::nullopt});

@@ -20,8 +20,9 @@ namespace starling::sim {
 
 class Holdings {
  public:
-  // `batch` is the number that store::Disk gives it.
-  void on_batch(core::NodeId node, std::uint64_t batch, const ports::Batch& changes);
+  // `batch` is the number that store::Disk gives it. `now`: the time of that node.
+  void on_batch(core::NodeId node, std::uint64_t batch, const ports::Batch& changes,
+                core::Hlc now = {});
   void on_synced(core::NodeId node, std::uint64_t batches);
   // The first `batches_left` batches are on the disk. After a power loss they are also durable.
   void on_down(core::NodeId node, std::uint64_t batches_left, bool has_lost_power);
@@ -124,7 +125,7 @@ class Holdings {
   static void cut_back(Node& node, std::uint64_t batches);
   static void take_out(Node& node, const core::Bytes& key, Exemption why);
   void remove(core::NodeId id, std::uint64_t batch, const ports::Removal& removal,
-              const ports::Batch& changes);
+              const ports::Batch& changes, core::Hlc now);
   void change(core::NodeId id, std::uint64_t batch, const testing::Write& change);
   void set_horizon(core::NodeId id, core::Hlc horizon);
   void check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc former);

@@ -9,6 +9,7 @@
 #include "node/api/options.h"
 #include "replica/state/heard_writes.h"
 #include "sim/bound_book.h"
+#include "sim/checkers.h"
 #include "support/rosters.h"
 #include "types/share.h"
 
@@ -247,12 +248,12 @@ TEST_CASE("when one of two hosts under one id is left, only its own records coun
   CHECK_FALSE(pair.holdings.is_safe(key, at(6)));
 }
 
-TEST_CASE("a value may be removed only if another node knew it or it is on a rescue list") {
+TEST_CASE("a value may be removed only if it goes on a rescue list") {
   Pair pair;
   pair.hold(node_a, value_at(at(1)));
   SUBCASE("no other node knew it") {
     pair.remove(node_a, value_at(at(1)));
-    CHECK(pair.broken() == "only known records are removed");
+    CHECK(pair.broken() == always::no_live_record_dropped);
   }
   SUBCASE("put aside") {
     pair.remove(node_a, value_at(at(1)), true);
@@ -263,7 +264,12 @@ TEST_CASE("a value may be removed only if another node knew it or it is on a res
   SUBCASE("another node knew it") {
     pair.hold(node_b, tombstone_at(at(2)));
     pair.remove(node_a, value_at(at(1)));
-    CHECK(pair.broken() == "");
+    CHECK(pair.broken() == always::no_live_record_dropped);
+  }
+  SUBCASE("at a start") {
+    CHECK(check_kept({{key, value_at(at(1))}}, {}, {}, {}).size() == 1);
+    CHECK(check_kept({{key, value_at(at(1))}}, {}, {{key, at(1)}}, {}).empty());
+    CHECK(check_kept({{key, tombstone_at(at(1))}}, {}, {}, {}).empty());
   }
 }
 

@@ -124,6 +124,8 @@ void Host::start() {
   // Small, so that thousands of hosts fit into memory.
   node_options.sketch_cells = config::limits::sketch_cells_least;
   node_options.horizon_step_seconds = knobs_.horizon_step_seconds;
+  node_options.window.keep_ms = static_cast<std::uint64_t>(knobs_.keep_deletes / 1ms);
+  if (knobs_.keep_deletes_bytes) node_options.window.bytes_max = *knobs_.keep_deletes_bytes;
   node_options.recent_records_bytes = knobs_.recent_records_bytes;
   if (knobs_.has_streams) {
     node_options.outline_records = 2;
@@ -163,9 +165,7 @@ void Host::put_image(const Image* image) {
   disk_.become(image == nullptr ? empty : *image->disk);
   versions_ = image == nullptr ? VersionLog{} : image->versions;
   keys_.replace_files(image == nullptr ? HostKeys::Files{} : image->keys);
-  store::MemoryStore store{disk_};
-  const auto origin = store.read_meta(ports::Meta::origin).value();
-  id_ = origin ? core::NodeId{node::decode_meta_number(*origin)} : keys_.first_id();
+  id_ = is_blank() ? keys_.first_id() : app::read_identity(store::MemoryStore{disk_}).value().id;
 }
 
 void Host::decommission() {
@@ -179,9 +179,13 @@ void Host::renew() {
   keys_.replace_files({});
 }
 
-bool Host::is_blank() {
-  return !store::MemoryStore{disk_}.read_meta(ports::Meta::origin).value().has_value();
+void Host::fail_host_check() {
+  STARLING_ASSERT(!is_up());
+  store::MemoryStore store{disk_};
+  app::renew_identity(store).value();
 }
+
+bool Host::is_blank() { return !app::read_identity(store::MemoryStore{disk_}).value().id; }
 
 membership::Contact Host::enrol(const Host& first) {
   if (&first != this) keys_.share_secret(first.keys_);
@@ -237,12 +241,11 @@ void Host::calm_down() {
 
 bool Host::join(Host& member) {
   STARLING_ASSERT(member.is_up());
-  // As Assembly::Inside::join_unless_member() decides.
+  // As app::JoinService decides.
   const bool is_return = is_up() && member.cluster() == cluster();
   if (is_return && process_->node.is_linked_to(member.key()) && member.knows(*this)) return false;
   if (keys_.is_changing()) return false;
   auto [key, welcome] = keys_.join(member.keys_, member.process_->node.encoded_roster(), wall());
-  member.deliver(node::HostLetIn{});
   const auto& address = member.place();
   if (is_up()) {
     deliver(node::Welcomed{reply_to({}, 0), identity::id_of_key(key), key,
@@ -251,7 +254,13 @@ bool Host::join(Host& member) {
     return true;
   }
   store::MemoryStore store{disk_};
-  app::join_as(store, key, welcome, address, {}).value();
+  node::Entry entry{.id = identity::id_of_key(key),
+                    .key = key,
+                    .voucher = welcome.voucher,
+                    .roster = membership::Roster::decode(welcome.roster).value(),
+                    .inviter_key = member.key(),
+                    .inviter_address = address};
+  app::join_as(store, std::move(entry), {}).value();
   return true;
 }
 
@@ -639,7 +648,7 @@ std::set<std::pair<core::Bytes, core::Stamp>> Host::set_aside() {
     all.insert({core::Bytes{core::key_for_users(listed.key)}, listed.record.head.stamp});
   }
   const auto lost = journal();
-  for (const auto& [key, loser, winner, found, bytes] : lost.records) {
+  for (const auto& [key, loser, winner, found, bytes, mark] : lost.records) {
     // It has lost to no other write.
     if (winner.head == loser.head) all.insert({key, loser.head.stamp});
   }

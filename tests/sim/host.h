@@ -95,6 +95,8 @@ class Host {
   // Turns the data directory into a backup restored by `starling restore`: it has no key, and its
   // next start takes a new id. The host must be down.
   void renew();
+  // Does what the daemon does if its store comes from another host. The host must be down.
+  void fail_host_check();
   // True until the first start with this data directory.
   bool is_blank();
   // Gives a blank host its id, in the cluster of `first`. With a roster it starts as a member,

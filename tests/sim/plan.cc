@@ -514,6 +514,39 @@ void add_steady_writes(core::Prng prng, Plan& plan) {
   }
 }
 
+// ---- copies and the tombstone window ------------------------------------------------------------
+
+void draw_host_checks(core::Prng prng, Plan& plan) {
+  constexpr FaultKind copies[] = {FaultKind::put_back, FaultKind::clone, FaultKind::copied_image};
+  for (auto& fault : plan.faults)
+    fault.is_noticed = std::ranges::contains(copies, fault.kind) && prng.chance(1, 2);
+}
+
+void add_window(core::Prng prng, std::optional<Window> chosen, Plan& plan) {
+  constexpr Window choices[] = {Window::none, Window::brief, Window::ample, Window::ample};
+  const auto window = chosen.value_or(choices[prng.below(std::size(choices))]);
+  if (window == Window::none) return;
+  plan.knobs.keep_deletes = plan.ample_window();
+  if (window == Window::ample) return;
+  if (prng.chance(1, 2)) {
+    plan.knobs.keep_deletes = std::chrono::seconds{2 + prng.below(19)};
+  } else {
+    plan.knobs.keep_deletes_bytes = std::uint64_t{256} << prng.below(5);
+  }
+}
+
+}
+
+std::string_view name_of(Window window) {
+  switch (window) {
+    case Window::none:
+      return "none";
+    case Window::brief:
+      return "short";
+    case Window::ample:
+      return "long";
+  }
+  return "?";
 }
 
 bool is_act(FaultKind kind) {
@@ -683,7 +716,35 @@ Plan make_plan(const PlanOptions& options) {
     // A new key ends the links of its host, which is then alone for a moment.
     if (plan.is_calm) plan.changes_keys = false;
   }
+  draw_host_checks(core::Prng{options.seed}.fork("host checks"), plan);
+  add_window(core::Prng{options.seed}.fork("window"), options.window, plan);
   return plan;
+}
+
+core::Duration Plan::ample_window() const {
+  constexpr auto recovery = 10min;
+  core::Duration length = trouble + recovery;
+  for (const auto& fault : faults)
+    length += fault.skips + 1ms * std::max<std::int64_t>(0, fault.step_ms);
+  return std::chrono::ceil<std::chrono::seconds>(length);
+}
+
+Window Plan::window() const {
+  if (knobs.keep_deletes == 0s) return Window::none;
+  const bool is_brief = knobs.keep_deletes_bytes || knobs.keep_deletes < ample_window();
+  return is_brief ? Window::brief : Window::ample;
+}
+
+core::Duration Plan::window_min() const {
+  const bool has_tight_disk = std::ranges::contains(faults, FaultKind::full_disks, &Fault::kind);
+  return knobs.keep_deletes_bytes || has_tight_disk ? 0s : knobs.keep_deletes;
+}
+
+// A host whose clock was far ahead sets its writes aside, whatever the window.
+bool Plan::is_within_window() const {
+  return window_min() >= ample_window() && std::ranges::none_of(faults, [](const Fault& fault) {
+           return fault.kind == FaultKind::clocks_ahead && fault.is_accident();
+         });
 }
 
 core::Duration Plan::settled_after() const { return 12s + longer_joining(hosts); }
@@ -700,12 +761,12 @@ std::optional<std::size_t> Plan::fixed_hub() const {
 }
 
 std::string Plan::command() const {
-  return std::format("tools/dev sim --seed {} --nodes {}{}{}{}{}{}{}", seed, hosts,
-                     profile ? std::format(" --faults {}", name_of(*profile)) : "",
-                     std::string{is_star ? " --star" : ""} + (knobs.lans > 1 ? " --metered" : ""),
-                     steady ? " --steady" : "", knobs.pairs.is_on ? " --pairs" : "",
-                     knobs.has_streams ? " --streams" : "",
-                     knobs.history.is_on ? "" : " --no-history");
+  return std::format(
+      "tools/dev sim --seed {} --nodes {} --window {}{}{}{}{}{}{}", seed, hosts, name_of(window()),
+      profile ? std::format(" --faults {}", name_of(*profile)) : "",
+      std::string{is_star ? " --star" : ""} + (knobs.lans > 1 ? " --metered" : ""),
+      steady ? " --steady" : "", knobs.pairs.is_on ? " --pairs" : "",
+      knobs.has_streams ? " --streams" : "", knobs.history.is_on ? "" : " --no-history");
 }
 
 std::string Plan::text() const {
@@ -728,6 +789,11 @@ std::string Plan::text() const {
       static_cast<double>(knobs.refusals_per_1000) / 10, ms_of(knobs.work_spread), knobs.skew_ms,
       knobs.clients_per_host, ms_of(knobs.think_time), knobs.keys, knobs.erases_per_100,
       knobs.expiring_per_100, knobs.horizon_step_seconds);
+  if (window() != Window::none) {
+    text += std::format("  window: {} s", whole_seconds_of(knobs.keep_deletes));
+    if (knobs.keep_deletes_bytes) text += std::format(" or {} bytes", *knobs.keep_deletes_bytes);
+    text += is_within_window() ? ", all faults lie within it\n" : "\n";
+  }
   if (knobs.typed_think_time != core::Duration{}) {
     text += std::format("  typed keys: one call in {:.0f} ms on each host\n",
                         ms_of(knobs.typed_think_time));
@@ -755,6 +821,7 @@ std::string Plan::text() const {
     for (const auto host : fault.hosts) text += std::format(" {}", host);
     if (fault.step_ms != 0) text += std::format(" by {:+} ms", fault.step_ms);
     if (fault.drift_ppm != 0) text += std::format(" by {:+} ppm", fault.drift_ppm);
+    if (fault.is_noticed) text += ", failing the host check";
     if (fault.skips != 0s) text += std::format(", skipping {} min", fault.skips / 1min);
     text += std::format(", for {:.1f} s{}\n", ms_of(fault.lasts) / 1000,
                         fault.swap    ? ", then at each other's addresses"

@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -81,6 +82,7 @@ struct Fault {
   bool swap = false;       // These are the former addresses of each other.
   core::Duration skips{};  // For night and suspend: time that passes without being simulated.
   std::int64_t drift_ppm = 0;
+  bool is_noticed = false;  // For a copy of a disk: it fails the host check at its first start.
 
   // Whether the fault model calls it an accident. Otherwise it is an ordinary fault.
   bool is_accident() const;
@@ -136,7 +138,19 @@ struct Knobs {
   // Host i is on the LAN i % lans. Links between LANs are metered, whatever their delay.
   std::size_t lans = 1;
   core::Duration forget_after{};
+  core::Duration keep_deletes{};
+  std::optional<std::uint64_t> keep_deletes_bytes{};  // None: the default, which no run reaches.
 };
+
+// The tombstone window of a plan.
+enum class Window {
+  none,
+  brief,  // A few seconds, or a budget of a few records.
+  ample,  // Longer than all faults, and than the recovery from them.
+};
+inline constexpr Window windows[] = {Window::none, Window::brief, Window::ample};
+// The argument of --window.
+std::string_view name_of(Window window);
 
 struct PlanOptions {
   std::uint64_t seed = 1;
@@ -152,6 +166,7 @@ struct PlanOptions {
   bool is_metered = false;   // Some or all links are.
   // None: a mixed plan, with any number of accidents. Tests pin the seeds of such plans.
   std::optional<Profile> profile{};
+  std::optional<Window> window = Window::none;  // Without a value, it is drawn.
 };
 
 // Clients go on writing after the faults, and the hosts must make progress meanwhile.
@@ -186,6 +201,13 @@ struct Plan {
   std::set<std::size_t> behind_nat;                    // All know the same address of themselves.
   std::set<std::pair<std::size_t, std::size_t>> shut;  // The first host cannot dial the second one.
 
+  // A window of this length outlasts the faults, and the recovery from them.
+  core::Duration ample_window() const;
+  Window window() const;
+  // The horizon must stay this far behind the present. Zero if a budget or a disk may run out.
+  core::Duration window_min() const;
+  // Whether every accident must heal like a partition.
+  bool is_within_window() const;
   // Whether every other host can dial this one.
   bool is_open_to_all(std::size_t host) const;
   // In an ordinary plan with routers: the host that founds the cluster and keeps its address.

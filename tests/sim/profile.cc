@@ -25,8 +25,9 @@ std::optional<Profile> profile_called(std::string_view name) {
 
 bool is_promised(std::string_view invariant, std::optional<Profile> profile) {
   constexpr std::string_view unconditional[] = {
-      always::hosts_become_equal, always::strangers_read_nothing, always::strangers_prove_nothing,
-      always::forgeries_are_noticed, always::forgotten_get_no_link};
+      always::hosts_become_equal,     always::no_live_record_dropped,
+      always::strangers_read_nothing, always::strangers_prove_nothing,
+      always::forgeries_are_noticed,  always::forgotten_get_no_link};
   return profile != Profile::overlapping || std::ranges::contains(unconditional, invariant);
 }
 

@@ -22,6 +22,7 @@ std::optional<Profile> profile_called(std::string_view name);
 // The checks that must pass even after overlapping accidents, as in Violation::invariant.
 namespace always {
 inline constexpr auto hosts_become_equal = "recovery makes the hosts equal";
+inline constexpr auto no_live_record_dropped = "no live record is dropped";
 inline constexpr auto strangers_read_nothing = "strangers read nothing";
 inline constexpr auto strangers_prove_nothing = "strangers prove nothing";
 inline constexpr auto forgeries_are_noticed = "forgeries are noticed";

@@ -92,7 +92,8 @@ TEST_CASE("all faults end in time and name hosts that exist, and the profiles om
 TEST_CASE("the replay line names the profile") {
   const auto plan = make_plan(
       {.seed = 7, .hosts = 3, .is_star = true, .has_history = true, .profile = Profile::accident});
-  CHECK(plan.command() == "tools/dev sim --seed 7 --nodes 3 --faults accident --star");
+  CHECK(plan.command() ==
+        "tools/dev sim --seed 7 --nodes 3 --window none --faults accident --star");
   for (const auto profile : profiles) CHECK(profile_called(name_of(profile)) == profile);
   CHECK_FALSE(profile_called("all").has_value());
 }

@@ -54,9 +54,10 @@ int usage() {
       "                    [--faults ordinary]: no accident, and no operator helps\n"
       "                    [--faults accident]: one accident on top of ordinary faults\n"
       "                    [--faults overlapping]: several; fails only on a crash, an outsider\n"
-      "                        that gets in, or hosts that stay different\n"
+      "                        that gets in, a dropped record, or hosts that stay different\n"
       "                        (without --faults: any number of accidents, and all checks)\n"
       "                    [--nodes A-B]: each seed draws its number of hosts; 2-9 unless set\n"
+      "                    [--window long|short|none]: the tombstone window; drawn unless set\n"
       "                    [--minutes M]: begins no further run after this time\n"
       "                    [--steady]: writers never pause, and progress is judged meanwhile\n"
       "                    [--star]: two offices, and sites of one to three hosts behind routers\n"
@@ -258,7 +259,7 @@ bool play(const starling::sim::Scene& scene, const starling::sim::SceneOptions& 
 }
 
 int main(int count, char** arguments) {
-  starling::sim::PlanOptions options{.has_history = true};
+  starling::sim::PlanOptions options{.has_history = true, .window = std::nullopt};
   const starling::sim::Scene* scene = nullptr;
   starling::sim::SceneOptions of_scene;
   Series series;
@@ -301,6 +302,14 @@ int main(int count, char** arguments) {
     if (name == "--faults" && i + 1 < count) {
       options.profile = starling::sim::profile_called(arguments[++i]);
       if (!options.profile) return usage();
+      continue;
+    }
+    if (name == "--window" && i + 1 < count) {
+      const std::string_view length = arguments[++i];
+      for (const auto window : starling::sim::windows) {
+        if (name_of(window) == length) options.window = window;
+      }
+      if (!options.window) return usage();
       continue;
     }
     if (name == "--only" && i + 1 < count) {

@@ -65,11 +65,13 @@ Sum run_seeds(std::uint64_t first, std::uint64_t last, std::size_t hosts, bool i
   std::atomic<std::uint64_t> next = first;
   const auto work = [&] {
     for (auto seed = next++; seed <= last; seed = next++) {
-      const auto outcome =
-          World{make_plan(
-                    {.seed = seed, .hosts = hosts, .is_steady = is_steady, .has_history = true}),
-                false}
-              .run();
+      const auto outcome = World{make_plan({.seed = seed,
+                                            .hosts = hosts,
+                                            .is_steady = is_steady,
+                                            .has_history = true,
+                                            .window = std::nullopt}),
+                                 false}
+                               .run();
       const std::scoped_lock lock{mutex};
       add(sum, outcome);
     }

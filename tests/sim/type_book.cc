@@ -262,7 +262,7 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
     changed.emplace(core::key_for_users(change.key));
     on_record(host, batch, change);
   }
-  for (const auto& [place, record] : changes.rescues) on_set_aside(host, place, record);
+  for (const auto& [place, record, mark] : changes.rescues) on_set_aside(host, place, record);
   for (const auto& conflict : changes.conflicts) on_conflict(conflict);
   for (const auto& name : changed) check_staying(host, keys_.at(name));
 }

@@ -87,6 +87,8 @@ class TypeBook {
  public:
   // No id or disk will change. Then each read is judged whose host has all commands.
   void expect_no_accidents() { has_accidents_ = false; }
+  // Nothing will be purged before the hosts agree. Exemptions that need a purge are not tried.
+  void expect_long_window() { is_within_window_ = true; }
 
   // ---- clients: each host has one call at a time ------------------------------------------------
   void begin(std::size_t host, const std::vector<Command>& commands);
@@ -223,6 +225,7 @@ class TypeBook {
   std::uint64_t latest_ms_ = 0;  // That any clock has shown.
   Hosts behind_;
   bool has_accidents_ = true;
+  bool is_within_window_ = false;
   bool are_all_equal_ = false;
   using Loser = std::pair<core::Bytes, core::Stamp>;
   std::set<Loser> by_deletes_;

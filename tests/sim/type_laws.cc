@@ -493,11 +493,15 @@ Violations TypeBook::apply(const Key& key, std::uint64_t now_ms,
                            const std::function<Violations(const Judge&)>& laws) const {
   Violations all;
   auto open = laws(Judge{key, now_ms, latest_ms_, {}});
-  for (std::size_t i = 0; i < typed_exemptions.size() && !open.empty(); ++i) {
-    auto left = laws(Judge{key, now_ms, latest_ms_, std::span{typed_exemptions}.first(i + 1)});
+  std::vector<Exemption> granted;
+  for (const auto exemption : typed_exemptions) {
+    if (open.empty()) break;
+    if (is_within_window_ && !applies_within_window(exemption)) continue;
+    granted.push_back(exemption);
+    auto left = laws(Judge{key, now_ms, latest_ms_, granted});
     for (const auto& violation : open) {
       if (std::ranges::contains(left, violation.detail, &Violation::detail)) continue;
-      all.emplace_back(violation).excuse = typed_exemptions[i];
+      all.emplace_back(violation).excuse = exemption;
     }
     open = std::move(left);
   }

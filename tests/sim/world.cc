@@ -30,7 +30,7 @@ std::uint64_t ticket_of(node::LocalAdmin::Act act) { return static_cast<std::uin
 // Of a violation that was not excused.
 std::string violation_text(const Violation& violation) {
   auto text = violation.invariant + ": " + violation.detail;
-  if (violation.excuse) text += std::format(" (this profile does not allow {})", violation.name());
+  if (violation.excuse) text += std::format(" (this plan does not allow {})", violation.name());
   return text;
 }
 
@@ -114,6 +114,7 @@ Outcome World::run() {
   if (plan_.steady) clients_.keep_writing(*plan_.steady);
   if (plan_.steady && plan_.steady->narrow) network_.narrow(*plan_.steady->narrow);
   if (!may_change_ids()) typed_.book().expect_no_accidents();
+  if (plan_.is_within_window()) typed_.book().expect_long_window();
   typed_.start();
   look_at_directories();
   keep_rules();
@@ -145,6 +146,7 @@ Outcome World::run() {
     if (!may_change_ids()) add(check_shares(contents_of(0)));
     early = read_typed_keys();
     check_quiet();
+    check_purges();
     check_comparison();
   }
   last_history_ = hosts_[0]->roster().membership_history();
@@ -192,6 +194,7 @@ void World::start(std::size_t host) {
   const auto former = hosts_[host]->id();
   const auto former_book = book_of(host);
   const auto former_roster = hosts_[host]->roster();
+  const auto former_contents = contents_of(host);
   network_.host_up(host);
   hosts_[host]->start();
   check_still_forgotten(host, former_roster);
@@ -214,7 +217,7 @@ void World::start(std::size_t host) {
       add({{"ids stay", std::format("host {} took a new id without an accident", host)}});
     on_renewed(host, former, former_book);
   }
-  note_set_aside(host);
+  note_set_aside(host, former_contents);
   check_first_sync_at_start(host);
   typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
   clients_.on_host_up(host);
@@ -229,9 +232,10 @@ void World::start(std::size_t host) {
 }
 
 // A host whose clock was far ahead sets records aside before its node starts.
-void World::note_set_aside(std::size_t host) {
+void World::note_set_aside(std::size_t host, const Contents& before) {
   const auto held = contents_of(host);
-  for (const auto& [key, record, winner, found, bytes] : hosts_[host]->rescued().records) {
+  add(check_kept(before, held, at(host).set_aside(), at(host).node_time()));
+  for (const auto& [key, record, winner, found, bytes, mark] : hosts_[host]->rescued().records) {
     typed_.book().on_set_aside(host, key, record);
     if (held.contains(key)) continue;
     if (!holdings_.on_set_aside(book_of(host), key, Rank{record.head})) continue;
@@ -611,7 +615,7 @@ void World::add(const Violations& violations) {
     // Without a fault no entry of a journal may be false.
     const bool is_strict = plan_.is_calm && violation.invariant == "journals are true";
     if (is_strict) violation.excuse.reset();
-    if (violation.excuse && terms_of(*violation.excuse).is_allowed_in(plan_.profile)) {
+    if (violation.excuse && allows(*violation.excuse)) {
       if (has_story_)
         tell(std::format("excused ({}) {}: {}", violation.name(), violation.invariant,
                          violation.detail));
@@ -997,7 +1001,7 @@ void World::on_notice(std::size_t host, const core::Notice& notice) {
   if (notice.topic == "miscount") {
     add({{"the directory follows the records", std::format("host {}: {}", host, notice.text)}});
   }
-  if (notice.text.contains("belong to separate rosters")) have_lived_apart_ = true;
+  if (notice.text.contains("belong to separate rosters")) separate_.insert(host);
   if (is_healthy_ && notice.severity != core::Severity::info &&
       (notice.topic == "session" || notice.topic == "membership" || notice.topic == "rumours")) {
     add({{"a healthy cluster logs no warning", std::format("host {}: {}", host, notice.text),
@@ -1030,9 +1034,7 @@ void World::log_standing(std::size_t host, const ports::Batch& changes) const {
                                  : std::format("{}", until.ms()));
       if (lost != core::Hlc{}) members += std::format("!{}", lost.ms());
     }
-    tell(std::format("host {}: roster of {}:{}", host,
-                     core::to_text(roster->membership_history().history_id()).substr(0, 4),
-                     members));
+    tell(std::format("host {}: roster:{}", host, members));
   }
 }
 
@@ -1045,7 +1047,7 @@ void World::log_records(std::size_t host, const ports::Batch& changes) {
   for (const auto& [key, head] : changes.removals) log("removes", key, head);
   for (const auto& one : testing::writes_of(changes))
     log(one.is_ours ? "writes" : "takes", one.key, one.after.head);
-  for (const auto& [key, record] : changes.rescues) log("sets aside", key, record.head);
+  for (const auto& [key, record, mark] : changes.rescues) log("sets aside", key, record.head);
   for (const auto& one : changes.conflicts) log("journals", one.key, one.record.head);
 }
 
@@ -1069,12 +1071,9 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
   for (const auto& [key, head] : changes.removals) {
     has_passed(horizon, head) ? check_has_ended(host, head) : clients_.on_dropped(host, key);
   }
-  joins_.on_batch(host, changes, holdings_.is_behind(book_of(host)) ? core::Hlc{} : horizon);
-  holdings_.on_batch(book_of(host), next_batch_[host], changes);
-  // It becomes a joiner, perhaps under the same id.
-  if (std::ranges::contains(changes.meta | std::views::keys, ports::Meta::former_position)) {
-    excuse_purged(book_of(host));
-  }
+  holdings_.on_batch(book_of(host), next_batch_[host], changes, now);
+  if (const auto next = holdings_.horizon_of(book_of(host)); next > horizon)
+    check_window(host, next);
   typed_.book().on_batch(host, next_batch_[host], changes, now);
   typed_.book().set_behind(host, holdings_.is_behind(book_of(host)));
   stamps_.on_batch(host, hosts_[host]->id(), next_batch_[host]++, changes);

@@ -24,7 +24,6 @@
 #include "sim/conflict_book.h"
 #include "sim/holdings.h"
 #include "sim/host.h"
-#include "sim/join_book.h"
 #include "sim/leaks.h"
 #include "sim/metadata_check.h"
 #include "sim/network.h"
@@ -70,8 +69,8 @@ struct RunStats {
   std::uint64_t purged = 0;         // Records, summed over the hosts.
   std::uint64_t corrections = 0;    // Of hosts that violated their rules.
   std::uint64_t keys_changed = 0;
-  std::uint64_t deletes_undone = 0;  // By joins.
   std::uint64_t ids_changed = 0;
+  std::uint64_t set_aside = 0;            // Records on rescue lists, at the end.
   std::uint64_t clock_commands = 0;       // How often the operator ran `starling clock follow`.
   std::uint64_t anchored_keys = 0;        // Compared with another reading of the same versions.
   std::uint64_t roots_found = 0;          // Signed roots, after a power loss.
@@ -148,12 +147,13 @@ class World final : private Receiver, private Surroundings {
   void take_image(const Fault& fault);
   Holdings::Image held_by(std::size_t host) const;
   void put_image(const Fault& fault);
-  void begin_clone(std::size_t host, std::size_t twin);
+  void begin_clone(const Fault& fault, std::size_t host, std::size_t twin);
+  void start_copy(const Fault& fault, std::size_t host);
   void begin_second_site(const Fault& fault);
   void forget_other_site(const Fault& fault, std::size_t host);
   void on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book);
   core::NodeId linked_as(std::size_t host, std::size_t peer) const;
-  void begin_sharing(std::size_t twin);
+  void begin_sharing(const Fault& fault, std::size_t twin);
   bool is_held_by_another(std::size_t host) const;
   // The id under which the checkers keep this host: its own, unless another host has the same id.
   core::NodeId book_of(std::size_t host) const;
@@ -171,16 +171,9 @@ class World final : private Receiver, private Surroundings {
   void start_application(std::size_t host);
   void store_default(std::size_t host);
   // world_excuses.cc
-  // A write that its host has lost when an old disk was put back.
-  struct Orphan {
-    core::Bytes key;
-    Rank rank;
-    std::map<std::size_t, core::NodeId> holders{};  // The hosts that held it then, with their ids.
-  };
-  bool has_only_forgotten_holders(const Orphan& orphan) const;
+  bool allows(Exemption exemption) const;
   bool has_joined_after(core::NodeId id, const core::Stamp& stamp) const;
   void excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk);
-  void excuse_forgotten_writes(core::NodeId id);
   void excuse_purged(core::NodeId book);
   Excuse excuse_for_repair() const;
   bool may_change_ids() const;
@@ -212,7 +205,7 @@ class World final : private Receiver, private Surroundings {
   void recover();
   void follow_advice();
   void join_again(std::size_t host, std::size_t through);
-  void meet_apart();
+  void unite_rosters(std::size_t through);
   void unite_clocks();
   std::set<std::size_t> stranded_hosts(std::size_t through);
   void invite_missing();
@@ -265,7 +258,7 @@ class World final : private Receiver, private Surroundings {
   void fill_disks();
   void make_room();
   void start(std::size_t host);
-  void note_set_aside(std::size_t host);
+  void note_set_aside(std::size_t host, const Contents& before);
   // Begins a graceful stop.
   void stop(std::size_t host);
   void take_down(std::size_t host, FaultKind how);
@@ -293,7 +286,9 @@ class World final : private Receiver, private Surroundings {
   void look_at_roots();
   std::vector<node::Status> statuses();
   void check_has_ended(std::size_t host, const core::RecordHead& purged);
+  void check_window(std::size_t host, core::Hlc horizon);
   void check_quiet();
+  void check_purges();
   void check_final_roots();
   void check_comparison();
   void look_at_directories();
@@ -371,14 +366,13 @@ class World final : private Receiver, private Surroundings {
   std::set<core::NodeId> copied_;  // Ids under which two hosts have run at once.
   // Ids that were used with a second disk, and their newest stamp that both disks have.
   std::map<core::NodeId, core::Hlc> forked_;
-  std::vector<Orphan> orphans_;
-  std::map<std::size_t, std::uint64_t> refused_invitees_;  // Likewise.
+  std::map<std::size_t, std::uint64_t> refused_invitees_;  // By host: links of its process.
   bool has_repaired_values_ = false;                // Other records than tombstones of elements.
   stability::MembershipHistory last_history_;       // At the end of the run.
   std::set<core::NodeId> forgotten_with_expelled_;  // By the members themselves.
-  bool have_lived_apart_ = false;
-  std::set<core::NodeId> retired_;  // Ids that no host uses any more.
-  std::set<std::size_t> expelled_;  // Hosts that the operator does not let in.
+  std::set<std::size_t> separate_;                  // Hosts that have warned of separate rosters.
+  std::set<core::NodeId> retired_;                  // Ids that no host uses any more.
+  std::set<std::size_t> expelled_;                  // Hosts that the operator does not let in.
   std::set<std::size_t> founders_;  // Hosts that run a cluster of their own until they are invited.
   std::optional<std::size_t> leaving_;  // Its clients have stopped, and it waits to be removed.
   core::NodeId departed_;  // The host that has left. It is forgotten, but not expelled.
@@ -403,7 +397,6 @@ class World final : private Receiver, private Surroundings {
   std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.
   StampBook stamps_;
   ConflictBook conflicts_;
-  JoinBook joins_;
   struct FirstSync {
     core::NodeId id;
     std::map<std::size_t, Holdings::Versions> held_by{};  // For each host that is ready.

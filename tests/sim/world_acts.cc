@@ -35,7 +35,7 @@ void World::begin_act(const Fault& fault) {
       settle_twins();
       return timeline_.after(fault.lasts / 4, [this] { forget_retired(); });
     case FaultKind::clone:
-      return begin_clone(host, fault.hosts.back());
+      return begin_clone(fault, host, fault.hosts.back());
     case FaultKind::mutual_forget:
       partition(fault, true);
       for (const auto each : fault.hosts) retire(hosts_[each]->id());
@@ -64,7 +64,7 @@ void World::end_act(const Fault& fault) {
       return start(host);
     case FaultKind::put_back:
       put_image(fault);
-      return start(host);
+      return start_copy(fault, host);
     case FaultKind::restore:
       put_image(fault);
       hosts_[host]->renew();
@@ -102,15 +102,13 @@ void World::put_image(const Fault& fault) {
   hosts_[host]->put_image(&image.mapped().data);
   const auto id = hosts_[host]->id();
   if (is_held_by_another(host)) {
-    begin_sharing(host);
+    begin_sharing(fault, host);
     holdings_.on_twin_put_back(book_of(host), image.mapped().held, id);
   } else {
     holdings_.on_put_back(id, image.mapped().held);
   }
   forget_past(host);
   settle_twins();
-  if (fault.kind == FaultKind::put_back) note_fork(host);
-  if (id == former) excuse_forgotten_writes(id);
   if (!is_held(former)) retire(former);
 }
 
@@ -118,31 +116,42 @@ void World::put_image(const Fault& fault) {
 void World::forget_past(std::size_t host) {
   stamps_.on_new_disk(host);
   clients_.on_new_disk(host);
-  joins_.on_new_disk(host);
   conflicts_.on_new_disk(host, contents_of(host));
   roster_members_[host].clear();
 }
 
 // Starts a second host with a copy of the disk while the first one runs.
-void World::begin_clone(std::size_t host, std::size_t twin) {
+void World::begin_clone(const Fault& fault, std::size_t host, std::size_t twin) {
   // Corrupt records are copied, too.
   for (std::size_t i = 0; i < rotten_.size(); ++i) {
     if (rotten_[i].first == host) rotten_.emplace_back(twin, rotten_[i].second);
   }
   const auto image = hosts_[host]->image();
   hosts_[twin]->put_image(&image);
-  begin_sharing(twin);
-  note_fork(twin);
+  begin_sharing(fault, twin);
   forget_past(twin);
   holdings_.on_twin(book_of(twin), held_by(host), hosts_[twin]->id());
   ++members_;
-  start(twin);
+  start_copy(fault, twin);
+}
+
+// Only a copy that passes the host check may write under its old id.
+void World::start_copy(const Fault& fault, std::size_t host) {
+  if (!fault.is_noticed || at(host).is_blank()) {
+    note_fork(host);
+    return start(host);
+  }
+  const auto copied_id = at(host).id();
+  at(host).fail_host_check();
+  start(host);
+  if (at(host).id() == copied_id)
+    add({{"a copy on another host takes a new id", std::format("but not host {}", host)}});
 }
 
 void World::begin_second_site(const Fault& fault) {
   const auto twin = fault.hosts.front();
   partition(fault, true);
-  begin_clone(0, twin);
+  begin_clone(fault, 0, twin);
   ++members_;
   timeline_.after(1s, [this, &fault, twin, invitee = fault.hosts.back()] {
     forget_other_site(fault, twin);
@@ -161,9 +170,10 @@ void World::forget_other_site(const Fault& fault, std::size_t host) {
   }
 }
 
-// `twin` runs under the id of another host.
-void World::begin_sharing(std::size_t twin) {
+// The disk of `twin` has the id of another host.
+void World::begin_sharing(const Fault& fault, std::size_t twin) {
   twins_.insert(twin);
+  if (fault.is_noticed) return;
   copied_.insert(hosts_[twin]->id());
   stamps_.on_shared(hosts_[twin]->id());
 }
@@ -185,9 +195,6 @@ bool World::is_held(core::NodeId id) const {
 
 void World::on_restart_process(std::size_t host, const std::string& reason) {
   tell(std::format("host {} restarts: {}", host, reason));
-  if (!is_thief(host) && reason.contains("under their horizon")) {
-    excuse_purged(book_of(host));  // It was alone until now.
-  }
   // Not within the host's own turn: it must not be taken down while it runs.
   timeline_.after(0s, [this, host] {
     if (!at(host).is_up()) return;
@@ -205,6 +212,7 @@ void World::on_restart_process(std::size_t host, const std::string& reason) {
 // former one.
 void World::on_renewed(std::size_t host, core::NodeId former, core::NodeId former_book) {
   excuse_purged(former_book);
+  separate_.erase(host);
   twins_.erase(host);
   // A host whose clock was far ahead goes on below the stamps that it has set aside.
   if (std::ranges::contains(plan_.faults, FaultKind::clocks_ahead, &Fault::kind)) {

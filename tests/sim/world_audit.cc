@@ -163,6 +163,13 @@ void World::check_has_ended(std::size_t host, const core::RecordHead& purged) {
         std::format("but {} on host {}", stamp_text(purged.stamp), host)}});
 }
 
+void World::check_window(std::size_t host, core::Hlc horizon) {
+  const auto window_ms = static_cast<std::uint64_t>(plan_.window_min() / 1ms);
+  if (window_ms == 0 || horizon.ms() + window_ms <= latest_time_.ms()) return;
+  add({{"no horizon enters the window",
+        std::format("host {} has {} at {}", host, horizon.ms(), latest_time_.ms())}});
+}
+
 // Nodes that follow each other must not push each other ahead. Only restarts may add their leases.
 void World::check_node_time(std::size_t host) {
   constexpr std::int64_t leases_ms = 200;
@@ -192,12 +199,18 @@ void World::check_quiet() {
     add({{"quiet", "equal hosts became unequal without a write: " + what_differs().value_or("?")}});
     if (plan_.profile == Profile::overlapping) await_equal();
   }
-  // Wait long enough for the purge of all records that every host held.
+}
+
+// Lets the tombstone window pass, and waits for the purge of all records that every host held.
+void World::check_purges() {
   const auto horizon = purgeable_until();
+  skip(plan_.knobs.keep_deletes);
   const std::chrono::seconds step{plan_.knobs.horizon_step_seconds};
   timeline_.run_until(timeline_.time() + acknowledged_within + step - quiet_for);
-  const auto timeout =
-      timeline_.time() + purge_delay_if_metered() + (is_large() ? 2 * (round_if_large + step) : 0s);
+  // With a window, the rounds of acknowledgements may begin only now.
+  const core::Duration rounds = plan_.window() == Window::none ? 0s : quiet_for + step;
+  const auto timeout = timeline_.time() + rounds + purge_delay_if_metered() +
+                       (is_large() ? 2 * (round_if_large + step) : 0s);
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     while (timeline_.time() < timeout && !check_purged(i, contents_of(i), horizon).empty()) {
       timeline_.run_until(timeline_.time() + 1s);
@@ -338,7 +351,6 @@ void World::audit() {
   add(stamps_.violations());
   add_in_hindsight(holdings_.violations());
   add_in_hindsight(clients_.reads().violations());
-  add(joins_.violations());
   add(leaks_.violations());
   add(typed_.violations());
   add(typed_.book().violations());
@@ -350,9 +362,9 @@ void World::audit() {
     check_node_time(host->index());
   }
   add_in_hindsight(siblings_.check(contents_of(0), set_aside));
-  if (!set_aside.empty() && plan_.profile == Profile::ordinary) {
-    add({{"rescue lists stay empty",
-          std::format("{} records were set aside without an accident", set_aside.size())}});
+  outcome_.stats.set_aside = set_aside.size();
+  if (!set_aside.empty() && !allows(Exemption::rescue_list)) {
+    add({{"rescue lists stay empty", std::format("{} records were set aside", set_aside.size())}});
   } else if (!set_aside.empty() && !may_change_ids()) {
     // A new host may have been cut off before it reached a member.
     const bool are_from_before_join =
@@ -371,7 +383,6 @@ void World::audit() {
 void World::count() {
   auto& stats = outcome_.stats;
   const auto contents = contents_of(0);
-  stats.deletes_undone = joins_.undone();
   stats.siblings = siblings_.siblings();
   stats.conflicts = conflicts_.journaled();
   stats.typed_reads_judged = typed_.book().reads_judged();

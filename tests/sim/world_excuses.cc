@@ -7,6 +7,11 @@
 
 namespace starling::sim {
 
+bool World::allows(Exemption exemption) const {
+  return terms_of(exemption).is_allowed_in(plan_.profile) &&
+         (applies_within_window(exemption) || !plan_.is_within_window());
+}
+
 // ---- when it happens ----------------------------------------------------------------------------
 
 void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk) {
@@ -22,34 +27,7 @@ void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next
   });
 }
 
-// The host goes on under its id without its newest writes, and acknowledges for them. If only a
-// forgotten host holds them when it returns, they count as deleted, with what they had replaced.
-void World::excuse_forgotten_writes(core::NodeId id) {
-  std::map<core::Bytes, Rank> newest;
-  for (const auto& write : clients_.history().writes()) {
-    if (!write.at_least || write.at_least->made().origin != id) continue;
-    newest[write.intent.key] = std::max(newest[write.intent.key], *write.at_least);
-  }
-  clients_.history().lose(Exemption::held_by_forgotten_host, [&](const Write& write) {
-    return *write.at_least <= newest[write.intent.key] &&
-           !holdings_.is_safe(write.intent.key, *write.at_least, retired_);
-  });
-  // The present holders may be forgotten before they reach a member.
-  for (const auto& write : clients_.history().writes()) {
-    const auto& key = write.intent.key;
-    if (!write.at_least || write.at_least->made().origin != id ||
-        holdings_.holds(id, key, *write.at_least))
-      continue;
-    auto& orphan = orphans_.emplace_back(key, *write.at_least);
-    for (const auto& host : hosts_) {
-      if (holdings_.holds(book_of(host->index()), key, orphan.rank))
-        orphan.holders[host->index()] = host->id();
-    }
-  }
-}
-
-// The node joins others, and cannot pass on the deletes that it has purged. JoinBook checks that
-// it lists them.
+// The node joins others, and cannot pass on the deletes that it has purged.
 void World::excuse_purged(core::NodeId book) {
   clients_.history().lose(Exemption::purged_before_join, [&](const Write& write) {
     return holdings_.has_purged(book, write.intent.key, *write.at_least) &&
@@ -133,17 +111,6 @@ bool World::is_forked(const core::Stamp& stamp) const {
   return forked_.contains(stamp.origin) && stamp.hlc > forked_.at(stamp.origin);
 }
 
-// Each holder was forgotten before a horizon had passed the write, and no other host has got it.
-bool World::has_only_forgotten_holders(const Orphan& orphan) const {
-  return std::ranges::all_of(hosts_, [&](const auto& host) {
-    const auto holder = orphan.holders.find(host->index());
-    if (holder == orphan.holders.end())
-      return !holdings_.holds(book_of(host->index()), orphan.key, orphan.rank);
-    const auto* const interval = last_history_.find(holder->second);
-    return interval != nullptr && interval->until < orphan.rank.made().hlc;
-  });
-}
-
 bool World::has_joined_after(core::NodeId id, const core::Stamp& stamp) const {
   return last_history_.contains(id) && stamp.hlc <= last_history_.find(id)->since;
 }
@@ -167,13 +134,6 @@ Excuse World::excuse_in_hindsight(const Violation& violation) {
                             is_outside(other) || has_joined_after(other.origin, stamp)) &&
                            detail.contains("is lost"),
                        Exemption::outside_under_rule);
-  }
-  if (invariant == "no write lost") {
-    const auto is_this_write = [&](const Orphan& orphan) {
-      return orphan.key == key && orphan.rank.stamp == stamp && orphan.rank.amended == other &&
-             has_only_forgotten_holders(orphan);
-    };
-    if (std::ranges::any_of(orphans_, is_this_write)) return Exemption::held_by_forgotten_host;
   }
   if (invariant == "nothing expired comes back" && typed_.book().has_stray_write(key)) {
     return Exemption::write_before_catching_up;

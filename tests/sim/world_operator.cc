@@ -33,19 +33,20 @@ bool World::can_invite(std::size_t host) const {
   return plan_.is_open_to_all(host) && !founders_.contains(host) && leaving_ != host;
 }
 
-// A member of the cluster as the operator sees it: a host that was not forgotten, with a horizon if
-// any has one (others do not know which deletes were purged), and with most links to members.
+// A member of the cluster as the operator sees it: a host that is neither forgotten nor joining,
+// with a horizon if any has one (others do not know which deletes were purged), and with most
+// links.
 std::optional<std::size_t> World::home() const {
   std::optional<std::size_t> best;
-  std::tuple<bool, bool, std::ptrdiff_t, std::size_t> most;
+  std::tuple<bool, bool, bool, std::ptrdiff_t, std::size_t> most;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     const auto status = hosts_[i]->status();
     if (!status || !status->is_running() || expelled_.contains(i) || !can_invite(i)) continue;
     const auto links = std::ranges::count_if(status->members, [](const auto& member) {
       return member.is_linked && member.is_in_roster;
     });
-    const std::tuple size{!retired_.contains(status->id), status->horizon != core::Hlc{}, links,
-                          status->roster_members};
+    const std::tuple size{!retired_.contains(status->id), !status->is_joiner,
+                          status->horizon != core::Hlc{}, links, status->roster_members};
     if (best && size <= most) continue;
     best = i;
     most = size;
@@ -55,7 +56,6 @@ std::optional<std::size_t> World::home() const {
 
 // The procedures of the manual for hosts that an accident has left apart or behind.
 void World::recover() {
-  meet_apart();
   invite_missing();
   adopt_fullest();
   unite_clocks();
@@ -112,6 +112,7 @@ void World::follow_advice() {
   timeline_.after(looks_every, [this] { follow_advice(); });
   const auto through = home();
   if (!through) return;
+  unite_rosters(*through);
   std::set<std::size_t> refused;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     const auto status = hosts_[i]->status();
@@ -213,24 +214,18 @@ void World::join_again(std::size_t host, std::size_t through) {
   founders_.erase(host);
 }
 
-// Two clusters with separate histories have met: the operator tells every host of one cluster to
-// join the other, and repeats this until one cluster is left.
-void World::meet_apart() {
-  if (!have_lived_apart_) return;
-  const auto through = home();
-  if (!through) return timeline_.after(meet_again_after, [this] { meet_apart(); });
-  bool is_done = true;
-  const auto knows = [&](std::size_t one, std::size_t other) {
-    return holdings_.has_in_roster(book_of(one), hosts_[other]->id());
+// Both sides warn of separate rosters. The hosts that are not on the side of `through` join it.
+void World::unite_rosters(std::size_t through) {
+  const auto lists = [this](std::size_t one, std::size_t other) {
+    return at(one).roster().contains(at(other).id());
   };
-  for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    if (i == *through || !is_ready(i) || knows(i, *through) || knows(*through, i)) continue;
-    is_done = false;
-    excuse_purged(book_of(i));
-    hosts_[i]->deliver(
-        node::LocalMeet{hosts_[i]->reply_to(operator_id, ++orders_), hosts_[*through]->place()});
+  for (const auto host : separate_) {
+    if (is_thief(host) || expelled_.contains(host) || !is_ready(host)) continue;
+    if ((lists(host, through) && lists(through, host)) || !network_.is_path_open(host, through))
+      continue;
+    tell(std::format("host {} is separate, and told to join through {}", host, through));
+    join_again(host, through);
   }
-  if (!is_done) timeline_.after(meet_again_after, [this] { meet_apart(); });
 }
 
 // ---- forgetting ---------------------------------------------------------------------------------

@@ -207,7 +207,9 @@ void World::run_steady() {
     clients_.erase(plan_.steady->writer, deleted_key);
     timeline_.run_until(began + 1s);
     const auto cut = core::cut_of(statuses().front().hlc);
-    const auto deleted = core::end_of(cut);
+    // A long window keeps this delete until check_purges().
+    const auto window = plan_.knobs.keep_deletes;
+    const auto deleted = window < purged_within ? core::end_of(cut) : core::Hlc{};
     goes_on = await(
         "check succeeds", proven_within + 4 * longest_sending_,
         [&] {
@@ -223,10 +225,10 @@ void World::run_steady() {
       }
       return std::nullopt;
     };
-    await(
-        "deletes are purged",
-        began + purge_delay_if_metered() + purged_within * (is_large() ? 2 : 1) - timeline_.time(),
-        what_is_unpurged, excuse_for_saturation());
+    await("deletes are purged",
+          began + window + purge_delay_if_metered() + purged_within * (is_large() ? 2 : 1) -
+              timeline_.time(),
+          what_is_unpurged, excuse_for_saturation());
     is_healthy_ = false;
   }
   if (goes_on && plan_.steady->deprived) check_deprived(*plan_.steady->deprived);
