@@ -139,6 +139,7 @@ std::optional<core::Instant> Node::next_deadline() const {
   auto earliest = replica_.next_deadline();
   core::take_earlier(earliest, members_.next_deadline());
   core::take_earlier(earliest, neighbours_.next_deadline());
+  core::take_earlier(earliest, roll_calls_.next_deadline());
   core::take_earlier(earliest, surveys_.next_deadline());
   core::take_earlier(earliest, joining_.next_deadline());
   core::take_earlier(earliest, sessions_.next_deadline());

@@ -42,7 +42,7 @@ RollCalls::RollCalls(Shared& shared, membership::Membership& members, const Neig
 
 void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
   if (!shared_.replica.has_begun() || shared_.replica.storage.is_renewing()) return;
-  if (farewell_ || readiness == Readiness::stopping) return;
+  if (farewell_ || readiness == Readiness::stopping || readiness == Readiness::left) return;
   if (own_standing().is_handed_over())
     joining_.raise_standings({{self_, own_standing().in(membership::Standing::Phase::candidate)}});
   for (const auto id : std::exchange(silent_, {})) members_.suspect(id, now(), effects);
@@ -204,6 +204,11 @@ void RollCalls::on_handed_over(core::NodeId receiver, std::move_only_function<vo
   if (!membership::can_spare_vote(roll, self_)) return done();
   joining_.raise_standings({{self_, own_standing().in(membership::Standing::Phase::handed_over)}});
   farewell_ = {receiver, now() + farewell_timeout, std::move(done)};
+}
+
+std::optional<core::Instant> RollCalls::next_deadline() const {
+  if (!farewell_ || !farewell_->done) return std::nullopt;
+  return farewell_->until;
 }
 
 void RollCalls::end_turn() {

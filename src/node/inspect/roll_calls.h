@@ -36,6 +36,7 @@ class RollCalls {
   // the roster, and calls `done` when the receiver has the mark, or after a short timeout.
   void on_handed_over(core::NodeId receiver, std::move_only_function<void()> done);
   void end_turn();
+  std::optional<core::Instant> next_deadline() const;
 
   // The members that are overdue, if this node sees no quorum that could remove them.
   std::vector<core::NodeId> overdue_without_quorum() const;
