@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import re
+import secrets
 import subprocess
 import sys
 
@@ -184,7 +185,7 @@ def fleet():
     operator("cat > /root/hosts", stdin="[starling]\nedge-[1:9]\n[starling:vars]\nansible_user=root\nansible_python_interpreter=/usr/bin/python3\n")
     for host in hosts:
         host("mkdir -p /root/.ssh; cat > /root/.ssh/authorized_keys", stdin=key)
-    released = f"starling_version={VERSION}"
+    released = f"starling_version={VERSION} starling_token={secrets.token_hex()}"
 
     def play(book, variables, **options):
         return operator("ANSIBLE_HOST_KEY_CHECKING=0 ANSIBLE_PIPELINING=1 ansible-playbook -i /root/hosts "

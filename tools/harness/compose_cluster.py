@@ -90,7 +90,7 @@ class ComposeCluster(Cluster):
             if not node.is_running():
                 node.start()
         if wait:
-            self.wait_ready().unite()
+            self.wait_ready(90).wait_linked().wait_equal()  # They join by themselves, with a token.
         return self
 
     def destroy(self):

@@ -84,7 +84,8 @@ unnamed_images() { docker image ls -q --filter dangling=true --filter label=star
 # Starts the five containers. If that fails, the reason is in build/log/compose.log.
 start_composed() {
   STARLING_IMAGE=$(docker image inspect --format '{{.Id}}' starling:dev)
-  export STARLING_IMAGE
+  STARLING_TOKEN=$(od -An -v -N32 -tx1 /dev/urandom | tr -d ' \n')
+  export STARLING_IMAGE STARLING_TOKEN
   for STARLING_NET in $compose_networks; do
     export STARLING_NET
     if slowly "starting five containers" "$top/build/log/compose.log" compose_up; then return; fi

@@ -1,4 +1,10 @@
 # Installs Starling where it is missing, and makes all hosts members of one cluster. It upgrades nothing.
+- name: Check the join token
+  ansible.builtin.assert:
+    that: starling_token | default('') | string | length >= 32
+    fail_msg: Set starling_token to a random word of at least 32 characters, as from "openssl rand -hex 32".
+    quiet: true
+
 - ansible.builtin.import_tasks: facts.yml
 
 - ansible.builtin.import_tasks: package.yml
@@ -9,47 +15,68 @@
     argv: [starling, init, --name, "{{ starling_name }}"]
     creates: /etc/starling/starling.toml
 
+- name: Ask whether the node runs in a cluster
+  ansible.builtin.command: starling status --json
+  register: starling_status
+  changed_when: false
+  failed_when: false
+
+- name: Note which hosts are ready members
+  ansible.builtin.set_fact:
+    starling_is_member: "{{ (starling_status.stdout | default('{}', true) | from_json).ready | default(false) }}"
+
+- name: Install the token, which a running node notices by itself
+  ansible.builtin.copy:
+    content: "{{ starling_token }}\n"
+    dest: /etc/starling/token
+    group: starling
+    mode: "0640"
+  register: starling_token_file
+  no_log: true
+
+# Members do not add it by themselves after an expulsion, or if they were started without a token.
+- name: Add a new token to the cluster
+  ansible.builtin.command: starling token add /etc/starling/token
+  when: starling_token_file is changed and starling_is_member | bool
+
+- name: Configure the token and the seeds
+  ansible.builtin.blockinfile:
+    path: /etc/starling/starling.toml
+    insertafter: '^\[peers\]'
+    block: |
+      token_file = "/etc/starling/token"
+      seeds = {{ starling_seeds | to_json }}
+
+- name: Name the founders, if there is no cluster yet
+  ansible.builtin.lineinfile:
+    path: /etc/starling/starling.toml
+    insertafter: '^\[peers\]'
+    regexp: '^founders ='
+    line: "founders = {{ starling_founders | to_json }}"
+  when:
+    # A host that is missing from this run may be a member.
+    - groups['starling'] | difference(ansible_play_batch) | length == 0
+    - ansible_play_batch | map('extract', hostvars, 'starling_is_member') | map('bool') | select | list | length == 0
+  register: starling_founding
+
+# Without waiting, because the founders need each other.
 - name: Start the node
   ansible.builtin.systemd:
     name: starlingd
     enabled: true
-    state: started
-  timeout: 600  # A node in its first sync would block the play. The sync continues.
+    state: "{{ 'restarted' if starling_founding is changed else 'started' }}"
+    no_block: true
 
-- name: Ask whether the node is a member of a cluster
+- name: Wait until the node has joined and has the data
   ansible.builtin.command: starling status --json
   register: starling_status
+  until: (starling_status.stdout | default('{}', true) | from_json).ready | default(false)
+  retries: 200
+  delay: 3
   changed_when: false
 
-- name: Note which hosts must join
-  ansible.builtin.set_fact:
-    starling_is_alone: "{{ (starling_status.stdout | from_json).roster_members <= 1 }}"
-
-- name: Let these hosts join
-  vars:
-    alone: "{{ ansible_play_batch | zip(ansible_play_batch | map('extract', hostvars, 'starling_is_alone') | map('bool'))
-               | selectattr(1) | map('first') | list }}"
-    members: "{{ ansible_play_batch | reject('in', alone) | list }}"
-    # If the first host was set up anew, it must join the others, and not begin a second cluster.
-    inviter: "{{ members | first if members and starling_first_host in alone else starling_first_host }}"
-    joiners: "{{ alone | reject('eq', inviter) | list }}"
-  when: joiners | length > 0
-  block:
-    - name: Make one invitation for all of them
-      ansible.builtin.command: starling invite --quiet --uses {{ joiners | length }}
-      delegate_to: "{{ inviter }}"
-      run_once: true
-      register: starling_invitation
-      no_log: true
-
-    - name: Join
-      ansible.builtin.command: starling join {{ starling_invitation.stdout }}
-      when: inventory_hostname in joiners
-      register: starling_joined
-      failed_when: false
-      no_log: true
-
-    - name: Say why a host could not join
-      ansible.builtin.fail:
-        msg: "{{ starling_joined.stderr }}"
-      when: starling_joined.rc | default(0) != 0
+- name: Remove the founders, so that hosts which lose their disks never found a second cluster
+  ansible.builtin.lineinfile:
+    path: /etc/starling/starling.toml
+    regexp: '^founders ='
+    state: absent
