@@ -59,6 +59,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             decide("voters propose --guard invite,forget,adopt,meet", 0)
             contains(says(a, "forget edge-d --expel --yes", 2), "--permit 'forget edge-d'")
             contains(says(a, "meet 127.0.0.1:1 --yes", 2), "no permit")
+            (a.folder / "token").write_text(says(a, "token create"))
+            contains(says(a, f"token add {a.folder}/token", 2), "--permit 'invite'")
             contains(decide(advice(says(c, "invite", 2)), 0), "+ invite on edge-c")
             says(b, "invite", 2)
             for line in "voters trust none --force", "invite", f"voters trust {followed(b)}":  # As the manual says if no permit can come.

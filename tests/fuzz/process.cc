@@ -69,7 +69,8 @@ resp::World Process::make_world() {
           .report = refuse,
           .prefetch = [this](auto... record) { node_.prefetch(record...); },
           .run = [this](node::LocalCall& call) { return node_.run(call, now_); },
-          .vote = refuse};
+          .vote = refuse,
+          .token = refuse_call};
 }
 
 resp::Connection* Process::connection_of(node::ClientId client) {

@@ -1,5 +1,6 @@
 // Everything that a host without an accepted key can send. Connections use real sockets on
-// loopback, and real TLS. The stranger has seen a valid voucher, datagram and beacon of others.
+// loopback, and real TLS. The stranger has seen a valid voucher, token proof, datagram and beacon
+// of others.
 
 #include <memory>
 #include <string>
@@ -22,10 +23,9 @@ constexpr core::ClusterId attacked_cluster{77};
 constexpr net::StreamLimits stream_limits{.queue_bytes_max = 1 << 20};
 constexpr core::Duration never = std::chrono::hours{1};
 
-// The same key in every run: the stored form ends with the seed of 32 bytes.
+// The same key in every run.
 identity::NodeKey fixed_key(char seed) {
-  auto stored = identity::NodeKey::make()->stored();
-  return identity::NodeKey::from_stored(stored.replace(stored.size() - 32, 32, 32, seed)).value();
+  return identity::NodeKey::from_seed(core::Bytes(32, seed)).value();
 }
 
 // Holds what is too slow to make for each input.
@@ -39,7 +39,8 @@ class Attack {
       if (line[0] == "dial-clear") dial_node(nullptr);
       if (line[0] == "answer") answer_node(stranger_tls_->accept());
       if (line[0] == "answer-clear") answer_node(nullptr);
-      if (line[0] == "answer-join") answer_joining_node();
+      if (line[0] == "answer-join") answer_joining_node(false);
+      if (line[0] == "answer-token") answer_joining_node(true);
       if (line[0] == "http") ask_admin_port();
       if (line[0] == "datagram") send_datagram(line);
       if (line[0] == "invitation") read_invitation(line);
@@ -58,12 +59,18 @@ class Attack {
     if (line[0] == "frame") {
       pending_ += transport::make_frame(line[2], static_cast<transport::FrameKind>(line.number(1)));
     }
+    if (line[0] == "welcome") {
+      const auto proof = identity::token_answer(token_.answer_key(), "another session");
+      pending_ +=
+          transport::make_frame(wire::encode_welcome({.token_proof = line.patch(proof, 1)}));
+    }
     if (line[0] != "hello") return;
     const auto& claimed = line[1] == "member" ? member_ : line[1] == "self" ? own_ : stranger_;
     wire::Hello hello{.node = claimed.id(), .name = "a", .address = "a:1"};
     if (line[2] == "stolen") hello.voucher = stolen_voucher_;
     if (line[2] == "homemade") hello.voucher = homemade_voucher_ + stolen_voucher_;
     if (line[2] == "pass") hello.pass = identity::Passes{stranger_, {}}.make(1, {2000});
+    if (line[2] == "token") hello.token_proof = stolen_proof_;
     wire::FieldEditor::edit(hello, line, 3);
     pending_ += transport::make_frame(wire::encode_hello(hello, attacked_cluster));
   }
@@ -137,13 +144,15 @@ class Attack {
     talk(accept([&](const std::string& address) { links.dial(address); }), session);
   }
 
-  void answer_joining_node() {
+  void answer_joining_node(bool has_token) {
     std::optional<transport::Enrolment> enrolment;
     const auto join = [&](const std::string& address) {
-      enrolment.emplace(loop_, workers_, *own_tls_,
-                        identity::Invitation{attacked_cluster, member_.hash(), pass_, {address}},
-                        wire::Hello{own_.id()}, core::Prng{1}, [&](auto welcome) {
-                          expect(!welcome, "only the inviting member can welcome a host");
+      transport::JoinCredential credential =
+          identity::Invitation{attacked_cluster, member_.hash(), pass_, {address}};
+      if (has_token) credential = transport::TokenAt{token_, address};
+      enrolment.emplace(loop_, workers_, *own_tls_, credential, wire::Hello{own_.id()},
+                        core::Prng{1}, [&](auto welcome) {
+                          expect(!welcome, "only a member can welcome a host");
                           enrolment.reset();
                         });
     };
@@ -217,6 +226,9 @@ class Attack {
   const core::Bytes stolen_voucher_ = make_voucher(member_, member_.id(), own_.hash()).value();
   const core::Bytes homemade_voucher_ =
       make_voucher(stranger_, member_.id(), stranger_.hash()).value();
+  const identity::JoinToken token_ =
+      identity::JoinToken::parse("0123456789abcdef0123456789abcdef").value();
+  const core::Bytes stolen_proof_ = token_.prove("another session").value();
   identity::Passes passes_{own_, {}};
   const core::Bytes pass_ = passes_.make(1, {2000});
   const core::Bytes client_hello_ = make_client_hello();
@@ -232,6 +244,12 @@ class Attack {
       .welcome =
           [this](const core::Bytes& pass, const core::Bytes&, auto answer) {
             expect(!is_accepted(pass), "a stranger cannot make a pass");
+            answer({.refusal = "no"});
+          },
+      .answer_token =
+          [this](const transport::TokenClaim& claim, auto answer) {
+            expect(identity::token_proved_by(claim.proof, claim.binding) != token_.key_hash(),
+                   "a stranger cannot prove a token");
             answer({.refusal = "no"});
           }};
   core::Bytes pending_;

@@ -123,11 +123,18 @@ inline wire::Hello hello() {
           .continues = 11,
           .received = 12,
           .versions = {.oldest = 14, .newer = 1},
-          .release = "0.1.0"};
+          .release = "0.1.0",
+          .token_proof = "proof",
+          .is_probe = true};
 }
 
 inline wire::Welcome welcome() {
-  return {.refusal = "refusal", .secret = "secret", .roster = "roster", .voucher = "voucher"};
+  return {.refusal = "refusal",
+          .secret = "secret",
+          .roster = "roster",
+          .voucher = "voucher",
+          .token_proof = "proof",
+          .report = "report"};
 }
 
 inline std::vector<NamedDatagram> datagrams() {
@@ -175,6 +182,10 @@ inline std::vector<NamedFrame> frames() {
                                                           .roster = roster(),
                                                           .seen = {65},
                                                           .wants_answer = true});
+  add("membership/introduction_with_tokens",
+      membership::Introduction{
+          .self = update(),
+          .roster = {.tokens = {{118, "key", "answer key", membership::TokenState::revoked}}}});
   add("gossip/rumours", gossip::Rumours{18, records(), true});
   add("gossip/full_heartbeat", gossip::FullHeartbeat{.heartbeat = {.cut = {1'700'000'001},
                                                                    .root = {5, {6, 7}},

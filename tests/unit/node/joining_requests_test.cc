@@ -40,6 +40,29 @@ TEST_CASE("a forgotten member leaves the roster and the status, and is not diall
   CHECK(stored->membership_history().is_forgotten({2}));
 }
 
+TEST_CASE("expelling a host that was already forgotten revokes all tokens once, and says so") {
+  FakePair pair;
+  pair.start();
+  const auto add = [&](LocalToken::Act act, std::uint64_t id) {
+    const core::Bytes key(32, 'k');
+    pair.a.deliver(LocalToken{pair.a.make_reply_to(++pair.a.tickets), act, {id, key, key}});
+  };
+  const auto valid = [&] {
+    return membership::Roster::decode(pair.a.store.meta.at(ports::Meta::roster))->tokens().valid();
+  };
+  add(LocalToken::Act::offer, 7);
+  pair.partition();
+  for (int second = 0; second < 60; ++second) pair.a.pass(1s);
+  CHECK(said(pair.a, "n2", false).contains("is forgotten"));
+  CHECK(valid().size() == 1);
+  CHECK(said(pair.a, "0000000000000002").contains("could know them: 0000000000000007"));
+  add(LocalToken::Act::offer, 8);
+  CHECK(valid().empty());
+  add(LocalToken::Act::add, 8);
+  CHECK(said(pair.a, "0000000000000002").contains("nothing has changed"));
+  CHECK(valid().size() == 1);
+}
+
 TEST_CASE("a member that is alive is only forgotten if the operator says that this is meant") {
   FakePair pair;
   pair.start();

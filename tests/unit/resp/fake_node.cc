@@ -55,10 +55,11 @@ World FakeNode::world() {
         on_call(std::move(call));
         return std::nullopt;
       },
-      .vote =
-          [this](node::OnReply answer, const policy::VoteOrder& order) {
-            say(std::move(answer), "VOTE " + order.hash);
-          }};
+      .vote = [this](
+                  node::OnReply answer,
+                  const policy::VoteOrder& order) { say(std::move(answer), "VOTE " + order.hash); },
+      .token = [this](const node::ReplyTo& reply_to,
+                      const TokenCommand&) { say(reply_to.answer, "TOKEN"); }};
 }
 
 std::optional<node::Ran> FakeNode::run_at_once(node::LocalCall& call, bool& is_cold) {

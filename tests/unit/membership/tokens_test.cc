@@ -1,0 +1,110 @@
+#include "membership/tokens.h"
+
+#include <doctest/doctest.h>
+
+#include <vector>
+
+#include "support/rosters.h"
+
+namespace starling::membership::tokens_test {
+namespace {
+
+using starling::testing::make_roster;
+using Ids = std::vector<std::uint64_t>;
+
+TokenEntry token(std::uint64_t id) { return {id, core::Bytes(32, 'k'), core::Bytes(32, 'a')}; }
+
+Roster adding(Roster roster, std::uint64_t id) {
+  auto tokens = roster.tokens();
+  REQUIRE(tokens.add(token(id)));
+  roster.set_tokens(tokens);
+  return roster;
+}
+
+Roster revoking(Roster roster, std::uint64_t id) {
+  auto tokens = roster.tokens();
+  REQUIRE(tokens.revoke(id));
+  roster.set_tokens(tokens);
+  return roster;
+}
+
+Roster removing(Roster roster, core::NodeId id,
+                stability::RemovalReason reason = stability::RemovalReason::expelled) {
+  auto history = roster.membership_history();
+  history.forget(id, {5}, reason);
+  REQUIRE(roster.follow(history));
+  return roster;
+}
+
+// Three members, and the token 10.
+Roster cluster() { return adding(make_roster({{{1}}, {{2}}, {{3}}}), 10); }
+
+Ids valid_after_merge(const Roster& a, const Roster& b) {
+  CHECK(a.with(b).tokens() == b.with(a).tokens());
+  return a.with(b).tokens().valid();
+}
+
+TEST_CASE("tokens unite, and a revocation wins") {
+  CHECK(valid_after_merge(adding(cluster(), 11), adding(cluster(), 12)) == Ids{10, 11, 12});
+  CHECK(valid_after_merge(adding(cluster(), 11), revoking(cluster(), 10)) == Ids{11});
+}
+
+TEST_CASE("a change of a token is noticed, sent in its part, and stored") {
+  const auto ours = cluster();
+  for (const auto& theirs : {adding(ours, 11), revoking(ours, 10)}) {
+    CHECK(theirs.hash() == ours.hash());
+    CHECK(theirs.hash_of_keys() != ours.hash_of_keys());
+    const auto parts = parts_that_differ(ours.parts(), theirs.parts());
+    CHECK(ours.rebuild(theirs.contents(parts), parts, theirs.parts()).value() == theirs);
+    CHECK(Roster::decode(theirs.encode()).value() == theirs);
+  }
+  CHECK_FALSE(TokenTable::from(std::vector{token(1), token(1)}));
+  CHECK_FALSE(TokenTable::from(std::vector{token(0)}));
+  CHECK_FALSE(TokenTable::from(std::vector{TokenEntry{1, "short", "short"}}));
+}
+
+TEST_CASE("only an expulsion revokes all tokens, also that of a forgotten host") {
+  const auto forgotten = removing(cluster(), {3}, stability::RemovalReason::forgotten);
+  CHECK(forgotten.tokens().valid() == Ids{10});
+  CHECK(removing(adding(forgotten, 11), {3}).tokens().valid().empty());
+}
+
+TEST_CASE("a token survives an expulsion only if it was added with knowledge of it") {
+  const auto aware = adding(removing(cluster(), {3}), 11);
+  CHECK(valid_after_merge(aware, adding(cluster(), 12)) == Ids{11});
+  CHECK(valid_after_merge(aware, adding(cluster(), 11)) == Ids{11});
+  CHECK(valid_after_merge(aware, adding(removing(cluster(), {2}), 12)).empty());
+}
+
+TEST_CASE("hosts that an unaware member has admitted share the fate of their token") {
+  const auto joiners = make_roster({{.id = {4}, .inviter = {2}, .invitation = 10},
+                                    {.id = {5}, .inviter = {4}},
+                                    {.id = {6}, .inviter = {2}, .invitation = 11},
+                                    {.id = {7}, .inviter = {2}, .invitation = 12},
+                                    {.id = {8}, .inviter = {2}, .invitation = 99}});
+  const auto unaware = adding(adding(cluster(), 11), 12).with(joiners);
+  CHECK(invitees_of_expelled(adding(removing(cluster(), {3}), 11), unaware) ==
+        std::vector<core::NodeId>{{4}, {5}, {7}});
+  CHECK(invitees_of_expelled(revoking(cluster(), 10), unaware).empty());
+}
+
+TEST_CASE("a returning node brings its revocations, and none of its valid tokens") {
+  const auto returning = adding(revoking(cluster(), 10), 11);
+  CHECK(valid_after_merge(adding(cluster(), 12), Roster::of_forgotten(returning)) == Ids{12});
+}
+
+TEST_CASE("a full table still merges, and a token that it drops never returns") {
+  TokenTable full;
+  for (std::uint64_t id = 1; id <= limits::tokens_max; ++id) REQUIRE(full.add(token(id + 1)));
+  const auto stale = full;
+  constexpr auto largest = limits::tokens_max + 1;
+  REQUIRE(full.revoke(largest));
+  full.merge(*TokenTable::from(std::vector{token(1)}));
+  full.merge(stale);
+  CHECK(full.entries().size() == limits::tokens_max);
+  CHECK(full.find(largest) == nullptr);
+  CHECK_FALSE(full.add(token(largest)));
+}
+
+}
+}
