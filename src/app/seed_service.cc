@@ -160,7 +160,10 @@ void SeedService::found() {
 void SeedService::seek_members(const SeedRound::Answers& answers) {
   std::string unlinked;
   std::string obstacle;
-  bool is_counted = false;
+  // A seed that has never heard of this node may just be out of date.
+  const bool is_counted = std::ranges::any_of(answers, [](const auto& answer) {
+    return answer.report.counts_asker && answer.report.stage != SeedReport::Stage::unready;
+  });
   for (const auto& answer : answers) {
     const auto& [address, kind, report, error] = answer;
     if (kind == SeedAnswer::Kind::refused) {
@@ -172,8 +175,8 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
       obstacle = "the seed " + address + " belongs to another cluster";
       continue;
     }
-    if (!report.counts_asker && report.stage != SeedReport::Stage::unready) return rejoin(answer);
-    is_counted |= report.counts_asker;
+    if ((report.removal || !is_counted) && report.stage != SeedReport::Stage::unready)
+      return rejoin(answer);
     const auto* const contact = parts_.node.roster().find(report.id);
     if (contact == nullptr || !parts_.node.is_linked_to(contact->key)) unlinked = address;
   }
