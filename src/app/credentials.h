@@ -10,6 +10,7 @@
 //   decision.next       the decision of the inviter, until the store has it
 //   restored-from       the id of the cluster that a restored store has yet to join
 //   identity.copy       see identity_copy.h
+//   host, host.birth    see host_check.h
 //   clients.crt, .key   the certificate for applications, if the operator names no other
 //
 // All functions block.

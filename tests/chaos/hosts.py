@@ -371,6 +371,7 @@ class HostsField(Field):
         directory = self.data_dir(node)
         self.run(node, "find", directory, "-mindepth", "1", "-delete")
         self.run(node, "cp", "-a", f"{token}/.", directory)
+        self.run(node, "rm", "-f", f"{directory}/host")  # Like a snapshot of the disk, it passes the host check.
         self._count("put_back")
 
     def corrupt_sst(self, node, flips=8):

@@ -9,7 +9,7 @@ import sys
 import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from cluster import Cluster, wait_until  # noqa: E402
+from cluster import Cluster, copy_unnoticed, wait_until  # noqa: E402
 
 RUNS_KEPT_OFFLINE = 64
 
@@ -57,7 +57,7 @@ def a_rollback_is_exact_or_reported(cluster, snapshot):
     for key in "rare", "daily":
         add(shop, key, 10, copies=2)
     shop.stop()
-    shutil.copytree(data, snapshot)
+    copy_unnoticed(data, snapshot)
     start(shop)
     for key in ["rare", "daily"] * 100:
         add(shop, key)

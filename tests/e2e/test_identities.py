@@ -12,7 +12,7 @@ import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import PEER_PORT, Cluster, iptables, wait_until  # noqa: E402
+from cluster import PEER_PORT, Cluster, copy_unnoticed, iptables, wait_until  # noqa: E402
 from timing import timed  # noqa: E402
 
 checks = Checks()
@@ -206,7 +206,7 @@ def stolen(a, b, c):
     with checks.case("once a node has changed its key, a copy of its old directory is refused by all members"):
         data, copy, real = (c.folder / name for name in ("data", "copy", "real"))
         c.stop()
-        shutil.copytree(data, copy)
+        copy_unnoticed(data, copy)
         c.start().wait_ready()
         c.cli("rotate-key", check=True)
         c.stop()
@@ -268,7 +268,7 @@ def copied(a, b, c):
         old = b.status()["id"]
         cluster.stop()
         shutil.rmtree(c.folder / "data")
-        shutil.copytree(b.folder / "data", c.folder / "data")
+        copy_unnoticed(b.folder / "data", c.folder / "data")
         cluster.partition(["edge-b"], ["edge-c"])
         for node in (b, c):  # They write before a member meets both.
             node.start(peers__advertise=b.peer_address).wait_ready()

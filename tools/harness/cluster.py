@@ -63,6 +63,11 @@ def wait_until(condition, timeout, what, interval=0.02):
     return value
 
 
+def copy_unnoticed(data_dir, target):
+    """Copies a data directory so that the host check misses it, as with a block-level snapshot."""
+    shutil.copytree(data_dir, target, ignore=shutil.ignore_patterns("host"))
+
+
 def toml(value):
     if isinstance(value, bool):
         return "true" if value else "false"

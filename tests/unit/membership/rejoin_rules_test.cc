@@ -1,0 +1,55 @@
+#include "membership/rejoin_rules.h"
+
+#include <doctest/doctest.h>
+
+namespace starling::membership::rejoin_rules_test {
+namespace {
+
+using enum stability::RemovalReason;
+using enum Holdings;
+
+const Contact office{.id = {1}, .key = core::Bytes(32, 'o')};
+const Contact shop{.id = {2}, .inviter = office.id};
+const Contact till{.id = {3}, .inviter = shop.id};  // The office has never heard of it.
+
+Roster plus(Roster roster, const Contact& member) {
+  auto history = roster.membership_history();
+  history.add({.id = member.id});
+  REQUIRE(roster.follow(history, Roster{member}));
+  return roster;
+}
+
+Roster minus(Roster roster, const Contact& member, stability::RemovalReason reason) {
+  auto history = roster.membership_history();
+  history.forget(member.id, {}, reason);
+  REQUIRE(roster.follow(history));
+  return roster;
+}
+
+}
+
+TEST_CASE("a node rejoins by the reason of its removal, or of its inviter's if it is unknown") {
+  const auto both = plus(Roster{office}, shop);
+  const auto ours = plus(both, till);
+  for (const auto self : {shop.id, till.id}) {
+    CHECK_FALSE(may_rejoin({self, nothing_new, ours, both, office.key}));
+    for (const auto reason : {absent, left, forgotten, expelled}) {
+      const auto theirs = minus(both, shop, reason);
+      CHECK(may_rejoin({self, own_changes, ours, theirs, office.key}).has_value() ==
+            (reason == absent));
+      CHECK(may_rejoin({self, nothing_new, ours, theirs, office.key}).has_value() ==
+            (reason != expelled));
+    }
+  }
+}
+
+TEST_CASE("a node does not rejoin through a host that its operator has removed") {
+  const auto both = plus(Roster{office}, shop);
+  const auto theirs = minus(both, shop, absent);
+  CHECK(may_rejoin({shop.id, own_changes, minus(both, office, absent), theirs, office.key}));
+  CHECK_FALSE(
+      may_rejoin({shop.id, own_changes, minus(both, office, forgotten), theirs, office.key}));
+  CHECK_FALSE(may_rejoin({shop.id, own_changes, both, theirs, "a key outside its own roster"}));
+}
+
+}
