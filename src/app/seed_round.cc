@@ -25,6 +25,13 @@ enum ReportField : std::size_t {
   name_field,
 };
 
+SeedAnswer answer_of_failure(const std::string& address, const core::Error& error) {
+  using enum SeedAnswer::Kind;
+  if (error.code == core::Errc::unavailable) return {address, unreachable, {}, "no answer"};
+  if (error.code == core::Errc::io) return {address, inconclusive, {}, "the connection was lost"};
+  return {address, refused, {}, error.detail};
+}
+
 }
 
 core::Bytes encode_report(const SeedReport& report) {
@@ -86,7 +93,7 @@ void SeedRound::on_resolved(const std::string& seed, const net::NameLookup::Reso
   if (resolved) {
     for (const auto& address : *resolved) resolved_.insert(address.to_text());
   } else {
-    answers_.push_back({seed, SeedAnswer::Kind::unresolved, {}, resolved.error().detail});
+    answers_.push_back({seed, SeedAnswer::Kind::inconclusive, {}, resolved.error().detail});
   }
   next_step_.arm(loop_.now().instant);
   lookups_.erase(seed);
@@ -95,11 +102,7 @@ void SeedRound::on_resolved(const std::string& seed, const net::NameLookup::Reso
 void SeedRound::on_answer(const std::string& address, const core::Result<core::Bytes>& answer) {
   const auto report = answer ? decode_report(*answer) : std::unexpected(answer.error());
   if (!report) {
-    const bool is_silent = report.error().code == core::Errc::unavailable;
-    answers_.push_back({address,
-                        is_silent ? SeedAnswer::Kind::unreachable : SeedAnswer::Kind::refused,
-                        {},
-                        is_silent ? "no answer" : report.error().detail});
+    answers_.push_back(answer_of_failure(address, report.error()));
   } else if (report->run != options_.self.run) {
     answers_.push_back({address, SeedAnswer::Kind::reported, *report});
   }

@@ -55,7 +55,12 @@ struct SeedReport {
 SeedReport::Stage stage_of_member(bool is_ready, std::size_t ids, std::size_t founders);
 
 struct SeedAnswer {
-  enum class Kind : std::uint8_t { reported, refused, unresolved, unreachable };
+  enum class Kind : std::uint8_t {
+    reported,
+    refused,
+    inconclusive,  // The name does not resolve, or a connection was accepted and then lost.
+    unreachable,
+  };
 
   std::string address;
   Kind kind = Kind::reported;

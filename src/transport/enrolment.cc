@@ -199,7 +199,8 @@ void Enrolment::on_unreachable(const std::string& why) {
     // A peer that has timed out instead must not hold this host up several times.
     const bool is_dropped = was_connected && now < connected_at_ + connect_timeout;
     if (!is_dropped || ++drops_ > drops_max)
-      return end(core::fail(core::Errc::unavailable, address() + ": " + why));
+      return end(core::fail(was_connected ? core::Errc::io : core::Errc::unavailable,
+                            address() + ": " + why));
     return next_try_.arm(
         now + std::chrono::milliseconds{static_cast<std::int64_t>(prng_.below(drop_pause_ms_max))});
   }

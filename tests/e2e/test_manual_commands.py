@@ -98,6 +98,8 @@ def applications(a, b):
         users, config = a.folder / "users.acl", a.folder / "example.toml"
         users.write_text(code_of("users.md", "Add users", "text"))
         users.chmod(0o640)
+        (a.folder / "token").write_text(a.cli("token", "create", check=True).stdout)
+        (a.folder / "token").chmod(0o640)
         for block in BLOCKS:
             if block.language == "toml" and block.page != "rules.md":
                 config.write_text(f'name = "example"\ndata_dir = "{a.folder}/data"\n' + block.code.replace("/etc/starling", str(a.folder)))

@@ -214,7 +214,7 @@ TEST_CASE("founding: any seed that could be a member or a rival prevents it") {
   CHECK(with({"d:1", Kind::unreachable}) == "found");
   CHECK(with(from("b")) == "found");
   CHECK(with({"d:1", Kind::refused, {}, "wrong token"}).contains("(seed d:1: wrong token)"));
-  CHECK(with({"d:1", Kind::unresolved}).contains("cannot tell"));
+  CHECK(with({"d:1", Kind::inconclusive}).contains("cannot tell"));
   CHECK(with(from("d", Stage::unready)) == "the member d is not ready");
   CHECK(with(from("d", Stage::open)) == "join d:1");
   CHECK(with(from("a")).contains("two nodes"));
