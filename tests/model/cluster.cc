@@ -5,6 +5,8 @@
 
 #include "core/guards.h"
 #include "core/limits.h"
+#include "core/little_endian.h"
+#include "node/api/entry.h"
 #include "stability/rules.h"
 #include "stability/window.h"
 
@@ -46,25 +48,23 @@ core::RecordHead Version::head() const {
   return head;
 }
 
-Cluster::Cluster(int hosts, int members, std::uint8_t to_meet) {
-  for (int i = 0; i < hosts; ++i) {
-    Host host;
-    host.id = next_id_++;
-    host.belongs_to_cluster = i < members || members == 0;
-    host.stability = stability::Stability{{host.id}, {}, {}};
-    hosts_.push_back(std::move(host));
-  }
+Cluster::Cluster(int hosts, int members) : hosts_(static_cast<std::size_t>(hosts)) {
   stability::MembershipHistory history;
-  for (const auto& host : hosts_)
-    if (number_of_host(host) < members) history.add({{host.id}});
   for (auto& host : hosts_) {
-    const bool is_member = number_of_host(host) < members;
-    if (!is_member) host.unmet = to_meet & static_cast<std::uint8_t>(~bit(number_of_host(host)));
-    host.stability.wait_for_others(host.is_waiting());
-    stability::MembershipHistory alone;
-    alone.add({{host.id}});
-    host.stability.set_membership_history(is_member ? history : alone);
+    begin_alone(host);
+    host.belongs_to_cluster = number_of_host(host) < members;
+    if (host.belongs_to_cluster) history.add({{host.id}});
   }
+  for (auto& host : hosts_) {
+    if (host.belongs_to_cluster) restart(host, history, {}, {});
+  }
+}
+
+void Cluster::begin_alone(Host& host) {
+  host = {.id = next_id_++, .belongs_to_cluster = false};
+  stability::MembershipHistory alone;
+  alone.add({{host.id}});
+  restart(host, alone, {}, {});
 }
 
 int Cluster::newest(Mask mask) const {
@@ -198,7 +198,6 @@ void Cluster::restart(Host& host, const stability::MembershipHistory& membership
   const auto acknowledged = host.stability.acknowledged();
   host.stability = stability::Stability{{host.id}, horizon, completeness};
   host.stability.recall_acknowledged(acknowledged);
-  host.stability.wait_for_others(host.is_waiting());
   host.stability.set_membership_history(membership_history);
 }
 
@@ -209,11 +208,34 @@ void Cluster::notice_loss(Host& host) {
   host.stability.set_membership_history(std::move(membership_history));
 }
 
-// Continues under a new id with the same store. Everything that the host was told before is void.
-void Cluster::renew(Host& host) {
-  host.former = host.id;
-  host.id = next_id_++;
-  give_up_standing(host);
+// The host restarts with the facts that the daemon would write.
+void Cluster::enter(Host& host, const stability::MembershipHistory& membership_history) {
+  membership::Roster roster;
+  roster.follow(membership_history).value();
+  auto horizon = host.stability.horizon();
+  auto completeness = host.stability.completeness();
+  node::StoredIdentity identity{.id = {host.id}, .former_id = {host.former}};
+  const auto facts = node::facts_of_entry(identity, {.id = {next_id_++}, .roster = roster});
+  for (const auto& [name, value] : facts.value()) {
+    if (name == ports::Meta::identity) identity = node::StoredIdentity::decode(value).value();
+    if (name == ports::Meta::roster) roster = membership::Roster::decode(value).value();
+    if (name == ports::Meta::horizon) horizon = {core::from_little_endian(value)};
+    if (name == ports::Meta::completeness) completeness = {core::from_little_endian(value)};
+  }
+  sync(host);
+  host.id = static_cast<std::uint8_t>(identity.id.value);
+  host.former = static_cast<std::uint8_t>(identity.former_id.value);
+  host.is_joiner = true;
+  host.was_current = false;
+  restart(host, roster.membership_history(), horizon, completeness);
+}
+
+void Cluster::invite(Host& host, stability::MembershipHistory of_inviter) {
+  for (const auto& interval : host.membership_history().forgotten()) {
+    if (!of_inviter.contains(interval.id) && holds(Guard::forgotten_stay)) of_inviter.add(interval);
+  }
+  host.belongs_to_cluster = true;
+  enter(host, of_inviter);
 }
 
 // ---- copies ------------------------------------------------------------------------------------
@@ -232,8 +254,6 @@ bool Cluster::is_of_one_copy(int version) const {
 }
 
 void Cluster::clone(const Host& host, Host& copy) {
-  copied_id_ = host.id;
-  copied_ = host.seen;
   copy = host;
   copy.held = host.durable;
   power_loss(copy);
@@ -242,23 +262,15 @@ void Cluster::clone(const Host& host, Host& copy) {
 }
 
 void Cluster::find_copy(Host& host) {
-  if (twin_of(host) != nullptr) renew_copy(host);
-}
-
-void Cluster::renew_copy(Host& host) {
-  // As in the daemon, it acknowledges nothing until it has found a former fellow member.
-  const auto fellow = std::ranges::find_if(hosts_, [&](const Host& other) {
-    return other.id != host.id && host.membership_history().contains({other.id});
-  });
-  if (fellow != hosts_.end()) host.unmet |= static_cast<std::uint8_t>(bit(number_of_host(*fellow)));
-  renew(host);
+  if (twin_of(host) != nullptr) renew(host);
 }
 
 bool Cluster::has_acknowledged(Host& host, core::Hlc horizon, core::Hlc since) {
   const auto& stability = host.stability;
   const bool is_new = horizon > stability.horizon();
   if (!is_new || !stability::shows_copy(horizon, stability.acknowledged(), since)) return true;
-  renew_copy(host);
+  if (used(Action::Kind::clone) == 0) break_promise("a horizon has passed a member that has no copy");
+  renew(host);
   return false;
 }
 
@@ -275,11 +287,10 @@ void Cluster::listen(Host& host) {
   const stability::OwnClock ours{.reading = time(host.is_far()),
                                  .wall = time(host.is_wrong),
                                  .confirmed_at = time(host.is_confirmed_far),
-                                 .is_joiner = host.membership_history().members().size() == 1,
+                                 .is_joiner = host.is_joiner,
                                  .was_wall_set_back = true};
   for (const auto& other : hosts_) {
-    const bool is_heard = host.membership_history().contains({other.id}) ||
-                          (ours.is_joiner && other.belongs_to_cluster);
+    const bool is_heard = host.belongs_to_cluster && other.belongs_to_cluster && (ours.is_joiner || host.membership_history().contains({other.id}));
     if (!is_heard || other.is_far() == host.is_far()) continue;
     if (stability::must_go_back(ours, time(other.is_far()))) return set_aside(host);
     if (stability::follows(ours,
@@ -333,25 +344,8 @@ int Cluster::last_cut() const {
   return last;
 }
 
-void Cluster::give_up_standing(Host& host) {
-  stability::MembershipHistory alone;
-  alone.add({{host.id}});
-  if (holds(Guard::forgotten_stay)) alone.add(host.membership_history().forgotten());
-  restart(host, alone, {}, {});
-  end_sessions(host);
-}
-
-void Cluster::met_with(Host& host, const Host& other) {
-  host.unmet &= static_cast<std::uint8_t>(~bit(number_of_host(other)));
-  host.expects_host = false;
-  host.stability.wait_for_others(host.is_waiting());
-}
-
-void Cluster::let_in(Host& host, Host& joiner) {
-  joiner.unmet |= static_cast<std::uint8_t>(bit(number_of_host(host)));
-  joiner.clock = std::max(joiner.clock, host.clock);
-  host.expects_host = true;
-  for (auto* each : {&host, &joiner}) each->stability.wait_for_others(each->is_waiting());
+void Cluster::let_in(const Host& host, Host& joiner) {
+  if (host.belongs_to_cluster && !joiner.belongs_to_cluster) invite(joiner, host.membership_history());
 }
 
 void Cluster::purge(Host& host) {
@@ -376,11 +370,6 @@ void Cluster::move_horizon(Host& host) {
   const auto next = host.stability.step_below(
       stability::passable(window, {}, host.stability.horizon(), host.stability.next_horizon()));
   if (next <= host.stability.horizon()) return;
-  if (!host.membership_history().history_id()) {
-    auto membership_history = host.membership_history();
-    membership_history.begin();
-    return host.stability.set_membership_history(std::move(membership_history));
-  }
   const int cut = reading_of(next) / readings_per_cut;
   for (const auto& giver : hosts_) {
     const int version = newest(up_to(giver.durable, cut));
@@ -434,15 +423,15 @@ void Cluster::restore(Host& host) {
       kept == no_version ? 0 : first_cut_with(versions_[static_cast<std::size_t>(kept)]);
   host.first_cut = static_cast<std::uint8_t>(std::max(first, 0));
   host.belongs_to_cluster = !holds(Guard::new_origin);
-  if (holds(Guard::new_origin)) renew(host);
+  if (holds(Guard::new_origin)) {
+ host.id = copy_.id;
+ enter(host, copy_.membership_history);
+ }
   excuse_what_is_gone();
 }
 
 void Cluster::wipe(Host& host) {
-  host = Host{};
-  host.unmet = static_cast<std::uint8_t>(bit(&host == hosts_.data() ? 1 : 0));
-  host.belongs_to_cluster = false;
-  renew(host);
+  begin_alone(host);
   excuse_what_is_gone();
 }
 
@@ -460,6 +449,7 @@ bool Cluster::must_wait(Action action) const {
                is_in(host.held | host.seen, action.b);
       };
       const bool is_any_cut_off = away_ != 0 || std::ranges::any_of(hosts_, &Host::is_cut_off);
+      if (!hosts_[action.a].belongs_to_cluster) return true;
       return is_cut_off(action.a) || (is_any_cut_off && std::ranges::none_of(hosts_, has_sent));
     }
     case Kind::heartbeat:
@@ -474,9 +464,9 @@ bool Cluster::must_wait(Action action) const {
     case Kind::keep_heartbeat:
     case Kind::keep_standing:
     case Kind::listen:
-      return is_cut_off(action.a);
+      return is_cut_off(action.a) || !hosts_[action.a].belongs_to_cluster;
     case Kind::deliver:
-      return is_cut_off(action.b);
+      return is_cut_off(action.b) || !hosts_[action.b].belongs_to_cluster;
     default:
       return false;
   }
@@ -567,14 +557,10 @@ void Cluster::apply(Action action) {
     case Kind::keep_standing:
       keep(standing_of(hosts_[a]));
       break;
-    case Kind::join_order:
-      give_up_standing(hosts_[a]);
-      ++used;
-      break;
     case Kind::copy: {
       const int newest_durable = newest(hosts_[a].durable);
       copy_ = {true, action.a, newest_durable < 0 ? Mask{0} : bit(newest_durable), hosts_[a].seen,
-               hosts_[a].stability.acknowledged()};
+               hosts_[a].stability.acknowledged(), hosts_[a].id, hosts_[a].membership_history()};
       ++used;
       break;
     }
@@ -613,7 +599,14 @@ void Cluster::apply(Action action) {
     case Kind::listen:
       listen(hosts_[a]);
       break;
+    case Kind::clone_checked:
+      clone(hosts_[a], hosts_[b]);
+      if (holds(Guard::host_check)) renew(hosts_[b]);
+      ++used;
+      break;
     case Kind::clone:
+      copied_id_ = hosts_[a].id;
+      copied_ = hosts_[a].seen;
       clone(hosts_[a], hosts_[b]);
       ++used;
       break;
@@ -642,6 +635,7 @@ void Cluster::apply(Action action) {
       }
     }
     note_own_cut(host);
+    host.was_current |= host.stability.is_current();
   }
 }
 

@@ -66,9 +66,9 @@ struct Version {
 
 struct Host {
   std::uint8_t id = 0;
-  bool belongs_to_cluster = true;  // Its store belongs to the cluster and counts in the end.
-  std::uint8_t unmet = 0;          // Hosts that it is still to meet.
-  bool expects_host = false;       // It is alone, and has let another host in.
+  bool belongs_to_cluster = true;  // Otherwise it lacks the secret, and hears nobody.
+  bool is_joiner = false;  // It has entered, and has not seen its id in another roster yet.
+  bool was_current = false;  // At some time under its present id.
   Reading clock = 0;               // Node time.
   bool is_wrong = false;           // Its wall clock is far ahead, too.
   bool is_confirmed_far = false;   // A member has agreed with its time, which is far ahead.
@@ -86,7 +86,6 @@ struct Host {
     return stability.membership_history();
   }
   bool is_member() const { return membership_history().contains({id}); }
-  bool is_waiting() const { return unmet != 0 || expects_host; }
   bool is_far() const { return clock >= far_ahead; }
 };
 
@@ -134,7 +133,7 @@ struct Action {
     purge,
     forget,         // Host a forgets member b.
     keep_standing,  // Of host a.
-    join_order,     // An operator tells host a to give up its membership history.
+    let_in,  // Host a invites host b, which enters, and may not reach it afterwards.
     copy,
     restore,
     wipe,  // Of host a's disk.
@@ -149,7 +148,7 @@ struct Action {
     clone,      // Host b starts with a copy of the disk of host a, which is cut off.
     come_back,  // Host a is no longer cut off.
     find_copy,  // Another member notices that host a and a copy of it run.
-    let_in,     // Host a, which is alone, lets host b in, which starts now and may not reach it.
+    clone_checked,  // As `clone`, but the host check notices it.
     split,      // The hosts of the mask a lose all others. In the end they join host 0.
     inherit,    // Each host that is behind, and equals a current member, becomes current.
   };
@@ -166,13 +165,14 @@ struct Copy {  // A backup.
   Mask held = 0;
   Mask seen = 0;
   core::Hlc acknowledged{};
+  std::uint8_t id = 0;
+  stability::MembershipHistory membership_history{};
 };
 
 class Cluster {
  public:
-  // The first `members` of `hosts` form one roster. The others are alone and are to
-  // meet the hosts of the mask `to_meet`.
-  Cluster(int hosts, int members, std::uint8_t to_meet);
+  // The first `members` of `hosts` form one roster. The others are strangers.
+  Cluster(int hosts, int members);
 
   // From now on, horizons stay this many cuts behind the lowest acknowledgement.
   void open_window(int cuts);
@@ -225,7 +225,10 @@ class Cluster {
   void restart(Host& host, const stability::MembershipHistory& membership_history,
                core::Hlc horizon, core::Hlc completeness);
   void notice_loss(Host& host);
-  void renew(Host& host);
+  void enter(Host& host, const stability::MembershipHistory& membership_history);
+  void renew(Host& host) { enter(host, host.membership_history()); }
+  void invite(Host& host, stability::MembershipHistory of_inviter);
+  void begin_alone(Host& host);
   void clone(const Host& host, Host& copy);
   Host* twin_of(const Host& host);
   // Whether another host runs under the same id, or did.
@@ -233,7 +236,6 @@ class Cluster {
   // Whether one of two copies wrote this version. The other copy may acknowledge without it.
   bool is_of_one_copy(int version) const;
   void find_copy(Host& host);
-  void renew_copy(Host& host);
   // Whether the host may take this horizon; if not, it takes a new id.
   bool has_acknowledged(Host& host, core::Hlc horizon, core::Hlc since);
   // Whether the action needs a message that cannot arrive now.
@@ -252,8 +254,7 @@ class Cluster {
   std::uint8_t number_of_host(const Host& host) const {
     return static_cast<std::uint8_t>(&host - hosts_.data());
   }
-  void met_with(Host& host, const Host& other);
-  void let_in(Host& host, Host& joiner);
+  void let_in(const Host& host, Host& joiner);
   bool may_send(int version) const;
   void rumour(Host& host, int version);
   void purge(Host& host);
@@ -274,7 +275,6 @@ class Cluster {
   void set_aside(Host& host, int version);
   bool are_apart(int a, int b) const { return is_in(away_, a) != is_in(away_, b); }
   void join_sides();
-  void give_up_standing(Host& host);
   void restore(Host& host);
   void wipe(Host& host);
   void excuse_what_is_gone(const Host* loser = nullptr);

@@ -70,14 +70,10 @@ void Cluster::forget_the_absent(Host& through) {
 void Cluster::meet_all(Host& through) {
   for (auto& host : hosts_) {
     meet(through, host);
-    if (host.membership_history() != through.membership_history()) {
-      if (!host.membership_history().history_id() || &host == &through) continue;
-      give_up_standing(host);
-      meet(through, host);
-    }
-    host.unmet = 0;
-    host.expects_host = false;
-    host.stability.wait_for_others(false);
+    meet(through, host);  // The first meeting may have given either a new id.
+    if (host.membership_history() == through.membership_history()) continue;
+    invite(host, through.membership_history());
+    meet(through, host);
   }
 }
 
@@ -110,12 +106,7 @@ void Cluster::join_sides() {
     if (!is_in(away_, number_of_host(host))) continue;
     sync(host);
     seen_away_ |= host.seen;
-    host.unmet = 1;
-    renew(host);
-    // Whom it has forgotten counts again.
-    stability::MembershipHistory alone;
-    alone.add({{host.id}});
-    restart(host, alone, {}, {});
+    invite(host, inviter.membership_history());
     meet(inviter, host);
   }
   away_ = 0;
@@ -127,8 +118,8 @@ void Cluster::heal(bool forgets_first) {
   for (auto& host : hosts_) {
     host.is_cut_off = false;
     if (auto* twin = twin_of(host)) {
-      renew_copy(*twin);
-      renew_copy(host);
+      renew(*twin);
+      renew(host);
     }
   }
   for (auto& host : hosts_) set_right(host);

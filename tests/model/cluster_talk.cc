@@ -221,6 +221,9 @@ void Cluster::on_left(Host& host, const Message& message) {
 void Cluster::set_aside(Host& host, int version) {
   const auto head = head_of(version);
   if (!stability::is_set_aside(host.stability.horizon(), head.stamp.hlc)) return;
+  if (host.was_current && version == newest(effective_) && !core::purgeable_from(head) && used(Action::Kind::notice_loss) == 0) {
+    break_promise("a healthy member sets a value aside");
+  }
   const auto made = head.made();
   if (stability::is_unsent(made, host.membership_history().covers(made.origin, made.hlc),
                            {host.stability.acknowledged(), {host.former}})) {
@@ -239,6 +242,7 @@ Message Cluster::standing_of(const Host& host) const {
   message.from = host.id;
   message.membership_history = host.membership_history();
   message.horizon = horizon_of(host);
+  message.is_giver_current = host.stability.is_current();
   message.since = reading_of(host.stability.reach(host.stability.completeness()));
   return message;
 }
@@ -251,39 +255,28 @@ void Cluster::on_standing(Host& host, const Message& message) {
   const auto ours = standing_of(host);
   const auto standing = [](const Message& one) {
     return stability::Position{
-        {one.from}, one.membership_history, hlc_of(one.horizon), hlc_of(one.since)};
+        {one.from}, one.membership_history, hlc_of(one.horizon), hlc_of(one.since), one.is_giver_current};
   };
   auto met = stability::merge_histories(standing(ours), standing(message));
-  const int by = host_of(message.from);
-  if (met.relation == stability::Relation::we_renew) {
-    // The sender counts as one that it is to meet, so this host acknowledges nothing until they
-    // have met.
-    if (by >= 0) host.unmet |= static_cast<std::uint8_t>(bit(by));
-    return renew(host);
-  }
+  if (met.relation == stability::Relation::we_renew) return invite(host, message.membership_history);
+  const bool may_have_forked = used(Action::Kind::clone) + used(Action::Kind::forget) > 0;
+  if (met.relation == stability::Relation::separate && !may_have_forked) break_promise("a node refuses its own cluster");
   if (met.relation != stability::Relation::one) return;
   auto& stability = host.stability;
   const auto since = met.membership_history.find({host.id})->since;
   if (!has_acknowledged(host, met.horizon, since)) return;
-  if (met.horizon < stability.horizon()) {
-    // The host's own horizon was void.
-    restart(host, met.membership_history, met.horizon, {});
-  } else {
-    stability.set_membership_history(std::move(met.membership_history));
-    stability.set_horizon(met.horizon);
-  }
+  stability.set_membership_history(std::move(met.membership_history));
+  stability.set_horizon(met.horizon);
   // Otherwise its next writes would lie outside its own membership interval.
   host.clock = std::max(host.clock, reading_of(host.membership_history().find({host.id})->since));
-  if (by < 0) return;
-  const auto& other = hosts_[static_cast<std::size_t>(by)];
-  host.belongs_to_cluster |=
-      other.belongs_to_cluster && other.membership_history().contains({host.id});
-  met_with(host, other);
+  if (message.membership_history.contains({host.id})) host.is_joiner = false;
 }
 
-// Both send their positions until nothing changes any more.
+// A stranger is invited first. Both send their positions until nothing changes any more.
 void Cluster::meet(Host& a, Host& b) {
-  if (&a == &b) return;
+  let_in(a, b);
+  let_in(b, a);
+  if (&a == &b || !a.belongs_to_cluster) return;
   on_standing(b, standing_of(a));
   on_standing(a, standing_of(b));
   on_standing(b, standing_of(a));

@@ -30,10 +30,7 @@ class Coder {
   }
   void membership_history(stability::MembershipHistory& membership_history) {
     const auto intervals = membership_history.intervals();
-    auto history_id = static_cast<std::uint8_t>(membership_history.history_id().value);
-    number(history_id);
     const auto size = count(intervals.size());
-    if (is_reading_) membership_history.set_history_id({history_id});
     for (std::size_t i = 0; i < size; ++i) {
       auto interval = is_reading_ ? stability::MembershipInterval{} : intervals[i];
       auto id = static_cast<std::uint8_t>(interval.id.value);
@@ -54,8 +51,8 @@ class Coder {
   void host(Host& host) {
     number(host.id);
     number(host.belongs_to_cluster);
-    number(host.unmet);
-    number(host.expects_host);
+    number(host.is_joiner);
+    number(host.was_current);
     number(host.clock);
     number(host.is_wrong);
     number(host.is_confirmed_far);
@@ -111,6 +108,8 @@ class Coder {
       number(cluster.copy_.held);
       number(cluster.copy_.seen);
       hlc(cluster.copy_.acknowledged);
+ number(cluster.copy_.id);
+ membership_history(cluster.copy_.membership_history);
     }
     for (auto& used : cluster.used_) number(used);
     number(cluster.window_);
@@ -153,7 +152,6 @@ class Coder {
     for (auto* value : {&horizon, &completeness, &acknowledged}) hlc(*value);
     host.stability = stability::Stability{{host.id}, horizon, completeness};
     host.stability.recall_acknowledged(acknowledged);
-    host.stability.wait_for_others(host.is_waiting());
     const auto ids = membership_history.members();
     const auto hash = membership_history.hash();
     host.stability.set_membership_history(std::move(membership_history));
@@ -184,7 +182,7 @@ std::string Cluster::code() const {
 }
 
 Cluster Cluster::from_code(const std::string& code) {
-  Cluster cluster{0, 0, 0};
+  Cluster cluster{0, 0};
   auto bytes = code;
   Coder{bytes}.cluster(cluster);
   for (auto& host : cluster.hosts_) cluster.note_own_cut(host);
@@ -194,7 +192,7 @@ Cluster Cluster::from_code(const std::string& code) {
 namespace {
 
 std::string text_of(const stability::MembershipHistory& membership_history) {
-  auto text = std::format("{}:", membership_history.history_id().value);
+  std::string text;
   for (const auto& interval : membership_history.intervals()) {
     text += std::format(" {}", interval.id.value);
     if (interval.since != core::Hlc{}) text += std::format(">{}", reading_of(interval.since));
@@ -217,11 +215,11 @@ constexpr const char* names[] = {"write",     "erase",         "expire",        
                                  "rumour",    "heartbeat",     "short_heartbeat", "meet",
                                  "give",      "offer",         "keep_heartbeat",  "keep_record",
                                  "keep_left", "deliver",       "move_horizon",    "purge",
-                                 "forget",    "keep_standing", "join_order",      "copy",
+                                 "forget",    "keep_standing", "let_in",      "copy",
                                  "restore",   "wipe",          "tick_all",        "talk",
                                  "repair",    "write_ahead",   "set_right",       "ahead_together",
                                  "listen",    "clone",         "come_back",       "find_copy",
-                                 "let_in",    "split",         "inherit"};
+                                 "clone_checked",    "split",         "inherit"};
 
 }
 

@@ -30,6 +30,8 @@ const std::set<Guard> not_told{
     Guard::overlap_is_copy, Guard::horizon_roster, Guard::forgotten_unheard, Guard::own_key_is_copy,
     Guard::only_overlap_is_copy, Guard::horizon_settles, Guard::expelled_invitees,
     Guard::replacement_last, Guard::replacement_no_gap, Guard::replacement_held,
+    // The model commits a roster in one step. See tests/unit/node/joining_test.cc.
+    Guard::wait_for_others,
     // one_key_test.cc has these.
     Guard::longest_generation, Guard::new_generation, Guard::reuse_removes_ttl,
     Guard::share_per_generation, Guard::expire_all, Guard::delete_leaves_ttl, Guard::ended_stay,
@@ -94,7 +96,7 @@ bool is_wanted(const char* name, int number) {
 // Prints a history in the form used by histories.h.
 void print_history(Guard guard, const Play& play, const std::vector<Action>& way) {
   std::printf("// guard %d, play \"%s\"\n{", static_cast<int>(guard), play.name.data());
-  const Cluster cluster{1, 1, 0};
+  const Cluster cluster{1, 1};
   for (const auto action : way) {
     auto text = cluster.show(action);
     std::ranges::replace(text, ' ', ',');

@@ -83,7 +83,7 @@ TEST_CASE(
     "hosts that restart after each meeting move the horizon only if they save their progress") {
   using enum Action::Kind;
   for (const bool resumes : {false, true}) {
-    Cluster cluster{3, 3, 0};
+    Cluster cluster{3, 3};
     for (int day = 0; day < 4; ++day) {
       const auto shop = static_cast<std::uint8_t>(1 + day % 2);
       cluster.apply({tick_all});

@@ -58,20 +58,20 @@ inline const std::vector<Action> cluster_from_a_backup = [] {
   using enum Action::Kind;
   return std::vector<Action>{{write, 0},   {sync, 0},      {repair, 0, 1}, {repair, 0, 2},
                              {sync, 1},    {sync, 2},      {copy, 0},      {split, 0b110},
-                             {restore, 0}, {forget, 1, 1}, {meet, 1, 2}};
+                             {restore, 0}, {forget, 0, 1}, {forget, 0, 2}, {forget, 0, 3}, {forget, 1, 1}, {meet, 1, 2}};
 }();
 
-inline const std::array<Play, 30> plays{{
+inline const std::array<Play, 31> plays{{
     {"power fails", {.power_losses = 1, .messages = 2}},
     {"deleted and written again", {.erasures = 2, .cuts = 4, .power_losses = 1, .messages = 1}},
     {"forgotten members come back", {.power_losses = 1, .forgets = 2, .messages = 2}},
     {"a member is forgotten", {.forgets = 1, .is_durable = true}},
-    {"a new host joins", {.hosts = 4, .to_meet = 4, .forgets = 1, .messages = 1}},
-    {"hosts with a past join", {.hosts = 4, .forgets = 2, .joins = 1, .messages = 1}},
+    {"a new host joins", {.hosts = 4, .forgets = 1, .messages = 1}},
+    {"hosts with a past join", {.hosts = 4, .forgets = 2, .messages = 1}},
     {"backups and empty disks", {.forgets = 1, .restores = 1, .wipes = 1}},
-    {"a first start", {.members = 0, .to_meet = 7, .forgets = 1}},
+    {"a first start", {.members = 1, .forgets = 1}},
     {"hosts that were let in start apart",
-     {.members = 0,
+     {.members = 1,
       .cuts = 4,
       .power_losses = 1,
       .messages = 1,
@@ -100,6 +100,7 @@ inline const std::array<Play, 30> plays{{
     {"all clocks are ahead, TTLs change", {.amendments = 2, .cuts = 4, .together = 1}},
     {"all clocks are ahead, a member is forgotten",
      {.hosts = 4, .forgets = 1, .clocks_ahead = 1, .together = 1}},
+    {"the host check notices a copy", {.hosts = 4, .power_losses = 1, .checked_clones = 1, .messages = 1}},
     {"a copy of a disk runs", {.hosts = 4, .clones = 1}},
     {"a copy of a disk runs, a member is forgotten",
      {.hosts = 4, .cuts = 4, .forgets = 1, .clones = 1, .messages = 1}},

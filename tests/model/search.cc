@@ -28,7 +28,7 @@ std::uint64_t hash_of(const std::string& code) {
 }
 
 Cluster begin(const Bounds& bounds) {
-  Cluster cluster{bounds.hosts, bounds.members, bounds.to_meet};
+  Cluster cluster{bounds.hosts, bounds.members};
   for (const auto action : bounds.before) cluster.apply(action);
   cluster.open_window(bounds.window);
   return cluster;
@@ -40,6 +40,7 @@ Cluster begin(const Bounds& bounds) {
 bool may_be_forgotten(const Cluster& cluster, const Host& host, int id) {
   if (id == host.id || !host.membership_history().contains({static_cast<std::uint64_t>(id)}))
     return false;
+  if (!host.belongs_to_cluster) return false;
   const auto forgot_us = [&](const Host& other) {
     return other.membership_history().is_forgotten({host.id});
   };
@@ -131,15 +132,16 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
       if (bounds.is_fine) add(Kind::keep_heartbeat, a);
       add(Kind::keep_standing, a);
     }
-    const bool is_apart = !host.belongs_to_cluster && host.membership_history().history_id();
-    if (is_apart && cluster.used(Kind::join_order) < bounds.joins) add(Kind::join_order, a);
     if (host.is_cut_off) add(Kind::come_back, a);
     const bool has_twin = std::ranges::count(hosts, host.id, &Host::id) > 1;
     if (has_twin && !host.is_cut_off && cluster.used(Kind::split) == 0) add(Kind::find_copy, a);
     for (std::size_t b = 0; b < hosts.size(); ++b) {
       if (a == b) continue;
-      const bool may_clone = cluster.used(Kind::clone) < bounds.clones && host.belongs_to_cluster;
-      if (may_clone && !hosts[b].belongs_to_cluster) add(Kind::clone, a, b);
+      if (host.belongs_to_cluster && !hosts[b].belongs_to_cluster && cluster.used(Kind::split) == 0) {
+        add(Kind::let_in, a, b);
+        if (cluster.used(Kind::clone) < bounds.clones) add(Kind::clone, a, b);
+        if (cluster.used(Kind::clone_checked) < bounds.checked_clones) add(Kind::clone_checked, a, b);
+      }
       if (a < b && bounds.is_fine) add(Kind::meet, a, b);
       if (a < b && bounds.is_coarse) add(Kind::repair, a, b);
       if (!bounds.is_fine) continue;
@@ -222,8 +224,8 @@ Outcome walk(const Bounds& bounds, std::uint64_t seed, int steps) {
   auto cluster = begin(bounds);
   // Each walk prefers other actions; otherwise all walks would be alike.
   std::array<std::uint64_t, action_kinds> weights{};
-  // A play can only begin with `let_in` and `split` (Bounds::before).
-  for (auto& weight : std::span{weights}.first(static_cast<std::size_t>(Action::Kind::let_in))) {
+  // A play can only begin with `split` (Bounds::before).
+  for (auto& weight : std::span{weights}.first(static_cast<std::size_t>(Action::Kind::split))) {
     weight = random.chance(1, 4) ? 0 : 1 + random.below(8);
   }
   for (int i = 0; i < steps; ++i) {

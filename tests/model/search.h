@@ -15,7 +15,6 @@ namespace starling::model {
 struct Bounds {
   int hosts = 3;
   int members = 3;
-  std::uint8_t to_meet = 0;  // Whom the hosts outside the roster are to meet, as a mask.
   int writes = 2;
   int erasures = 1;
   int amendments = 0;
@@ -23,10 +22,10 @@ struct Bounds {
   int power_losses = 0;
   int losses = 0;
   int forgets = 0;
-  int joins = 0;  // Orders to join, for hosts outside the cluster.
   int restores = 0;
   int wipes = 0;
   int clones = 0;
+  int checked_clones = 0;
   int clocks_ahead = 0;
   int together = 0;  // How often the clocks of most hosts are ahead together.
   int messages = 0;

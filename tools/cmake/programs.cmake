@@ -118,7 +118,7 @@ function(bounded_model folder)
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/*.cc)
   add_executable(starling_model_test ${sources})
   target_link_libraries(starling_model_test PRIVATE
-    starling_testing starling_replica starling_membership starling_gossip)
+    starling_testing starling_node)
   use_jemalloc(starling_model_test)
   add_test(NAME model.small COMMAND starling_model_test -sfe=*/guards_test.cc -tc=*small*)
   add_test(NAME model.long COMMAND starling_model_test -sfe=*/guards_test.cc -tce=*small* -tse=long)
