@@ -350,7 +350,8 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
     if (theirs.is_current) dial_places_at_.reset();
     recall_places_in(roster);
     unite(met, std::move(next));
-    if (identity_.phase == Phase::entered && roster.contains(options_.id)) {
+    const bool is_united = rosters_.newest().membership_history() == met.membership_history;
+    if (identity_.phase == Phase::entered && is_united && roster.contains(options_.id)) {
       identity_.phase = Phase::member;
       save_identity();
       save_places_at_ = clock_.instant() + save_places_after;
