@@ -218,13 +218,11 @@ TEST_CASE_TEMPLATE("entries that begin alike keep their order, and the last writ
 
 TEST_CASE_TEMPLATE("facts about the node are stored", Home, MemoryHome, RocksHome) {
   Home home;
-  CHECK(*home.store().read_meta(Meta::origin) == std::nullopt);
+  CHECK(*home.store().read_meta(Meta::identity) == std::nullopt);
   ports::Batch batch;
-  for (const auto meta : {Meta::origin, Meta::incarnation, Meta::clock_lease, Meta::roster,
-                          Meta::horizon, Meta::completeness, Meta::frozen, Meta::former_origin,
-                          Meta::shared_since, Meta::shared_origin, Meta::acknowledged,
-                          Meta::rejoin_addresses, Meta::introducers, Meta::voucher, Meta::key,
-                          Meta::invitation, Meta::places_met, Meta::max_ttl, Meta::host_expected}) {
+  for (const auto meta :
+       {Meta::identity, Meta::incarnation, Meta::clock_lease, Meta::roster, Meta::horizon,
+        Meta::completeness, Meta::frozen, Meta::acknowledged, Meta::places_met, Meta::max_ttl}) {
     batch.meta.emplace_back(meta, "fact " + std::to_string(static_cast<int>(meta)));
   }
   testing::add_write(batch.records, make_change("beside them", make_value(1, "in one batch")));

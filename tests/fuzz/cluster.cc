@@ -37,7 +37,7 @@ Cluster::Cluster(std::span<const Line> lines, resp::RespSettings settings)
   for (std::uint64_t id = 1; id <= running; ++id) {
     auto& host = hosts_.emplace_back();
     const ports::Batch first{
-        .meta = {{ports::Meta::origin, core::little_endian(id)},
+        .meta = {node::StoredIdentity{node::StoredIdentity::Phase::member, {id}}.fact(),
                  {ports::Meta::roster, membership::Roster::from(members)->encode()}}};
     app::write_durably(host.store, first).value();
     start(host);
@@ -93,10 +93,14 @@ void Cluster::stop(Host& host) {
 
 void Cluster::start(Host& host) {
   host.store.sync().value();  // As RocksDB does when it opens.
-  if (app::read_number(host.store, ports::Meta::origin).value() == 0) {
+  const auto stored = app::read_identity(host.store);
+  if (stored && (!stored->id || stored->phase == node::StoredIdentity::Phase::retired)) {
     has_lost_member_ = true;
-    const ports::Batch id{.meta = {{ports::Meta::origin, core::little_endian(next_id_++)}}};
-    app::write_durably(host.store, id).value();
+    const auto roster = app::read_roster(host.store);
+    if (!roster) return;
+    const auto facts = node::facts_of_entry(*stored, {.id = {next_id_++}, .roster = *roster});
+    if (!facts) return;
+    app::write_durably(host.store, {.meta = *facts}).value();
   }
   const auto identity = app::recall_identity(host.store);
   if (!identity || process_of(identity->id) != nullptr) return;

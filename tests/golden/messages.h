@@ -50,8 +50,7 @@ inline membership::MemberUpdate update() {
 }
 
 inline membership::RosterContents roster() {
-  return {{1},
-          {{{{1}, {61}, stability::MembershipInterval::still, {62}},
+  return {{{{{1}, {61}, stability::MembershipInterval::still, {62}},
             "edge-a",
             "10.0.0.1:7381",
             core::Bytes(32, 'k'),
@@ -224,7 +223,7 @@ inline std::vector<NamedFrame> frames() {
   add("membership/claims", membership::Claims{{claim}, parts});
   add("membership/introduction_by_parts",
       membership::Introduction{
-          .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90});
+          .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90, .is_current = true});
   add("node/link_use", node::LinkUse{true, 1, {98}, true, {{102}}});
   add("node/metering_update", node::MeteringUpdate{node::Metering::always});
   add("node/handover_request",

@@ -19,6 +19,7 @@ using core::holds;
 constexpr std::uint64_t seconds_per_cut = core::limits::horizon_step_seconds;
 // As in the node, only the roots of the newest cuts are known. The node knows more of them.
 constexpr int cuts_kept = 2;
+constexpr int ids_max = 64;
 
 int first_cut_with(const Version& version) {
   return (version.reading + readings_per_cut - 1) / readings_per_cut;
@@ -210,6 +211,7 @@ void Cluster::notice_loss(Host& host) {
 
 // The host restarts with the facts that the daemon would write.
 void Cluster::enter(Host& host, const stability::MembershipHistory& membership_history) {
+  if (next_id_ == ids_max) return break_promise("hosts take new ids for ever");
   membership::Roster roster;
   roster.follow(membership_history).value();
   auto horizon = host.stability.horizon();
@@ -269,7 +271,8 @@ bool Cluster::has_acknowledged(Host& host, core::Hlc horizon, core::Hlc since) {
   const auto& stability = host.stability;
   const bool is_new = horizon > stability.horizon();
   if (!is_new || !stability::shows_copy(horizon, stability.acknowledged(), since)) return true;
-  if (used(Action::Kind::clone) == 0) break_promise("a horizon has passed a member that has no copy");
+  if (used(Action::Kind::clone) == 0)
+    break_promise("a horizon has passed a member that has no copy");
   renew(host);
   return false;
 }
@@ -290,7 +293,8 @@ void Cluster::listen(Host& host) {
                                  .is_joiner = host.is_joiner,
                                  .was_wall_set_back = true};
   for (const auto& other : hosts_) {
-    const bool is_heard = host.belongs_to_cluster && other.belongs_to_cluster && (ours.is_joiner || host.membership_history().contains({other.id}));
+    const bool is_heard = host.belongs_to_cluster && other.belongs_to_cluster &&
+                          (ours.is_joiner || host.membership_history().contains({other.id}));
     if (!is_heard || other.is_far() == host.is_far()) continue;
     if (stability::must_go_back(ours, time(other.is_far()))) return set_aside(host);
     if (stability::follows(ours,
@@ -345,7 +349,8 @@ int Cluster::last_cut() const {
 }
 
 void Cluster::let_in(const Host& host, Host& joiner) {
-  if (host.belongs_to_cluster && !joiner.belongs_to_cluster) invite(joiner, host.membership_history());
+  if (host.belongs_to_cluster && !joiner.belongs_to_cluster)
+    invite(joiner, host.membership_history());
 }
 
 void Cluster::purge(Host& host) {
@@ -424,9 +429,9 @@ void Cluster::restore(Host& host) {
   host.first_cut = static_cast<std::uint8_t>(std::max(first, 0));
   host.belongs_to_cluster = !holds(Guard::new_origin);
   if (holds(Guard::new_origin)) {
- host.id = copy_.id;
- enter(host, copy_.membership_history);
- }
+    host.id = copy_.id;
+    enter(host, copy_.membership_history);
+  }
   excuse_what_is_gone();
 }
 
@@ -559,8 +564,13 @@ void Cluster::apply(Action action) {
       break;
     case Kind::copy: {
       const int newest_durable = newest(hosts_[a].durable);
-      copy_ = {true, action.a, newest_durable < 0 ? Mask{0} : bit(newest_durable), hosts_[a].seen,
-               hosts_[a].stability.acknowledged(), hosts_[a].id, hosts_[a].membership_history()};
+      copy_ = {true,
+               action.a,
+               newest_durable < 0 ? Mask{0} : bit(newest_durable),
+               hosts_[a].seen,
+               hosts_[a].stability.acknowledged(),
+               hosts_[a].id,
+               hosts_[a].membership_history()};
       ++used;
       break;
     }

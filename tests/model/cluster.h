@@ -67,8 +67,8 @@ struct Version {
 struct Host {
   std::uint8_t id = 0;
   bool belongs_to_cluster = true;  // Otherwise it lacks the secret, and hears nobody.
-  bool is_joiner = false;  // It has entered, and has not seen its id in another roster yet.
-  bool was_current = false;  // At some time under its present id.
+  bool is_joiner = false;          // It has entered, and has not seen its id in another roster yet.
+  bool was_current = false;        // At some time under its present id.
   Reading clock = 0;               // Node time.
   bool is_wrong = false;           // Its wall clock is far ahead, too.
   bool is_confirmed_far = false;   // A member has agreed with its time, which is far ahead.
@@ -133,7 +133,7 @@ struct Action {
     purge,
     forget,         // Host a forgets member b.
     keep_standing,  // Of host a.
-    let_in,  // Host a invites host b, which enters, and may not reach it afterwards.
+    let_in,         // Host a invites host b, which enters, and may not reach it afterwards.
     copy,
     restore,
     wipe,  // Of host a's disk.
@@ -144,13 +144,13 @@ struct Action {
     set_right,    // The clock of host a is right again.
     // The clocks of all hosts are far ahead, but for host b (hosts_max: for none).
     ahead_together,
-    listen,     // Host a compares its time with those of the others.
-    clone,      // Host b starts with a copy of the disk of host a, which is cut off.
-    come_back,  // Host a is no longer cut off.
-    find_copy,  // Another member notices that host a and a copy of it run.
+    listen,         // Host a compares its time with those of the others.
+    clone,          // Host b starts with a copy of the disk of host a, which is cut off.
+    come_back,      // Host a is no longer cut off.
+    find_copy,      // Another member notices that host a and a copy of it run.
     clone_checked,  // As `clone`, but the host check notices it.
-    split,      // The hosts of the mask a lose all others. In the end they join host 0.
-    inherit,    // Each host that is behind, and equals a current member, becomes current.
+    split,          // The hosts of the mask a lose all others. In the end they join host 0.
+    inherit,        // Each host that is behind, and equals a current member, becomes current.
   };
   Kind kind;
   std::uint8_t a = 0;
@@ -235,6 +235,10 @@ class Cluster {
   bool is_shared(const Host& host) const;
   // Whether one of two copies wrote this version. The other copy may acknowledge without it.
   bool is_of_one_copy(int version) const;
+  // Whether a horizon may pass this version before all members hold it: see "Open" in README.md.
+  bool may_spread_late(int version) const {
+    return is_of_one_copy(version) || is_in(brought_late_, version);
+  }
   void find_copy(Host& host);
   // Whether the host may take this horizon; if not, it takes a new id.
   bool has_acknowledged(Host& host, core::Hlc horizon, core::Hlc since);
@@ -311,8 +315,9 @@ class Cluster {
   Mask excused_ = 0;            // Versions of which every copy was destroyed.
   std::uint8_t copied_id_ = 0;  // The id of a disk that was copied.
   Mask copied_ = 0;             // Versions that were ever durable on that disk before the copy.
-  Mask away_ = 0;               // Hosts: see Action::Kind::split.
-  Mask seen_away_ = 0;          // The versions that these had seen when they joined.
+  Mask brought_late_ = 0;  // Versions of a joiner that a member took below its acknowledgement.
+  Mask away_ = 0;          // Hosts: see Action::Kind::split.
+  Mask seen_away_ = 0;     // The versions that these had seen when they joined.
   const char* broken_ = nullptr;
 };
 

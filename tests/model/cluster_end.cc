@@ -1,7 +1,7 @@
 // The promises: in every state, and in the end, when all hosts could talk.
 
 #include <algorithm>
-#include <utility>
+#include <tuple>
 
 #include "model/cluster.h"
 
@@ -24,15 +24,15 @@ void Cluster::compare_current() {
       if (is_above(a) || is_above(b)) continue;
       // A version whose copies were destroyed may still arrive in a delayed message.
       const int newer = is_newer(in_tree(a), in_tree(b)) ? in_tree(a) : in_tree(b);
-      if (in_tree(a) != in_tree(b) && !is_in(excused_, newer) && !is_of_one_copy(newer)) {
+      if (in_tree(a) != in_tree(b) && !is_in(excused_, newer) && !may_spread_late(newer)) {
         break_promise("two current members disagree");
       }
     }
   }
 }
 
-// The current member with the largest horizon that no host has forgotten. All other hosts join
-// through it.
+// The member with the largest horizon that no host has forgotten, a current one if there is any.
+// All other hosts join through it.
 Host* Cluster::furthest() {
   Host* best = nullptr;
   const auto is_forgotten = [this](core::NodeId id) {
@@ -40,11 +40,10 @@ Host* Cluster::furthest() {
         hosts_, [id](const Host& host) { return host.membership_history().is_forgotten(id); });
   };
   const auto rank = [&](const Host& host) {
-    return std::pair{horizon_of(host), host.stability.completeness()};
+    return std::tuple{host.stability.is_current(), horizon_of(host), host.stability.completeness()};
   };
   for (auto& host : hosts_) {
-    const bool is_fit =
-        !is_forgotten({host.id}) && host.belongs_to_cluster && host.stability.is_current();
+    const bool is_fit = !is_forgotten({host.id}) && host.belongs_to_cluster;
     if (is_fit && (best == nullptr || rank(host) > rank(*best))) best = &host;
   }
   return best;
@@ -132,6 +131,8 @@ void Cluster::heal(bool forgets_first) {
     if (through == nullptr) return look_for_current();
     one_roster(*through, forgets_first);
   }
+  const auto is_current = [](const Host& host) { return host.stability.is_current(); };
+  if (std::ranges::none_of(hosts_, is_current)) return look_for_current();
   look_at_the_end();
   look_at_the_window();
 }

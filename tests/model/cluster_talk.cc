@@ -175,7 +175,7 @@ void Cluster::on_record(Host& host, const Message& message) {
   if (head.stamp.hlc <= horizon) {
     if (head.made().hlc <= horizon && host.stability.is_current() && message.is_giver_current &&
         is_newer(message.version, stored) && !is_in(excused_, message.version) &&
-        !is_of_one_copy(message.version)) {
+        !may_spread_late(message.version)) {
       break_promise("a current member lacked a record that another one had");
     }
     // The tombstone `stored` has left the tree, but it would still reject the older version of the
@@ -187,6 +187,11 @@ void Cluster::on_record(Host& host, const Message& message) {
     if (is_older && !host.stability.is_current() && holds(Guard::hidden_tombstones)) {
       set_aside(host, stored);
     }
+  }
+  const auto [made_at, maker] = head.made();
+  if (horizon < made_at && made_at <= host.stability.completeness() &&
+      !host.membership_history().covers(maker, made_at)) {
+    brought_late_ |= bit(message.version);
   }
   merge(host, message.version);
 }
@@ -221,7 +226,8 @@ void Cluster::on_left(Host& host, const Message& message) {
 void Cluster::set_aside(Host& host, int version) {
   const auto head = head_of(version);
   if (!stability::is_set_aside(host.stability.horizon(), head.stamp.hlc)) return;
-  if (host.was_current && version == newest(effective_) && !core::purgeable_from(head) && used(Action::Kind::notice_loss) == 0) {
+  if (host.was_current && version == newest(effective_) && !core::purgeable_from(head) &&
+      used(Action::Kind::notice_loss) == 0) {
     break_promise("a healthy member sets a value aside");
   }
   const auto made = head.made();
@@ -254,13 +260,18 @@ void Cluster::on_standing(Host& host, const Message& message) {
   if (is_ahead && !message.membership_history.is_forgotten({host.id})) return;
   const auto ours = standing_of(host);
   const auto standing = [](const Message& one) {
-    return stability::Position{
-        {one.from}, one.membership_history, hlc_of(one.horizon), hlc_of(one.since), one.is_giver_current};
+    return stability::Position{{one.from},
+                               one.membership_history,
+                               hlc_of(one.horizon),
+                               hlc_of(one.since),
+                               one.is_giver_current};
   };
   auto met = stability::merge_histories(standing(ours), standing(message));
-  if (met.relation == stability::Relation::we_renew) return invite(host, message.membership_history);
+  if (met.relation == stability::Relation::we_renew)
+    return invite(host, message.membership_history);
   const bool may_have_forked = used(Action::Kind::clone) + used(Action::Kind::forget) > 0;
-  if (met.relation == stability::Relation::separate && !may_have_forked) break_promise("a node refuses its own cluster");
+  if (met.relation == stability::Relation::separate && !may_have_forked)
+    break_promise("a node refuses its own cluster");
   if (met.relation != stability::Relation::one) return;
   auto& stability = host.stability;
   const auto since = met.membership_history.find({host.id})->since;

@@ -108,8 +108,8 @@ class Coder {
       number(cluster.copy_.held);
       number(cluster.copy_.seen);
       hlc(cluster.copy_.acknowledged);
- number(cluster.copy_.id);
- membership_history(cluster.copy_.membership_history);
+      number(cluster.copy_.id);
+      membership_history(cluster.copy_.membership_history);
     }
     for (auto& used : cluster.used_) number(used);
     number(cluster.window_);
@@ -121,6 +121,7 @@ class Coder {
     number(cluster.excused_);
     number(cluster.copied_id_);
     number(cluster.copied_);
+    number(cluster.brought_late_);
     number(cluster.away_);
   }
 
@@ -210,16 +211,17 @@ std::string digits(Mask mask) {
   return text.empty() ? "-" : text;
 }
 
-constexpr const char* names[] = {"write",     "erase",         "expire",          "persist",
-                                 "tick",      "sync",          "power_loss",      "notice_loss",
-                                 "rumour",    "heartbeat",     "short_heartbeat", "meet",
-                                 "give",      "offer",         "keep_heartbeat",  "keep_record",
-                                 "keep_left", "deliver",       "move_horizon",    "purge",
-                                 "forget",    "keep_standing", "let_in",      "copy",
-                                 "restore",   "wipe",          "tick_all",        "talk",
-                                 "repair",    "write_ahead",   "set_right",       "ahead_together",
-                                 "listen",    "clone",         "come_back",       "find_copy",
-                                 "clone_checked",    "split",         "inherit"};
+constexpr const char* names[] = {
+    "write",         "erase",         "expire",          "persist",
+    "tick",          "sync",          "power_loss",      "notice_loss",
+    "rumour",        "heartbeat",     "short_heartbeat", "meet",
+    "give",          "offer",         "keep_heartbeat",  "keep_record",
+    "keep_left",     "deliver",       "move_horizon",    "purge",
+    "forget",        "keep_standing", "let_in",          "copy",
+    "restore",       "wipe",          "tick_all",        "talk",
+    "repair",        "write_ahead",   "set_right",       "ahead_together",
+    "listen",        "clone",         "come_back",       "find_copy",
+    "clone_checked", "split",         "inherit"};
 
 }
 

@@ -56,9 +56,10 @@ inline const std::vector<Action> sites_of_one_image = [] {
 // Host 0 begins a cluster from its backup, which has a value. The two other members go on.
 inline const std::vector<Action> cluster_from_a_backup = [] {
   using enum Action::Kind;
-  return std::vector<Action>{{write, 0},   {sync, 0},      {repair, 0, 1}, {repair, 0, 2},
-                             {sync, 1},    {sync, 2},      {copy, 0},      {split, 0b110},
-                             {restore, 0}, {forget, 0, 1}, {forget, 0, 2}, {forget, 0, 3}, {forget, 1, 1}, {meet, 1, 2}};
+  return std::vector<Action>{{write, 0},     {sync, 0},      {repair, 0, 1}, {repair, 0, 2},
+                             {sync, 1},      {sync, 2},      {copy, 0},      {split, 0b110},
+                             {restore, 0},   {forget, 0, 1}, {forget, 0, 2}, {forget, 0, 3},
+                             {forget, 1, 1}, {meet, 1, 2}};
 }();
 
 inline const std::array<Play, 31> plays{{
@@ -100,7 +101,8 @@ inline const std::array<Play, 31> plays{{
     {"all clocks are ahead, TTLs change", {.amendments = 2, .cuts = 4, .together = 1}},
     {"all clocks are ahead, a member is forgotten",
      {.hosts = 4, .forgets = 1, .clocks_ahead = 1, .together = 1}},
-    {"the host check notices a copy", {.hosts = 4, .power_losses = 1, .checked_clones = 1, .messages = 1}},
+    {"the host check notices a copy",
+     {.hosts = 4, .power_losses = 1, .checked_clones = 1, .messages = 1}},
     {"a copy of a disk runs", {.hosts = 4, .clones = 1}},
     {"a copy of a disk runs, a member is forgotten",
      {.hosts = 4, .cuts = 4, .forgets = 1, .clones = 1, .messages = 1}},

@@ -137,10 +137,12 @@ std::vector<Action> enabled(const Cluster& cluster, const Bounds& bounds) {
     if (has_twin && !host.is_cut_off && cluster.used(Kind::split) == 0) add(Kind::find_copy, a);
     for (std::size_t b = 0; b < hosts.size(); ++b) {
       if (a == b) continue;
-      if (host.belongs_to_cluster && !hosts[b].belongs_to_cluster && cluster.used(Kind::split) == 0) {
+      if (host.belongs_to_cluster && !hosts[b].belongs_to_cluster &&
+          cluster.used(Kind::split) == 0) {
         add(Kind::let_in, a, b);
         if (cluster.used(Kind::clone) < bounds.clones) add(Kind::clone, a, b);
-        if (cluster.used(Kind::clone_checked) < bounds.checked_clones) add(Kind::clone_checked, a, b);
+        if (cluster.used(Kind::clone_checked) < bounds.checked_clones)
+          add(Kind::clone_checked, a, b);
       }
       if (a < b && bounds.is_fine) add(Kind::meet, a, b);
       if (a < b && bounds.is_coarse) add(Kind::repair, a, b);

@@ -27,9 +27,7 @@ const Manifest manifest{.cluster = {5},
                         .version = "0.1"};
 
 void give_id(ports::Store& store, std::uint64_t id) {
-  ports::Batch batch;
-  batch.meta.emplace_back(ports::Meta::origin, core::little_endian(id));
-  REQUIRE(write_durably(store, batch).has_value());
+  REQUIRE(write_identity(store, {node::StoredIdentity::Phase::member, {id}}));
 }
 
 TEST_CASE("a manifest can be read back, and an invalid one is refused") {
@@ -66,8 +64,8 @@ TEST_CASE("a restored store holds the records of the backup and gets a new node 
   auto store = store::RocksStore::open({.path = path("new")});
   REQUIRE(store.has_value());
   const auto identity = recall_identity(**store);
-  CHECK(identity->id == core::NodeId{});
-  CHECK(identity->persisted.former_origin == core::NodeId{7});
+  CHECK(identity->persisted.identity.phase == node::StoredIdentity::Phase::retired);
+  CHECK(identity->id == core::NodeId{7});
   CHECK((*store)->fetch(core::encode_key("k"), ports::Want::values)->presence ==
         ports::Presence::found);
 }

@@ -24,7 +24,7 @@ struct Home {
   }
   ~Home() { fs::remove_all(folder); }
   Credentials recall() { return recall_credentials(store, folder).value(); }
-  std::uint64_t number(ports::Meta name) const { return read_number(store, name).value(); }
+  node::StoredIdentity stored() const { return read_identity(store).value(); }
 
   std::string folder;
   store::Disk disk{core::Prng{1}};
@@ -36,7 +36,7 @@ struct Home {
 TEST_CASE("a new store gets a key, an id that belongs to it, and a secret, and keeps all three") {
   Home home;
   const auto first = home.recall();
-  CHECK(home.number(ports::Meta::origin) == first.key.id().value);
+  CHECK(home.stored().id.value == first.key.id().value);
   CHECK(first.secret.size() == 32);
   CHECK(first.vouchers.empty());
   const auto again = home.recall();
@@ -70,7 +70,7 @@ TEST_CASE("if the node asks for a new id, its old key vouches for the new one") 
   const auto fresh = home.recall();
   CHECK(fresh.key.id() != old.key.id());
   CHECK(fresh.secret == old.secret);
-  CHECK(home.number(ports::Meta::origin) == fresh.key.id().value);
+  CHECK(home.stored().id.value == fresh.key.id().value);
   const auto signer = identity::signer_of(fresh.vouchers, fresh.key.hash());
   REQUIRE(signer);
   CHECK(signer->key == old.key.hash());
@@ -99,7 +99,7 @@ TEST_CASE("a store that was copied without its key gets a new id, for which nobo
   const auto fresh = home.recall();
   CHECK(fresh.key.id() != old.key.id());
   CHECK(fresh.vouchers.empty());
-  CHECK(home.number(ports::Meta::former_origin) == old.key.id().value);
+  CHECK(home.stored().former_id.value == old.key.id().value);
 }
 
 TEST_CASE("a new member takes the key that it has shown, and the secret of the cluster") {
@@ -111,12 +111,12 @@ TEST_CASE("a new member takes the key that it has shown, and the secret of the c
   CHECK(home.recall().key.hash() == old.key.hash());  // Nothing has changed until the store has.
   CHECK(home.recall().secret == old.secret);
 
-  REQUIRE(join_as(home.store, shown.hash(), {.voucher = "voucher"}, "a:1", "used"));
+  REQUIRE(join_as(home.store, {shown.id(), shown.hash(), "voucher"}, "used"));
   const auto fresh = home.recall();
   CHECK(fresh.key.hash() == shown.hash());
   CHECK(fresh.secret == std::string(32, 's'));
   CHECK(fresh.vouchers == "voucher");
-  CHECK(recall_identity(home.store)->persisted.rejoin_addresses == "a:1\n");
+  CHECK(home.stored().invitation == "used");
 }
 
 TEST_CASE("a node changes its key and keeps its id, and each key vouches for the next") {
@@ -127,10 +127,10 @@ TEST_CASE("a node changes its key and keeps its id, and each key vouches for the
     REQUIRE(prepare_rotation(home.folder, present));
     CHECK(home.recall().key.hash() == present.key.hash());  // Nothing has changed yet.
     const auto next = prepare_rotation(home.folder, present).value();
-    ports::Batch batch;
-    batch.meta.emplace_back(ports::Meta::key, next.key.hash());
-    batch.meta.emplace_back(ports::Meta::voucher, next.vouchers);
-    REQUIRE(write_durably(home.store, batch));
+    auto stored = home.stored();
+    stored.key = next.key.hash();
+    stored.voucher = next.vouchers;
+    REQUIRE(write_identity(home.store, stored));
     const auto signer = identity::signer_of(next.vouchers, next.key.hash());
     CHECK(signer->key == present.key.hash());
     CHECK(signer->id == first.id);
@@ -141,8 +141,24 @@ TEST_CASE("a node changes its key and keeps its id, and each key vouches for the
   CHECK(present.vouchers.size() == 4 * identity::voucher_bytes);
 }
 
+TEST_CASE("a store that enters twice remembers the former id that its inviter knows") {
+  Home home;
+  const auto known = home.recall().id;
+  const membership::Roster members{membership::Contact{known}};
+  REQUIRE(write_durably(home.store, {.meta = {{ports::Meta::roster, members.encode()}}}));
+  REQUIRE(renew_identity(home.store));
+  const auto between = home.recall().id;
+  CHECK(read_roster(home.store)->contains(known));
+  CHECK(read_roster(home.store)->contains(between));
+  REQUIRE(join_as(home.store, {.id = {9}, .roster = members}, ""));
+  CHECK(home.stored().former_id == known);
+  CHECK_FALSE(read_roster(home.store)->contains(between));
+}
+
 TEST_CASE("a restored store knows its cluster until it has joined, also under a new id") {
   Home home;
+  const membership::Roster members{membership::Contact{{8}}};
+  REQUIRE(write_durably(home.store, {.meta = {{ports::Meta::roster, members.encode()}}}));
   REQUIRE(set_restored_from(home.folder, core::ClusterId{7}));
   home.recall();
   REQUIRE(keep_next_secret(home.folder, std::string(32, 's'), 4));  // This join is abandoned.
@@ -152,7 +168,7 @@ TEST_CASE("a restored store knows its cluster until it has joined, also under a 
 
   const auto shown = next_key(home.folder).value();
   REQUIRE(keep_next_secret(home.folder, std::string(32, 's'), 5));
-  REQUIRE(join_as(home.store, shown.hash(), {}, "a:1", ""));
+  REQUIRE(join_as(home.store, {shown.id(), shown.hash()}, ""));
   CHECK_FALSE(home.recall().restored_from);
   CHECK(home.recall().invitation == 5);
 }

@@ -26,7 +26,7 @@ struct Home {
 
 TEST_CASE("a loss of records resets the completeness and is noted in the membership interval") {
   Home home;
-  home.put(ports::Meta::origin, core::little_endian(7));
+  REQUIRE(write_identity(home.store, {node::StoredIdentity::Phase::member, {7}}));
   home.put(ports::Meta::roster,
            testing::make_roster({{{7}, "us", ""}, {{8}, "them", ""}}).encode());
   home.put(ports::Meta::clock_lease, core::little_endian(600));
@@ -42,7 +42,7 @@ TEST_CASE("a loss of records resets the completeness and is noted in the members
 
 TEST_CASE("what was seen of stamps far ahead does not outlive the records that are set aside") {
   Home home;
-  home.put(ports::Meta::origin, core::little_endian(7));
+  REQUIRE(write_identity(home.store, {node::StoredIdentity::Phase::member, {7}}));
   home.put(ports::Meta::tree, "with the newest stamps");
   CHECK_FALSE(recall_identity(home.store)->persisted.tree.empty());
   home.put(ports::Meta::stamped_up_to, core::little_endian(100));
@@ -57,38 +57,14 @@ TEST_CASE("what was seen of stamps far ahead does not outlive the records that a
   CHECK(recalled->persisted.acknowledged == core::Hlc{100});
 }
 
-TEST_CASE(
-    "a renewed identity keeps the old id, rejoin addresses and forgotten ids, but no members") {
+TEST_CASE("a store forgets its retired id only if that was the only member") {
   Home home;
-  home.put(ports::Meta::origin, core::little_endian(7));
-  auto roster = testing::make_roster({{{7}, "us", "us:1"}, {{8}, "them", "them:1"}, {{9}, "lost"}});
-  auto membership_history = roster.membership_history();
-  membership_history.forget({9}, {20});
-  REQUIRE(roster.follow(membership_history));
-  home.put(ports::Meta::roster, roster.encode());
-  home.put(ports::Meta::clock_lease, core::little_endian(100));
-  home.put(ports::Meta::horizon, core::little_endian(50));
-  home.put(ports::Meta::completeness, core::little_endian(60));
-  REQUIRE(renew_identity(home.store).has_value());
-
-  const auto recalled = recall_identity(home.store);
-  REQUIRE(recalled.has_value());
-  CHECK(recalled->id == core::NodeId{});
-  CHECK(recalled->persisted.former_origin == core::NodeId{7});
-  CHECK(recalled->persisted.clock_lease == core::Hlc{100});
-  CHECK(recalled->persisted.horizon == core::Hlc{});
-  CHECK(recalled->persisted.completeness == core::Hlc{});
-  CHECK(recalled->persisted.rejoin_addresses == "them:1\n");
-  const auto kept = membership::Roster::decode(*recalled->persisted.roster).value();
-  CHECK(kept == membership::Roster::of_forgotten(roster));
-  CHECK(kept.membership_history().is_forgotten({9}));
-
-  // Again, before the node has met another member.
-  REQUIRE(renew_identity(home.store).has_value());
-  const auto again = recall_identity(home.store);
-  REQUIRE(again.has_value());
-  CHECK(again->persisted.rejoin_addresses == "them:1\n");
-  CHECK(membership::Roster::decode(*again->persisted.roster).value() == kept);
+  home.put(ports::Meta::roster, testing::make_roster({{{7}, "us"}, {{8}, "them"}}).encode());
+  CHECK_FALSE(forget_id_if_alone(home.store).value());
+  CHECK(read_roster(home.store)->size() == 2);
+  home.put(ports::Meta::roster, testing::make_roster({{{7}, "us"}}).encode());
+  CHECK(forget_id_if_alone(home.store).value());
+  CHECK(read_roster(home.store)->membership_history().is_forgotten({7}));
 }
 
 }

@@ -40,7 +40,6 @@ TEST_CASE("a change of a roster leaves its copies as they were") {
   CHECK(copy == first);
   SUBCASE("address") { CHECK(copy.set_contact({.id = {1}, .address = "host:1"})); }
   SUBCASE("key") { CHECK(copy.set_keys({.id = {1}, .key = core::Bytes(32, 'n')})); }
-  SUBCASE("history") { copy.begin(); }
   SUBCASE("member") { copy = copy.with(make_roster({{{3}, "c", ""}})); }
   CHECK(copy != first);
   CHECK(first.encode() == stored);
@@ -68,8 +67,7 @@ TEST_CASE("a new name or address of a member is kept, and an empty one does not 
 }
 
 TEST_CASE("the stored form decodes to the same roster") {
-  const RosterContents contents{{7},
-                                {{{.id = {1}, .since = {2}, .lost = {3}},
+  const RosterContents contents{{{{.id = {1}, .since = {2}, .lost = {3}},
                                   std::string(64, 'n'),
                                   std::string(256, 'a'),
                                   core::Bytes(32, 'k'),
@@ -79,7 +77,7 @@ TEST_CASE("the stored form decodes to the same roster") {
   const auto roster = Roster::from(contents).value();
   CHECK(Roster::decode(roster.encode()).value() == roster);
   CHECK(Roster::decode(Roster{}.encode()).value() == Roster{});
-  CHECK(Roster{}.encode() == std::string("\x07\0\0\0\0\0\0\0\0\0\0\0\0\0\0", 15));
+  CHECK(Roster{}.encode() == std::string("\x07\0\0\0\0\0\0", 7));
 }
 
 TEST_CASE("a malformed stored form is refused") {
@@ -97,7 +95,7 @@ TEST_CASE("a malformed stored form is refused") {
 
 TEST_CASE("zero, repeated or unordered ids and too many entries are refused") {
   const auto error_of = [](std::vector<RosterEntry> entries) {
-    return Roster::from({{}, std::move(entries)}).error().code;
+    return Roster::from({std::move(entries)}).error().code;
   };
   CHECK(error_of({{{.id = {0}}}}) == Errc::malformed);
   CHECK(error_of({{{.id = {1}}}, {{.id = {1}}}}) == Errc::malformed);
@@ -105,9 +103,9 @@ TEST_CASE("zero, repeated or unordered ids and too many entries are refused") {
   CHECK(error_of({{{.id = {1}}, std::string(65, 'x')}}) == Errc::over_limit);
   CHECK(error_of({{{.id = {1}}, "", std::string(257, 'x')}}) == Errc::over_limit);
   CHECK(error_of({{{.id = {1}, .until = {1}}}}) == Errc::malformed);
-  CHECK(Roster::from({{}, {{{.id = {1}}}}, {{.id = {1}, .until = {1}}}}).error().code ==
+  CHECK(Roster::from({{{{.id = {1}}}}, {{.id = {1}, .until = {1}}}}).error().code ==
         Errc::malformed);
-  CHECK(Roster::from({{}, {}, {{.id = {1}}}}).error().code == Errc::malformed);
+  CHECK(Roster::from({{}, {{.id = {1}}}}).error().code == Errc::malformed);
 }
 
 TEST_CASE("forgotten ids have room of their own; at each limit the error says what to type") {
@@ -131,7 +129,7 @@ TEST_CASE("forgotten ids have room of their own; at each limit the error says wh
   CHECK(refusal_with({.id = {999'999}}).contains("room for 5120 members: to make room, type"));
   CHECK(refusal_with({.id = {2}, .until = {1}}) == "too many forgotten nodes");
 
-  const auto kept = Roster::of_forgotten(roster, Roster::from({{}, {{{.id = {5}}}}}).value());
+  const auto kept = Roster::of_forgotten(roster, Roster::from({{{{.id = {5}}}}}).value());
   CHECK(kept.size() == 0);
   CHECK(kept.membership_history().intervals().size() == forgotten_held_max - 1);
   CHECK(kept.membership_history().is_forgotten({3}));

@@ -121,7 +121,7 @@ TEST_CASE_FIXTURE(Release,
   send_away(a);
   Persisted persisted;
   persisted.first_sync = FirstSync::blocking;
-  FakeHost shop{4, {"host-2:1"}, persisted};
+  FakeHost shop{4, {2}, persisted};
   add(shop);
   for (int step = 0; step < 120 && shop.node.is_loading(); ++step) pass(50ms, 50ms);
   send_away(shop);
@@ -150,7 +150,7 @@ TEST_CASE_FIXTURE(Release, "a third member proves a release") {
 }
 
 TEST_CASE_FIXTURE(Release, "a proof passes through a member that needs it, too") {
-  FakeHost d{4, {"host-1:1"}};
+  FakeHost d{4, {1}};
   add(d);
   pass(10s);
   send_away(c);

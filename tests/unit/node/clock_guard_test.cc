@@ -182,8 +182,7 @@ TEST_CASE(
 }
 
 TEST_CASE("a joiner follows its inviter or a confirmed member any distance") {
-  Persisted persisted;
-  persisted.rejoin_addresses = "host-2:1\n";
+  const auto persisted = FakeHost::entered(1, {2, 3});
   for (const bool is_inviter : {false, true}) {
     auto options = FakeHost::options_of(1);
     options.inviter = {is_inviter ? 2U : 3U};

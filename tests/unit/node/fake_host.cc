@@ -8,18 +8,26 @@
 #include "support/invariants.h"
 
 namespace starling::node::testing {
-namespace {
 
-Persisted looking_at(const std::vector<std::string>& rejoin_addresses, Persisted persisted) {
-  for (const auto& address : rejoin_addresses) persisted.rejoin_addresses += address + "\n";
+Persisted FakeHost::entered(std::uint64_t id, const std::vector<std::uint64_t>& members,
+                            Persisted persisted) {
+  if (members.empty()) return persisted;
+  membership::Roster roster;
+  for (const auto member : members) {
+    const auto options = options_of(member);
+    roster = roster.with(
+        membership::Roster{membership::Contact{options.id, options.name, options.address}});
+  }
+  const auto facts = facts_of_entry({}, {.id = {id}, .roster = roster});
+  for (const auto& [name, value] : facts.value()) {
+    if (name == ports::Meta::identity) persisted.identity = StoredIdentity::decode(value).value();
+    if (name == ports::Meta::roster) persisted.roster = value;
+  }
   return persisted;
 }
 
-}
-
-FakeHost::FakeHost(std::uint64_t id, const std::vector<std::string>& rejoin_addresses,
-                   Persisted persisted)
-    : FakeHost{options_of(id), looking_at(rejoin_addresses, std::move(persisted))} {}
+FakeHost::FakeHost(std::uint64_t id, const std::vector<std::uint64_t>& members, Persisted persisted)
+    : FakeHost{options_of(id), entered(id, members, std::move(persisted))} {}
 
 FakeHost::FakeHost(const NodeOptions& options, const Persisted& persisted)
     : node{options, persisted, store, core::Prng{options.id.value}} {}

@@ -25,13 +25,18 @@ inline const core::Now noon = starling::testing::noon_now;
 
 class FakeHost {
  public:
-  // It has a new id, and looks for its cluster at the rejoin addresses, if there are any.
-  explicit FakeHost(std::uint64_t id, const std::vector<std::string>& rejoin_addresses = {},
+  // If there are `members`, it has just entered their roster.
+  explicit FakeHost(std::uint64_t id, const std::vector<std::uint64_t>& members = {},
                     Persisted persisted = {});
   explicit FakeHost(const NodeOptions& options, const Persisted& persisted = {});
   ~FakeHost();
 
   static NodeOptions options_of(std::uint64_t id);
+  static Persisted entered(std::uint64_t id, const std::vector<std::uint64_t>& members,
+                           Persisted persisted = {});
+  StoredIdentity identity() const {
+    return StoredIdentity::decode(store.meta.at(ports::Meta::identity)).value();
+  }
 
   void start();
   void deliver(Event event);

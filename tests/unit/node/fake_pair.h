@@ -7,8 +7,8 @@ namespace starling::node::testing {
 
 class FakePair {
  public:
-  FakeHost a{1, {"host-2:1"}};
-  FakeHost b{2, {"host-1:1"}};
+  FakeHost a{1};
+  FakeHost b{2};
   bool is_cut = false;
   bool is_held = false;
 

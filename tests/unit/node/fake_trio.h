@@ -12,9 +12,9 @@ namespace starling::node::testing {
 
 class FakeTrio {
  public:
-  FakeHost a{1, {"host-2:1", "host-3:1"}};
-  FakeHost b{2, {"host-1:1", "host-3:1"}};
-  FakeHost c{3, {"host-1:1", "host-2:1"}};
+  FakeHost a{1};
+  FakeHost b{2};
+  FakeHost c{3};
   std::set<FakeHost*> deaf;     // These hosts receive no frames.
   std::set<FakeHost*> away;     // These are cut off: nothing reaches them or leaves them.
   bool is_udp_blocked = false;  // No datagram arrives anywhere.

@@ -164,7 +164,7 @@ TEST_CASE("a node whose copy has acknowledged in its name takes a new id, and no
   REQUIRE(host.starts_anew.size() == 1);
   CHECK(status(host).horizon == acknowledged);
   const auto& meta = host.store.meta;
-  CHECK(decode_meta_number(meta.at(ports::Meta::former_origin)) == 1);
+  CHECK(host.identity().phase == StoredIdentity::Phase::retired);
   CHECK(!meta.contains(ports::Meta::acknowledged));  // It stays as it was.
 }
 
@@ -215,58 +215,27 @@ TEST_CASE("a node that has caught up remembers it, although nothing is left to p
   CHECK(decode_meta_number(host.store.meta.at(ports::Meta::completeness)) >= horizon.value);
 }
 
-TEST_CASE("nothing is acknowledged while a seed is unmet or an answer is due") {
+TEST_CASE("a node acknowledges by itself only if it is the only member") {
   const auto told_by = [](FakeHost& host) {
     host.datagrams.clear();
     for (int i = 0; i < 120; ++i) host.pass(1s);
     return host.store.meta.contains(ports::Meta::completeness);
   };
-  SUBCASE("neither: the node is alone") {
+  SUBCASE("the node is alone") {
     FakeHost host{1};
     host.start();
     host.set("k", "v");
     host.del("k");
     CHECK(told_by(host));
   }
-  SUBCASE("its cluster") {
-    FakeHost host{1, {"host-2:1"}};
+  SUBCASE("it has entered a cluster") {
+    FakeHost host{1, {2}};
     host.start();
     host.pass(10s);
     host.set("k", "v");
     host.del("k");
     CHECK_FALSE(told_by(host));
     CHECK(status(host).horizon == core::Hlc{});
-  }
-  SUBCASE("a host that was let in, for a day") {
-    FakeHost host{1};
-    host.start();
-    host.set("k", "v");
-    host.deliver(HostLetIn{});
-    host.del("k");
-    CHECK_FALSE(told_by(host));
-    Persisted persisted;
-    persisted.roster = host.store.meta.at(ports::Meta::roster);
-    persisted.host_expected = {decode_meta_number(host.store.meta.at(ports::Meta::host_expected))};
-    FakeHost again{1, {}, persisted};
-    again.start();
-    again.set("k", "v");
-    again.del("k");
-    CHECK_FALSE(told_by(again));
-    again.pass(24h);
-    CHECK(told_by(again));
-  }
-  SUBCASE("an answer") {
-    FakeHost host{1};
-    host.start();
-    host.set("k", "v");
-    host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-    host.del("k");
-    CHECK_FALSE(told_by(host));
-    membership::Introduction theirs{
-        .self = {{2}, membership::MemberState::alive, 1, "host-2:1", "n2", {}}};
-    theirs.roster.forgotten.push_back({.id = {2}, .until = {}});  // It must take a new id.
-    host.deliver(FrameReceived{{2}, {{}, theirs}});
-    CHECK(told_by(host));
   }
 }
 

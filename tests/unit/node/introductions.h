@@ -29,7 +29,7 @@ inline Introduction introduction(std::uint64_t id, membership::RosterContents ro
 
 // The state of a member of roster {1, 2} whose horizon has moved.
 inline Persisted settled_past() {
-  const auto roster = membership::Roster::from({{1}, {entry(1), entry(2)}});
+  const auto roster = membership::Roster::from({{entry(1), entry(2)}});
   REQUIRE(roster.has_value());
   Persisted persisted;
   persisted.roster = roster->encode();
@@ -41,7 +41,7 @@ inline Persisted settled_past() {
 inline void hear(FakeHost& host, const Introduction& theirs) {
   host.deliver(LinkUp{theirs.self.id, theirs.self.address, theirs.self.name});
   host.frames.clear();
-  host.deliver(FrameReceived{theirs.self.id, {{}, theirs}});
+  host.deliver(FrameReceived{theirs.self.id, {theirs}});
 }
 
 inline const Introduction* last_word(const FakeHost& host) {

@@ -117,7 +117,7 @@ TEST_CASE("forget refuses the node itself, an unknown name and an ambiguous name
 
 // Renames the node `id`, as after a restart with another configuration.
 void rename(FakeHost& host, std::uint64_t id, const std::string& name) {
-  auto theirs = introduction(id, {{1}, {entry(1), entry(2), entry(3)}}, moved);
+  auto theirs = introduction(id, {{entry(1), entry(2), entry(3)}}, moved);
   theirs.self.name = name;
   theirs.self.incarnation = 2;
   hear(host, theirs);
@@ -125,7 +125,7 @@ void rename(FakeHost& host, std::uint64_t id, const std::string& name) {
 
 TEST_CASE("members are forgotten by the names that the list of members shows") {
   auto persisted = settled_past();
-  persisted.roster = membership::Roster::from({{1}, {entry(1), entry(2), entry(3)}})->encode();
+  persisted.roster = membership::Roster::from({{entry(1), entry(2), entry(3)}})->encode();
   FakeHost host{1, {}, persisted};
   host.start();
   rename(host, 2, "n3");
@@ -154,7 +154,7 @@ membership::RosterEntry invitee(std::uint64_t id, std::uint64_t inviter) {
 
 Persisted with_members(std::vector<membership::RosterEntry> members) {
   auto persisted = settled_past();
-  persisted.roster = membership::Roster::from({{1}, std::move(members)})->encode();
+  persisted.roster = membership::Roster::from({std::move(members)})->encode();
   return persisted;
 }
 
@@ -170,7 +170,7 @@ TEST_CASE("hosts that an expelled node has let in are forgotten, unless they wer
   CHECK(said(host, "n3").contains("joined with its key stay (1)"));
   const std::vector theirs{entry(1),      entry(2),      entry(3),     invitee(4, 3),
                            invitee(5, 6), invitee(6, 3), invitee(7, 4)};
-  hear(host, introduction(2, {{1}, theirs}, moved));
+  hear(host, introduction(2, {theirs}, moved));
   CHECK(stored_members(host) == Ids{{1}, {2}, {4}, {7}});
   CHECK(std::ranges::any_of(host.notices, [](const core::Notice& notice) {
     return notice.text.contains("forgets n5 (0000000000000005) and 1 more");
@@ -180,7 +180,7 @@ TEST_CASE("hosts that an expelled node has let in are forgotten, unless they wer
 TEST_CASE("a node that hears of an expulsion forgets the invitees that the other side lacks") {
   FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3), invitee(4, 3), invitee(5, 3)})};
   host.start();
-  membership::RosterContents theirs{{1}, {entry(1), entry(2), invitee(4, 3)}, {{{3}, {}, {}}}};
+  membership::RosterContents theirs{{entry(1), entry(2), invitee(4, 3)}, {{{3}, {}, {}}}};
   SUBCASE("at once") {}
   SUBCASE("also if it has forgotten that node itself") {
     for (int second = 0; second < 60; ++second) host.pass(1s);
@@ -195,7 +195,7 @@ TEST_CASE("a node that hears of an expulsion forgets the invitees that the other
   CHECK(stored_members(host) == Ids{{1}, {2}, {4}});
 }
 
-TEST_CASE("a node with a new id, which keeps no member, does not tell that any was expelled") {
+TEST_CASE("a returning node, which takes the members of its inviter, tells of no expulsion") {
   FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3)})};
   host.start();
   said(host, "n3");
@@ -210,24 +210,12 @@ TEST_CASE("a host whose inviter is forgotten between its hello and its introduct
   host.start();
   host.deliver(LinkUp{.peer = {9}, .address = "host-9:1", .name = "n9", .inviter = {3}});
   said(host, "n3");
-  host.deliver(FrameReceived{{9}, {{}, introduction(9, {{}, {entry(9)}})}});
+  host.deliver(FrameReceived{{9}, {{}, introduction(9, {{entry(9)}})}});
   CHECK(stored_members(host) == Ids{{1}, {2}});
   CHECK(host.dropped.back().peer == core::NodeId{9});
 }
 
 // ---- new ids ------------------------------------------------------------------------------------
-
-TEST_CASE("a node with a new id joins through a member that it knew, and no other node") {
-  FakeHost host{9, {"host-1:1"}};
-  host.start();
-  CHECK(host.dialled == std::vector<std::string>{"host-1:1"});
-  CHECK(host.node.status(host.now).roster_members == 0);
-  hear(host, introduction(8, {{}, {entry(8)}}));
-  CHECK(host.node.status(host.now).roster_members == 0);
-  hear(host, introduction(1, {{}, {entry(1)}}));
-  CHECK(host.node.status(host.now).roster_members == 2);
-  CHECK(host.node.status(host.now).rejoin_addresses.empty());
-}
 
 // ---- forgotten ids and old keys -----------------------------------------------------------------
 
@@ -251,8 +239,9 @@ struct Keyed {
   }
   static Persisted past() {
     auto persisted = settled_past();
+    persisted.identity = {.phase = StoredIdentity::Phase::member, .id = {1}, .key = key(1)};
     persisted.roster =
-        membership::Roster::from({{1}, {keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}})
+        membership::Roster::from({{keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}})
             ->encode();
     return persisted;
   }
@@ -267,86 +256,39 @@ struct Keyed {
   FakeHost host{options(1), past()};
 };
 
-TEST_CASE_FIXTURE(Keyed, "a node that takes a new id still knows which ids were forgotten") {
+TEST_CASE_FIXTURE(Keyed, "a node that returns still knows which ids were forgotten") {
   host.start();
   link(2, {key(2)});
-  SUBCASE("because its store is an older copy") {
-    auto theirs = introduction(2, {{1}, {keyed_entry(1), keyed_entry(2), keyed_entry(3)}}, moved);
-    theirs.seen = past().clock_lease;
-    host.deliver(FrameReceived{{2}, {{}, theirs}});
-  }
-  SUBCASE("because it was invited again") {
-    const auto there = membership::Roster::from({{1}, {keyed_entry(2), keyed_entry(3)}, {}});
-    host.deliver(Welcomed{.reply_to = host.make_reply_to(1),
-                          .id = {9},
-                          .key = key(9),
-                          .voucher = {},
-                          .introducers = there->encode(),
-                          .address = "host-2:1",
-                          .is_return = true,
-                          .is_forced = true});
-  }
+  const auto there = membership::Roster::from({{keyed_entry(2), keyed_entry(3)}, {}});
+  host.deliver(Welcomed{.reply_to = host.make_reply_to(1),
+                        .id = {9},
+                        .key = key(9),
+                        .voucher = {},
+                        .roster = there->encode(),
+                        .address = "host-2:1",
+                        .is_return = true,
+                        .is_forced = true});
   REQUIRE(host.starts_anew.size() == 1);
 
-  // It finds no other member in time. Node 4 does not get in.
   Persisted persisted;
   persisted.roster = host.store.meta.at(ports::Meta::roster);
-  persisted.rejoin_addresses = host.store.meta.at(ports::Meta::rejoin_addresses);
-  persisted.introducers = host.store.meta.at(ports::Meta::introducers);
   FakeHost again{options(9), persisted};
   again.start();
   CHECK(again.node.trust_of({4}, key(4)) == PeerTrust::forgotten);
   CHECK(again.node.trust_of({2}, key(2)) == PeerTrust::member);
-  again.pass(11s);
-  CHECK(again.node.status(again.now).roster_members == 1);
-  CHECK(again.node.trust_of({4}, key(4)) == PeerTrust::forgotten);
-  CHECK(again.node.trust_of({2}, key(2)) == PeerTrust::member);
-  hear(again, introduction(4, {{}, {keyed_entry(4)}}));
-  CHECK(again.node.status(again.now).roster_members == 1);
-}
-
-TEST_CASE("two hosts that join at once are not home with each other") {
-  Persisted persisted;
-  persisted.roster = membership::Roster{}.encode();
-  persisted.introducers =
-      membership::Roster::from({{}, {keyed_entry(1), keyed_entry(2)}})->encode();
-  persisted.rejoin_addresses = "host-1:1\nhost-2:1\nhost-9:1\n";
-  FakeHost host{Keyed::options(9), persisted};
-  host.start();
-  CHECK(host.dialled == std::vector<std::string>{"host-1:1", "host-2:1"});
-  const auto hear_joiner = [&](std::uint64_t id, const std::string& address,
-                               const std::string& name = {}) {
-    auto theirs = introduction(id, {{}, {keyed_entry(id)}});
-    theirs.self.address = address;
-    if (!name.empty()) theirs.self.name = name;
-    hear(host, theirs);
-  };
-  hear_joiner(8, "host-2:1");
-  CHECK(host.node.status(host.now).roster_members == 2);
-  CHECK_FALSE(host.node.status(host.now).rejoin_addresses.empty());
-  CHECK(host.node.trust_of({1}, key(1)) == PeerTrust::member);
-  SUBCASE("but with the member that invited them") {
-    hear(host, introduction(1, {{}, {keyed_entry(1)}}));
-    CHECK(host.node.status(host.now).roster_members == 3);
-  }
-  SUBCASE("or if other hosts have all addresses of the former members") {
-    hear_joiner(7, "host-1:1");
-  }
-  SUBCASE("or if the former members are back under other ids, also at other addresses") {
-    hear_joiner(7, "elsewhere:1", "n1");
-  }
-  CHECK(host.node.status(host.now).rejoin_addresses.empty());
+  hear(again, introduction(4, {{keyed_entry(4)}}));
+  CHECK(again.node.status(again.now).roster_members == 3);
 }
 
 TEST_CASE_FIXTURE(Keyed, "a node that returns counts the members of the other side as such") {
   host.start();
   CHECK(said(host, "n2").contains("starling join --keep-data INVITATION"));
-  const auto there = membership::Roster::from({{1}, {keyed_entry(2), keyed_entry(5)}, {}});
+  const auto there = membership::Roster::from({{keyed_entry(2), keyed_entry(5)}, {}});
   host.deliver(Welcomed{.reply_to = host.make_reply_to(++host.tickets),
                         .id = {9},
                         .key = key(9),
                         .voucher = {},
-                        .introducers = there->encode(),
+                        .roster = there->encode(),
                         .address = "host-2:1",
                         .is_return = true,
                         .is_forced = true});
@@ -361,7 +303,7 @@ TEST_CASE_FIXTURE(Keyed, "a join stops if it would let a forgotten host in again
   host.start();
   said(host, "n2");
   const auto there =
-      membership::Roster::from({{1}, {keyed_entry(1), keyed_entry(2), keyed_entry(5)}, {}});
+      membership::Roster::from({{keyed_entry(1), keyed_entry(2), keyed_entry(5)}, {}});
   host.deliver(Welcomed{host.make_reply_to(++host.tickets),
                         {9},
                         key(9),
@@ -386,10 +328,10 @@ TEST_CASE_FIXTURE(Keyed, "whoever has seen a newer key of a member refuses the o
   }
   SUBCASE("from another member: a link with the old key ends") {
     auto theirs =
-        introduction(2, {{1}, {keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}}, moved);
+        introduction(2, {{keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}}, moved);
     theirs.roster.entries[2].key = key(34);
     theirs.roster.entries[2].key_changes = {{34, moved}};
-    host.deliver(FrameReceived{{2}, {{}, theirs}});
+    host.deliver(FrameReceived{{2}, {theirs}});
     REQUIRE_FALSE(host.dropped.empty());
     CHECK(host.dropped[0].peer == core::NodeId{3});
     CHECK(trust_of(3, 34) == PeerTrust::member);
@@ -407,11 +349,10 @@ TEST_CASE_FIXTURE(Keyed, "whoever has seen a newer key of a member refuses the o
 TEST_CASE_FIXTURE(Keyed,
                   "a node whose key is old takes a new id, for which that key does not vouch") {
   host.start();
-  host.store.meta[ports::Meta::key] = key(1);
   host.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::other_key, true, {}});
   REQUIRE(host.starts_anew.size() == 1);
   CHECK(host.starts_anew[0].reason.contains("members know a newer key of it"));
-  CHECK(host.store.meta.at(ports::Meta::key).empty());
+  CHECK(host.identity().key.empty());
 }
 
 TEST_CASE_FIXTURE(Keyed,
@@ -427,7 +368,7 @@ TEST_CASE_FIXTURE(Keyed,
 
 TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of this node") {
   host.start();
-  membership::RosterContents roster{{1}, {keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}};
+  membership::RosterContents roster{{keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}};
   roster.entries.push_back(keyed_entry(5));
   roster.entries.back().inviter = {1};
   roster.entries.push_back(keyed_entry(6));
@@ -445,7 +386,7 @@ TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of thi
                           .id = {9},
                           .key = key(9),
                           .voucher = {},
-                          .introducers = membership::Roster::from(roster)->encode(),
+                          .roster = membership::Roster::from(roster)->encode(),
                           .address = "host-2:1",
                           .is_return = true,
                           .is_forced = true});
@@ -454,42 +395,28 @@ TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of thi
   CHECK_FALSE(host.has_noticed("forget 0000000000000006"));
 }
 
-TEST_CASE_FIXTURE(Keyed, "a node that changes its id twice on its way remembers the known one") {
-  const auto former_id = [](const FakeHost& one) {
-    return decode_meta_number(one.store.meta.at(ports::Meta::former_origin));
-  };
+TEST_CASE_FIXTURE(Keyed, "an invited node stores its entry, which later events do not overwrite") {
   host.start();
-  host.deliver(CopyFound{});
-  CHECK(former_id(host) == 1);
-  Persisted persisted;
-  persisted.roster = host.store.meta.at(ports::Meta::roster);
-  persisted.introducers = host.store.meta.at(ports::Meta::introducers);
-  persisted.rejoin_addresses = host.store.meta.at(ports::Meta::rejoin_addresses);
-  persisted.former_origin = {former_id(host)};
-  FakeHost again{options(9), persisted};
-  again.start();
-  again.deliver(CopyFound{});
-  CHECK(former_id(again) == 1);  // No member has met node 9.
-}
-
-TEST_CASE_FIXTURE(Keyed, "a node that returns by invitation assumes a copy under its former id") {
-  host.start();
-  const auto there = membership::Roster::from({{1}, {keyed_entry(1), keyed_entry(2)}, {}});
+  const auto there = membership::Roster::from({{keyed_entry(1), keyed_entry(2)}, {}});
   host.deliver(Welcomed{.reply_to = host.make_reply_to(1),
                         .id = {9},
                         .key = key(9),
                         .voucher = {},
-                        .introducers = there->encode(),
-                        .address = "host-2:1",
+                        .roster = there->encode(),
+                        .address = "office:1",
                         .is_return = true,
-                        .is_forced = true});
-  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::former_origin)) == 1);
+                        .inviter_key = key(2)});
+  host.deliver(AddressChanged{"moved:1"});
+  CHECK(host.identity() == StoredIdentity{StoredIdentity::Phase::entered, {9}, {1}, key(9)});
+  CHECK(stored_members(host) == Ids{{1}, {2}, {9}});
+  CHECK(host.store.meta.at(ports::Meta::places_met) == "0000000000000002 office:1\n");
+  for (const auto name : {ports::Meta::horizon, ports::Meta::completeness})
+    CHECK(decode_meta_number(host.store.meta.at(name)) == 0);
 }
 
 TEST_CASE_FIXTURE(Keyed, "a link to a member that is silent does not count as one") {
   host.start();
-  hear(host,
-       introduction(2, {{1}, {keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}}, moved));
+  hear(host, introduction(2, {{keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}}, moved));
   CHECK(host.node.is_linked_to(key(2)));
   CHECK_FALSE(host.node.is_linked_to(key(3)));
   for (int i = 0; i < 20; ++i) host.pass(1s);
@@ -499,11 +426,10 @@ TEST_CASE_FIXTURE(Keyed, "a link to a member that is silent does not count as on
 TEST_CASE_FIXTURE(Keyed, "what a peer says about its own keys does not count") {
   host.start();
   link(3, {key(3)});
-  auto theirs =
-      introduction(3, {{1}, {keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}}, moved);
+  auto theirs = introduction(3, {{keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}}, moved);
   theirs.roster.entries[2].key = key(34);
   theirs.roster.entries[2].key_changes = {{34, {1}}};
-  host.deliver(FrameReceived{{3}, {{}, theirs}});
+  host.deliver(FrameReceived{{3}, {theirs}});
   CHECK(host.dropped.empty());
   CHECK(trust_of(3, 3) == PeerTrust::member);
 }
@@ -521,7 +447,7 @@ TEST_CASE_FIXTURE(Keyed, "a node changes its key a limited number of times") {
 }
 
 TEST_CASE("a limit of forgotten ids is told to the operator, and no member is lost for it") {
-  membership::RosterContents full{{1}, {entry(1), entry(2)}, {}};
+  membership::RosterContents full{{entry(1), entry(2)}, {}};
   for (std::uint64_t i = 0; i < membership::forgotten_max; ++i) {
     full.forgotten.push_back({.id = {100 + i}, .until = moved});
   }
@@ -531,7 +457,7 @@ TEST_CASE("a limit of forgotten ids is told to the operator, and no member is lo
   host.start();
   CHECK(said(host, "n2").contains("can forget 16384 nodes"));
   // The other side of a cut has forgotten others meanwhile.
-  auto theirs = introduction(2, {{1}, {entry(1), entry(2)}, {{.id = {99}, .until = moved}}}, moved);
+  auto theirs = introduction(2, {{entry(1), entry(2)}, {{.id = {99}, .until = moved}}}, moved);
   hear(host, theirs);
   CHECK(host.dropped.empty());
   const auto stored = membership::Roster::decode(host.store.meta.at(ports::Meta::roster));
@@ -543,7 +469,7 @@ TEST_CASE("an old copy of a store is recognised by a stamp that the store does n
   auto persisted = settled_past();
   FakeHost host{1, {}, persisted};
   host.start();
-  auto theirs = introduction(2, {{1}, {entry(1), entry(2)}}, moved);
+  auto theirs = introduction(2, {{entry(1), entry(2)}}, moved);
   SUBCASE("below the lease: remembered") {
     theirs.seen = {persisted.clock_lease.value - 1};
     hear(host, theirs);
@@ -573,7 +499,7 @@ TEST_CASE("what members say about this node's address does not prove that its st
   FakeHost host{1, {}, settled_past()};
   host.start();
   host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  auto theirs = introduction(2, {{1}, {entry(1), entry(2)}}, moved);
+  auto theirs = introduction(2, {{entry(1), entry(2)}}, moved);
   hear(host, theirs);
   const membership::MemberUpdate claim{{1}, membership::MemberState::alive, 7, "elsewhere:1", "n1",
                                        {}};
@@ -583,22 +509,22 @@ TEST_CASE("what members say about this node's address does not prove that its st
   CHECK(host.starts_anew.empty());
 }
 
-TEST_CASE("a node with a past that is told to join another node restarts under a new id") {
+TEST_CASE("meet only dials") {
   FakeHost host{1, {}, settled_past()};
   host.start();
-  host.deliver(LocalMeet{host.make_reply_to(77), "host-8:1", {}});
+  host.deliver(LocalMeet{host.make_reply_to(77), "host-8:1"});
   CHECK(std::ranges::contains(host.dialled, "host-8:1"));
-  SUBCASE("but not if the named node is joining it") {
-    hear(host, introduction(8, {{}, {entry(8)}}, {}));
+  SUBCASE("the named node answers") {
+    hear(host, introduction(8, {{entry(8)}}, {}));
     CHECK(std::get<AdminResult>(*host.reply_to(77)).is_done);
     CHECK(host.starts_anew.empty());
     CHECK(host.node.status(host.now).roster_members == 3);
   }
   SUBCASE("the named node has a separate roster") {
-    hear(host, introduction(8, {{8}, {entry(8), entry(9)}}, moved));
-    CHECK(std::get<AdminResult>(*host.reply_to(77)).is_done);
-    CHECK(host.starts_anew.size() == 1);
-    CHECK(host.store.meta.at(ports::Meta::rejoin_addresses) == "host-8:1\n");
+    hear(host, introduction(8, {{entry(8), entry(9)}}, moved));
+    host.deliver(LocalMeet{host.make_reply_to(78), "host-8:1"});
+    CHECK(std::get<AdminResult>(*host.reply_to(78)).text.contains("starling join --keep-data"));
+    CHECK(host.starts_anew.empty());
   }
   SUBCASE("no node answers") {
     host.pass(10s);
@@ -623,7 +549,7 @@ TEST_CASE("a node whose data directory was copied takes a new id at once, and ac
   host.deliver(CopyFound{});
   REQUIRE(host.starts_anew.size() == 1);
   CHECK(host.starts_anew[0].reason.contains("another process uses a copy of its data directory"));
-  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::former_origin)) == 1);
+  CHECK(host.identity().phase == StoredIdentity::Phase::retired);
   CHECK(answer(host.set("k", "w")).starts_with("refused"));
   host.deliver(CopyFound{});
   CHECK(host.starts_anew.size() == 1);
@@ -637,7 +563,7 @@ TEST_CASE_FIXTURE(Keyed, "a node whose key is old, as a member knows, takes a ne
   host.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::other_key, true});
   REQUIRE(host.starts_anew.size() == 1);
   CHECK(host.starts_anew[0].reason.contains("an old disk was put back"));
-  CHECK(decode_meta_number(host.store.meta.at(ports::Meta::former_origin)) == 1);
+  CHECK(host.identity().phase == StoredIdentity::Phase::retired);
   CHECK(answer(host.set("k", "w")).starts_with("refused"));
 }
 

@@ -25,14 +25,14 @@ TEST_CASE("a new node starts a roster of its own at once") {
   CHECK(host.store.meta.contains(ports::Meta::roster));
 }
 
-TEST_CASE("a node with a new id waits ten seconds for its cluster and not a tick longer") {
-  FakeHost host{1, {"home:1"}};
+TEST_CASE("a node with a new id serves at once, dials the members, and stays behind without them") {
+  FakeHost host{1, {2}};
   host.start();
-  CHECK(host.dialled == std::vector<std::string>{"home:1"});
-  host.pass(10s - 1ms);
-  CHECK(host.node.status(host.now).roster_members == 0);
-  host.pass(1ms);
-  CHECK(host.node.status(host.now).roster_members == 1);
+  CHECK(host.dialled == std::vector<std::string>{"host-2:1"});
+  CHECK(testing::answer(host.set("k", "v")) == "OK");
+  host.pass(1h);
+  CHECK(host.node.status(host.now).roster_members == 2);
+  CHECK_FALSE(host.node.status(host.now).is_current);
 }
 
 TEST_CASE(
@@ -74,10 +74,10 @@ TEST_CASE("a roster is sent only when it survives power loss") {
 TEST_CASE("an introduction with a false sender or without its sender's entry drops the link") {
   FakeHost host{1};
   host.start();
-  host.deliver(FrameReceived{{2}, {{}, introduction(3, {{}, {entry(3)}})}});
+  host.deliver(FrameReceived{{2}, {{}, introduction(3, {{entry(3)}})}});
   REQUIRE(host.dropped.size() == 1);
   CHECK(host.dropped[0].peer == core::NodeId{2});
-  host.deliver(FrameReceived{{2}, {{}, introduction(2, {{}, {entry(3)}})}});
+  host.deliver(FrameReceived{{2}, {{}, introduction(2, {{entry(3)}})}});
   CHECK(host.dropped.size() == 2);
   CHECK(host.node.status(host.now).roster_members == 1);
 }
@@ -100,25 +100,21 @@ TEST_CASE("a restart dials the members that the roster remembers") {
   CHECK(host.dialled == std::vector<std::string>{"host-2:1"});
 }
 
-TEST_CASE("a node that rejoins a large cluster wakes up for its next round of dials") {
-  membership::Roster members;
-  std::vector<std::string> addresses;
-  for (std::uint64_t id = 2; id < 20; ++id) {
-    const auto options = FakeHost::options_of(id);
-    members = members.with(testing::make_roster({{options.id, options.name, options.address}}));
-    addresses.push_back(options.address);
+TEST_CASE("a joiner of a large cluster dials its inviter only if no current member answers") {
+  std::vector<std::uint64_t> members;
+  for (std::uint64_t id = 2; id < 100; ++id) members.push_back(id);
+  auto persisted = FakeHost::entered(1, members);
+  persisted.places_met = "0000000000000002 office:1\n";
+  for (const bool is_current : {false, true}) {
+    FakeHost host{1, {}, persisted};
+    host.start();
+    REQUIRE_FALSE(std::ranges::contains(host.dialled, "office:1"));
+    auto theirs = introduction(3, host.node.roster().contents());
+    theirs.is_current = is_current;
+    hear(host, theirs);
+    host.pass(2s);
+    CHECK(std::ranges::contains(host.dialled, "office:1") == !is_current);
   }
-  Persisted persisted;
-  persisted.introducers = members.encode();
-  FakeHost host{1, addresses, persisted};
-  host.start();
-  // Dials and probes get out of step: the second round of dials comes 300 ms late.
-  for (const auto step : {1'700ms, 600ms}) host.pass(step);
-  REQUIRE(host.dialled.size() == 4);
-  const auto due = host.now.instant + 2s;
-  while (host.now.instant < due) host.pass(*host.node.next_deadline() - host.now.instant);
-  CHECK(host.now.instant == due);
-  CHECK(host.dialled.size() == 6);
 }
 
 TEST_CASE("a member that has left is dialled further, because it will be back") {
@@ -161,10 +157,10 @@ TEST_CASE("a node tells its new address under a new incarnation, and looks for m
 TEST_CASE("a node without an address of its own is shown and dialled where it was met") {
   FakeHost host{1, {}, settled_past()};
   host.start();
-  auto theirs = introduction(2, {{1}, {entry(1), entry(2)}}, moved);
+  auto theirs = introduction(2, {{entry(1), entry(2)}}, moved);
   theirs.self.address = ":7381";
   host.deliver(LinkUp{.peer = {2}, .address = ":7381", .name = "n2", .met_at = "10.0.0.2:7381"});
-  host.deliver(FrameReceived{{2}, {{}, theirs}});
+  host.deliver(FrameReceived{{2}, {theirs}});
   CHECK(host.node.status(host.now).members[1].address == "10.0.0.2:7381");
   CHECK(host.dialled == std::vector<std::string>{"host-2:1", "10.0.0.2:7381"});
   host.pass(2s);
@@ -176,7 +172,7 @@ TEST_CASE("a member persists a joiner before it answers") {
   FakeHost host{1, {}, settled_past()};
   host.start();
   host.answers_syncs = false;
-  hear(host, introduction(3, {{}, {entry(3)}}));
+  hear(host, introduction(3, {{entry(3)}}));
   CHECK(last_word(host) == nullptr);
   host.answers_syncs = true;
   host.deliver(Synced{host.unsynced.front().sync});
@@ -188,15 +184,17 @@ TEST_CASE("a member persists a joiner before it answers") {
 }
 
 TEST_CASE("a joiner takes over roster and horizon, and is behind") {
-  FakeHost host{3, {"host-1:1"}};
+  FakeHost host{3, {1}};
   host.start();
-  const auto theirs = membership::RosterContents{{1}, {entry(1), entry(2)}};
+  const auto theirs = membership::RosterContents{{entry(1), entry(2)}};
   hear(host, introduction(1, theirs, moved));
-  CHECK(host.node.status(host.now).roster_members == 0);  // The members must admit this node first.
+  CHECK(host.node.status(host.now).is_joiner);
   auto taken_in = theirs;
   taken_in.entries.push_back(entry(3, moved));
   hear(host, introduction(1, taken_in, moved));
   const auto status = host.node.status(host.now);
+  CHECK_FALSE(status.is_joiner);
+  CHECK(host.identity().phase == StoredIdentity::Phase::member);
   CHECK(status.roster_members == 3);
   CHECK(status.horizon == moved);
   CHECK_FALSE(status.is_current);
@@ -204,56 +202,40 @@ TEST_CASE("a joiner takes over roster and horizon, and is behind") {
 }
 
 TEST_CASE("a joiner whose clock is far behind does not join and says why") {
-  FakeHost host{3, {"host-1:1"}};
+  FakeHost host{3, {1}};
   host.start();
   host.now.wall.ms = static_cast<std::int64_t>(moved.ms()) - 60'000;
-  FakeHost late{3, {"host-1:1"}};
+  FakeHost late{3, {1}};
   late.now = host.now;
   late.start();
-  hear(late, introduction(1, {{1}, {entry(1), entry(2), entry(3, moved)}}));
-  CHECK(late.node.status(late.now).roster_members == 0);
+  hear(late, introduction(1, {{entry(1), entry(2), entry(3, moved)}}));
+  CHECK(late.node.status(late.now).is_joiner);
   CHECK(late.has_noticed("clock is too far behind"));
-}
-
-TEST_CASE("a node that joins members with a lower horizon restarts to read its store again") {
-  auto persisted = settled_past();
-  persisted.roster = membership::Roster::from({{1}, {entry(1)}})->encode();
-  FakeHost host{1, {}, persisted};
-  host.start();
-  hear(host, introduction(3, {{}, {entry(3)}}));
-  REQUIRE(host.starts_anew.size() == 1);
-  const auto& meta = host.store.meta;
-  CHECK_FALSE(meta.contains(ports::Meta::origin));
-  CHECK(decode_meta_number(meta.at(ports::Meta::horizon)) == 0);
-  CHECK(membership::Roster::decode(meta.at(ports::Meta::roster))->size() == 2);
 }
 
 TEST_CASE("two separate clusters stay separate and say how to unite them") {
   FakeHost host{1, {}, settled_past()};
   host.start();
-  hear(host, introduction(8, {{8}, {entry(8), entry(9)}}, moved));
+  hear(host, introduction(8, {{entry(8), entry(9)}}, moved));
   CHECK(host.node.status(host.now).roster_members == 2);
-  CHECK(host.has_noticed("starling meet ADDRESS"));
+  CHECK(host.has_noticed("starling join --keep-data INVITATION"));
   REQUIRE(last_word(host) != nullptr);  // The answer lets the peer notice this, too.
 }
 
 TEST_CASE("an introduction with a horizon in the future is ignored") {
   FakeHost host{1, {}, settled_past()};
   host.start();
-  hear(host, introduction(2, {{1}, {entry(1), entry(2)}}, core::Hlc::from_ms(1'900'000'000'000)));
+  hear(host, introduction(2, {{entry(1), entry(2)}}, core::Hlc::from_ms(1'900'000'000'000)));
   CHECK(host.node.status(host.now).horizon == moved);
 }
 
-TEST_CASE("a node has found its cluster when both are in one roster") {
-  using Addresses = std::vector<std::string>;
-  FakeHost host{1, {"elsewhere:1", "host-2:1"}};
+TEST_CASE("a joiner dials the members where its peer has met them") {
+  FakeHost host{3, {1, 2}};
   host.start();
-  host.deliver(DialAnswered{"elsewhere:1", {1}});  // This node itself.
-  host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-  CHECK(host.node.status(host.now).rejoin_addresses == Addresses{"elsewhere:1", "host-2:1"});
-  hear(host, introduction(2, {{}, {entry(2)}}));
-  CHECK(host.node.status(host.now).rejoin_addresses.empty());
-  CHECK(host.store.meta.at(ports::Meta::rejoin_addresses).empty());
+  auto theirs = introduction(1, {{entry(1), entry(2)}});
+  theirs.roster.entries[1].address = "elsewhere:1";
+  hear(host, theirs);
+  CHECK(std::ranges::contains(host.dialled, "elsewhere:1"));
 }
 
 }

@@ -402,13 +402,14 @@ TEST_CASE("overwriting a record from the far future is refused with its own reas
   CHECK(answer(host.get("k")) == "v");
 }
 
-TEST_CASE(
-    "while a node with a new id looks for its cluster, writes are refused and reads are answered") {
-  FakeHost host{1, {"home:1"}};
+TEST_CASE("until the first roster is durable, writes are refused and reads are answered") {
+  FakeHost host{1};
+  host.answers_syncs = false;
   host.start();
   CHECK(answer(host.set("k", "v")) == refused(Refusal::no_roster));
   CHECK(answer(host.get("k")) == "(none)");
-  host.pass(10s);
+  host.answers_syncs = true;
+  host.deliver(Synced{host.unsynced.front().sync});
   CHECK(answer(host.set("k", "v")) == "OK");
 }
 

@@ -305,7 +305,7 @@ TEST_CASE_FIXTURE(Fleet, "a longer limit counts for writes after the last confir
   CHECK(raise(3600, "3600") == "50");
   CHECK(raise(0, "for ever") == "3590");
 
-  FakeHost joiner{4, {"host-1:1"}};
+  FakeHost joiner{4, {1}};
   add(joiner);
   check_agreement();
   CHECK(ttl_of(joiner, key_of("after")) == "for ever");
@@ -350,7 +350,7 @@ TEST_CASE("after a restart the limit is in force, whether the walk had ended or 
 }
 
 TEST_CASE_FIXTURE(Fleet, "a node whose clock is known to be ahead lets nothing age") {
-  FakeHost fourth{4, {"host-1:1"}};
+  FakeHost fourth{4, {1}};
   add(fourth);
   declare(a, 1h);
   put(a, key_of("k"));

@@ -22,11 +22,7 @@ NodeOptions with_history(std::uint64_t id) {
   return options;
 }
 
-FakeHost make_member(std::uint64_t id) {
-  Persisted persisted;
-  persisted.rejoin_addresses = "host-" + std::to_string(3 - id) + ":1\n";
-  return FakeHost{with_history(id), persisted};
-}
+FakeHost make_member(std::uint64_t id) { return FakeHost{with_history(id)}; }
 
 core::Cut last_cut(const FakeHost& host) { return {core::hlc_of(host.now.wall).ms() / 1000}; }
 history::Ledger ledger_of(const FakeHost& host) {

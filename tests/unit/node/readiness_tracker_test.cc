@@ -26,7 +26,7 @@ struct NewHost : testing::FakeTrio {
     carry();
   }
 
-  FakeHost joiner{4, {"host-1:1"}, after_empty_join()};
+  FakeHost joiner{4, {1}, after_empty_join()};
 };
 
 TEST_CASE_FIXTURE(NewHost, "first sync: it includes a write that is in no root yet") {
@@ -73,7 +73,7 @@ TEST_CASE_FIXTURE(NewHost, "first sync: equal roots of two new hosts prove nothi
 }
 
 TEST_CASE("first sync: no timeout ends it, but adopt does, once that is durable") {
-  FakeHost host{4, {"host-1:1"}, after_empty_join()};
+  FakeHost host{4, {1}, after_empty_join()};
   host.start();
   host.pass(1h);
   CHECK(readiness_of(host) == Readiness::loading);
@@ -131,7 +131,7 @@ TEST_CASE_FIXTURE(NewHost, "first sync: a node that has just become ready can be
   REQUIRE_FALSE(joiner.node.status(joiner.now).is_current);
   for (int step = 0; step < 200 && joiner.node.is_loading(); ++step) pass(50ms, 50ms);
   send_away(a);
-  FakeHost next{5, {"host-4:1"}, after_empty_join()};
+  FakeHost next{5, {4}, after_empty_join()};
   add(next);
   pass(10s);
   CHECK(readiness_of(next) == Readiness::ready);

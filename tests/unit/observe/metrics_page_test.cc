@@ -40,7 +40,7 @@ TEST_CASE("the page shows the horizon and what waits for it") {
   CHECK_FALSE(metrics_page(from).contains("starling_horizon_held"));
   from.node.horizon_age = 90s;
   from.node.held_by = node::HorizonHolder{{2}, "edge-e", {1000}, 9s};
-  from.node.rejoin_addresses = {"10.0.0.9:7381"};
+  from.node.is_joiner = true;
   CHECK(has(from, "starling_horizon_age_seconds 90"));
   CHECK(has(from, "starling_horizon_held_seconds 9"));
   CHECK(has(from, "starling_rejoining 1"));

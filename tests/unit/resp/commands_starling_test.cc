@@ -153,7 +153,7 @@ TEST_CASE("STATUS shows the horizon and the member that holds it back") {
   status.horizon_age = std::chrono::seconds{7};
   status.held_by = node::HorizonHolder{{2}, "edge-b", {80}, std::chrono::seconds{9}};
   status.rescued_records = 3;
-  status.rejoin_addresses = {"10.0.0.9:7381"};
+  status.is_joiner = true;
   status.former_origin = {0xabc};
   CHECK(says(R"("horizon_age_ms":7000)"));
   CHECK(says(R"("horizon":"90000+0",)"
@@ -161,7 +161,7 @@ TEST_CASE("STATUS shows the horizon and the member that holds it back") {
              R"("held_ms":9000,"advice":")"));
   CHECK(says(R"("current":false)"));
   CHECK(says(R"("rescued_records":3)"));
-  CHECK(says(R"("rejoin_addresses":["10.0.0.9:7381"],"former_id":"0000000000000abc")"));
+  CHECK(says(R"("rejoining":true,"former_id":"0000000000000abc")"));
   const auto info = server.ask("INFO starling");
   CHECK(info.contains("horizon_held_by:edge-b\r\n"));
   CHECK(info.contains("horizon_held_ms:9000\r\n"));

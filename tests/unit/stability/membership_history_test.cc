@@ -23,7 +23,7 @@ TEST_CASE("members are listed in order, and a forgotten member never comes back"
   CHECK_FALSE(membership_history.covers({9}, {1}));
 }
 
-TEST_CASE("the hash distinguishes members, intervals and history ids") {
+TEST_CASE("the hash distinguishes members and intervals") {
   MembershipHistory membership_history;
   CHECK(membership_history.hash() == 0);
   membership_history.add({.id = {1}});
@@ -33,20 +33,7 @@ TEST_CASE("the hash distinguishes members, intervals and history ids") {
   SUBCASE("later") { other.add({.id = {2}, .since = {5}}); }
   SUBCASE("lost") { other.add({.id = {2}, .lost = {5}}); }
   SUBCASE("forgotten") { other.forget({2}, {}); }
-  SUBCASE("with a history id") { other.begin(); }
   CHECK(other.hash() != membership_history.hash());
-}
-
-TEST_CASE("a node that was always alone has no past, with or without a history id") {
-  MembershipHistory membership_history;
-  membership_history.add({.id = {7}});
-  membership_history.begin();
-  CHECK(membership_history.history_id() == NodeId{7});
-  CHECK_FALSE(membership_history.has_past());
-  membership_history.add({.id = {3}});
-  membership_history.begin();
-  CHECK(membership_history.history_id() == NodeId{7});
-  CHECK(membership_history.has_past());
 }
 
 }

@@ -272,20 +272,6 @@ TEST_CASE("a node that lost data is behind until it is complete up to the loss a
   CHECK(stability.is_current());
 }
 
-TEST_CASE("no horizon follows acknowledgements given before there was a history id") {
-  auto stability = of_three();
-  hear_all(stability, {95});
-  auto membership_history = stability.membership_history();
-  membership_history.begin();
-  stability.set_membership_history(membership_history);
-  CHECK(stability.completeness() == Hlc{});
-  CHECK(stability.next_horizon() == Hlc{});
-  // A node that restarts with a history id keeps its completeness.
-  Stability again{us, {}, end_of({95})};
-  again.set_membership_history(membership_history);
-  CHECK(again.completeness() == end_of({95}));
-}
-
 TEST_CASE("in a cluster of one, durable data is held by all") {
   Stability stability{us, {}, {}};
   stability.set_membership_history(membership_history_of({us}));

@@ -42,7 +42,7 @@ class Damaged {
       ports::Batch batch;
       testing::add_write(batch.records, testing::make_change(name_of(number), record_of(number)));
       if (number == 0) {
-        batch.meta.emplace_back(ports::Meta::origin, "12345678");
+        batch.meta.emplace_back(ports::Meta::identity, "12345678");
         batch.rescues.push_back({core::encode_key("aside"), record_of(1)});
       }
       REQUIRE(store->write_patiently(batch).has_value());
@@ -122,7 +122,7 @@ TEST_CASE("a store that is only marked as damaged keeps everything") {
   CHECK(opened.salvage->lost_values == 0);
   CHECK(opened.salvage->damaged.empty());
   CHECK(count_right(*opened.store) == records);
-  CHECK(*opened.store->read_meta(ports::Meta::origin) == "12345678");
+  CHECK(*opened.store->read_meta(ports::Meta::identity) == "12345678");
   CHECK(opened.store->count_rescued()->total() == 1);
   const auto purgeable =
       opened.store->snapshot()->list_purgeable({}, {~std::uint64_t{0}}, unbounded);

@@ -95,7 +95,7 @@ TEST_CASE("each fault changes exactly its own lines, and each names what helps")
   CHECK(changed_by([](M& m) { m.node.held_by = {{3}, "edge-c", recent, 11min}; }) == "horizon");
   CHECK(changed_by([](M& m) { m.daemon.certificate_ends = core::WallTime{now.wall.ms - 1}; }) ==
         "certificate");
-  CHECK(changed_by([](M& m) { m.node.rejoin_addresses = {"10.0.0.4:7381"}; }) == "horizon");
+  CHECK(changed_by([](M& m) { m.node.is_joiner = true; }) == "horizon");
   CHECK(changed_by([](M& m) { m.node.is_current = false; }) == "standing");
   CHECK(changed_by([](M& m) { m.node.is_frozen = true; }) == "replication");
   CHECK(changed_by([](M& m) { m.node.rescued_records = 4; }) == "rescue");

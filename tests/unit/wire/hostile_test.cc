@@ -270,7 +270,7 @@ TEST_CASE("many parts of minimal size take at most three times the size of the i
       .range = smallest, .level = 0, .boundaries = {}, .fingerprints = {1}};
   const reconcile::SessionId session;
   const std::vector<node::StreamBody> bodies{
-      membership::Introduction{.self = update, .roster = {{}, {many, {{.id = {1}}}}}},
+      membership::Introduction{.self = update, .roster = {{many, {{.id = {1}}}}}},
       membership::Claims{.updates = {many, update}},
       reconcile::Message{reconcile::Descend{session, {}, 1, {many, division}, {many, smallest}}},
       reconcile::Message{

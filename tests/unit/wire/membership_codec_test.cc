@@ -72,7 +72,7 @@ TEST_CASE("text that could forge a line in a log is malformed") {
 
 TEST_CASE("a roster may reach its limit, not exceed it") {
   const auto with = [](std::vector<membership::RosterEntry> entries) {
-    return Introduction{.self = golden::update(), .roster = {{}, std::move(entries)}};
+    return Introduction{.self = golden::update(), .roster = {std::move(entries)}};
   };
   const auto of_size = [&](std::size_t size) {
     return with(std::vector<membership::RosterEntry>(size, {{.id = {1}}}));
