@@ -11,7 +11,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import Cluster, wait_until  # noqa: E402
+from cluster import Cluster, copy_unnoticed, wait_until  # noqa: E402
 
 YES, TROUBLE, BAD_CONFIGURATION = 0, 2, 78
 checks = Checks()
@@ -98,7 +98,7 @@ def old_copy(cluster):
         old = identity(c)
         c.stop()
         copy = cluster.folder / "copy"
-        shutil.copytree(data(c), copy)
+        copy_unnoticed(data(c), copy)
         c.start().wait_ready()
         keys = write(c, "newer")
         wait_for_keys(a, keys)
@@ -163,7 +163,7 @@ def cloned(cluster):
         keys = write(c, "cloned")
         c.stop()
         shutil.rmtree(data(d), ignore_errors=True)
-        shutil.copytree(data(c), data(d))
+        copy_unnoticed(data(c), data(d))
         c.start()
         d.start()
         new = [wait_for_new_id(node, old) for node in (d, c)]
