@@ -21,13 +21,7 @@ using policy::Specification;
 
 constexpr std::string_view check_section = "check.";
 constexpr std::size_t id_bytes_max = 64;
-
-struct TimeUnit {
-  std::string_view name;
-  std::uint64_t ms;
-};
-constexpr TimeUnit time_units[] = {
-    {"ms", 1}, {"s", 1000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
+constexpr std::uint64_t time_bound_ms_max = std::uint64_t{1'000'000} * 86'400'000;
 
 std::optional<std::int64_t> parse_bound(const Written& value, policy::Unit unit) {
   const std::string_view text = value.text;
@@ -37,12 +31,8 @@ std::optional<std::int64_t> parse_bound(const Written& value, policy::Unit unit)
   } else if (unit == policy::Unit::percent && value.shape == Shape::text && text.ends_with('%')) {
     number = parse_number(text.substr(0, text.size() - 1));
   } else if (unit == policy::Unit::milliseconds && value.shape == Shape::text) {
-    for (const auto& [name, ms] : time_units) {
-      if (!text.ends_with(name)) continue;
-      const auto count = parse_number(text.substr(0, text.size() - name.size()));
-      if (count && *count <= 1'000'000) number = *count * ms;
-      if (number) break;
-    }
+    number = parse_milliseconds(text);
+    if (number > time_bound_ms_max) return std::nullopt;
   }
   if (!number || !std::in_range<std::int64_t>(*number)) return std::nullopt;
   return static_cast<std::int64_t>(*number);
