@@ -261,29 +261,58 @@ def forgotten(a, b, c):
             node.cli("join", "--keep-data", "--yes", invitation(a), check=True)
         cluster.wait_linked()
         cluster.wait_equal()
+    with checks.case("a forgotten host joins anew even if its inviter has not heard of the forget"):
+        old = c.status()["id"]
+        cluster.partition(["edge-a"], ["edge-b"])
+        a.cli("forget", old, "--expel", "--yes", check=True)
+        wait_until(lambda: any("was forgotten" in peer["reason"] for peer in c.status()["refused_peers"]), 20,
+                   "the reason on edge-c")
+        c.cli("join", "--keep-data", invitation(b), check=True)
+        equal(c.status()["id"] == old, False)
+        cluster.heal()
+        cluster.wait_equal()
 
 
 def copied(a, b, c):
-    with checks.case("two hosts run copies of one directory, with one advertised address: both take new ids, no write is lost"):
-        old = b.status()["id"]
+    with checks.case("two hosts run copies of one directory, with one advertised address: they get different ids, no write is lost"):
         cluster.stop()
         shutil.rmtree(c.folder / "data")
         copy_unnoticed(b.folder / "data", c.folder / "data")
         cluster.partition(["edge-b"], ["edge-c"])
         for node in (b, c):  # They write before a member meets both.
             node.start(peers__advertise=b.peer_address).wait_ready()
-            equal(node.redis("SET", "copied", f"by {node.name}"), "OK")
+            equal(node.redis("SET", f"copied:{node.name}", "1"), "OK")
         a.start()
 
+        # One copy keeps the id if the other has given it up before edge-a could prove that both run.
         def are_renewed():
             with contextlib.suppress(OSError):
-                return len({old, *(node.status()["id"] for node in cluster.nodes if node.status()["ready"])}) == 4
+                return len({status["id"] for node in cluster.nodes if (status := node.status())["ready"]}) == 3
 
-        wait_until(are_renewed, 30, lambda: "two new ids\n" + "\n".join(node.log_tail() for node in cluster.nodes))
+        wait_until(are_renewed, 30, lambda: "different ids\n" + "\n".join(node.log_tail() for node in cluster.nodes))
         cluster.heal()
         cluster.wait_equal()
-        journals = "".join(node.cli("conflicts", "list", "--json", check=True).stdout for node in cluster.nodes)
-        contains(journals, '"key":"copied"')
+        for node in cluster.nodes:
+            wait_until(lambda: node.redis("EXISTS", "copied:edge-b", "copied:edge-c") == 2, 20, f"both writes on {node.name}")
+
+
+def invited_by_copy(a, c):
+    with checks.case("a copy of a lone node joins with an invitation of its original, which cannot use it itself"):
+        cluster.stop()
+        for node in (a, c):
+            shutil.rmtree(node.folder / "data")
+        a.start().wait_ready()
+        a.stop()
+        copy_unnoticed(a.folder / "data", c.folder / "data")
+        for node in (a, c):
+            node.start().wait_ready()
+        equal(c.status()["id"], a.status()["id"])
+        c.redis("SET", "by:copy", "1")
+        line = invitation(a)
+        contains(a.cli("join", "--keep-data", line).stderr, "this node has made that invitation")
+        refused_join(c, line, "add --keep-data")
+        c.cli("join", "--keep-data", line, check=True)
+        wait_until(lambda: a.redis("GET", "by:copy") == b"1", 20, "the write of the copy")
 
 
 def key_files(b):
@@ -316,6 +345,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
         forgotten(*cluster.nodes)
         copied(*cluster.nodes)
         key_files(cluster.nodes[1])
+        invited_by_copy(cluster.nodes[0], cluster.nodes[2])
     except BaseException:
         for node in cluster.nodes:
             print(f"--- {node.name}\n{node.log_tail(25)}", file=sys.stderr)

@@ -379,10 +379,12 @@ void Cluster::move_horizon(Host& host) {
   for (const auto& giver : hosts_) {
     const int version = newest(up_to(giver.durable, cut));
     if (!host.membership_history().contains({giver.id}) || version == no_version) continue;
-    // What a newcomer wrote before it joined, and has replaced since, never leaves it.
+    // What a newcomer wrote before it joined, and has been replaced since, need not spread.
     const auto made = head_of(version).made();
     const bool is_covered = host.membership_history().covers(made.origin, made.hlc);
-    if (!is_covered && version != newest(giver.durable)) continue;
+    if (!is_covered &&
+        version != newest(is_in(brought_late_, version) ? effective_ : giver.durable))
+      continue;
     const auto reading = versions_[static_cast<std::size_t>(version)].reading;
     for (const auto& taker : hosts_) {
       // Versions at or below a host's own horizon may have been purged there, or dropped by the

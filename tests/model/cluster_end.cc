@@ -93,7 +93,12 @@ void Cluster::look_for_current() {
   for (const auto kind : {Action::Kind::notice_loss, Action::Kind::wipe, Action::Kind::restore}) {
     excuses += used(kind);
   }
-  if (excuses == 0 && used(Action::Kind::forget) < 2)
+  const auto is_founder = [](const auto& one) {
+    return one.is_member() && one.since == core::Hlc{};
+  };
+  const bool has_founder =
+      std::ranges::any_of(hosts_.front().membership_history().intervals(), is_founder);
+  if (excuses == 0 && used(Action::Kind::forget) < (has_founder ? 2 : 1))
     break_promise("no member is current any more");
 }
 

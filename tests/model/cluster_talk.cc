@@ -269,8 +269,11 @@ void Cluster::on_standing(Host& host, const Message& message) {
   auto met = stability::merge_histories(standing(ours), standing(message));
   if (met.relation == stability::Relation::we_renew)
     return invite(host, message.membership_history);
+  const int by = host_of(message.from);
+  const bool is_stale = by < 0 || hosts_[static_cast<std::size_t>(by)].membership_history() !=
+                                      message.membership_history;
   const bool may_have_forked = used(Action::Kind::clone) + used(Action::Kind::forget) > 0;
-  if (met.relation == stability::Relation::separate && !may_have_forked)
+  if (met.relation == stability::Relation::separate && !may_have_forked && !is_stale)
     break_promise("a node refuses its own cluster");
   if (met.relation != stability::Relation::one) return;
   auto& stability = host.stability;

@@ -26,10 +26,11 @@ using core::Guard;
 // search has found a history that needs them.
 const std::set<Guard> not_told{
     Guard::value_hash, Guard::session_members, Guard::same_horizon, Guard::loss_is_behind,
-    Guard::forgotten_stay, Guard::newest_key, Guard::other_key_refused, Guard::forgotten_refused,
-    Guard::overlap_is_copy, Guard::horizon_roster, Guard::forgotten_unheard, Guard::own_key_is_copy,
-    Guard::only_overlap_is_copy, Guard::horizon_settles, Guard::expelled_invitees,
-    Guard::replacement_last, Guard::replacement_no_gap, Guard::replacement_held,
+    Guard::joiner_is_behind, Guard::forgotten_stay, Guard::newest_key, Guard::other_key_refused,
+    Guard::forgotten_refused, Guard::overlap_is_copy, Guard::horizon_roster,
+    Guard::forgotten_unheard, Guard::own_key_is_copy, Guard::only_overlap_is_copy,
+    Guard::horizon_settles, Guard::expelled_invitees, Guard::replacement_last,
+    Guard::replacement_no_gap, Guard::replacement_held,
     // The model commits a roster in one step. See tests/unit/stability/stability_test.cc.
     Guard::wait_for_others,
     // one_key_test.cc has these.

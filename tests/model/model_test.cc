@@ -97,6 +97,19 @@ TEST_CASE(
   }
 }
 
+// A known limit: see "Open" in README.md. All members have acknowledged the cut of the delete that
+// host 3 brings. Host 1 takes it, and host 0, which has not heard of host 3, moves the horizon.
+TEST_CASE("a joiner's delete that the horizon passes before it has spread is undone") {
+  using enum Action::Kind;
+  Bounds bounds{.hosts = 4, .is_durable = true, .before = one_member_is_ahead};
+  const std::vector<Action> way{{write, 3},     {erase, 3}, {heartbeat, 0, 1}, {heartbeat, 1, 0},
+                                {repair, 1, 3}, {inherit},  {move_horizon, 0}, {meet, 0, 1},
+                                {meet, 1, 3},   {purge, 1}, {purge, 3}};
+  CHECK(replay(bounds, way) == "a deleted value came back");
+  bounds.window = 1;
+  CHECK(replay(bounds, way).empty());
+}
+
 TEST_CASE("no long history breaks a promise") {
   for (auto play : plays) {
     play.bounds.is_coarse = true;

@@ -96,7 +96,7 @@ bool MaxTtlJob::may_write() const {
 bool MaxTtlJob::begin_duty() {
   const auto& stability = storage_.stability;
   if (!may_write() || !stability.membership_history().contains(storage_.options.id)) return false;
-  // A node that looks for its cluster does not know all members, and must end no limit.
+  // An uncommitted roster may have more members, so no limit ends meanwhile.
   const auto members = stability.is_waiting_for_others() ? std::vector<core::NodeId>{}
                                                          : stability.membership_history().members();
   for (const auto& [space, database] : max_ttl_.databases()) {

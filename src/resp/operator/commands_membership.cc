@@ -362,9 +362,7 @@ Rows membership_rows() {
        "starling", "0.1.0", "Changes the key with which this node proves its id to others.",
        starling_rotatekey},
       {"starling|meet", 3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
-       "starling", "0.1.0",
-       "HOST:PORT: connects to the node at this address, and joins its roster if it has another.",
-       starling_meet},
+       "starling", "0.1.0", "HOST:PORT: connects to the node at this address.", starling_meet},
       {"starling|backup", -2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0",
        "[DIRECTORY]: copies the store into a new directory, or into one that the caller copies and "
