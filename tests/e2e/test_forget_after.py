@@ -120,7 +120,7 @@ def by_operator(cluster):
         cluster.heal()
         wait_until(lambda: a.cli("forget", old, "--yes").returncode == 0, 60, "forget", 0.5)
         cluster.wait_equal("ab")
-        start_refused(c, "starling join")
+        start_refused(c, "has not handed over")
         equal((c.status()["id"], c.redis("GET", "unsent"), a.redis("GET", "unsent")), (old, b"1", None))
         wipe(c)
         wait_for_return(c.start(), old)
