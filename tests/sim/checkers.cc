@@ -119,7 +119,7 @@ Violations check_promises(const History& history, const Contents& contents, core
       if (is_held ? Rank{found->second.head} >= rank : may_be_gone(writes, *write, horizon)) break;
       if (was_ended_by_nobody(*write, contents, horizon, former)) ended = rank.stamp;
       auto excuse = write->excuse;
-      if (ended == rank.stamp) excuse = Exemption::ttl_of_forgotten_host;
+      if (!excuse && ended == rank.stamp) excuse = Exemption::ttl_of_forgotten_host;
       if (aside != rescued.end() && aside->second >= rank) excuse = Exemption::rescue_list;
       const auto left =
           is_held ? "the record of " + rank_text(Rank{found->second.head}) : "nothing";

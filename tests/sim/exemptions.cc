@@ -40,7 +40,7 @@ constexpr Terms all_terms[] = {
      "records that a horizon or a first sync passes while another disk has acknowledged under the "
      "id of a member"},
     {Exemption::stamp_of_copies, "stamp_of_copies", accident_and_overlapping, "Unnoticed copies",
-     0.2, Basis::writes, "stamps that two hosts have issued under one id"},
+     0.2, Basis::writes, "stamps that two disks have issued under one id"},
     {Exemption::conflict_of_copies, "conflict_of_copies", accident_and_overlapping,
      "Unnoticed copies", 2, Basis::entries,
      "losers and siblings, if they or their winner were written under an id after its disk was "

@@ -350,6 +350,11 @@ void Holdings::on_renewed(core::NodeId id, core::NodeId heir) {
   ours.purged = theirs.purged;
   ours.unsynced = theirs.unsynced;
   nodes_[id].is_destroyed = true;  // Its data lives on under the new id.
+  // A copy acknowledges no later record for its original.
+  if (const auto original = std::exchange(nodes_[id].twin_of, {})) {
+    auto& up_to = nodes_[original].acknowledged_by_copy;
+    up_to = std::max(up_to, newest_stamp_);
+  }
 }
 
 Holdings::Image Holdings::image_of(core::NodeId id, std::uint64_t batches_written) const {

@@ -138,6 +138,7 @@ void World::begin_clone(const Fault& fault, std::size_t host, std::size_t twin) 
 // Only a copy that passes the host check may write under its old id.
 void World::start_copy(const Fault& fault, std::size_t host) {
   if (!fault.is_noticed || at(host).is_blank()) {
+    stamps_.on_shared(at(host).id());
     note_fork(host);
     return start(host);
   }
@@ -173,9 +174,7 @@ void World::forget_other_site(const Fault& fault, std::size_t host) {
 // The disk of `twin` has the id of another host.
 void World::begin_sharing(const Fault& fault, std::size_t twin) {
   twins_.insert(twin);
-  if (fault.is_noticed) return;
-  copied_.insert(hosts_[twin]->id());
-  stamps_.on_shared(hosts_[twin]->id());
+  if (!fault.is_noticed) copied_.insert(hosts_[twin]->id());
 }
 
 bool World::is_held_by_another(std::size_t host) const {

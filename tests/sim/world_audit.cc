@@ -204,7 +204,10 @@ void World::check_quiet() {
 // Lets the tombstone window pass, and waits for the purge of all records that every host held.
 void World::check_purges() {
   const auto horizon = purgeable_until();
-  skip(plan_.knobs.keep_deletes);
+  // Node time runs slower while it is ahead of the wall clock, so one skip may fall short.
+  const auto node_time = [this] { return std::chrono::milliseconds{at(0).node_time().ms()}; };
+  for (const auto end = node_time() + plan_.knobs.keep_deletes; node_time() < end;)
+    skip(end - node_time());
   const std::chrono::seconds step{plan_.knobs.horizon_step_seconds};
   timeline_.run_until(timeline_.time() + acknowledged_within + step - quiet_for);
   // With a window, the rounds of acknowledgements may begin only now.
