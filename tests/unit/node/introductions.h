@@ -41,7 +41,7 @@ inline Persisted settled_past() {
 inline void hear(FakeHost& host, const Introduction& theirs) {
   host.deliver(LinkUp{theirs.self.id, theirs.self.address, theirs.self.name});
   host.frames.clear();
-  host.deliver(FrameReceived{theirs.self.id, {theirs}});
+  host.deliver(FrameReceived{theirs.self.id, {{}, theirs}});
 }
 
 inline const Introduction* last_word(const FakeHost& host) {

@@ -331,7 +331,7 @@ TEST_CASE_FIXTURE(Keyed, "whoever has seen a newer key of a member refuses the o
         introduction(2, {{keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}}, moved);
     theirs.roster.entries[2].key = key(34);
     theirs.roster.entries[2].key_changes = {{34, moved}};
-    host.deliver(FrameReceived{{2}, {theirs}});
+    host.deliver(FrameReceived{{2}, {{}, theirs}});
     REQUIRE_FALSE(host.dropped.empty());
     CHECK(host.dropped[0].peer == core::NodeId{3});
     CHECK(trust_of(3, 34) == PeerTrust::member);
@@ -429,7 +429,7 @@ TEST_CASE_FIXTURE(Keyed, "what a peer says about its own keys does not count") {
   auto theirs = introduction(3, {{keyed_entry(1), keyed_entry(2), keyed_entry(3)}, {four}}, moved);
   theirs.roster.entries[2].key = key(34);
   theirs.roster.entries[2].key_changes = {{34, {1}}};
-  host.deliver(FrameReceived{{3}, {theirs}});
+  host.deliver(FrameReceived{{3}, {{}, theirs}});
   CHECK(host.dropped.empty());
   CHECK(trust_of(3, 3) == PeerTrust::member);
 }

@@ -160,7 +160,7 @@ TEST_CASE("a node without an address of its own is shown and dialled where it wa
   auto theirs = introduction(2, {{entry(1), entry(2)}}, moved);
   theirs.self.address = ":7381";
   host.deliver(LinkUp{.peer = {2}, .address = ":7381", .name = "n2", .met_at = "10.0.0.2:7381"});
-  host.deliver(FrameReceived{{2}, {theirs}});
+  host.deliver(FrameReceived{{2}, {{}, theirs}});
   CHECK(host.node.status(host.now).members[1].address == "10.0.0.2:7381");
   CHECK(host.dialled == std::vector<std::string>{"host-2:1", "10.0.0.2:7381"});
   host.pass(2s);
