@@ -35,7 +35,15 @@ node::NodeOptions options_of(const Credentials& credentials) {
   options.id = credentials.id;
   options.key = credentials.key.hash();
   options.name = "edge-a";
+  options.address = "127.0.0.1:7381";
   options.cluster_secret = credentials.secret;
+  return options;
+}
+
+transport::LinkOptions link_options_of(const SecurePeers& peers) {
+  transport::LinkOptions options;
+  options.cluster = peers.cluster();
+  options.self.node = peers.credentials().id;
   return options;
 }
 
@@ -59,10 +67,7 @@ struct Host {
   Driver driver{loop, workers, store, node, no_outlets()};
   std::unique_ptr<SecurePeers> peers =
       SecurePeers::make(loop, credentials, folder.file("")).value();
-  transport::LinkPool links{loop,
-                            {.cluster = peers->cluster(), .self = {credentials.id}},
-                            peers->security(),
-                            core::Prng{3},
+  transport::LinkPool links{loop, link_options_of(*peers), peers->security(), core::Prng{3},
                             [](node::Event) {}};
   const std::string address = links.listen(any_port())->to_text();
 
@@ -157,7 +162,7 @@ struct FalseSeed {
 }
 
 TEST_CASE("a token is one long random word, and its id never changes") {
-  CHECK(core::to_hex(JoinToken::parse(" " + token_text + "\r\n")->id()) == "FROZEN");
+  CHECK(core::to_hex(JoinToken::parse(" " + token_text + "\r\n")->id()) == "57706695ea2b147a");
   for (const auto& text : {std::string{}, token_text.substr(1), std::string(64, 'x'),
                            token_text + "\n" + token_text, token_text + std::string(1000, 'x')}) {
     const auto token = JoinToken::parse(text);
