@@ -190,7 +190,6 @@ class DamagedStore {
     chosen.paranoid_checks = false;
     chosen.disable_auto_compactions = true;
     chosen.verify_sst_unique_id_in_manifest = false;
-    chosen.enable_blob_files = true;
     chosen.min_blob_size = value_apart_bytes_min;
     std::vector<std::string> names;
     auto status = rocksdb::DB::ListColumnFamilies(chosen, options.path, &names);
@@ -204,7 +203,10 @@ class DamagedStore {
         return std::unexpected(known.error());
     }
     std::vector<rocksdb::ColumnFamilyDescriptor> families;
-    for (const auto& name : names) families.emplace_back(name, chosen);
+    for (const auto& name : names) {
+      // walk() reads only table files, so it would miss entries that the log has put into blobs.
+      families.emplace_back(name, chosen).options.enable_blob_files = name == family_names[values];
+    }
     rocksdb::DB* db = nullptr;
     status = rocksdb::DB::Open(chosen, options.path, families, &damaged_store->handles_, &db);
     if (!status.ok()) return failure(options.path, status);
