@@ -45,8 +45,9 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                 .trust_of =
                     [this](core::NodeId id, core::BytesView key) {
                       // The roster of a backup may list hosts that were expelled since.
-                      return credentials_.restored_from ? node::PeerTrust::stranger
-                                                        : node_->trust_of(id, key);
+                      // It also lists this host, so the node dials itself.
+                      const bool is_barred = credentials_.restored_from && id != credentials_.id;
+                      return is_barred ? node::PeerTrust::stranger : node_->trust_of(id, key);
                     },
                 .welcome =
                     [this](core::Bytes pass, core::Bytes joiner_key, auto answer) {

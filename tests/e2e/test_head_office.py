@@ -60,7 +60,7 @@ def run(site):
         contains(office.cli("doctor").stdout, "starling join --keep-data INVITATION here")
         refusals = wait_until(lambda: shop.status()["refused_peers"], 60, "a refusal", 0.1)
         contains(refusals[0]["reason"], "starling invite here, and starling join there")
-        equal(office.others(), [])
+        equal([member["name"] for member in office.others() if member["linked"]], [])
         destroy(office)
     with checks.case("it joins a shop that it cannot dial, and no delete comes back"):
         other.redis("SET", "outage", 1)
@@ -89,7 +89,7 @@ def run(site):
         other.redis("SET", "moved", 1)
         joined = pool.submit(moved.start().join, shop)
         wait_until((moved.folder / "data/node.key.next").exists, 30, "the start of the join")
-        meet = ("meet", f"{moved.address}:7381", "--yes")
+        meet = ("meet", f"{moved.address}:7381")
         wait_until(lambda: shop.cli(*meet).returncode == 0, 30, "a link", 0.2)
         joined.result()
         other.cli(*meet, check=True)
