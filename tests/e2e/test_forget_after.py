@@ -11,7 +11,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import Cluster, wait_until  # noqa: E402
+from cluster import Cluster, drop, wait_until  # noqa: E402
 
 checks = Checks()
 
@@ -52,6 +52,8 @@ def partition(cluster):
         cluster.wait_equal("abc")
         wait_until(lambda: all(member["counts_for_majority"] for member in a.members().values()), 30, "three voters")
         cluster.partition("ab", "cd")
+        for node in (a, b):
+            drop("127.0.0.1", node.host)  # Unlike links, requests to seeds start at this address.
         d.start(peers__seeds=[c.peer_address, a.peer_address]).wait_ready()
         old = {node: node.status()["id"] for node in (c, d)}
         wait_for_members(a, 2)
