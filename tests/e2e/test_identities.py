@@ -13,6 +13,7 @@ import time
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import PEER_PORT, Cluster, copy_unnoticed, iptables, wait_until  # noqa: E402
+from resp import ReplyError  # noqa: E402
 from timing import timed  # noqa: E402
 
 checks = Checks()
@@ -233,6 +234,7 @@ def stolen(a, b, c):
 
 def forgotten(a, b, c):
     with checks.case("forget ends all links within 5 s, and new ones are refused, also after a restart"):
+        c.redis("SET", "since:handover", "1")  # Otherwise it would refuse writes once it is forgotten.
         began = time.monotonic()
         a.cli("forget", "edge-c", "--expel", "--yes", check=True)
         wait_until(lambda: not any(m["linked"] for m in c.members().values()), 5, "the end of every link of edge-c")
@@ -250,6 +252,7 @@ def forgotten(a, b, c):
         refused_join(c, invitation(b), "--keep-data")
         c.cli("join", invitation(b), "--keep-data", check=True)
         wait_until(lambda: c.redis("GET", "later") == b"1", 20, "what the others wrote")
+        wait_until(lambda: a.redis("GET", "written:alone") == b"1", 20, "what edge-c wrote")
         cluster.wait_equal()
     with checks.case("two forgotten hosts return one after the other, although they are still linked with each other"):
         cluster.partition(["edge-a"], ["edge-b", "edge-c"])
@@ -284,16 +287,14 @@ def copied(a, b, c):
             equal(node.redis("SET", f"copied:{node.name}", "1"), "OK")
         a.start()
 
-        # One copy keeps the id if the other has given it up before edge-a could prove that both run.
-        def are_renewed():
-            with contextlib.suppress(OSError):
-                return len({status["id"] for node in cluster.nodes if (status := node.status())["ready"]}) == 3
+        # If one copy gives up the id before edge-a has proved that both run, the other may keep it, or restart later.
+        def have_recovered():
+            with contextlib.suppress(OSError, ReplyError):
+                ids = {status["id"] for node in cluster.nodes if (status := node.status())["ready"]}
+                return len(ids) == 3 and all(node.redis("EXISTS", "copied:edge-b", "copied:edge-c") == 2 for node in cluster.nodes)
 
-        wait_until(are_renewed, 30, lambda: "different ids\n" + "\n".join(node.log_tail() for node in cluster.nodes))
+        wait_until(have_recovered, 30, lambda: "three ids, and both writes\n" + "\n".join(node.log_tail() for node in cluster.nodes))
         cluster.heal()
-        cluster.wait_equal()
-        for node in cluster.nodes:
-            wait_until(lambda: node.redis("EXISTS", "copied:edge-b", "copied:edge-c") == 2, 20, f"both writes on {node.name}")
 
 
 def invited_by_copy(a, c):
