@@ -379,6 +379,9 @@ void Cluster::move_horizon(Host& host) {
   for (const auto& giver : hosts_) {
     const int version = newest(up_to(giver.durable, cut));
     if (!host.membership_history().contains({giver.id}) || version == no_version) continue;
+    // See "Open" in README.md.
+    if (is_in(brought_late_, version) && giver.membership_history() != host.membership_history())
+      continue;
     // What a newcomer wrote before it joined, and has been replaced since, need not spread.
     const auto made = head_of(version).made();
     const bool is_covered = host.membership_history().covers(made.origin, made.hlc);

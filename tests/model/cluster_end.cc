@@ -24,6 +24,7 @@ void Cluster::compare_current() {
       if (is_above(a) || is_above(b)) continue;
       // A version whose copies were destroyed may still arrive in a delayed message.
       const int newer = is_newer(in_tree(a), in_tree(b)) ? in_tree(a) : in_tree(b);
+      if (is_newer(newest(brought_late_), newer)) continue;  // One of them may have purged it.
       if (in_tree(a) != in_tree(b) && !is_in(excused_, newer) && !may_spread_late(newer)) {
         break_promise("two current members disagree");
       }
