@@ -108,6 +108,7 @@ struct Assembly::Inside {
   bool lacks_permit(const std::string& command, const node::OnReply& answer) const;
   bool lacks_permit(const node::Event& event) const;
   Outlets outlets();
+  resp::World client_world();
   void introduce();
 
   void on_signal();
@@ -602,60 +603,66 @@ resp::RespSettings Assembly::Inside::resp_settings() const {
   return options;
 }
 
+resp::World Assembly::Inside::client_world() {
+  resp::World world;
+  world.submit = [this](node::Event event) {
+    if (lacks_permit(event)) return;
+    const bool makes_room = std::holds_alternative<node::ClientsHold>(event);
+    const auto* const request = std::get_if<node::LocalAdmin>(&event);
+    if (request != nullptr && request->act == node::LocalAdmin::Act::adopt &&
+        secure_peers->credentials().restored_from)
+      return end_restore(*request);
+    driver->deliver(std::move(event));
+    // Large buffers do not fit into the gaps that small records leave.
+    if (makes_room) return_memory_now();
+  };
+  world.status = [this] { return node_status(); };
+  world.now = [this] { return loop.now(); };
+  world.measure = [this] { return measure(); };
+  world.back_up = [this](const node::OnReply& answer, const std::string& folder) {
+    back_up(answer, folder);
+  };
+  world.invite = [this](const node::OnReply& answer, const resp::InvitationRequest& request) {
+    invite(answer, request);
+  };
+  world.join = [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
+                      resp::JoinOptions options) { joins->join(reply_to, invitation, options); };
+  world.rotate_key = [this](const node::ReplyTo& reply_to) { rotate_key(reply_to); };
+  world.monitor = [this] { return look(); };
+  world.history = [this] { return monitor.history().json(); };
+  world.rules = [this] {
+    return views::rules_json(rules->documents(), rules->enforcer(), node->status(loop.now()),
+                             loop.now());
+  };
+  world.anchors = [this](const node::OnReply& answer, const policy::AnchorRequest& request) {
+    anchoring->answer(answer, request);
+  };
+  world.specify = [this](const node::OnReply& answer, policy::Action order,
+                         const std::string& text) {
+    rules->carry_out(order, text, node_now(), answer);
+  };
+  world.documents = [this]() -> const policy::Documents& { return rules->documents(); };
+  world.report = [this](const node::OnReply& answer, std::size_t minutes, bool is_full) {
+    report(answer, minutes, is_full);
+  };
+  world.prefetch = [this](auto... record) { node->prefetch(record...); };
+  world.run = [this](node::LocalCall& call) { return node->run(call, loop.now()); };
+  world.vote = [this](const node::OnReply& answer, policy::VoteOrder order) {
+    rules->vote(std::move(order), answer);
+  };
+  world.has_caught_up = [this] {
+    return node->has_caught_up() && !secure_peers->credentials().restored_from;
+  };
+  world.load_users = [this] { return reload_users(); };
+  world.is_loading = [this] { return node->is_loading(); };
+  world.token = [this](const node::ReplyTo& reply_to, const resp::TokenCommand& command) {
+    tokens->carry_out(reply_to, command);
+  };
+  return world;
+}
+
 core::Result<void> Assembly::Inside::open_clients() {
-  clients = std::make_unique<resp::RespServer>(
-      loop, resp_settings(),
-      resp::World{
-          [this](node::Event event) {
-            if (lacks_permit(event)) return;
-            const bool makes_room = std::holds_alternative<node::ClientsHold>(event);
-            const auto* const request = std::get_if<node::LocalAdmin>(&event);
-            if (request != nullptr && request->act == node::LocalAdmin::Act::adopt &&
-                secure_peers->credentials().restored_from)
-              return end_restore(*request);
-            driver->deliver(std::move(event));
-            // Large buffers do not fit into the gaps that small records leave.
-            if (makes_room) return_memory_now();
-          },
-          [this] { return node_status(); },
-          [this] { return loop.now(); },
-          [this] { return measure(); },
-          [this](const node::OnReply& answer, const std::string& folder) {
-            back_up(answer, folder);
-          },
-          [this](const node::OnReply& answer, const resp::InvitationRequest& request) {
-            invite(answer, request);
-          },
-          [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                 resp::JoinOptions options) { joins->join(reply_to, invitation, options); },
-          [this](const node::ReplyTo& reply_to) { rotate_key(reply_to); },
-          [this] { return look(); },
-          [this] { return monitor.history().json(); },
-          [this] {
-            return views::rules_json(rules->documents(), rules->enforcer(),
-                                     node->status(loop.now()), loop.now());
-          },
-          [this](const node::OnReply& answer, const policy::AnchorRequest& request) {
-            anchoring->answer(answer, request);
-          },
-          [this](const node::OnReply& answer, policy::Action order, const std::string& text) {
-            rules->carry_out(order, text, node_now(), answer);
-          },
-          [this]() -> const policy::Documents& { return rules->documents(); },
-          [this](const node::OnReply& answer, std::size_t minutes, bool is_full) {
-            report(answer, minutes, is_full);
-          },
-          [this](auto... record) { node->prefetch(record...); },
-          [this](node::LocalCall& call) { return node->run(call, loop.now()); },
-          [this](const node::OnReply& answer, policy::VoteOrder order) {
-            rules->vote(std::move(order), answer);
-          },
-          [this] { return node->has_caught_up() && !secure_peers->credentials().restored_from; },
-          [this] { return reload_users(); },
-          [this] { return node->is_loading(); },
-          [this](const node::ReplyTo& reply_to, const resp::TokenCommand& command) {
-            tokens->carry_out(reply_to, command);
-          }});
+  clients = std::make_unique<resp::RespServer>(loop, resp_settings(), client_world());
   node->resume_split_call([this](core::BytesView plan) { return clients->body_of_parts(plan); });
   if (auto made = client_tls.load(address_texts(), told.text); !made) return made;
   for (const auto& address : settings.resp.listen) {
