@@ -94,7 +94,8 @@ def life_of_a_cluster(cluster):
         for node, reason in (a, "these founders have not answered: edge-b"), (c, "this node is not a founder"):
             wait_for_line(node.start(), reason)
             for command in "status", "health", "doctor":
-                contains(" ".join(node.cli(command).stdout.split()), "waiting for a cluster", reason)
+                said = node.cli(command)
+                contains(" ".join((said.stdout + said.stderr).split()), "waiting for a cluster", reason)
             equal((node.http("/readyz")[0], node.http("/livez")[0]), (503, 200))
             with node.connect() as client:
                 contains(str(client.pipeline([("SET", "k", "v")])[0]), "LOADING")

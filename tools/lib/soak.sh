@@ -33,7 +33,7 @@ counters   daemons    10  1,000 restarts of a host that increments a counter whi
 streams    daemons     3  100,000 entries through a partition, kills and a replaced disk
 diff       daemons     3  starling diff against what clients read, after 100,000 random commands
 upgrade    daemons     4  upgrades nine hosts to the next protocol version under load
-founding   daemons     6  ten clusters of eight nodes form from a token, with crashes and partitions
+founding   daemons     3  ten clusters of eight nodes form from a token, with crashes and partitions
 memory     daemons    40  the peak of memory for every command, from 1 and from 100 clients
 e2e-asan   daemons    50  the end-to-end tests under ASan and UBSan
 timed      alone      30  the end-to-end tests one at a time, with their bars in wall time
