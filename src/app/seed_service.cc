@@ -212,7 +212,9 @@ void SeedService::rest(std::string obstacle) {
                       ? core::Notice{core::Severity::info, "seeds",
                                      "this node is waiting for a cluster: " + obstacle}
                       : core::Notice{core::Severity::warning, "seeds",
-                                     "this node cannot join by itself: " + obstacle});
+                                     "this node cannot join by itself: " + obstacle +
+                                         "; check its token and seeds, or run starling invite on a "
+                                         "member and starling join --keep-data INVITATION here"});
   }
   obstacle_ = std::move(obstacle);
   // Nodes that start together must not ask together.
