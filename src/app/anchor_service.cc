@@ -8,7 +8,7 @@
 #include "anchors/evidence.h"
 #include "anchors/table.h"
 #include "anchors/tally.h"
-#include "app/identity.h"
+#include "app/data_dir/identity.h"
 #include "core/hex.h"
 #include "identity/signed_text.h"
 #include "views/anchors_json.h"

@@ -9,8 +9,8 @@
 
 #include "anchors/limits.h"
 #include "anchors/pass.h"
-#include "app/audit_log.h"
-#include "app/secure_peers.h"
+#include "app/governance/audit_log.h"
+#include "app/peers/secure_peers.h"
 #include "config/settings.h"
 #include "net/worker_pool.h"
 #include "node/node.h"

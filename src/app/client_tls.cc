@@ -4,7 +4,7 @@
 
 #include <array>
 
-#include "app/credentials.h"
+#include "app/data_dir/credentials.h"
 
 namespace starling::app {
 namespace {

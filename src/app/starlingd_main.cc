@@ -22,9 +22,9 @@
 #endif
 
 #include "app/assembly.h"
-#include "app/backup.h"
-#include "app/credentials.h"
-#include "app/process.h"
+#include "app/data_dir/backup.h"
+#include "app/data_dir/credentials.h"
+#include "app/runtime/process.h"
 #include "config/load.h"
 
 // Options for jemalloc, if it is linked. Two arenas, and unused memory is returned quickly:

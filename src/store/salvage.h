@@ -7,7 +7,7 @@
 //
 // Of a damaged file, everything before and after the damage is used. A node that loses a file may
 // lose records that it has already acknowledged to peers; the caller must handle this
-// (app/identity.h).
+// (app/data_dir/identity.h).
 
 #include <cstdint>
 #include <functional>

@@ -28,7 +28,7 @@ TARGETS = {
     "proxy": "net/proxy.",
     "stored": "core/record. core/key. core/by_space. store/stored_record. store/key_layout. store/conflict_row. store/listing. "
               "store/set_aside. merkle/saved_leaf. types/key_metadata. types/share. membership/roster. policy/member_report. "
-              "app/identity. replica/jobs/",
+              "app/data_dir/identity. replica/jobs/",
     "strangers": "transport/peer_link. transport/framing. transport/sealed_channels. transport/beacons. transport/enrolment. "
                  "identity/invitation. identity/secure_stream. identity/datagram_cipher. node/api/greeting. wire/message. admin/http_server.",
     "resp": "resp/protocol/ resp/connection.",

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "app/identity.h"
+#include "app/data_dir/identity.h"
 #include "node/node.h"
 #include "resp/connection.h"
 

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "app/backup.h"
+#include "app/data_dir/backup.h"
 #include "fuzz/cluster.h"
 #include "fuzz/fuzzers.h"
 #include "merkle/hash.h"

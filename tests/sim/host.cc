@@ -8,7 +8,7 @@
 #include <memory>
 #include <utility>
 
-#include "app/identity.h"
+#include "app/data_dir/identity.h"
 #include "config/limits.h"
 #include "core/assert.h"
 #include "core/guards.h"

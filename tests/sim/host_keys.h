@@ -1,12 +1,13 @@
 #pragma once
 // The data directory of one simulated host, without its store: real keys in the real files of
-// app/credentials.h. Keys and secrets are drawn from the seed, so that a run repeats exactly.
+// app/data_dir/credentials.h. Keys and secrets are drawn from the seed, so that a run repeats
+// exactly.
 
 #include <map>
 #include <optional>
 #include <string>
 
-#include "app/credentials.h"
+#include "app/data_dir/credentials.h"
 #include "core/prng.h"
 #include "membership/messages.h"
 #include "support/temporary_directory.h"

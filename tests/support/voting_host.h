@@ -1,6 +1,6 @@
 #pragma once
-// Drives policy::Voting as app/vote_job does, over records in a map. A signature is only the name
-// of its signer, so an attacker in a test must not sign with the keys of others.
+// Drives policy::Voting as app/governance/vote_job does, over records in a map. A signature is only
+// the name of its signer, so an attacker in a test must not sign with the keys of others.
 
 #include "core/hex.h"
 #include "core/little_endian.h"

@@ -1,4 +1,4 @@
-#include "app/backup.h"
+#include "app/data_dir/backup.h"
 
 #include <doctest/doctest.h>
 #include <sys/inotify.h>
@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "app/identity.h"
+#include "app/data_dir/identity.h"
 #include "core/key.h"
 #include "core/little_endian.h"
 #include "support/temporary_directory.h"

@@ -1,4 +1,4 @@
-#include "app/credentials.h"
+#include "app/data_dir/credentials.h"
 
 #include <doctest/doctest.h>
 #include <sys/stat.h>
@@ -7,7 +7,7 @@
 #include <fstream>
 #include <string>
 
-#include "app/identity.h"
+#include "app/data_dir/identity.h"
 #include "core/little_endian.h"
 #include "support/memory_store.h"
 

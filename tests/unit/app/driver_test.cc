@@ -1,4 +1,4 @@
-#include "app/driver.h"
+#include "app/runtime/driver.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "app/identity.h"
+#include "app/data_dir/identity.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "app/memory_split.h"
+#include "app/runtime/memory_split.h"
 
 #include <doctest/doctest.h>
 

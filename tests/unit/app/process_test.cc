@@ -1,4 +1,4 @@
-#include "app/process.h"
+#include "app/runtime/process.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "app/seed_round.h"
+#include "app/peers/seed_round.h"
 
 #include <doctest/doctest.h>
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "app/driver.h"
-#include "app/secure_peers.h"
+#include "app/peers/secure_peers.h"
+#include "app/runtime/driver.h"
 #include "net/listener.h"
 #include "support/memory_store.h"
 #include "support/temporary_directory.h"

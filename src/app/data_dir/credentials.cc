@@ -1,0 +1,356 @@
+#include "app/data_dir/credentials.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <optional>
+#include <utility>
+
+#include "app/data_dir/identity.h"
+#include "app/limits.h"
+#include "config/text_file.h"
+#include "core/little_endian.h"
+#include "membership/roster.h"
+#include "node/api/options.h"
+#include "resp/limits.h"
+#include "store/durable_files.h"
+
+namespace starling::app {
+namespace {
+
+namespace fs = std::filesystem;
+using IdentityPhase = node::StoredIdentity::Phase;
+
+constexpr auto key_name = "node.key";
+constexpr auto next_key_name = "node.key.next";
+constexpr auto secret_name = "cluster.secret";
+constexpr auto next_secret_name = "cluster.secret.next";
+constexpr auto joined_name = "joined-with";
+constexpr auto next_joined_name = "joined-with.next";
+constexpr auto restored_name = "restored-from";
+constexpr auto next_decision_name = "decision.next";
+constexpr auto certificate_name = "clients.crt";
+constexpr auto certificate_key_name = "clients.key";
+constexpr std::size_t file_bytes_max = 3 * core::limits::welcome_bytes_max;  // Two rosters fit.
+constexpr std::size_t secret_bytes = 32;
+
+// None if there is no such file.
+core::Result<std::optional<std::uint64_t>> read_id_file(const fs::path& path) {
+  const auto text = read_private(path);
+  if (!text) return std::unexpected(text.error());
+  if (!*text) return std::nullopt;
+  return core::from_hex(**text).value_or(0);
+}
+
+core::Result<std::optional<identity::NodeKey>> read_key(const fs::path& path) {
+  const auto stored = read_private(path);
+  if (!stored) return std::unexpected(stored.error());
+  if (!*stored) return std::nullopt;
+  auto key = identity::NodeKey::from_stored(**stored);
+  if (!key) {
+    return core::fail(core::Errc::bad_setting,
+                      path.string() + " is no key of a node (" + key.error().detail +
+                          "): delete it to start under a new id; then type starling invite on "
+                          "another member, and starling join --keep-data here");
+  }
+  return std::move(*key);
+}
+
+core::Result<void> put_in_place(const fs::path& folder, const char* next, const char* name) {
+  std::error_code error;
+  if (!fs::exists(folder / next, error)) return {};
+  fs::rename(folder / next, folder / name, error);
+  if (error) return core::fail(core::Errc::io, (folder / next).string() + ": " + error.message());
+  return store::make_durable(folder);
+}
+
+core::Result<identity::NodeKey> make_next_key(const fs::path& folder, const KeyMaker& make_key) {
+  auto fresh = make_key();
+  if (!fresh) return fresh;
+  if (auto written = write_private(folder / next_key_name, fresh->stored()); !written) {
+    return std::unexpected(written.error());
+  }
+  return fresh;
+}
+
+// The next key, for a node that stays in its cluster.
+core::Result<identity::NodeKey> key_to_change_to(const fs::path& folder) {
+  discard_next_secret(folder);
+  return next_key(folder);
+}
+
+// Gives the store the id of a new key, for which `old` vouches. Only a store that never had a
+// roster founds a cluster; any other enters its own roster.
+core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
+                               const node::StoredIdentity& stored,
+                               const std::optional<identity::NodeKey>& old,
+                               const KeyMaker& make_key) {
+  const auto roster = read_roster(store);
+  if (!roster) return std::unexpected(roster.error());
+  const bool is_new = stored.phase == IdentityPhase::fresh && roster->size() == 0;
+  // A next key that a join or a rotation has left would give all copies of this disk the same id.
+  if (!is_new) {
+    if (auto made = make_next_key(folder, make_key); !made) return std::unexpected(made.error());
+  }
+  const auto fresh = key_to_change_to(folder);
+  if (!fresh) return std::unexpected(fresh.error());
+  node::Entry entry{.id = fresh->id(), .key = fresh->hash()};
+  // Without room there, the node starts alone and needs an invitation.
+  if (roster->size() < core::limits::roster_members_max) entry.roster = *roster;
+  if (old) {
+    auto made = identity::make_voucher(*old, stored.id, fresh->hash());
+    if (!made) return std::unexpected(made.error());
+    entry.voucher = *std::move(made);
+  }
+  ports::Batch batch;
+  if (is_new) {
+    batch.meta = {
+        node::StoredIdentity{.phase = IdentityPhase::member, .id = entry.id, .key = entry.key}
+            .fact()};
+  } else {
+    auto facts = node::facts_of_entry(stored, std::move(entry));
+    if (!facts) return std::unexpected(facts.error());
+    batch.meta = *std::move(facts);
+  }
+  if (auto written = write_durably(store, batch); !written) return written;
+  return finish_change(folder, fresh->hash());
+}
+
+// `starling adopt` forgets the members of the backup, and then removes the mark of the restore.
+core::Result<void> finish_adoption(const ports::Store& store, const std::string& data_dir) {
+  const auto roster = read_roster(store);
+  if (!roster || roster->size() != 1) return {};
+  return set_restored_from(data_dir, std::nullopt);
+}
+
+// A node that has its key once had the secret, too.
+core::Result<core::Bytes> recall_secret(const fs::path& folder, bool may_be_missing) {
+  auto known = read_private(folder / secret_name);
+  if (!known) return std::unexpected(known.error());
+  // A power cut can leave a file of zeros.
+  const bool is_whole = *known && (*known)->size() == secret_bytes &&
+                        std::ranges::any_of(**known, [](char byte) { return byte != '\0'; });
+  if (is_whole) return std::move(**known);
+  if (*known || !may_be_missing) {
+    return core::fail(core::Errc::bad_setting,
+                      (folder / secret_name).string() +
+                          " does not hold the 32 bytes of the cluster's secret: copy it from the "
+                          "data directory of another member");
+  }
+  auto secret = identity::random_bytes(secret_bytes);
+  if (auto written = write_private(folder / secret_name, secret); !written) {
+    return std::unexpected(written.error());
+  }
+  return secret;
+}
+
+}
+
+core::Result<std::optional<core::Bytes>> read_private(const fs::path& path) {
+  std::error_code error;
+  if (!fs::exists(path, error) && !error) return std::nullopt;
+  auto bytes = config::read_file(path, file_bytes_max, config::Privacy::closed_to_others);
+  if (!bytes) return std::unexpected(bytes.error());
+  return std::move(*bytes);
+}
+
+core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
+  const fs::path draft = path.string() + ".draft";
+  const int file = open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  const auto size = static_cast<ssize_t>(bytes.size());
+  const bool is_written = file >= 0 && write(file, bytes.data(), bytes.size()) == size &&
+                          fsync(file) == 0 && rename(draft.c_str(), path.c_str()) == 0;
+  const int trouble = errno;
+  if (file >= 0) close(file);
+  if (is_written) return store::make_durable(path.parent_path());
+  return core::fail(core::Errc::io, path.string() + ": " + std::strerror(trouble));
+}
+
+core::Result<void> set_restored_from(const std::string& data_dir,
+                                     std::optional<core::ClusterId> cluster) {
+  const auto path = fs::path{data_dir} / restored_name;
+  if (cluster) return write_private(path, core::to_hex(cluster->value));
+  std::error_code error;
+  if (fs::remove(path, error)) return store::make_durable(data_dir);
+  if (error) return core::fail(core::Errc::io, path.string() + ": " + error.message());
+  return {};
+}
+
+core::Bytes hash_of_key_file(const std::string& data_dir) {
+  const auto key = read_key(fs::path{data_dir} / key_name);
+  return key && *key ? (*key)->hash() : core::Bytes{};
+}
+
+// The store has this key hash. If it is that of the next key, a change was interrupted, or has just
+// ended.
+core::Result<void> finish_change(const std::string& data_dir, core::BytesView key) {
+  const fs::path folder{data_dir};
+  const auto next = read_key(folder / next_key_name);
+  if (!next || !*next || (*next)->hash() != key) return {};  // A damaged one is replaced later.
+  if (std::error_code error; fs::exists(folder / next_secret_name, error)) {  // It has joined.
+    if (auto done = set_restored_from(data_dir, std::nullopt); !done) return done;
+    if (auto done = put_in_place(folder, next_joined_name, joined_name); !done) return done;
+  }
+  // The key last: until then the change can be repeated.
+  if (auto done = put_in_place(folder, next_secret_name, secret_name); !done) return done;
+  return put_in_place(folder, next_key_name, key_name);
+}
+
+core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir,
+                                             const KeyMaker& make_key) {
+  const fs::path folder{data_dir};
+  auto stored = read_identity(store);
+  if (!stored) return std::unexpected(stored.error());
+  if (auto finished = finish_change(data_dir, stored->key); !finished) {
+    return std::unexpected(finished.error());
+  }
+  auto key = read_key(folder / key_name);
+  if (!key) return std::unexpected(key.error());
+  if (*key && (*key)->hash() != stored->key) key->reset();  // It belongs to another store.
+  const bool has_key = key->has_value();
+  if (!has_key || stored->phase == IdentityPhase::retired) {
+    if (auto taken = take_new_id(store, folder, *stored, *key, make_key); !taken) {
+      return std::unexpected(taken.error());
+    }
+    key = read_key(folder / key_name);
+    if (!key) return std::unexpected(key.error());
+    stored = read_identity(store);
+    if (!stored) return std::unexpected(stored.error());
+  }
+  // This disk may be one of many from an image, which must not all join under one key.
+  if (std::error_code error; !fs::exists(folder / next_secret_name, error))
+    fs::remove(folder / next_key_name, error);
+  auto secret = recall_secret(folder, !has_key);
+  if (!secret) return std::unexpected(secret.error());
+  const auto invitation = read_id_file(folder / joined_name);
+  if (!invitation) return std::unexpected(invitation.error());
+  if (auto done = finish_adoption(store, data_dir); !done) return std::unexpected(done.error());
+  const auto restored = read_id_file(folder / restored_name);
+  if (!restored) return std::unexpected(restored.error());
+  Credentials credentials{stored->id, *std::move(*key), *std::move(secret), stored->voucher,
+                          invitation->value_or(0)};
+  if (*restored) credentials.restored_from = core::ClusterId{**restored};
+  return credentials;
+}
+
+void discard_next_secret(const std::string& data_dir) {
+  std::error_code error;
+  fs::remove(fs::path{data_dir} / next_secret_name, error);
+}
+
+core::Result<void> discard_next_key(const std::string& data_dir, const Credentials& present) {
+  // The file may still be the only one with the present key.
+  if (auto done = finish_change(data_dir, present.key.hash()); !done) return done;
+  const auto path = fs::path{data_dir} / next_key_name;
+  std::error_code error;
+  fs::remove(path, error);
+  if (error) return core::fail(core::Errc::io, path.string() + ": " + error.message());
+  return {};
+}
+
+core::Result<Credentials> prepare_rotation(const std::string& data_dir,
+                                           const Credentials& present) {
+  const auto fresh = key_to_change_to(data_dir);
+  if (!fresh) return std::unexpected(fresh.error());
+  auto vouchers = identity::make_voucher(present.key, present.id, fresh->hash());
+  if (!vouchers) return std::unexpected(vouchers.error());
+  constexpr auto bytes_max = limits::vouchers_max * identity::voucher_bytes;
+  *vouchers += present.vouchers;
+  if (vouchers->size() > bytes_max) vouchers->resize(bytes_max);
+  auto next = present;
+  next.key = *fresh;
+  next.vouchers = *std::move(vouchers);
+  return next;
+}
+
+core::Result<identity::NodeKey> next_key(const std::string& data_dir) {
+  auto kept = read_key(fs::path{data_dir} / next_key_name);
+  if (kept && *kept) return std::move(**kept);
+  return make_next_key(data_dir, identity::NodeKey::make);
+}
+
+core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,
+                                    std::uint64_t invitation) {
+  if (secret.size() != secret_bytes) {
+    return core::fail(core::Errc::malformed, "the member has sent no secret of its cluster");
+  }
+  auto noted = write_private(fs::path{data_dir} / next_joined_name, core::to_hex(invitation));
+  if (!noted) return noted;
+  return write_private(fs::path{data_dir} / next_secret_name, secret);
+}
+
+core::Result<void> set_next_decision(const std::string& data_dir, core::BytesView decision) {
+  const auto path = fs::path{data_dir} / next_decision_name;
+  if (!decision.empty()) return write_private(path, decision);
+  std::error_code error;
+  if (fs::exists(path, error)) fs::remove(path, error);
+  if (error) return core::fail(core::Errc::io, path.string() + ": " + error.message());
+  return {};
+}
+
+core::Result<core::Bytes> next_decision(const std::string& data_dir) {
+  const auto path = fs::path{data_dir} / next_decision_name;
+  if (std::error_code error; !fs::exists(path, error) && !error) return "";
+  return config::read_file(path, core::limits::welcome_bytes_max,
+                           config::Privacy::closed_to_others);
+}
+
+core::Result<void> join_as(ports::Store& store, node::Entry entry, core::Bytes invitation) {
+  auto stored = read_identity(store);
+  if (!stored) return std::unexpected(stored.error());
+  stored->invitation = std::move(invitation);
+  auto facts = node::facts_of_entry(*stored, std::move(entry));
+  if (!facts) return std::unexpected(facts.error());
+  ports::Batch batch;
+  batch.meta = *std::move(facts);
+  batch.meta.emplace_back(ports::Meta::first_sync,
+                          core::little_endian(std::to_underlying(node::FirstSync::blocking)));
+  return write_durably(store, batch);
+}
+
+core::Result<identity::Certificate> recall_client_certificate(
+    const std::string& data_dir, const std::string& title, const std::vector<std::string>& names) {
+  const fs::path folder{data_dir};
+  const auto chain = read_private(folder / certificate_name);
+  if (!chain) return std::unexpected(chain.error());
+  const auto key = read_private(folder / certificate_key_name);
+  if (!key) return std::unexpected(key.error());
+  if (*chain && *key) return identity::Certificate{**chain, **key};
+  auto made = identity::make_certificate(title, names);
+  if (!made) return made;
+  for (const auto& [name, bytes] :
+       {std::pair{certificate_key_name, &made->key}, std::pair{certificate_name, &made->chain}}) {
+    if (auto written = write_private(folder / name, *bytes); !written) {
+      return std::unexpected(written.error());
+    }
+  }
+  return made;
+}
+
+core::Result<resp::Users> read_users(const config::RespOptions& options) {
+  const auto refuse = [](const std::string& why) {
+    return core::fail(core::Errc::bad_setting, "[resp] acl_file: " + why);
+  };
+  core::Result<resp::Users> users = resp::Users{options.password};
+  if (const auto& path = options.acl_file; !path.empty()) {
+    const auto text = config::read_file(path, resp::limits::users_bytes_max, config::Privacy::any);
+    if (!text) return refuse(text.error().detail);
+    users = resp::Users::parse(*text, options.password);
+    if (!users) return refuse(path + ", " + users.error().detail);
+  }
+  const auto exposed = std::ranges::find_if_not(options.listen, &net::SocketAddress::is_loopback);
+  if (exposed == options.listen.end() || options.insecure_clients) return users;
+  for (const auto& [name, user] : users->all()) {
+    if (!user->is_on || user->needs_password) continue;
+    return refuse("the user " + name + " has no password, and " + exposed->to_text() +
+                  " is not loopback: give it one, switch it off, or set insecure_clients = true");
+  }
+  return users;
+}
+
+}

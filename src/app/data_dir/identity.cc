@@ -1,0 +1,257 @@
+#include "app/data_dir/identity.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <random>
+#include <utility>
+
+#include "core/limits.h"
+#include "core/little_endian.h"
+#include "core/prng.h"
+#include "core/range.h"
+#include "membership/roster.h"
+#include "store/discard.h"
+#include "store/set_aside.h"
+
+namespace starling::app {
+namespace {
+
+// After a start, the node recomputes the leaves of records that the horizon has passed. If there
+// are more than this many, it recomputes all leaves.
+constexpr std::size_t passed_keys_max = 64 * 1024;
+
+// Reads one fact after the other and keeps the first error. What cannot be read counts as empty.
+struct Facts {
+  const ports::Store& store;
+  core::Result<void> outcome{};
+
+  template <typename Fact>
+  Fact take(core::Result<Fact> read) {
+    if (read) return *std::move(read);
+    if (outcome) outcome = std::unexpected(read.error());
+    return {};
+  }
+  std::uint64_t number(ports::Meta name) { return take(read_number(store, name)); }
+  core::Bytes bytes(ports::Meta name) {
+    return take(store.read_meta(name)).value_or(core::Bytes{});
+  }
+};
+
+void set_first_sync(ports::Batch& batch, node::FirstSync state) {
+  batch.meta.emplace_back(ports::Meta::first_sync, core::little_endian(std::to_underlying(state)));
+}
+
+// The former process found that its clock had been far ahead.
+core::Result<void> set_aside_what_was_ahead(ports::Store& store) {
+  const auto bound = read_number(store, ports::Meta::stamped_up_to);
+  if (!bound) return std::unexpected(bound.error());
+  if (*bound == 0) return {};
+  if (auto done = store::set_aside_above(store, {*bound}); !done) {
+    return std::unexpected(done.error());
+  }
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::stamped_up_to, core::little_endian(0));
+  // It has the newest stamps. Above those the node would send no root until real time has come so
+  // far.
+  batch.meta.emplace_back(ports::Meta::tree, core::Bytes{});
+  return write_durably(store, batch);
+}
+
+// The store has joined without its data.
+core::Result<void> discard_dead_keys_if_due(ports::Store& store) {
+  const auto at = read_number(store, ports::Meta::discard_dead_at);
+  if (!at) return std::unexpected(at.error());
+  if (*at == 0) return {};
+  if (auto done = store::discard_dead_keys(store, {*at}); !done) return done;
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::discard_dead_at, core::little_endian(0));
+  return write_durably(store, batch);
+}
+
+// Gives `visit` each key of the range and its value, which is empty if it is corrupt or not wanted.
+core::Result<void> visit_all(const ports::Store& store, core::Range rest, ports::Want want,
+                             const std::function<void(core::BytesView, core::BytesView)>& visit) {
+  constexpr std::size_t part_records = 4096;
+  const auto snapshot = store.snapshot();
+  while (!rest.is_empty()) {
+    auto part = snapshot->list(rest, {want, part_records, core::limits::listing_bytes_max});
+    if (!part) return std::unexpected(part.error());
+    for (const auto& listed : part->records) visit(listed.key, listed.record.value);
+    for (const auto& key : part->corrupt) visit(key, {});
+    rest.begin = std::move(part->covered.end);
+  }
+  return {};
+}
+
+// Notes which keys have siblings or elements.
+core::Result<void> recall_places(const ports::Store& store, replica::Persisted& persisted) {
+  auto done = visit_all(store, core::range_of_prefix({}, core::siblings), ports::Want::heads,
+                        [&](auto key, auto) { persisted.siblings.add(key); });
+  if (!done) return done;
+  return visit_all(store, core::metadata_of(core::all_databases()), ports::Want::values,
+                   [&](auto key, auto value) { persisted.note_entry(key, value); });
+}
+
+}
+
+core::Result<std::uint64_t> read_number(const ports::Store& store, ports::Meta name) {
+  auto bytes = store.read_meta(name);
+  if (!bytes) return std::unexpected(bytes.error());
+  return *bytes ? node::decode_meta_number(**bytes) : 0;
+}
+
+core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch) {
+  if (auto written = store.write_patiently(batch); !written) return written;
+  return store.sync();
+}
+
+core::Result<Identity> recall_identity(ports::Store& store) {
+  const bool sets_clock_back = read_number(store, ports::Meta::stamped_up_to).value_or(0) != 0;
+  if (auto done = discard_dead_keys_if_due(store); !done) return std::unexpected(done.error());
+  if (auto done = set_aside_what_was_ahead(store); !done) return std::unexpected(done.error());
+  Identity identity;
+  Facts facts{store};
+  auto& persisted = identity.persisted;
+  persisted.identity = facts.take(read_identity(store));
+  identity.id = persisted.identity.id;
+  persisted.former_origin = persisted.identity.former_id;
+  persisted.was_clock_set_back = sets_clock_back;
+  persisted.clock_confirmed = {facts.number(ports::Meta::clock_confirmed)};
+  persisted.clock_lease = {facts.number(ports::Meta::clock_lease)};
+  persisted.horizon = {facts.number(ports::Meta::horizon)};
+  persisted.completeness = {facts.number(ports::Meta::completeness)};
+  const auto acknowledged = facts.take(store.read_meta(ports::Meta::acknowledged));
+  persisted.acknowledged =
+      acknowledged ? core::Hlc{node::decode_meta_number(*acknowledged)} : persisted.completeness;
+  persisted.rescued_records = facts.take(store.count_rescued());
+  persisted.delivered = facts.bytes(ports::Meta::delivered);
+  persisted.heard = facts.bytes(ports::Meta::heard);
+  persisted.run_gaps = facts.bytes(ports::Meta::run_gaps);
+  persisted.purge_progress = facts.bytes(ports::Meta::purge_progress);
+  persisted.last_write = {facts.number(ports::Meta::last_write)};
+  persisted.is_handed_over = facts.number(ports::Meta::handed_over) != 0;
+  persisted.left_as = {facts.number(ports::Meta::left_as)};
+  persisted.ledger = facts.bytes(ports::Meta::history);
+  persisted.tree = facts.bytes(ports::Meta::tree);
+  persisted.leaves = facts.take(store.read_leaves());
+  persisted.live_records = core::decode_by_space(facts.bytes(ports::Meta::live_records));
+  persisted.max_ttl_seconds = core::decode_by_space(facts.bytes(ports::Meta::max_ttl));
+  persisted.purgeable = facts.take(store.count_purgeable(persisted.horizon, passed_keys_max));
+  if (auto done = recall_places(store, persisted); !done) return std::unexpected(done.error());
+  persisted.incarnation = facts.number(ports::Meta::incarnation);
+  persisted.roster = facts.take(store.read_meta(ports::Meta::roster));
+  persisted.frozen = facts.bytes(ports::Meta::frozen) == core::Bytes(1, '\1');
+  persisted.places_met = facts.bytes(ports::Meta::places_met);
+  persisted.split_call = facts.bytes(ports::Meta::split_call);
+  persisted.role = facts.number(ports::Meta::role);
+  persisted.absences = facts.bytes(ports::Meta::absences);
+  persisted.dialled = facts.bytes(ports::Meta::dialled);
+  persisted.split_progress = facts.bytes(ports::Meta::split_progress);
+  persisted.first_sync = static_cast<node::FirstSync>(facts.number(ports::Meta::first_sync));
+  persisted.forgotten_by = {facts.number(ports::Meta::forgotten_by)};
+  persisted.forgotten_in = facts.number(ports::Meta::forgotten_in);
+  if (!facts.outcome) return std::unexpected(facts.outcome.error());
+  return identity;
+}
+
+core::Result<node::StoredIdentity> read_identity(const ports::Store& store) {
+  const auto bytes = store.read_meta(ports::Meta::identity);
+  if (!bytes) return std::unexpected(bytes.error());
+  return node::StoredIdentity::decode(bytes->value_or(""));
+}
+
+core::Result<void> write_identity(ports::Store& store, const node::StoredIdentity& identity) {
+  ports::Batch batch;
+  batch.meta = {identity.fact()};
+  return write_durably(store, batch);
+}
+
+core::Result<membership::Roster> read_roster(const ports::Store& store) {
+  auto bytes = store.read_meta(ports::Meta::roster);
+  if (!bytes) return std::unexpected(bytes.error());
+  return *bytes && !(*bytes)->empty() ? membership::Roster::decode(**bytes) : membership::Roster{};
+}
+
+core::Result<void> renew_identity(ports::Store& store) {
+  auto identity = read_identity(store);
+  if (!identity) return std::unexpected(identity.error());
+  if (identity->phase == node::StoredIdentity::Phase::fresh) return {};
+  identity->phase = node::StoredIdentity::Phase::retired;
+  return write_identity(store, *identity);
+}
+
+core::Result<bool> forget_id_if_alone(ports::Store& store) {
+  auto roster = read_roster(store);
+  if (!roster) return std::unexpected(roster.error());
+  if (roster->size() > 1) return false;
+  auto history = roster->membership_history();
+  for (const auto id : roster->ids()) history.forget(id, {});
+  if (auto fine = roster->follow(std::move(history)); !fine) return std::unexpected(fine.error());
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::roster, roster->encode());
+  if (auto done = write_durably(store, batch); !done) return std::unexpected(done.error());
+  return true;
+}
+
+core::Result<void> note_loss(ports::Store& store) {
+  Facts facts{store};
+  const auto id = facts.take(read_identity(store)).id;
+  const core::Hlc lease{facts.number(ports::Meta::clock_lease)};
+  auto roster = facts.take(read_roster(store));
+  const auto first_sync = facts.number(ports::Meta::first_sync);
+  if (!facts.outcome) return facts.outcome;
+  ports::Batch batch;
+  if (roster.size() > 1 && first_sync != std::to_underlying(node::FirstSync::blocking))
+    set_first_sync(batch, node::FirstSync::after_loss);
+  batch.meta.emplace_back(ports::Meta::completeness, core::little_endian(0));
+  // Records that it lacks now are not held.
+  batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
+  batch.meta.emplace_back(ports::Meta::purge_progress, core::Bytes{});
+  batch.meta.emplace_back(ports::Meta::last_write, core::little_endian(0));
+  if (roster.contains(id)) {
+    auto membership_history = roster.membership_history();
+    // No record in this store is stamped above the clock lease.
+    membership_history.add({.id = id, .lost = lease});
+    if (auto fine = roster.follow(std::move(membership_history)); !fine) return fine;
+    batch.meta.emplace_back(ports::Meta::roster, roster.encode());
+  }
+  return write_durably(store, batch);
+}
+
+core::Result<void> await_join_if_new(ports::Store& store) {
+  const auto identity = read_identity(store);
+  if (!identity) return std::unexpected(identity.error());
+  if (identity->phase != node::StoredIdentity::Phase::fresh) return {};
+  ports::Batch batch;
+  set_first_sync(batch, node::FirstSync::blocking);
+  return write_durably(store, batch);
+}
+
+core::Result<bool> await_join_if_unused(ports::Store& store) {
+  const auto roster = read_roster(store);
+  if (!roster) return std::unexpected(roster.error());
+  if (roster->size() > 1 || roster->forgotten_count() > 0 || !roster->tokens().empty())
+    return false;
+  const auto listed = store.snapshot()->list(
+      core::all_keys(), {.want = ports::Want::heads, .records_max = 1, .bytes_max = 1});
+  if (!listed) return std::unexpected(listed.error());
+  if (!listed->records.empty()) return false;
+  ports::Batch batch;
+  set_first_sync(batch, node::FirstSync::blocking);
+  if (auto done = write_durably(store, batch); !done) return std::unexpected(done.error());
+  return true;
+}
+
+std::uint64_t draw_entropy() {
+  std::random_device device;
+  auto entropy = std::uint64_t{device()} << 32 | device();
+  const auto wall = std::chrono::system_clock::now().time_since_epoch().count();
+  const auto steady = std::chrono::steady_clock::now().time_since_epoch().count();
+  entropy = core::mix(entropy ^ static_cast<std::uint64_t>(wall));
+  entropy = core::mix(entropy ^ static_cast<std::uint64_t>(steady));
+  return core::mix(entropy ^ static_cast<std::uint64_t>(getpid()));
+}
+
+}

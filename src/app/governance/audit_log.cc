@@ -1,0 +1,56 @@
+#include "app/governance/audit_log.h"
+
+#include <memory>
+
+#include "app/data_dir/identity.h"
+
+namespace starling::app {
+namespace {
+
+// About two days of corrections on a full disk.
+constexpr std::size_t unwritten_entries_max = 4096;
+
+}
+
+void AuditLog::add(const policy::AuditEntry& entry) {
+  auto key = change_of(entry).key;
+  if (unwritten_.size() < unwritten_entries_max || unwritten_.contains(key)) {
+    unwritten_.insert_or_assign(std::move(key), entry);
+  } else if (unwritten_.size() == unwritten_entries_max) {
+    const policy::AuditEntry loss{
+        policy::AuditKind::event, entry.at, "disk",
+        "the audit log lacks entries from here until the disk had room again"};
+    unwritten_.emplace(change_of(loss).key, loss);
+  }
+}
+
+void AuditLog::on_time(core::Instant now, core::WallTime trusted_now, bool is_disk_full) {
+  if (is_writing_ || is_disk_full || unwritten_.empty()) return;
+  // Both are shared by the worker and the loop, which use them in turn.
+  auto batch = std::make_shared<ports::Batch>();
+  auto result = std::make_shared<core::Result<void>>();
+  for (const auto& [key, entry] : unwritten_) batch->tables.push_back(change_of(entry));
+  const bool trims = now >= trim_due_at_;
+  if (trims) trim_due_at_ = now + std::chrono::hours{1};
+  const auto write = [=, this]() -> core::Result<void> {
+    if (trims) {
+      const auto removals = policy::trim_audit(*store_.snapshot(), trusted_now);
+      if (!removals) return std::unexpected(removals.error());
+      batch->tables.insert(batch->tables.begin(), removals->begin(), removals->end());
+    }
+    return write_durably(store_, *batch);
+  };
+  is_writing_ =
+      workers_.submit([=] { *result = write(); },
+                      [=, this] {
+                        is_writing_ = false;
+                        if (!*result) return give_up_(result->error());
+                        for (const auto& written : batch->tables) {
+                          const auto entry = unwritten_.find(written.key);
+                          if (entry != unwritten_.end() && entry->second.text == written.value)
+                            unwritten_.erase(entry);
+                        }
+                      });
+}
+
+}

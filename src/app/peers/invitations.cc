@@ -1,0 +1,157 @@
+#include "app/peers/invitations.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "merkle/hash.h"
+#include "views/findings.h"
+#include "views/invitations_json.h"
+
+namespace starling::app {
+namespace {
+
+using identity::Passes;
+
+// A host that joins waits some seconds for each address that does not answer.
+constexpr std::size_t addresses_max = 4;
+// Each member can have one of its own.
+constexpr std::size_t invitations_max = core::limits::roster_members_max;
+
+std::string state_of(const Passes::Entry& entry) {
+  if (entry.state == Passes::State::open) return entry.uses_left > 0 ? "open" : "used";
+  return entry.state == Passes::State::revoked ? "revoked" : "ended by expulsion";
+}
+
+}
+
+// Filled on the loop, run by the worker, and then read on the loop.
+struct Invitations::Job {
+  std::string path;
+  identity::NodeKey key;
+  Step step;
+  Done done;
+  std::vector<std::pair<std::uint64_t, core::NodeId>> members{};  // With their invitations.
+  std::set<core::NodeId> expelled{};
+  std::vector<std::uint64_t> ended{};
+  Outcome outcome{};
+
+  Outcome run() {
+    const auto stored = read_private(path);
+    if (!stored) return std::unexpected(stored.error());
+    Passes passes{key, stored->value_or(core::Bytes{})};
+    const auto before = passes.encode();
+    for (const auto& [invitation, id] : members) passes.add_host(invitation, id);
+    ended = passes.end_for(expelled);
+    auto result = step(passes);
+    const auto after = passes.encode();
+    if (after == before) return result;
+    if (auto written = write_private(path, after); !written)
+      return std::unexpected(written.error());
+    return result;
+  }
+};
+
+Invitations::Invitations(NodeTime now, net::WorkerPool& worker, const std::string& data_dir,
+                         const Credentials& ours, const membership::Roster& roster,
+                         OnNotice on_notice)
+    : now_{std::move(now)},
+      worker_{worker},
+      path_{data_dir + "/invitations"},
+      ours_{ours},
+      roster_{roster},
+      on_notice_{std::move(on_notice)} {}
+
+void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
+                       std::vector<std::string> addresses, Done done) {
+  if (ours_.restored_from) {
+    return done(core::fail(core::Errc::refused,
+                           std::string{"this node was restored from a backup, so hosts that joined "
+                                       "it would get deleted keys back: "} +
+                               views::restored_advice));
+  }
+  if (addresses.empty()) {
+    return done(core::fail(core::Errc::refused,
+                           "this host has no address at which others reach it: connect it to a "
+                           "network, or set [peers] advertise"));
+  }
+  addresses.resize(std::min(addresses.size(), addresses_max));
+  identity::Invitation invitation{
+      merkle::DigestKey{ours_.secret}.cluster_id(), ours_.key.hash(), {}, std::move(addresses)};
+  auto step = [invitation, uses, valid_for, now = now_()](Passes& passes) mutable -> Outcome {
+    passes.remove_expired(now);
+    if (passes.entries().size() >= invitations_max) {
+      return core::fail(core::Errc::over_limit,
+                        "this node has too many invitations; starling rotate-key ends them all");
+    }
+    invitation.pass = passes.make(uses, {now.ms + std::chrono::milliseconds{valid_for}.count()});
+    return identity::to_line(invitation);
+  };
+  run(std::move(step), std::move(done));
+}
+
+void Invitations::list(Done done) {
+  std::map<core::NodeId, std::string> names;
+  for (const auto& [id, member] : roster_.contacts()) names.emplace(id, member.name);
+  auto step = [names = std::move(names), now = now_()](Passes& passes) -> Outcome {
+    std::vector<views::InvitationRow> rows;
+    for (const auto& [id, entry] : passes.entries()) {
+      if (entry.until < now) continue;
+      rows.push_back({id, state_of(entry), entry.until, entry.uses_left});
+      for (const auto host : entry.hosts) {
+        rows.back().hosts.push_back(names.contains(host) ? names.at(host) : core::to_text(host));
+      }
+    }
+    std::ranges::sort(rows, {}, &views::InvitationRow::until);
+    return views::invitations_json(rows);
+  };
+  run(std::move(step), std::move(done));
+}
+
+void Invitations::revoke(std::uint64_t id, Done done) {
+  const auto step = [id](Passes& passes) -> Outcome {
+    const auto name = "invitation " + core::to_hex(id);
+    if (passes.revoke(id))
+      return "the " + name + " is revoked; hosts that have used it stay members";
+    return core::fail(core::Errc::refused,
+                      "this node has no " + name + ": revoke it on the member that made it");
+  };
+  run(step, std::move(done));
+}
+
+void Invitations::admit(core::Bytes pass, core::Bytes joiner_key, Done done) {
+  auto step = [pass = std::move(pass), joiner_key = std::move(joiner_key), key = ours_.key,
+               id = ours_.id, now = now_()](Passes& passes) -> Outcome {
+    if (auto fine = passes.use(pass, joiner_key, now); !fine) return std::unexpected(fine.error());
+    return identity::make_voucher(key, id, joiner_key);
+  };
+  run(std::move(step), std::move(done));
+}
+
+// After a failure, the next operation does the same work.
+void Invitations::on_roster_changed() {
+  run([](Passes&) { return Outcome{}; }, [](Outcome) {});
+}
+
+void Invitations::run(Step step, Done done) {
+  const auto job = std::make_shared<Job>(path_, ours_.key, std::move(step), std::move(done));
+  for (const auto& [id, member] : roster_.contacts())
+    job->members.emplace_back(member.invitation, id);
+  for (const auto& interval : roster_.membership_history().intervals()) {
+    if (interval.is_expelled()) job->expelled.insert(interval.id);
+  }
+  const auto finish = [this, job] {
+    for (const auto id : job->ended) {
+      on_notice_({core::Severity::info, "roster",
+                  "the invitation " + core::to_hex(id) +
+                      " has ended, because a host that used it was expelled"});
+    }
+    job->done(std::move(job->outcome));
+  };
+  if (worker_.submit([job] { job->outcome = job->run(); }, finish)) return;
+  job->done(core::fail(core::Errc::refused, "the member is busy, try again"));
+}
+
+}

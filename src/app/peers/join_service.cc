@@ -1,0 +1,256 @@
+#include "app/peers/join_service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <numeric>
+#include <utility>
+
+#include "app/data_dir/identity.h"
+#include "core/assert.h"
+#include "net/listener.h"
+#include "store/discard.h"
+#include "transport/admission.h"
+
+namespace starling::app {
+namespace {
+
+using namespace std::chrono_literals;
+
+// For an inviting member that cannot be dialled. It dials a missing member every 20 s at the
+// latest.
+constexpr core::Duration inviter_wait = 45s;
+// The same before the start, which tries for ever, and reports after each such time.
+constexpr core::Duration inviter_wait_at_start = 2s;
+
+core::Result<SecurePeers::Joined> await_welcome(const StartupJoin& join,
+                                                const identity::Invitation& invitation) {
+  transport::SilentConnections incoming{join.loop, join.silent_connections_max,
+                                        core::limits::link_handshake_timeout,
+                                        [&](auto stream, auto, core::BytesView first) {
+                                          join.peers.security().take_inviter(stream, first);
+                                        }};
+  const auto listener =
+      net::Listener::on_tcp(join.loop, join.settings.listen, transport::DialOptions{}.limits,
+                            [&](auto stream) { incoming.add(std::move(stream)); });
+  if (!listener) return std::unexpected(listener.error());
+  while (true) {
+    std::optional<core::Result<SecurePeers::Joined>> outcome;
+    join.peers.join(invitation, join.self, join.prng, inviter_wait_at_start,
+                    [&](auto joined) { outcome = std::move(joined); });
+    while (!outcome) join.loop.run_turn();
+    if (*outcome) return *std::move(outcome);
+    const auto& error = outcome->error();
+    if (error.code != core::Errc::unavailable) {
+      return core::fail(core::Errc::bad_setting, "[peers] join: " + error.detail);
+    }
+    join.notice({core::Severity::warning, "join",
+                 error.detail + "; this node tries again, and waits for that member to dial it"});
+    join.supervisor.still_starting("waiting for the inviting member");
+  }
+}
+
+}
+
+void JoinService::move_to(State next) {
+  STARLING_ASSERT(next == State::idle || next > state_);
+  STARLING_ASSERT(next != State::entering || state_ == State::enrolling);
+  state_ = next;
+}
+
+void JoinService::finish(bool is_done, std::string text) {
+  move_to(State::idle);
+  std::exchange(request_, {}).reply_to.answer(node::AdminResult{is_done, std::move(text)});
+}
+
+void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invitation,
+                       resp::JoinOptions options) {
+  if (state_ != State::idle) {
+    return reply_to.answer(
+        node::AdminResult{false, "this node is changing its id or its key already"});
+  }
+  request_ = {reply_to, Purpose::invitation, std::move(invitation), std::move(options)};
+  // With --keep-data, SecurePeers refuses the invitation if it leads to this very process.
+  if (request_.invitation.key == parts_.peers.credentials().key.hash() &&
+      !request_.options.keeps_data) {
+    return finish(false,
+                  "this node has made that invitation: run starling join on the new host. If a "
+                  "copy of this disk has made it, add --keep-data");
+  }
+  if (!seems_member()) return enrol();
+  move_to(State::asking);
+  parts_.peers.ask_membership(request_.invitation, parts_.hello(), prng_,
+                              [this](core::Result<bool> is_member) { on_membership(is_member); });
+}
+
+void JoinService::join_by_token(const std::string& address, Purpose purpose,
+                                std::function<void(const std::string& why)> on_refused) {
+  STARLING_ASSERT(state_ == State::idle);
+  const auto answer = [on_refused = std::move(on_refused)](const node::LocalReply& reply) {
+    const auto& [is_done, text] = std::get<node::AdminResult>(reply);
+    if (!is_done) on_refused(text);
+  };
+  request_ = {{{}, answer}, purpose, {}, {.keeps_data = purpose == Purpose::rejoin}};
+  move_to(State::enrolling);
+  parts_.peers.join_by_token(address, parts_.hello(), prng_,
+                             [this](auto joined) { on_enrolled(std::move(joined)); });
+}
+
+membership::Holdings JoinService::holdings() const {
+  return parts_.node.is_empty() || parts_.node.is_handed_over() ? membership::Holdings::nothing_new
+                                                                : membership::Holdings::own_changes;
+}
+
+// A script may repeat its join. Only the inviting member knows whether it has forgotten this node:
+// a link that it has ended during a partition still looks alive here.
+bool JoinService::seems_member() const {
+  // The inviter may not have heard of it yet.
+  if (parts_.node.status(parts_.loop.now()).forgotten_by) return false;
+  return request_.invitation.cluster == parts_.peers.cluster() &&
+         (parts_.node.is_linked_to(request_.invitation.key) ||
+          (!request_.options.keeps_data && parts_.node.roster().size() > 1));
+}
+
+bool JoinService::is_return() const {
+  if (request_.purpose != Purpose::invitation) return request_.purpose == Purpose::rejoin;
+  return request_.invitation.cluster == parts_.peers.cluster_of_data();
+}
+
+void JoinService::on_membership(const core::Result<bool>& is_member) {
+  const std::string text = "this node is a member of that cluster already";
+  if (is_member) return *is_member ? finish(true, text) : enrol();
+  const auto refusals = parts_.node.status(parts_.loop.now()).refused_peers;
+  if (!request_.options.keeps_data &&
+      std::ranges::none_of(refusals, &node::RefusedPeer::was_dialled)) {
+    return finish(true, "as far as it knows, " + text);
+  }
+  finish(false, "this node cannot ask whether it is still a member: " + is_member.error().detail);
+}
+
+void JoinService::enrol() {
+  if (auto fine = check_data(); !fine) return finish(false, fine.error().detail);
+  move_to(State::enrolling);
+  parts_.peers.join(request_.invitation, parts_.hello(), prng_, inviter_wait,
+                    [this](auto joined) { on_enrolled(std::move(joined)); });
+}
+
+core::Result<void> JoinService::check_data() const {
+  const auto status = parts_.node.status(parts_.loop.now());
+  if (request_.options.keeps_data) return {};
+  // Dead keys are discarded. A key that is being swept may turn out to be live.
+  const auto keys = std::reduce(status.keys.begin(), status.keys.begin() + core::documents + 1);
+  if (keys == 0 && status.is_index_loaded && status.pending_sweeps == 0) return {};
+  if (keys == 0)
+    return core::fail(core::Errc::refused, "this node is still counting its keys: try again");
+  return core::fail(
+      core::Errc::refused,
+      "this node holds data (" + std::to_string(keys) +
+          " keys or rules), which would replace older values on every member. If it "
+          "is only an application's defaults, start with an empty data directory; to take it into "
+          "the cluster, type starling join --keep-data INVITATION");
+}
+
+core::Result<void> JoinService::check_welcome(const SecurePeers::Joined& joined) const {
+  if (request_.purpose == Purpose::invitation) return check_invited(joined.welcome);
+  return request_.purpose == Purpose::rejoin ? check_rejoin(joined) : check_data();
+}
+
+core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) const {
+  const auto& credentials = parts_.peers.credentials();
+  const auto& ours = parts_.node.roster();
+  // Another cluster may have the same token, but not the same secret. Comparing hashes keeps the
+  // timing independent of that secret.
+  if (identity::sha256(joined.welcome.secret) != identity::sha256(credentials.secret))
+    return core::fail(core::Errc::refused, joined.address + " belongs to another cluster");
+  // An expelled host knows the secret, and could pose as the cluster with a revoked token.
+  if (ours.tokens().is(parts_.peers.token()->id(), membership::TokenState::revoked))
+    return core::fail(core::Errc::refused, "its token is revoked");
+  const auto theirs = membership::Roster::decode(joined.welcome.roster);
+  if (!theirs) return std::unexpected(theirs.error());
+  return membership::may_rejoin({credentials.id, holdings(), ours, *theirs, joined.inviter_key});
+}
+
+core::Result<void> JoinService::check_invited(const wire::Welcome& welcome) const {
+  // An application may have stored its defaults while this node waited for the inviter.
+  if (auto fine = check_data(); !fine) {
+    return core::fail(core::Errc::refused,
+                      fine.error().detail + " (this attempt has used the invitation)");
+  }
+  const auto hash = parts_.votes.hash_after_join(request_.invitation.cluster, welcome.decision);
+  if (hash.starts_with(request_.options.decision)) return {};
+  return core::fail(core::Errc::refused,
+                    "this node has not joined, because it would follow " +
+                        (hash.empty() ? "no decision" : "the decision " + hash) +
+                        (is_return() && parts_.votes.followed()
+                             ? ", which it has kept: join without --voters, then type starling "
+                               "voters trust HASH"
+                             : ": compare starling voters on a member that you trust"));
+}
+
+void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {
+  if (!joined) return finish(false, joined.error().detail);
+  auto& welcome = joined->welcome;
+  if (auto fine = check_welcome(*joined); !fine) {
+    parts_.peers.abandon_join();
+    return finish(false, fine.error().detail);
+  }
+  move_to(State::entering);
+  auto watched = request_.reply_to;
+  watched.answer = [this](node::LocalReply reply) { on_entered(std::move(reply)); };
+  parts_.driver.deliver(node::Welcomed{watched, identity::id_of_key(joined->key), joined->key,
+                                       std::move(welcome.voucher), std::move(welcome.roster),
+                                       joined->address, is_return(), joined->inviter_key,
+                                       request_.options.is_forced, request_.options.keeps_data});
+}
+
+void JoinService::on_entered(node::LocalReply reply) {
+  const auto& [is_done, text] = std::get<node::AdminResult>(reply);
+  if (is_done) return request_.reply_to.answer(std::move(reply));
+  parts_.peers.abandon_join();
+  finish(false, text);
+}
+
+core::Result<bool> join_before_start(const StartupJoin& join) {
+  if (join.settings.join.empty()) return false;
+  const auto invitation = identity::parse_invitation(join.settings.join);
+  if (!invitation) return std::unexpected(invitation.error());
+  auto stored = read_identity(join.store);
+  if (!stored) return std::unexpected(stored.error());
+  const auto hash = identity::sha256(join.settings.join);
+  if (stored->invitation == hash) return false;
+  if (join.peers.cluster_of_data() == invitation->cluster) {
+    join.notice({core::Severity::info, "join",
+                 "[peers] join is ignored, because this node belongs to that cluster; if it was "
+                 "forgotten or restored, type: starling join --keep-data INVITATION"});
+    // It must stay ignored when this node is in another cluster, as after `adopt`.
+    stored->invitation = hash;
+    if (auto done = write_identity(join.store, *stored); !done)
+      return std::unexpected(done.error());
+    return false;
+  }
+  // After a start with an old date, the clock lease is closer to the truth.
+  const auto lease = read_number(join.store, ports::Meta::clock_lease);
+  if (!lease) return std::unexpected(lease.error());
+  const auto wall_ms =
+      static_cast<std::uint64_t>(std::max<std::int64_t>(join.loop.now().wall.ms, 1));
+  const auto now = std::max(core::Hlc{*lease}, core::Hlc::from_ms(wall_ms));
+  const auto has_data = store::has_live_keys(join.store, now);
+  if (!has_data) return std::unexpected(has_data.error());
+  if (*has_data) {
+    return core::fail(core::Errc::bad_setting,
+                      "[peers] join: this node holds data; to take it into the cluster, start the "
+                      "node without this setting and type: starling join --keep-data INVITATION");
+  }
+  const auto joined = await_welcome(join, *invitation);
+  if (!joined) return std::unexpected(joined.error());
+  const auto& [key, welcome, address, inviter_key] = *joined;
+  const auto roster = membership::Roster::decode(welcome.roster);
+  if (!roster) return std::unexpected(roster.error());
+  const auto taken = join_as(
+      join.store,
+      {identity::id_of_key(key), key, welcome.voucher, *roster, invitation->key, address, now},
+      hash);
+  if (!taken) return std::unexpected(taken.error());
+  return true;
+}
+
+}

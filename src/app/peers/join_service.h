@@ -1,0 +1,105 @@
+#pragma once
+// Takes this node into a cluster. One join runs at a time:
+//
+//   idle ──▶ asking ──not a member──▶ enrolling ──welcome──▶ entering ──▶ the process restarts
+//     └──────not known as a member──────▲
+//
+// Each refusal leads back to `idle`, with the store unchanged.
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "app/governance/votes.h"
+#include "app/peers/secure_peers.h"
+#include "app/runtime/driver.h"
+#include "app/runtime/process.h"
+#include "config/settings.h"
+#include "membership/rejoin_rules.h"
+#include "resp/dispatch/service.h"
+
+namespace starling::app {
+
+class JoinService {
+ public:
+  enum class State : std::uint8_t {
+    idle,
+    asking,     // Whether this node is still in the inviter's roster.
+    enrolling,  // The member checks the credential, and vouches for the next key.
+    entering,   // The node stores its new identity.
+  };
+
+  enum class Purpose : std::uint8_t {
+    invitation,
+    first_join,  // With the token, for an empty store.
+    rejoin,      // With the token and the store's data, into its former cluster only.
+  };
+
+  // All outlive the service.
+  struct Parts {
+    net::EventLoop& loop;
+    node::Node& node;
+    Driver& driver;
+    SecurePeers& peers;
+    const Votes& votes;
+    std::function<wire::Hello()> hello;
+  };
+
+  JoinService(Parts parts, core::Prng prng) : parts_{std::move(parts)}, prng_{prng} {}
+
+  // `starling join`. Answers with an AdminResult; succeeds without a change on a member.
+  void join(const node::ReplyTo& reply_to, identity::Invitation invitation,
+            resp::JoinOptions options);
+
+  // Joins through the member at `address`. Requires `idle`. On success the process restarts.
+  void join_by_token(const std::string& address, Purpose purpose,
+                     std::function<void(const std::string& why)> on_refused);
+
+  State state() const { return state_; }
+  membership::Holdings holdings() const;
+
+ private:
+  struct Request {
+    node::ReplyTo reply_to;
+    Purpose purpose;
+    identity::Invitation invitation;  // Empty with a token.
+    resp::JoinOptions options;
+  };
+
+  void on_membership(const core::Result<bool>& is_member);
+  void enrol();
+  void on_enrolled(core::Result<SecurePeers::Joined> joined);
+  void on_entered(node::LocalReply reply);
+  void finish(bool is_done, std::string text);
+  void move_to(State next);
+
+  bool seems_member() const;
+  bool is_return() const;
+  core::Result<void> check_data() const;
+  core::Result<void> check_welcome(const SecurePeers::Joined& joined) const;
+  core::Result<void> check_invited(const wire::Welcome& welcome) const;
+  core::Result<void> check_rejoin(const SecurePeers::Joined& joined) const;
+
+  Parts parts_;
+  core::Prng prng_;
+  State state_ = State::idle;
+  Request request_{};  // Empty while idle.
+};
+
+struct StartupJoin {
+  net::EventLoop& loop;
+  ports::Store& store;
+  SecurePeers& peers;
+  const config::PeerOptions& settings;
+  wire::Hello self;
+  core::Prng prng;
+  std::size_t silent_connections_max;
+  const Supervisor& supervisor;
+  std::function<void(const core::Notice&)> notice;
+};
+
+// Uses the invitation in `[peers] join`, once, before the node exists. Blocks until the inviter
+// answers. Returns true if the store has joined, and therefore has new credentials.
+core::Result<bool> join_before_start(const StartupJoin& join);
+
+}

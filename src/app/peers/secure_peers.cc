@@ -1,0 +1,253 @@
+#include "app/peers/secure_peers.h"
+
+#include <optional>
+#include <utility>
+
+#include "merkle/hash.h"
+
+namespace starling::app {
+namespace {
+
+constexpr std::size_t jobs_max = 512;
+
+}
+
+struct SecurePeers::Attempt {
+  transport::JoinCredential credential;
+  wire::Hello self;
+  core::Prng prng;
+  Joining done;
+  std::optional<identity::NodeKey> key;
+  std::unique_ptr<identity::Tls> tls;
+  std::unique_ptr<transport::Enrolment> enrolment;
+};
+
+core::Result<std::unique_ptr<SecurePeers>> SecurePeers::make(net::EventLoop& loop,
+                                                             Credentials credentials,
+                                                             std::string data_dir) {
+  auto tls = identity::Tls::make(credentials.key);
+  if (!tls) return std::unexpected(tls.error());
+  return std::make_unique<SecurePeers>(loop, std::move(credentials), std::move(data_dir),
+                                       std::move(*tls));
+}
+
+SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::string data_dir,
+                         std::unique_ptr<identity::Tls> tls)
+    : loop_{loop},
+      credentials_{std::move(credentials)},
+      data_dir_{std::move(data_dir)},
+      tls_{std::move(tls)},
+      workers_{loop, {.threads = 1, .jobs_max = jobs_max, .niceness = 10}},
+      security_{.tls = tls_.get(),
+                .workers = workers_,
+                .channels = channels_,
+                .voucher = credentials_.vouchers,
+                .trust_of =
+                    [this](core::NodeId id, core::BytesView key) {
+                      // The roster of a backup may list hosts that were expelled since.
+                      // It also lists this host, so the node dials itself.
+                      const bool is_barred = credentials_.restored_from && id != credentials_.id;
+                      return is_barred ? node::PeerTrust::stranger : node_->trust_of(id, key);
+                    },
+                .welcome =
+                    [this](core::Bytes pass, core::Bytes joiner_key, auto answer) {
+                      welcome(std::move(pass), std::move(joiner_key), std::move(answer));
+                    },
+                .secret = credentials_.secret,
+                .key = credentials_.key.hash(),
+                .take_inviter =
+                    [this](std::unique_ptr<net::ByteStream>& stream, core::BytesView first) {
+                      return attempt_ && attempt_->enrolment && attempt_->key &&
+                             attempt_->enrolment->take(stream, first);
+                    },
+                .answer_token = std::bind_front(&SecurePeers::answer_token, this),
+                .is_revoked =
+                    [this](std::uint64_t token) {
+                      return node_->roster().tokens().is(token, membership::TokenState::revoked);
+                    }} {}
+
+SecurePeers::~SecurePeers() = default;
+
+core::ClusterId SecurePeers::cluster() const {
+  return merkle::DigestKey{credentials_.secret}.cluster_id();
+}
+
+core::Result<void> SecurePeers::begin_new_cluster() {
+  if (auto done = set_restored_from(data_dir_, std::nullopt); !done) return done;
+  credentials_.restored_from.reset();
+  return {};
+}
+
+void SecurePeers::follow(node::Node& node, Invitations::OnNotice on_notice) {
+  node_ = &node;
+  const auto now = [this, &node] { return node.time(loop_.now()); };
+  invitations_ = std::make_unique<Invitations>(now, workers_, data_dir_, credentials_,
+                                               node.roster(), std::move(on_notice));
+}
+
+void SecurePeers::welcome(core::Bytes pass, core::Bytes joiner_key,
+                          std::move_only_function<void(wire::Welcome)> answer) {
+  if (pass == identity::membership_question) {
+    const bool is_member = security_.trust_of({}, joiner_key) == node::PeerTrust::member;
+    return answer({.refusal = std::string{is_member ? identity::membership_confirmed
+                                                    : identity::membership_denied}});
+  }
+  if (attempt_ && attempt_->enrolment && attempt_->key && attempt_->key->hash() == joiner_key) {
+    return answer(
+        {.refusal = "this node has made that invitation: run starling join on the new host"});
+  }
+  // This node is about to give up its id, so the host could be left without a source for its first
+  // sync. Two hosts that join each other would only swap their clusters.
+  if (is_joining()) {
+    return answer({.refusal = "the inviting node is joining a cluster itself; when that has ended, "
+                              "type starling invite there again"});
+  }
+  auto on_voucher = [this, answer = std::move(answer)](Invitations::Outcome voucher) mutable {
+    if (!voucher) return answer({.refusal = voucher.error().detail});
+    answer(welcome_with(*std::move(voucher)));
+  };
+  invitations_->admit(std::move(pass), std::move(joiner_key), std::move(on_voucher));
+}
+
+wire::Welcome SecurePeers::welcome_with(core::Bytes voucher) const {
+  return {.secret = credentials_.secret,
+          .roster = node_->encoded_roster(),
+          .voucher = std::move(voucher),
+          .decision = decision_()};
+}
+
+bool SecurePeers::is_joining() const { return has_joined_ || (attempt_ && attempt_->done); }
+
+void SecurePeers::ask_membership(identity::Invitation invitation, const wire::Hello& self,
+                                 const core::Prng& prng,
+                                 std::move_only_function<void(core::Result<bool>)> done) {
+  if (attempt_ || has_joined_ || next_) {
+    return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
+  }
+  invitation.pass = identity::membership_question;
+  auto on_answer = [this, done = std::move(done)](transport::Enrolment::Outcome answer) mutable {
+    attempt_.reset();
+    const auto said = answer ? core::Error{core::Errc::unexpected, "no answer"} : answer.error();
+    if (said.detail == identity::membership_confirmed) return done(true);
+    if (said.detail == identity::membership_denied) return done(false);
+    done(std::unexpected(said));
+  };
+  attempt_ = std::make_unique<Attempt>(invitation, self, prng);
+  attempt_->enrolment =
+      std::make_unique<transport::Enrolment>(loop_, workers_, *tls_, invitation, self, prng,
+                                             std::move(on_answer), core::Duration{}, proxy_);
+}
+
+void SecurePeers::join(const transport::JoinCredential& credential, const wire::Hello& self,
+                       const core::Prng& prng, core::Duration wait, Joining done) {
+  if (attempt_ || has_joined_ || next_) {
+    return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
+  }
+  attempt_ = std::make_unique<Attempt>(credential, self, prng, std::move(done));
+  auto trouble = std::make_shared<core::Result<void>>();  // Filled by the worker.
+  const bool is_taken = workers_.submit(
+      [this, trouble] {
+        auto key = next_key(data_dir_);
+        auto tls = key ? identity::Tls::make(*key) : std::unexpected(key.error());
+        if (!tls) {
+          *trouble = std::unexpected(tls.error());
+          return;
+        }
+        attempt_->key = *std::move(key);
+        attempt_->tls = *std::move(tls);
+      },
+      [this, trouble, wait] {
+        if (!*trouble) return end_attempt(std::unexpected(trouble->error()));
+        auto& attempt = *attempt_;
+        attempt.self.node = attempt.key->id();
+        attempt.enrolment = std::make_unique<transport::Enrolment>(
+            loop_, workers_, *attempt.tls, attempt.credential, attempt.self, attempt.prng,
+            [this](core::Result<wire::Welcome> welcome) { on_welcome(std::move(welcome)); }, wait,
+            proxy_);
+      });
+  if (!is_taken) end_attempt(core::fail(core::Errc::refused, "this node is busy, try again"));
+}
+
+void SecurePeers::on_welcome(core::Result<wire::Welcome> welcome) {
+  if (!welcome) return end_attempt(std::unexpected(welcome.error()));
+  auto kept = std::make_shared<core::Result<void>>();  // Filled by the worker.
+  // Copied first: the argument that moves `welcome` may be evaluated before the other.
+  auto secret = welcome->secret;
+  auto decision = welcome->decision;
+  const auto* const invitation = std::get_if<identity::Invitation>(&attempt_->credential);
+  const bool is_taken = workers_.submit(
+      [this, kept, secret = std::move(secret), decision = std::move(decision),
+       id = invitation ? identity::id_of_pass(invitation->pass) : 0] {
+        *kept = set_next_decision(data_dir_, decision);
+        if (*kept) *kept = keep_next_secret(data_dir_, secret, id);
+      },
+      [this, kept, welcome = *std::move(welcome)]() mutable {
+        if (!*kept) return end_attempt(std::unexpected(kept->error()));
+        end_attempt(Joined{attempt_->key->hash(), std::move(welcome),
+                           attempt_->enrolment->address(), attempt_->enrolment->member_key()});
+      });
+  if (!is_taken) end_attempt(core::fail(core::Errc::refused, "this node is busy, try again"));
+}
+
+void SecurePeers::abandon_join() {
+  has_joined_ = false;
+  discard_next_secret(data_dir_);
+  static_cast<void>(set_next_decision(data_dir_, ""));
+}
+
+void SecurePeers::end_attempt(core::Result<Joined> outcome) {
+  const auto attempt = std::exchange(attempt_, nullptr);
+  has_joined_ = outcome.has_value();
+  attempt->done(std::move(outcome));
+}
+
+void SecurePeers::rotate_key(Rotating done) {
+  if (attempt_ || has_joined_ || next_) {
+    return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
+  }
+  next_ = std::make_shared<Credentials>(credentials_);
+  auto trouble = std::make_shared<core::Result<void>>();  // Filled by the worker.
+  auto shared_done = std::make_shared<Rotating>(std::move(done));
+  const bool is_taken = workers_.submit(
+      [this, trouble, next = next_] {
+        *trouble = discard_next_key(data_dir_, *next);
+        if (!*trouble) return;
+        auto made = prepare_rotation(data_dir_, *next);
+        if (made) {
+          *next = *std::move(made);
+        } else {
+          *trouble = std::unexpected(made.error());
+        }
+      },
+      [this, trouble, shared_done] {
+        if (*trouble) {
+          return (*shared_done)(node::KeyRotated{{}, next_->key.hash(), next_->vouchers});
+        }
+        next_.reset();
+        (*shared_done)(std::unexpected(trouble->error()));
+      });
+  if (is_taken) return;
+  next_.reset();
+  (*shared_done)(core::fail(core::Errc::refused, "this node is busy, try again"));
+}
+
+void SecurePeers::use_key(std::move_only_function<void()> done) {
+  if (!next_) return;
+  auto tls = std::make_shared<std::unique_ptr<identity::Tls>>();  // Filled by the worker.
+  static_cast<void>(workers_.submit(
+      [this, tls, next = next_] {
+        // If this fails, the next start finishes the change.
+        static_cast<void>(finish_change(data_dir_, next->key.hash()));
+        if (auto made = identity::Tls::make(next->key)) *tls = *std::move(made);
+      },
+      [this, tls, done = std::move(done)]() mutable {
+        if (!*tls) return;
+        credentials_ = *std::exchange(next_, nullptr);
+        tls_->swap(**tls);
+        security_.voucher = credentials_.vouchers;
+        security_.key = credentials_.key.hash();
+        done();
+      }));
+}
+
+}

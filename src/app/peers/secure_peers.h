@@ -1,0 +1,143 @@
+#pragma once
+// Authenticates this node and its peers. Covers the node's key, encrypted links and datagrams,
+// invitations and join tokens, and joining the cluster of another node.
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "app/data_dir/credentials.h"
+#include "app/peers/invitations.h"
+#include "core/prng.h"
+#include "core/result.h"
+#include "identity/invitation.h"
+#include "net/event_loop.h"
+#include "net/worker_pool.h"
+#include "node/node.h"
+#include "transport/enrolment.h"
+#include "transport/security.h"
+
+namespace starling::app {
+
+membership::TokenEntry roster_entry_of(const identity::JoinToken& token);
+
+class SecurePeers {
+ public:
+  static core::Result<std::unique_ptr<SecurePeers>> make(net::EventLoop& loop,
+                                                         Credentials credentials,
+                                                         std::string data_dir);
+
+  const Credentials& credentials() const { return credentials_; }
+  // The cluster whose secret this node has.
+  core::ClusterId cluster() const;
+  // The cluster to which the data belongs. It differs while a restored store waits to join.
+  core::ClusterId cluster_of_data() const { return credentials_.restored_from.value_or(cluster()); }
+  // Blocks. A restored store stops waiting, and begins a new cluster.
+  core::Result<void> begin_new_cluster();
+
+  // From now on the roster of `node` decides who may link. Called before links are made; the node
+  // outlives them.
+  void follow(node::Node& node, Invitations::OnNotice on_notice);
+  // Hosts that join get the record that `decision` returns.
+  void offer(std::function<core::Bytes()> decision) { decision_ = std::move(decision); }
+  // For the connections to inviting members.
+  void use_proxy(transport::ProxyOptions proxy) { proxy_ = proxy; }
+  const transport::Security& security() const { return security_; }
+  transport::SealedChannels& channels() { return channels_; }
+
+  // Valid after follow().
+  Invitations& invitations() { return *invitations_; }
+
+  // Asks the inviting member whether this node is in its roster. Does not use the invitation.
+  void ask_membership(identity::Invitation invitation, const wire::Hello& self,
+                      const core::Prng& prng,
+                      std::move_only_function<void(core::Result<bool>)> done);
+
+  struct Joined {
+    core::Bytes key;  // The hash of this node's next key.
+    wire::Welcome welcome;
+    std::string address;      // Of the inviting member.
+    core::Bytes inviter_key;  // The hash of that member's key.
+  };
+  using Joining = std::move_only_function<void(core::Result<Joined>)>;
+  // Shows the invitation to the member that made it. One attempt at a time. Its caller has the
+  // store take over what `done` receives, and restarts. `self`: name and address of this node.
+  // If the member cannot be dialled, waits for `wait` until it dials this host.
+  void join(const transport::JoinCredential& credential, const wire::Hello& self,
+            const core::Prng& prng, core::Duration wait, Joining done);
+  // The caller does not take over what `done` has received. The next attempt has the same key, so
+  // the invitation is still good for it.
+  void abandon_join();
+
+  // The join token of this node's settings.
+  void use_token(const identity::JoinToken& token) { token_ = token; }
+  const std::optional<identity::JoinToken>& token() const { return token_; }
+  bool has_token() const { return token_.has_value(); }
+  // Asks the node at `address` for its report, after both have proved the token. Changes nothing on
+  // either node. `unavailable`: nobody has answered. Destroying the result cancels the probe.
+  std::unique_ptr<transport::Enrolment> probe(
+      const std::string& address, const wire::Hello& self, const core::Prng& prng,
+      std::move_only_function<void(core::Result<core::Bytes>)> done);
+  void offer_report(std::function<core::Bytes(core::NodeId asker)> report) {
+    report_ = std::move(report);
+  }
+  // As join(), through any member.
+  void join_by_token(const std::string& address, const wire::Hello& self, const core::Prng& prng,
+                     Joining done);
+  // While a node waits for its cluster, it only answers probes.
+  void set_waiting(bool is_waiting) { is_waiting_ = is_waiting; }
+  bool admits_by_token() const;
+
+  // Makes another key for this node. The node stores what `done` receives, then asks for use_key().
+  using Rotating = std::move_only_function<void(core::Result<node::KeyRotated>)>;
+  void rotate_key(Rotating done);
+  // New links use the new key from `done` on. Those that exist must be renewed: peers refuse the
+  // old key as soon as they have seen the new one.
+  void use_key(std::move_only_function<void()> done);
+
+  // For make().
+  SecurePeers(net::EventLoop& loop, Credentials credentials, std::string data_dir,
+              std::unique_ptr<identity::Tls> tls);
+  ~SecurePeers();
+
+ private:
+  struct Attempt;
+  void welcome(core::Bytes pass, core::Bytes joiner_key,
+               std::move_only_function<void(wire::Welcome)> answer);
+  wire::Welcome welcome_with(core::Bytes voucher) const;
+  bool is_joining() const;
+  void answer_token(const transport::TokenClaim& claim, transport::OnWelcome answer);
+  // Also for the node that asks: with a revoked token, an expelled host could pose as the cluster.
+  core::Result<void> check_not_revoked(std::uint64_t token) const;
+  // The token with this key hash, from the roster or the settings.
+  std::optional<membership::TokenEntry> find_token(core::BytesView key) const;
+  // For the operator of a host that has proved `token`; empty: the claim is granted.
+  std::string refusal_of(const transport::TokenClaim& claim, std::uint64_t token) const;
+  void on_welcome(core::Result<wire::Welcome> welcome);
+  void end_attempt(core::Result<Joined> outcome);
+
+  net::EventLoop& loop_;
+  Credentials credentials_;
+  std::shared_ptr<Credentials> next_;  // Shared with the worker that makes them.
+  const std::string data_dir_;
+  std::unique_ptr<identity::Tls> tls_;
+  // One thread, so that invitations are used in turn. Handshakes leave the processor to
+  // applications.
+  net::WorkerPool workers_;
+  transport::SealedChannels channels_;
+  transport::Security security_;
+  transport::ProxyOptions proxy_;
+  const node::Node* node_ = nullptr;
+  std::function<core::Bytes()> decision_ = [] { return core::Bytes{}; };
+  std::optional<identity::JoinToken> token_;
+  std::function<core::Bytes(core::NodeId)> report_ = [](core::NodeId) { return core::Bytes{}; };
+  bool is_waiting_ = false;
+  std::unique_ptr<Invitations> invitations_;
+  std::unique_ptr<Attempt> attempt_;  // The running attempt to join another cluster.
+  bool has_joined_ = false;           // The process is about to restart as a member of it.
+};
+
+}

@@ -1,0 +1,101 @@
+// The part of SecurePeers that asks and answers with join tokens.
+
+#include <utility>
+
+#include "app/peers/secure_peers.h"
+#include "core/assert.h"
+
+namespace starling::app {
+
+membership::TokenEntry roster_entry_of(const identity::JoinToken& token) {
+  return {token.id(), token.key_hash(), token.answer_key()};
+}
+
+std::unique_ptr<transport::Enrolment> SecurePeers::probe(
+    const std::string& address, const wire::Hello& self, const core::Prng& prng,
+    std::move_only_function<void(core::Result<core::Bytes>)> done) {
+  STARLING_ASSERT(has_token());
+  auto hello = self;
+  hello.is_probe = true;
+  auto on_answer = [this, token = token_->id(),
+                    done = std::move(done)](transport::Enrolment::Outcome answer) mutable {
+    if (!answer) return done(std::unexpected(answer.error()));
+    if (auto fine = check_not_revoked(token); !fine) return done(std::unexpected(fine.error()));
+    done(std::move(answer->report));
+  };
+  return std::make_unique<transport::Enrolment>(
+      loop_, workers_, *tls_, transport::TokenAt{*token_, address}, std::move(hello), prng,
+      std::move(on_answer), core::Duration{}, proxy_);
+}
+
+void SecurePeers::join_by_token(const std::string& address, const wire::Hello& self,
+                                const core::Prng& prng, Joining done) {
+  STARLING_ASSERT(has_token());
+  if (auto fine = check_not_revoked(token_->id()); !fine)
+    return done(std::unexpected(fine.error()));
+  join(transport::TokenAt{*token_, address}, self, prng, {}, std::move(done));
+}
+
+core::Result<void> SecurePeers::check_not_revoked(std::uint64_t token) const {
+  if (!security_.is_revoked(token)) return {};
+  return core::fail(
+      core::Errc::refused,
+      "the token " + core::to_hex(token) +
+          " is revoked: give this host a valid one (see starling token list on a member)");
+}
+
+bool SecurePeers::admits_by_token() const {
+  return !is_waiting_ && !is_joining() && !credentials_.restored_from;
+}
+
+std::optional<membership::TokenEntry> SecurePeers::find_token(core::BytesView key) const {
+  const auto* const known = node_->roster().tokens().find(identity::id_of_key(key).value);
+  if (known != nullptr && known->key == key) return *known;
+  if (token_ && token_->key_hash() == key) return roster_entry_of(*token_);
+  return std::nullopt;
+}
+
+std::string SecurePeers::refusal_of(const transport::TokenClaim& claim, std::uint64_t token) const {
+  const auto& roster = node_->roster();
+  if (roster.membership_history().removal_reason(claim.node) == stability::RemovalReason::expelled)
+    return "this host was expelled: to let it return, run starling invite on a member";
+  if (auto fine = check_not_revoked(token); !fine) return fine.error().detail;
+  if (!admits_by_token()) return claim.is_probe ? "" : "that node has yet to join a cluster itself";
+  if (roster.tokens().is(token, membership::TokenState::valid)) return "";
+  return "the token " + core::to_hex(token) +
+         " has not been added to the cluster: run starling token add on a member";
+}
+
+// A member remembers nothing about a host that it admits: the host enters the roster with its first
+// link. The voucher names the token, so a voucher that is kept for later ends with the token.
+void SecurePeers::answer_token(const transport::TokenClaim& claim, transport::OnWelcome answer) {
+  const auto token = find_token(identity::token_proved_by(claim.proof, claim.binding));
+  if (!token) return answer({.refusal = "unknown token"});
+  struct Job {
+    transport::OnWelcome answer;
+    core::Bytes proof;
+    core::Result<core::Bytes> voucher{};
+
+    void end(wire::Welcome welcome) {
+      welcome.token_proof = proof;
+      answer(std::move(welcome));
+    }
+  };
+  // Shared with the worker.
+  const auto job = std::make_shared<Job>(std::move(answer),
+                                         identity::token_answer(token->answer_key, claim.binding));
+  if (auto why = refusal_of(claim, token->id); !why.empty()) return job->end({.refusal = why});
+  if (claim.is_probe) return job->end({.report = report_(claim.node)});
+  const bool is_taken = workers_.submit(
+      [job, key = credentials_.key, id = credentials_.id, host = claim.key, token = token->id] {
+        job->voucher = identity::make_voucher(key, id, host, token);
+      },
+      [this, job, claim, token = token->id] {
+        // The token may have been revoked meanwhile.
+        const auto why = job->voucher ? refusal_of(claim, token) : job->voucher.error().detail;
+        job->end(why.empty() ? welcome_with(*job->voucher) : wire::Welcome{.refusal = why});
+      });
+  if (!is_taken) job->end({.refusal = "the member is busy, try again"});
+}
+
+}

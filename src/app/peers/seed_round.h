@@ -1,0 +1,53 @@
+#pragma once
+// One round of questions to the seeds: resolves their names, then asks each address for its report.
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "app/peers/secure_peers.h"
+#include "membership/founding.h"
+#include "net/name_lookup.h"
+
+namespace starling::app {
+
+core::Bytes encode_report(const membership::SeedReport& report);
+core::Result<membership::SeedReport> decode_report(core::BytesView bytes);
+
+class SeedRound {
+ public:
+  using Answers = std::vector<membership::SeedAnswer>;
+  struct Options {
+    std::set<std::string> seeds;  // "host:port"
+    std::size_t addresses_max;    // If there are more, a random sample is asked.
+    wire::Hello self;
+    const net::Proxy* proxy;  // Null: none.
+  };
+
+  // `done` gets the answers of all other processes, in random order. It runs in a later turn, and
+  // may destroy the round.
+  SeedRound(net::EventLoop& loop, SecurePeers& peers, Options options, core::Prng prng,
+            std::function<void(const Answers&)> done);
+
+ private:
+  void on_resolved(const std::string& seed, const net::NameLookup::Resolved& resolved);
+  void on_answer(const std::string& address, const core::Result<core::Bytes>& answer);
+  void advance();
+
+  net::EventLoop& loop_;
+  SecurePeers& peers_;
+  const Options options_;
+  core::Prng prng_;
+  std::function<void(const Answers&)> done_;
+  std::map<std::string, std::unique_ptr<net::NameLookup>> lookups_;
+  std::set<std::string> resolved_;  // Moves to `unasked_` after the last look-up.
+  std::vector<std::string> unasked_;
+  std::map<std::string, std::unique_ptr<transport::Enrolment>> probes_;
+  Answers answers_;
+  net::Timer next_step_{loop_, [this] { advance(); }};
+};
+
+}

@@ -1,0 +1,225 @@
+#include "app/peers/seed_service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "app/limits.h"
+#include "core/assert.h"
+
+namespace starling::app {
+namespace {
+
+using namespace std::chrono_literals;
+using membership::Founding;
+using membership::SeedAnswer;
+using membership::SeedReport;
+
+constexpr core::Duration seed_pause_min = 250ms;
+// Applications wait for a node that has no cluster.
+constexpr core::Duration seed_pause_waiting = 5s;
+// A question that nobody answers costs a few packets. An answer costs a handshake.
+constexpr core::Duration seed_pause_unanswered = 20s;
+constexpr core::Duration seed_pause_answered = 10min;
+// After a start, most members are still at their old addresses.
+constexpr core::Duration old_addresses_wait = 3s;
+
+bool has_no_cluster(const node::Status& status, const membership::Roster& roster) {
+  return status.first_sync && roster.size() + roster.forgotten_count() <= 1;
+}
+
+// A restarted node assumes at first that its members are alive, so a link must confirm that.
+bool is_in_contact(const node::Status& status) {
+  const auto alive = std::ranges::count_if(status.members, [](const auto& member) {
+    return member.is_in_roster && member.state == membership::MemberState::alive;
+  });
+  const auto is_linked = [](const auto& member) { return !member.is_self && member.is_linked; };
+  return std::cmp_greater(2 * alive, status.roster_members) &&
+         std::ranges::any_of(status.members, is_linked);
+}
+
+}
+
+SeedService::SeedService(Parts parts, core::Prng prng) : parts_{std::move(parts)}, prng_{prng} {
+  parts_.peers.set_waiting(parts_.settings.peers.has_token());
+  parts_.peers.offer_report(
+      [this](core::NodeId asker) { return encode_report(report_for(asker)); });
+}
+
+SeedService::Need SeedService::need_of(const node::Status& status) const {
+  if (!parts_.settings.peers.has_token()) return Need::none;
+  // Only an operator knows whether a restored store should join, or begin a new cluster.
+  if (parts_.peers.credentials().restored_from || parts_.node.has_left_in_this_run())
+    return Need::none;
+  if (has_no_cluster(status, parts_.node.roster())) return Need::cluster;
+  if (status.forgotten_by) return Need::readmission;
+  return is_in_contact(status) ? Need::none : Need::contact;
+}
+
+SeedReport SeedService::report_for(core::NodeId asker) const {
+  const auto status = parts_.node.status(parts_.loop.now(), node::Node::Members::none);
+  const auto& roster = parts_.node.roster();
+  const auto& founders = parts_.settings.peers.founders;
+  const bool is_idle = parts_.joins.state() == JoinService::State::idle;
+  auto stage =
+      membership::stage_of_member(status.is_ready() && !status.forgotten_by && is_idle,
+                                  roster.size() + roster.forgotten_count(), founders.size());
+  if (has_no_cluster(status, roster))
+    stage =
+        is_idle && parts_.node.is_empty() ? SeedReport::Stage::waiting : SeedReport::Stage::busy;
+  return {.stage = stage,
+          .run = parts_.hello().run,
+          .name = status.name,
+          .founders = founders,
+          .id = status.id,
+          .cluster = parts_.peers.cluster_of_data(),
+          .counts_asker = roster.contains(asker),
+          .removal = roster.membership_history().removal_reason(asker)};
+}
+
+void SeedService::on_status(const node::Status& status) {
+  const auto need = need_of(status);
+  parts_.peers.set_waiting(need == Need::cluster || parts_.node.has_left() ||
+                           status.readiness == node::Readiness::forgotten);
+  if (std::exchange(need_, need) == need) return;
+  obstacle_ = need == Need::cluster ? "it is asking its seeds" : "";
+  pause_ = seed_pause_min;
+  if (phase_ != Phase::resting) return;
+  next_round_.arm(parts_.loop.now().instant + (need == Need::contact ? old_addresses_wait : 0s));
+}
+
+void SeedService::stop() {
+  phase_ = Phase::stopped;
+  next_round_.disarm();
+  round_.reset();
+}
+
+void SeedService::ask() {
+  STARLING_ASSERT(phase_ == Phase::resting);
+  if (need_ == Need::none) return;
+  const auto& peers = parts_.settings.peers;
+  if (!parts_.peers.has_token()) return rest("its settings contain no usable token");
+  auto seeds = peers.seeds;
+  if (need_ != Need::cluster) {
+    for (const auto& refusal : parts_.node.status(parts_.loop.now()).refused_peers) {
+      if (refusal.was_dialled) seeds.insert(refusal.address);
+    }
+  }
+  // A founder must not overlook a member. Any other node needs to find just one.
+  const bool asks_all = need_ == Need::cluster && peers.founders.contains(parts_.settings.name);
+  phase_ = Phase::asking;
+  round_ = std::make_unique<SeedRound>(
+      parts_.loop, parts_.peers,
+      SeedRound::Options{std::move(seeds),
+                         asks_all ? limits::seed_addresses_max : limits::seed_probes_max,
+                         parts_.hello(), peers.proxy ? &*peers.proxy : nullptr},
+      core::Prng{prng_.next()}, [this](const auto& answers) { on_round(answers); });
+}
+
+void SeedService::on_round(const SeedRound::Answers& answers) {
+  round_.reset();
+  phase_ = Phase::acting;
+  const auto status = parts_.node.status(parts_.loop.now());
+  on_status(status);
+  const bool is_answered = std::ranges::any_of(answers, [](const auto& answer) {
+    return answer.kind == SeedAnswer::Kind::reported || answer.kind == SeedAnswer::Kind::refused;
+  });
+  const auto most = is_answered ? seed_pause_answered : seed_pause_unanswered;
+  pause_ = std::min(2 * pause_, need_ == Need::cluster ? seed_pause_waiting : most);
+  const bool can_act = status.is_running() && parts_.joins.state() == JoinService::State::idle;
+  if (need_ == Need::none || !can_act) return rest(obstacle_);
+  need_ == Need::cluster ? seek_cluster(answers) : seek_members(answers);
+}
+
+void SeedService::seek_cluster(const SeedRound::Answers& answers) {
+  if (!parts_.node.is_empty())
+    return rest("it holds data, so it needs starling join --keep-data INVITATION");
+  const auto step = founding_.on_round(answers);
+  if (founding_.state() == Founding::State::confirming) pause_ = seed_pause_min;
+  if (const auto* const wait = std::get_if<Founding::Wait>(&step)) return rest(wait->reason);
+  if (std::holds_alternative<Founding::Found>(step)) return found();
+  const auto& address = std::get<Founding::Join>(step).address;
+  parts_.joins.join_by_token(address, JoinService::Purpose::first_join,
+                             [this, address](const std::string& why) {
+                               rest("the join through " + address + " has failed: " + why);
+                             });
+}
+
+// The empty store already has a roster of one and a secret. It only has to stop waiting for data.
+void SeedService::found() {
+  const auto on_durable = [this](const node::LocalReply&) {
+    parts_.notice(
+        {core::Severity::info, "founding",
+         "all founders are empty and no seed is a member: this node has founded a cluster"});
+    on_status(parts_.node.status(parts_.loop.now()));
+    rest({});
+  };
+  parts_.driver.deliver(node::LocalAdmin{{{}, on_durable}, node::LocalAdmin::Act::adopt});
+}
+
+void SeedService::seek_members(const SeedRound::Answers& answers) {
+  std::string unlinked;
+  std::string obstacle;
+  // A seed that has never heard of this node may just be out of date.
+  const bool is_counted = std::ranges::any_of(answers, [](const auto& answer) {
+    return answer.report.counts_asker && answer.report.stage != SeedReport::Stage::unready;
+  });
+  for (const auto& answer : answers) {
+    const auto& [address, kind, report, error] = answer;
+    if (kind == SeedAnswer::Kind::refused) {
+      if (unlinked.empty()) unlinked = address;  // A member needs no valid token to link.
+      if (need_ == Need::readmission) obstacle = "seed " + address + ": " + error;
+    }
+    if (kind != SeedAnswer::Kind::reported || !report.is_member()) continue;
+    if (report.cluster != parts_.peers.cluster()) {
+      obstacle = "the seed " + address + " belongs to another cluster";
+      continue;
+    }
+    if ((report.removal || !is_counted) && report.stage != SeedReport::Stage::unready)
+      return rejoin(answer);
+    const auto* const contact = parts_.node.roster().find(report.id);
+    if (contact == nullptr || !parts_.node.is_linked_to(contact->key)) unlinked = address;
+  }
+  if (is_counted) obstacle.clear();
+  unlinked.empty() ? rest(std::move(obstacle)) : dial(unlinked, std::move(obstacle));
+}
+
+// After a refusal the node dials the member. Either it gets a link after all, or it learns that it
+// was forgotten, and stops being ready.
+void SeedService::rejoin(const SeedAnswer& member) {
+  const auto on_refused = [this, member](const std::string& why) {
+    dial(member.address, member.report.removal || need_ == Need::readmission ? why : "");
+  };
+  if (const auto& removal = member.report.removal) {
+    const auto allowed = membership::may_rejoin(*removal, parts_.joins.holdings());
+    if (!allowed) return on_refused(allowed.error().detail);
+  }
+  parts_.joins.join_by_token(member.address, JoinService::Purpose::rejoin, on_refused);
+}
+
+void SeedService::dial(const std::string& address, std::string obstacle) {
+  if (phase_ == Phase::stopped) return;
+  parts_.driver.deliver(node::LocalMeet{{{}, [](const node::LocalReply&) {}}, address});
+  rest(std::move(obstacle));
+}
+
+void SeedService::rest(std::string obstacle) {
+  if (phase_ == Phase::stopped) return;
+  phase_ = Phase::resting;
+  if (need_ == Need::none) return;
+  if (!obstacle.empty() && obstacle != obstacle_) {
+    parts_.notice(need_ == Need::cluster
+                      ? core::Notice{core::Severity::info, "seeds",
+                                     "this node is waiting for a cluster: " + obstacle}
+                      : core::Notice{core::Severity::warning, "seeds",
+                                     "this node cannot join by itself: " + obstacle +
+                                         "; check its token and seeds, or run starling invite on a "
+                                         "member and starling join --keep-data INVITATION here"});
+  }
+  obstacle_ = std::move(obstacle);
+  // Nodes that start together must not ask together.
+  const auto percent = 50 + static_cast<int>(prng_.below(50));
+  next_round_.arm(parts_.loop.now().instant + pause_ * percent / 100);
+}
+
+}

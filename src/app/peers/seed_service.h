@@ -1,0 +1,74 @@
+#pragma once
+// Uses the join token and the seeds to get this node into its cluster, and back into it. While the
+// node needs its seeds, the service repeats this cycle with growing pauses:
+//
+//   resting ──▶ asking (a SeedRound) ──▶ acting (found, join, rejoin or dial) ──▶ resting
+//
+// The rules are pure: membership/founding.h and membership/rejoin_rules.h.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "app/peers/join_service.h"
+#include "app/peers/seed_round.h"
+
+namespace starling::app {
+
+class SeedService {
+ public:
+  // All outlive the service.
+  struct Parts {
+    net::EventLoop& loop;
+    node::Node& node;
+    Driver& driver;
+    SecurePeers& peers;
+    JoinService& joins;
+    const config::Settings& settings;
+    std::function<wire::Hello()> hello;
+    std::function<void(const core::Notice&)> notice;
+  };
+
+  SeedService(Parts parts, core::Prng prng);
+
+  // Call it about once a second, and before the node's token could be registered.
+  void on_status(const node::Status& status);
+  // The process is about to end: nothing new begins.
+  void stop();
+
+  // See node::Status::join_obstacle.
+  const std::string& obstacle() const { return obstacle_; }
+
+ private:
+  enum class Phase : std::uint8_t { resting, asking, acting, stopped };
+  enum class Need : std::uint8_t {
+    none,
+    cluster,     // The node has never had one.
+    contact,     // It reaches no majority, or nobody. The members may have new addresses.
+    readmission  // A member has forgotten it.
+  };
+
+  Need need_of(const node::Status& status) const;
+  membership::SeedReport report_for(core::NodeId asker) const;
+  void ask();
+  void on_round(const SeedRound::Answers& answers);
+  void seek_cluster(const SeedRound::Answers& answers);
+  void seek_members(const SeedRound::Answers& answers);
+  void found();
+  void rejoin(const membership::SeedAnswer& member);
+  void dial(const std::string& address, std::string obstacle);
+  void rest(std::string obstacle);
+
+  Parts parts_;
+  core::Prng prng_;
+  membership::Founding founding_{parts_.settings.name, parts_.settings.peers.founders};
+  Phase phase_ = Phase::resting;
+  Need need_ = Need::none;
+  std::string obstacle_;
+  core::Duration pause_{};
+  std::unique_ptr<SeedRound> round_;  // While asking.
+  net::Timer next_round_{parts_.loop, [this] { ask(); }};
+};
+
+}

@@ -1,0 +1,113 @@
+#include "app/runtime/disk_monitor.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+
+namespace starling::app {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr core::Duration tight_disk_interval = 100ms;
+// Between two calls of free_space(). After a long one, the disk belongs to others for as long,
+// unless clients wait for the space.
+constexpr core::Duration free_space_pause = 500ms;
+// Each call rewrites much of the store. So it waits for this long while deletes are still coming.
+constexpr core::Duration deletes_collected = 1s;
+// When the store does not answer for this long, the daemon reports itself as not alive.
+constexpr core::Duration probe_timeout = 30s;
+
+}
+
+void DiskMonitor::start() {
+  probed_at_ = parts_.loop.now().instant;
+  report(parts_.store.measure_disk());
+}
+
+// History must not age by a clock that may be wrong.
+core::WallTime DiskMonitor::trusted_time() const {
+  return parts_.node.is_clock_trusted() ? parts_.node.time(parts_.loop.now()) : core::WallTime{};
+}
+
+// A probe alone is not enough, because the store can often answer it from memory.
+bool DiskMonitor::is_alive() const {
+  const auto now = parts_.loop.now().instant;
+  const auto oldest_job = parts_.driver.oldest_job().value_or(now);
+  // Writes may wait for space as long as they have to.
+  return now - probed_at_ < probe_timeout &&
+         now - std::max(oldest_job, out_of_room_at_) < probe_timeout;
+}
+
+void DiskMonitor::probe() {
+  if (is_probing_) return;
+  // Filled by the worker, read by the loop.
+  auto disk = std::make_shared<store::DiskUse>();
+  is_probing_ = parts_.workers.submit(
+      [this, disk] {
+        static_cast<void>(parts_.store.fetch("probe", ports::Want::heads));
+        *disk = parts_.store.measure_disk();
+      },
+      [this, disk] {
+        is_probing_ = false;
+        probed_at_ = parts_.loop.now().instant;
+        if (disk->is_out_of_room) out_of_room_at_ = probed_at_;
+        if (disk->is_stuck && !is_stopping_) {
+          parts_.restart(
+              "the disk was full and has space again, but RocksDB does not go "
+              "on; a restart helps, and no acknowledged write is lost");
+        }
+        report(*disk);
+        if (disk->is_short || parts_.node.disk().is_tight()) {
+          free_space(disk->stale);
+          timer_.arm(parts_.loop.now().instant + tight_disk_interval);
+        }
+        if (disk->history.bytes > 0) trim_history();
+      });
+}
+
+void DiskMonitor::report(const store::DiskUse& disk) {
+  parts_.driver.deliver(node::DiskMeasured{disk.free_bytes, disk.total_bytes, disk.is_out_of_room,
+                                           disk.needed_bytes, times_freed_, disk.history});
+}
+
+void DiskMonitor::trim_history() {
+  if (is_stopping_) return;
+  auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
+  // Refused while the last job runs.
+  static_cast<void>(space_worker_.submit(
+      [this, done, now = trusted_time(), is_undoing = parts_.node.is_undoing()] {
+        *done = parts_.store.trim_history(now, is_undoing);
+      },
+      [this, done] {
+        if (!*done) parts_.give_up(done->error());
+      }));
+}
+
+// Lets the store give back the space of deleted records.
+void DiskMonitor::free_space(std::uint64_t stale) {
+  const auto began = parts_.loop.now().instant;
+  const bool is_growing = std::exchange(stale_seen_, stale) != stale;
+  const auto due = space_rests_until_ + (is_growing ? deletes_collected : core::Duration{});
+  if (is_stopping_ || began < due) return;
+  auto done = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
+  const auto finish = [this, began, done] {
+    if (!*done) return parts_.give_up(done->error());
+    const auto now = parts_.loop.now().instant;
+    space_rests_until_ =
+        now +
+        (parts_.node.disk().is_full() ? free_space_pause : std::max(now - began, free_space_pause));
+    ++times_freed_;
+    probe();
+  };
+  // Refused while the last job runs.
+  static_cast<void>(space_worker_.submit(
+      [this, done, is_full = parts_.node.disk().is_full(), now = trusted_time(),
+       is_undoing = parts_.node.is_undoing()] {
+        *done = parts_.store.trim_history(now, is_undoing);
+        if (*done) *done = parts_.store.free_space(is_full);
+      },
+      finish));
+}
+
+}

@@ -1,0 +1,62 @@
+#pragma once
+// Watches the disk: reports its free space to the node, notices when it hangs, and lets the store
+// trim its history and reclaim space.
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "app/runtime/driver.h"
+#include "net/watches.h"
+#include "net/worker_pool.h"
+#include "store/rocks_store.h"
+
+namespace starling::app {
+
+class DiskMonitor {
+ public:
+  // All outlive the monitor.
+  struct Parts {
+    net::EventLoop& loop;
+    net::WorkerPool& workers;
+    store::RocksStore& store;
+    node::Node& node;
+    Driver& driver;
+    std::function<void(const core::Error&)> give_up;
+    std::function<void(const std::string& reason)> restart;
+  };
+
+  explicit DiskMonitor(Parts parts) : parts_{std::move(parts)} {}
+
+  // Blocks for the first measurement, without which the node would accept values on a full disk.
+  void start();
+  // Measures on a worker. This also reserves disk space, and may start compactions.
+  void probe();
+  // Starts no further long jobs.
+  void stop() { is_stopping_ = true; }
+
+  // Whether the disk answers.
+  bool is_alive() const;
+  // Whether writes were waiting for space at the last probe.
+  bool is_out_of_room() const { return out_of_room_at_ >= probed_at_; }
+
+ private:
+  void report(const store::DiskUse& disk);
+  void trim_history();
+  void free_space(std::uint64_t stale);
+  core::WallTime trusted_time() const;
+
+  Parts parts_;
+  core::Instant probed_at_{};
+  core::Instant out_of_room_at_{};  // The last probe that found the disk full.
+  core::Instant space_rests_until_{};
+  std::uint64_t stale_seen_ = 0;  // See DiskUse::stale.
+  std::uint64_t times_freed_ = 0;
+  bool is_probing_ = false;
+  bool is_stopping_ = false;
+  net::Timer timer_{parts_.loop, [this] { probe(); }};  // Runs while the disk is nearly full.
+  net::WorkerPool space_worker_{parts_.loop, {.threads = 1, .jobs_max = 1}};
+};
+
+}

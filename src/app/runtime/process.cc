@@ -1,0 +1,108 @@
+#include "app/runtime/process.h"
+
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <systemd/sd-daemon.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+#include <ctime>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "config/text_file.h"
+#include "core/limits.h"
+
+extern "C" [[gnu::weak]] int mallctl(const char* name, void* old, std::size_t* old_size, void* set,
+                                     std::size_t set_size);
+
+namespace starling::app {
+
+std::uint64_t resident_bytes() {
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file{std::fopen("/proc/self/statm", "r"),
+                                                             std::fclose};
+  std::uint64_t total = 0;
+  std::uint64_t resident = 0;
+  if (!file || std::fscanf(file.get(), "%lu %lu", &total, &resident) != 2) return 0;
+  return resident * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+}
+
+// Without a thread of its own, jemalloc returns memory only while the process allocates: an idle
+// node would keep what its last load has freed. The thread cannot be requested in malloc_conf,
+// because that is read before threads can start.
+void return_memory_when_idle() {
+  bool is_on = true;
+  if (mallctl != nullptr) mallctl("background_thread", nullptr, nullptr, &is_on, sizeof is_on);
+}
+
+// Arena 4096 stands for all arenas.
+void return_memory_now() {
+  if (mallctl != nullptr) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+}
+
+DescriptorSplit split_descriptors(std::size_t limit) {
+  constexpr std::size_t others = 24;  // Event loop, listeners, standard streams, lock of the store.
+  DescriptorSplit split;
+  split.store = std::clamp<std::size_t>(limit / 4, 32, core::limits::store_files_max);
+  // A link is dialled by both sides at times.
+  split.peers = std::min(limit / 8, 2 * core::limits::roster_members_max);
+  const auto reserved = split.store + split.peers + others;
+  split.clients = limit - std::min(limit - 1, reserved);
+  return split;
+}
+
+std::size_t raise_descriptor_limit() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return 1024;
+  if (limit.rlim_cur < limit.rlim_max) {
+    auto raised = limit;
+    // More would only make programs slower that visit all descriptors.
+    raised.rlim_cur = std::min<rlim_t>(limit.rlim_max, 65'536);
+    if (raised.rlim_cur > limit.rlim_cur && setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
+  }
+  return static_cast<std::size_t>(limit.rlim_cur);
+}
+
+// If the program was started through its loader, /proc/self/exe is the loader. The loader removes
+// its own arguments from argv, so this reads the complete command line from the kernel.
+int execute_again() {
+  constexpr std::size_t bytes_max = 1024 * 1024;
+  auto line = config::read_file("/proc/self/cmdline", bytes_max, config::Privacy::any);
+  if (!line) return ENOENT;
+  std::vector<char*> arguments;
+  for (std::size_t at = 0; at < line->size(); ++at) {
+    if (at == 0 || (*line)[at - 1] == '\0') arguments.push_back(line->data() + at);
+  }
+  arguments.push_back(nullptr);
+  execv("/proc/self/exe", arguments.data());
+  return errno;
+}
+
+bool is_stderr_journal() {
+  const char* const journal = std::getenv("JOURNAL_STREAM");
+  struct stat ours{};
+  return journal != nullptr && fstat(STDERR_FILENO, &ours) == 0 &&
+         journal == std::to_string(ours.st_dev) + ":" + std::to_string(ours.st_ino);
+}
+
+void Supervisor::ready() const { sd_notify(0, "READY=1"); }
+void Supervisor::stopping() const { sd_notify(0, "STOPPING=1"); }
+void Supervisor::status(const std::string& line) const { sd_notify(0, ("STATUS=" + line).c_str()); }
+void Supervisor::alive() const { sd_notify(0, "WATCHDOG=1"); }
+
+void Supervisor::reloading() const {
+  timespec now{};
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  sd_notifyf(0, "RELOADING=1\nMONOTONIC_USEC=%lld", now.tv_sec * 1'000'000LL + now.tv_nsec / 1000);
+}
+
+void Supervisor::still_starting(const std::string& line) const {
+  // The watchdog is already active if the daemon has executed itself again.
+  sd_notifyf(0, "EXTEND_TIMEOUT_USEC=60000000\nWATCHDOG=1\nSTATUS=%s", line.c_str());
+}
+
+}
