@@ -409,6 +409,12 @@ void Joining::log_vouched_for(const membership::Roster& next) {
     const bool is_by_us = is_present || member.inviter == identity_.former_id;
     const bool is_new = !rosters_.newest().contains(id);
     if (!member.inviter || !is_by_us || !is_new || id == options_.id) continue;
+    if (is_present && next.tokens().find(member.invitation) != nullptr) {
+      out_.notice(core::Severity::info, "roster",
+                  membership::called(member) + " has joined through this node with the token " +
+                      core::to_hex(member.invitation));
+      continue;
+    }
     out_.notice(is_present ? core::Severity::info : core::Severity::warning, "roster",
                 membership::called(member) +
                     " has joined with a key of this node, as an invited host or as a copy; if it "
