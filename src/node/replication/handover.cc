@@ -239,7 +239,7 @@ void Handover::fail_leave(std::string why) {
 void Handover::commit_leave(core::NodeId receiver) {
   if (auto why = objection(); !why.empty()) return fail_leave(std::move(why));
   receiver_ = receiver;
-  writer_.mark_handed_over();
+  writer_.set_handed_over(true);
   storage_.records.write_meta(ports::Meta::left_as, core::little_endian(shared_.options.id.value));
   enter(State::awaiting_removal);
 }
@@ -312,7 +312,6 @@ bool Handover::has_unsent_writes() const {
     return false;
   const auto& stability = storage_.stability;
   if (inherited_at_ && !stability.has_covered_one_after(*inherited_at_)) return true;
-  if (writer_.is_handed_over()) return false;
   const bool are_earlier_held = writer_.was_handed_over_at_start() || shared_up_to_ ||
                                 stability.has_covered_one_after(writer_.last_stamp_before_start());
   const auto last = writer_.last_client_stamp();
@@ -328,7 +327,7 @@ void Handover::finish_shutdown(core::NodeId receiver) {
   };
   const bool has_members = parts_.joining.roster().size() > 1;
   if (receiver) {
-    writer_.mark_handed_over();
+    writer_.set_handed_over(true);
     log(core::Severity::info, name_of(receiver) + " holds all data of this node");
   } else if (has_members && has_unsent_writes()) {
     log(core::Severity::warning,
@@ -357,6 +356,8 @@ void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
   // The peer may be the only member that knows of an expulsion, or of the result of a roll call.
   const bool holds_all = request.roster_hash == roster_version() &&
                          (is_equal || stability.frontier_of(peer) >= request.cut);
+  // This store may now hold the only copy of the peer's data.
+  if (holds_all && state_ == State::serving) writer_.set_handed_over(false);
   reply(peer, request.number,
         holds_all ? HandoverResult::holds_all : HandoverResult::lacks_records);
 }

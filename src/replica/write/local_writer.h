@@ -71,7 +71,7 @@ class LocalWriter {
   // ---- what the members have got ----------------------------------------------------------------
   // A member has taken over all data. The mark is stored, and the next write of a client clears it.
   // Documents do not count, because a node writes some by itself.
-  void mark_handed_over() { set_handed_over(true); }
+  void set_handed_over(bool is_handed_over);
   bool is_handed_over() const { return is_handed_over_; }
   bool was_handed_over_at_start() const { return was_handed_over_at_start_; }
   // All other members hold the writes of this process up to here.
@@ -125,7 +125,6 @@ class LocalWriter {
                 std::span<const core::Record* const> seen) const;
   core::Context take_lost_context(const core::Bytes& key);
   void renew_lease();
-  void set_handed_over(bool is_handed_over);
   void save_last_write();
   void maintain_heard();
   void note_when_durable(core::Hlc bound);

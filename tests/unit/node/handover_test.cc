@@ -189,6 +189,13 @@ TEST_CASE_FIXTURE(Members, "shutdown: a node that is forgotten afterwards starts
     host.deliver(verdict);
     CHECK(try_write(host) == Refusal::forgotten);
   }
+  SUBCASE("it has taken over the data of another member since") {
+    host.pass(1s);
+    const auto& roster = host.node.roster();
+    const HandoverRequest request{.roster_hash = roster.hash() ^ roster.hash_of_keys()};
+    host.deliver(FrameReceived{{3}, {{}, request}});
+    CHECK_FALSE(host.node.is_handed_over());
+  }
   SUBCASE("it is at work, so it goes on and warns") {
     REQUIRE_FALSE(try_write(host));
     CHECK(decode_meta_number(host.store.meta.at(ports::Meta::handed_over)) == 0);
