@@ -159,8 +159,9 @@ def outages(cluster):
         cluster.wait_equal()
         equal([node.redis("EXISTS", "work") for node in cluster.nodes], [0, 0, 0])
     with checks.case("a host does not pop once a member has told it that it was forgotten"):
-        far.stop()
-        wait_until(lambda: office.cli("forget", far.name, "--yes").returncode == 0, 60, "the host is forgotten", 0.5)
+        far.redis("SET", "at work", 1)
+        far.kill()  # After a handover it would refuse all writes.
+        office.cli("forget", far.name, "--expel", "--yes", check=True)
         near.stop()
         far.start(resp__allow_pops=[""]).wait_running()
         wait_until(lambda: "has to join its cluster again" in error_of(far.redis, "RPOP", "work"), 60, "the refusal", 0.1)
