@@ -121,7 +121,7 @@ struct Contact {
   core::NodeId inviter{};  // The member that vouched for it; zero: none, or not known.
   std::vector<KeyChange> key_changes{};
   std::uint64_t invitation = 0;  // The id of its token, or of its host's last invitation; 0: none.
-  Standing standing{};
+  VoterStanding standing{};
   friend bool operator==(const Contact&, const Contact&) = default;
 };
 
@@ -133,7 +133,7 @@ struct RosterEntry {
   core::NodeId inviter{};
   std::vector<KeyChange> key_changes{};
   std::uint64_t invitation = 0;
-  Standing standing{};
+  VoterStanding standing{};
   friend bool operator==(const RosterEntry&, const RosterEntry&) = default;
 };
 

@@ -29,7 +29,7 @@ RollCount count_roll(Roll roll) {
   return count;
 }
 
-Standing standing_in(Roll roll, core::NodeId id) {
+VoterStanding standing_in(Roll roll, core::NodeId id) {
   const auto entry = std::ranges::find(roll, id, &RollEntry::id);
   STARLING_ASSERT(entry != roll.end());
   STARLING_ASSERT(entry->presence == Presence::present);
@@ -58,10 +58,10 @@ RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room) {
   for (const auto& [id, standing, presence] : roll) {
     if (presence == Presence::overdue && !standing.is_expired() && room > 0) {
       --room;
-      changes.standings[id] = {standing.steps, Standing::Tenure::expired};
+      changes.standings[id] = {standing.steps, VoterStanding::Tenure::expired};
     } else if (presence == Presence::present && standing.is_candidate()) {
-      changes.standings[id] = {standing.in(Standing::Phase::voter).steps,
-                               Standing::Tenure::established};
+      changes.standings[id] = {standing.in(VoterStanding::Phase::voter).steps,
+                               VoterStanding::Tenure::established};
     }
   }
   return changes;

@@ -27,7 +27,7 @@ enum class Presence : std::uint8_t {
 // A roll has one entry for each member of the roster, the caller included.
 struct RollEntry {
   core::NodeId id;
-  Standing standing;
+  VoterStanding standing;
   Presence presence = Presence::away;
 };
 using Roll = std::span<const RollEntry>;
@@ -36,7 +36,7 @@ using Roll = std::span<const RollEntry>;
 bool has_quorum(Roll roll);
 
 struct RosterChanges {
-  std::map<core::NodeId, Standing> standings;
+  std::map<core::NodeId, VoterStanding> standings;
   std::vector<core::NodeId> removals;
 
   bool is_empty() const { return standings.empty() && removals.empty(); }

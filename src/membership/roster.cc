@@ -111,7 +111,7 @@ core::Result<void> check_entry(const RosterEntry& entry) {
   if (!entry.key.empty() && entry.key.size() != core::limits::key_hash_bytes) {
     return core::fail(core::Errc::malformed, "a key hash of another length");
   }
-  if (entry.standing.tenure > Standing::Tenure::expired) {
+  if (entry.standing.tenure > VoterStanding::Tenure::expired) {
     return core::fail(core::Errc::malformed, "an unknown tenure");
   }
   if (entry.key_changes.size() > core::limits::key_changes_max) {
@@ -377,7 +377,7 @@ bool Roster::set_keys(const Contact& member) {
   return true;
 }
 
-bool Roster::raise_standing(core::NodeId id, Standing standing) {
+bool Roster::raise_standing(core::NodeId id, VoterStanding standing) {
   const auto* const known = find(id);
   if (known == nullptr) return false;
   const auto merged = merge(known->standing, standing);
@@ -448,7 +448,7 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   for (auto& entry : contents.entries) {
     entry.invitation = reader.number(number_bytes);
     entry.standing.steps = static_cast<std::uint32_t>(reader.number(4));
-    entry.standing.tenure = static_cast<Standing::Tenure>(reader.number(1));
+    entry.standing.tenure = static_cast<VoterStanding::Tenure>(reader.number(1));
   }
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     const core::NodeId id{reader.number(number_bytes)};

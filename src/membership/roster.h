@@ -91,7 +91,7 @@ class Roster {
   // Replaces what this roster says about the keys of a member. Returns true when that is new.
   bool set_keys(const Contact& member);
   // Merges this into the standing of a member. Returns true when that is new.
-  bool raise_standing(core::NodeId id, Standing standing);
+  bool raise_standing(core::NodeId id, VoterStanding standing);
   // Notes who has forgotten a node, unless that is known.
   void add_removal(const Removal& removal) { to_change().add_removals({{removal.id, removal.by}}); }
   // Zero if it is not known.

@@ -11,7 +11,7 @@
 
 namespace starling::membership {
 
-struct Standing {
+struct VoterStanding {
   enum class Phase : std::uint8_t { candidate, voter, handed_over };
   enum class Tenure : std::uint8_t {
     newcomer,     // It has never been a voter.
@@ -31,17 +31,17 @@ struct Standing {
   constexpr bool is_voter() const { return phase() == Phase::voter && is_established(); }
 
   // Moves forward to `next`, unless it is there.
-  constexpr Standing in(Phase next) const {
+  constexpr VoterStanding in(Phase next) const {
     auto moved = *this;
     while (moved.phase() != next) ++moved.steps;
     return moved;
   }
 
-  friend constexpr bool operator==(const Standing&, const Standing&) = default;
+  friend constexpr bool operator==(const VoterStanding&, const VoterStanding&) = default;
 };
 
 // Commutative, associative, idempotent.
-constexpr Standing merge(const Standing& a, const Standing& b) {
+constexpr VoterStanding merge(const VoterStanding& a, const VoterStanding& b) {
   return {std::max(a.steps, b.steps), std::max(a.tenure, b.tenure)};
 }
 

@@ -61,7 +61,7 @@ void fields(auto& pass, Is<membership::RosterEntry> auto& entry) {
                 AtMost{core::limits::key_changes_max, "changes of a key"});
   pass(FIELD(Invitation), entry.invitation);
   pass(FIELD(Steps), entry.standing.steps);
-  pass(FIELD(Tenure), entry.standing.tenure, UpTo{membership::Standing::Tenure::expired});
+  pass(FIELD(Tenure), entry.standing.tenure, UpTo{membership::VoterStanding::Tenure::expired});
 }
 
 void fields(auto& pass, Is<membership::Removal> auto& removal) {

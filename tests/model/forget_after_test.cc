@@ -19,7 +19,7 @@ namespace starling::model::forget_after_test {
 namespace {
 
 using membership::Presence;
-using membership::Standing;
+using membership::VoterStanding;
 
 constexpr std::size_t ids_max = 10;
 using Ids = std::bitset<ids_max>;
@@ -37,7 +37,7 @@ enum class Flaw {
 
 struct ToyRoster {
   Ids known, removed, left;
-  std::array<Standing, ids_max> standings{};
+  std::array<VoterStanding, ids_max> standings{};
 
   Ids members() const { return known & ~removed & ~left; }
   void unite(const ToyRoster& other) {
@@ -45,7 +45,7 @@ struct ToyRoster {
     removed |= other.removed;
     left |= other.left;
     for (std::size_t id = 0; id < ids_max; ++id)
-      standings[id] = members()[id] ? merge(standings[id], other.standings[id]) : Standing{};
+      standings[id] = members()[id] ? merge(standings[id], other.standings[id]) : VoterStanding{};
   }
   friend bool operator==(const ToyRoster&, const ToyRoster&) = default;
 };
@@ -65,12 +65,13 @@ class Hosts {
     if (size() == ids_max || !is_up(inviter)) return;
     auto roster = hosts_[inviter].roster;
     roster.known.set(size());
-    if (flaw_ == Flaw::joiner_votes) roster.standings[size()] = {1, Standing::Tenure::established};
+    if (flaw_ == Flaw::joiner_votes)
+      roster.standings[size()] = {1, VoterStanding::Tenure::established};
     hosts_.push_back({roster});
   }
   void hand_over(std::size_t id, std::size_t receiver) {
     if (!is_up(id)) return;
-    own(id) = own(id).in(Standing::Phase::handed_over);
+    own(id) = own(id).in(VoterStanding::Phase::handed_over);
     send_roster(id, receiver);
     hosts_[id].state = State::stopped;
   }
@@ -83,7 +84,7 @@ class Hosts {
   void restart(std::size_t id) {
     if (hosts_[id].state == State::left) return;
     hosts_[id] = {hosts_[id].roster};
-    using enum Standing::Phase;
+    using enum VoterStanding::Phase;
     if (own(id).is_handed_over())
       own(id) = own(id).in(flaw_ == Flaw::restarted_votes ? voter : candidate);
   }
@@ -172,7 +173,7 @@ class Hosts {
   bool may_link(std::size_t a, std::size_t b) const {
     return is_up(a) && is_up(b) && !hosts_[a].roster.removed[b] && !hosts_[b].roster.removed[a];
   }
-  Standing& own(std::size_t id) { return hosts_[id].roster.standings[id]; }
+  VoterStanding& own(std::size_t id) { return hosts_[id].roster.standings[id]; }
   void for_each(Ids ids, auto act) {
     for (std::size_t id = 0; id < size(); ++id) {
       if (ids[id]) act(id);

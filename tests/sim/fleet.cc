@@ -80,7 +80,7 @@ void Fleet::found(std::size_t members) {
   for (std::size_t i = 0; i < members; ++i) {
     const auto contact = hosts_[i]->enrol(*hosts_[0]);
     contents.entries.push_back({{contact.id}, contact.name, hosts_[i]->place(), contact.key});
-    contents.entries.back().standing = {1, membership::Standing::Tenure::established};
+    contents.entries.back().standing = {1, membership::VoterStanding::Tenure::established};
   }
   const auto first = contents.entries.front().interval.id;
   std::ranges::sort(contents.entries, {}, [](const auto& entry) { return entry.interval.id; });

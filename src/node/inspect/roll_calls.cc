@@ -44,12 +44,13 @@ void RollCalls::poll(Readiness readiness, membership::Effects& effects) {
   if (!shared_.replica.has_begun() || shared_.replica.storage.is_renewing()) return;
   if (farewell_ || readiness == Readiness::stopping || readiness == Readiness::left) return;
   if (own_standing().is_handed_over())
-    joining_.raise_standings({{self_, own_standing().in(membership::Standing::Phase::candidate)}});
-  for (const auto id : std::exchange(silent_, {})) members_.suspect(id, now(), effects);
+    joining_.raise_standings(
+        {{self_, own_standing().in(membership::VoterStanding::Phase::candidate)}});
+  for (const auto id : std::exchange(silent_, {})) members_.suspect(id, instant(), effects);
   // Polls come about once a second, so one that is slightly early counts, too.
-  const auto elapsed = now() - ticked_at_.value_or(now());
+  const auto elapsed = instant() - ticked_at_.value_or(instant());
   if (ticked_at_ && elapsed < tick_ * 3 / 4) return;
-  ticked_at_ = now();
+  ticked_at_ = instant();
   measure_absences(std::min(elapsed, observed_step_max));
   if (readiness != Readiness::ready || is_calling_ || !is_call_due()) return;
   is_calling_ = true;
@@ -80,9 +81,10 @@ void RollCalls::measure_absences(core::Duration elapsed) {
   for (const auto id : watched)
     seems_present(id) ? absences_.on_seen(id) : absences_.on_missed(id, elapsed);
   using enum membership::Absences::Stored;
-  const bool may_wait = now() < saved_at_ + std::min(forget_after_ / 16, absences_save_pause_max);
+  const bool may_wait =
+      instant() < saved_at_ + std::min(forget_after_ / 16, absences_save_pause_max);
   if (absences_.stored() == exact || (absences_.stored() == too_short && may_wait)) return;
-  saved_at_ = now();
+  saved_at_ = instant();
   shared_.replica.storage.records.write_meta(ports::Meta::absences, absences_.save());
 }
 
@@ -118,21 +120,21 @@ membership::RosterChanges RollCalls::changes_after(membership::Roll roll) const 
 bool RollCalls::is_call_due() {
   if (const auto version = version_of(joining_.roster()); version != roster_version_) {
     roster_version_ = version;
-    roster_changed_at_ = called_at_ = now();
+    roster_changed_at_ = called_at_ = instant();
     backoff_ = {};
     wanted_since_.reset();
   }
   const auto roll = expected_roll();
   // A member that dies together with all its neighbours seems alive until somebody asks for it.
-  const bool is_check_due = is_on() &&
-                            now() >= called_at_ + std::max(forget_after_ / 4, roster_spread_time) &&
-                            std::ranges::any_of(roll, [this](const auto& entry) {
-                              return entry.id != self_ && entry.presence == Presence::present &&
-                                     !shared_.links.is_up(entry.id);
-                            });
+  const bool is_check_due =
+      is_on() && instant() >= called_at_ + std::max(forget_after_ / 4, roster_spread_time) &&
+      std::ranges::any_of(roll, [this](const auto& entry) {
+        return entry.id != self_ && entry.presence == Presence::present &&
+               !shared_.links.is_up(entry.id);
+      });
   const bool has_work = !changes_after(roll).is_empty();
   if (!has_work) backoff_ = {};
-  if ((!has_work && !is_check_due) || now() < called_at_ + backoff_) {
+  if ((!has_work && !is_check_due) || instant() < called_at_ + backoff_) {
     wanted_since_.reset();
     return false;
   }
@@ -140,13 +142,13 @@ bool RollCalls::is_call_due() {
   const auto rank = std::ranges::count_if(roll, [this](const auto& entry) {
     return entry.id < self_ && entry.presence == Presence::present;
   });
-  if (!wanted_since_) wanted_since_ = now();
-  return now() > *wanted_since_ + 2 * tick_ * std::bit_width(static_cast<std::size_t>(rank));
+  if (!wanted_since_) wanted_since_ = instant();
+  return instant() > *wanted_since_ + 2 * tick_ * std::bit_width(static_cast<std::size_t>(rank));
 }
 
 std::optional<gossip::MemberSet> RollCalls::answer(const Survey& call) {
   if (call.heartbeat.keys_hash != joining_.hash_of_keys()) return std::nullopt;
-  called_at_ = now();
+  called_at_ = instant();
   wanted_since_.reset();
   backoff_ = std::min(
       {2 * backoff_ + tick_, roll_backoff_max, is_on() ? forget_after_ / 4 : roll_backoff_max});
@@ -164,8 +166,8 @@ void RollCalls::conclude(const SurveyReply& answers) {
   if (version_of(joining_.newest_roster()) != roster_version_) return;
   if (shared_.replica.storage.is_renewing() || farewell_) return;
   auto roll = expected_roll();
-  const bool suspects =
-      is_on() && now() >= roster_changed_at_ + roster_spread_time && !neighbours_.isolated_since();
+  const bool suspects = is_on() && instant() >= roster_changed_at_ + roster_spread_time &&
+                        !neighbours_.isolated_since();
   for (std::size_t place = 0; place < roll.size(); ++place) {
     auto& [id, standing, presence] = roll[place];
     if (answers.equal.contains(place)) {
@@ -188,7 +190,7 @@ void RollCalls::conclude(const SurveyReply& answers) {
 
 // ---- shutdown -----------------------------------------------------------------------------------
 
-membership::Standing RollCalls::own_standing() const {
+membership::VoterStanding RollCalls::own_standing() const {
   return joining_.newest_roster().find(self_)->standing;
 }
 
@@ -199,11 +201,12 @@ void RollCalls::on_handed_over(core::NodeId receiver, std::move_only_function<vo
   std::erase_if(roll, [this](const auto& entry) {
     const auto* const member = members_.members().find(entry.id);
     return member != nullptr && member->state == membership::MemberState::left &&
-           now() < member->since + roster_spread_time;
+           instant() < member->since + roster_spread_time;
   });
   if (!membership::can_spare_vote(roll, self_)) return done();
-  joining_.raise_standings({{self_, own_standing().in(membership::Standing::Phase::handed_over)}});
-  farewell_ = {receiver, now() + farewell_timeout, std::move(done)};
+  joining_.raise_standings(
+      {{self_, own_standing().in(membership::VoterStanding::Phase::handed_over)}});
+  farewell_ = {receiver, instant() + farewell_timeout, std::move(done)};
 }
 
 std::optional<core::Instant> RollCalls::next_deadline() const {
@@ -213,7 +216,7 @@ std::optional<core::Instant> RollCalls::next_deadline() const {
 
 void RollCalls::end_turn() {
   if (!farewell_ || !farewell_->done) return;
-  if (now() >= farewell_->until || joining_.has_our_entry(farewell_->receiver))
+  if (instant() >= farewell_->until || joining_.has_our_entry(farewell_->receiver))
     std::exchange(farewell_->done, {})();
 }
 

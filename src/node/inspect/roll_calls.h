@@ -48,7 +48,7 @@ class RollCalls {
     std::move_only_function<void()> done;  // Empty once it was called.
   };
 
-  core::Instant now() const { return shared_.clock.instant(); }
+  core::Instant instant() const { return shared_.clock.instant(); }
   bool is_on() const { return forget_after_ > core::Duration{}; }
   bool seems_present(core::NodeId id) const;
   bool is_overdue(core::NodeId id) const;
@@ -58,7 +58,7 @@ class RollCalls {
   void measure_absences(core::Duration elapsed);
   bool is_call_due();
   void conclude(const SurveyReply& answers);
-  membership::Standing own_standing() const;
+  membership::VoterStanding own_standing() const;
 
   Shared& shared_;
   membership::Membership& members_;

@@ -494,7 +494,7 @@ void Joining::take_members(membership::Roster next) {
   rosters_.newest() = std::move(next);
 }
 
-void Joining::raise_standings(const std::map<core::NodeId, membership::Standing>& standings) {
+void Joining::raise_standings(const std::map<core::NodeId, membership::VoterStanding>& standings) {
   bool is_news = false;
   for (const auto& [id, standing] : standings)
     is_news |= rosters_.newest().raise_standing(id, standing);

@@ -64,7 +64,7 @@ class Joining {
   core::Result<void> remove_members(std::span<const core::NodeId> ids,
                                     stability::RemovalReason reason);
   // Merges these into the roster, and commits it if that is a change.
-  void raise_standings(const std::map<core::NodeId, membership::Standing>& standings);
+  void raise_standings(const std::map<core::NodeId, membership::VoterStanding>& standings);
   void on_meet(const LocalMeet& request);
   void on_welcomed(Welcomed&& event);
   void on_key_rotated(KeyRotated&& event);
