@@ -233,8 +233,8 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
   if (version != nullptr && version->head.stamp == last_write &&
       version->head.is_live(moment.time_ms)) {
     found.is_unknown |= version->has_lost_value();
-    found.has_expired_since =
-        version->source == Version::Source::successor && version->head.is_expired(node.now.ms());
+    found.has_expired_since = (version->source == Version::Source::successor || version->is_stub) &&
+                              version->head.is_expired(node.now.ms());
   }
   return found;
 }

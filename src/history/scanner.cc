@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "core/stub.h"
 #include "history/limits.h"
 
 namespace starling::history {
@@ -198,9 +199,11 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
           (item.first_selected == core::Hlc{} || change.hlc < item.first_selected))
         item.first_selected = change.hlc;
     }
+    const bool is_stub = source >= From::row && core::is_stub(place.key, record);
     if (head.stamp.hlc <= core::end_of(last_cut))
-      place.versions.push_back(
-          {std::move(record), source, source == From::row ? row.successor.stamp : core::Stamp{}});
+      place.versions.push_back({std::move(record), source,
+                                source == From::row ? row.successor.stamp : core::Stamp{},
+                                is_stub});
   };
   const bool is_present = row.end == core::Hlc{};
   const bool is_whole = !is_present && row.ending < trace && !row.record.is_bare;

@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "core/key.h"
+#include "core/stub.h"
 #include "store/conflict_row.h"
 #include "store/durable_files.h"
 #include "store/format.h"
@@ -313,7 +314,8 @@ class Copy {
       last_entry_ = std::move(entry);
     }
     auto record = read(key, bytes);
-    if (!record) return {};
+    // The clock lease may be lost, and under an old date a stub would read as an empty value.
+    if (!record || core::is_stub(key, *record)) return {};
     batch_.bytes += key.size() + record->value.size();
     batch_.records.add_write(key, std::nullopt, *record);
     ++found_.records;

@@ -7,6 +7,7 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/range.h"
+#include "core/stub.h"
 #include "store/history_row.h"
 #include "types/key_metadata.h"
 
@@ -30,7 +31,9 @@ class SetAside {
           snapshot->list(rest, {ports::Want::heads, part_records, core::limits::listing_bytes_max});
       if (!part) return std::unexpected(part.error());
       for (const auto& [key, record, bytes] : part->records) {
-        if (record.head.made().hlc <= bound_) continue;
+        const bool would_revive =
+            core::is_stub(record.head, bytes) && record.head.is_live(bound_.ms());
+        if (record.head.made().hlc <= bound_ && !would_revive) continue;
         if (auto moved = move(key, record.head); !moved) return std::unexpected(moved.error());
       }
       rest.begin = std::move(part->covered.end);
@@ -73,7 +76,10 @@ class SetAside {
     if (auto done = doubt_entry_of(key); !done) return done;
     if (stored->presence != ports::Presence::found) return {};
     batch_.bytes += key.size() + stored->record.value.size();
-    if (space == core::siblings) {
+    if (core::is_stub(key, stored->record)) {
+      batch_.rescues.push_back(
+          {core::Bytes{core::key_for_users(key)}, std::move(stored->record), ports::Mark::none});
+    } else if (space == core::siblings) {
       // A sibling has lost to a newer write, so only the journal can restore it.
       const auto bytes = stored->record.value.size();
       batch_.conflicts.push_back({core::Bytes{core::key_for_users(key)},

@@ -4,6 +4,7 @@
 
 #include "core/guards.h"
 #include "core/little_endian.h"
+#include "core/stub.h"
 #include "merkle/hash.h"
 
 namespace starling::store {
@@ -68,7 +69,8 @@ core::Result<StoredRecord> decode_stored(core::BytesView bytes) {
 
 ports::ReadResult read_result(const StoredRecord& stored, core::BytesView value) {
   ports::ReadResult result{ports::Presence::corrupt, stored.without_value()};
-  if (!is_sound(stored.header, value)) return result;
+  if (!is_sound(stored.header, value) && !core::is_stub(stored.header.head, stored.value_bytes))
+    return result;
   result.presence = ports::Presence::found;
   result.record.value = value;
   return result;

@@ -54,6 +54,17 @@ def check_merged(cluster):
 
 def within_window(cluster):
     office, shop = cluster.nodes
+    with checks.case("a host that was off gets expired strings without their values, and they replace its older ones"):
+        office.redis("SET", "session", "old")
+        cluster.wait_equal()
+        shop.stop()
+        office.redis("SET", "session", "x" * 100_000, "PX", 1)
+        office.stop()  # Only a repair is left to send it.
+        cluster.start(wait=False).wait_ready().wait_equal()
+        equal(shop.redis("GET", "session"), None)
+        assert wait_until(lambda: shop.status()["expired_bytes"], 10, "the count of expired records") < 1000
+        shop.cli("verify", check=True)
+        shop.cli("diff", office.name, check=True)
     with checks.case("within the window, the writes and deletes of both sides merge, and nothing is listed"):
         share(cluster)
         part(cluster)

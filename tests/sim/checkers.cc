@@ -5,6 +5,7 @@
 #include <format>
 
 #include "core/key.h"
+#include "core/stub.h"
 #include "sim/sibling_book.h"
 
 namespace starling::sim {
@@ -82,6 +83,14 @@ std::optional<Violation> check_genuine(const History& history, const core::Bytes
     });
     if (was_deleted) return std::nullopt;
     return Violation{"genuine", "a tombstone that no client wrote: " + where};
+  }
+  if (core::is_stub(key, record)) {
+    const bool was_written = std::ranges::any_of(history.writes(), [&](const Write& write) {
+      return write.intent.key == key && write.rank && write.rank->stamp == record.head.stamp &&
+             write.fate != Fate::refused && record.head.kind != core::ChangeKind::ttl_change &&
+             merkle::value_hash(value_of(write.id)) == record.head.value_hash;
+    });
+    if (was_written) return std::nullopt;
   }
   if (merkle::value_hash(record.value) != record.head.value_hash) {
     return Violation{"genuine", "a value that does not belong to its head: " + where};

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "core/stub.h"
 #include "node/limits.h"
 #include "replica/write/rewrite.h"
 #include "types/stream.h"
@@ -228,6 +229,9 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
 // Whether this node holds something newer, which writing the record would replace or bring back.
 RescueOutcome Rescue::judge(const RescueEntry& entry) {
   const auto& rescued = *entry.rescued;
+  // The clock was set back after this stub had arrived.
+  if (core::is_stub(rescued, entry.bytes) && rescued.is_live(replica_.transaction.now_ms()))
+    return RescueOutcome::corrupt;
   auto& collection = replica_.transaction.collection(core::key_for_users(entry.key));
   // Applying an entry of a stream writes a new marker.
   if (entry.present && !entry.present->tombstone && !rescued.tombstone &&

@@ -10,6 +10,7 @@
 #include "core/key.h"
 #include "core/limits.h"
 #include "core/siblings.h"
+#include "core/stub.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "replica/merge/merge_decision.h"
@@ -43,6 +44,12 @@ bool amends(const core::RecordHead& head, const ports::ReadResult& stored) {
   const auto& held = stored.record.head;
   return head.is_amended() && stored.presence == ports::Presence::found &&
          held.stamp == head.stamp && held.value_hash == head.value_hash;
+}
+
+// The stored version lacks the value that this amendment has left out.
+bool amends_stub(const core::Record& record, const ports::ReadResult& stored) {
+  return record.is_bare && amends(record.head, stored) &&
+         core::is_stub(stored.record.head, stored.value_bytes());
 }
 
 // The record amends a version that a later write has replaced here. It cannot win, but between the
@@ -96,7 +103,7 @@ bool is_sound(const ports::KeyedRecord& incoming) {
   const auto& [key, record] = incoming;
   const auto& head = record.head;
   if (!types::is_possible_at(key, head.kind)) return false;
-  if (record.is_bare) return true;
+  if (record.is_bare || core::is_stub(key, record)) return true;
   if (!head.tombstone && merkle::value_hash(record.value) != head.value_hash) return false;
   if (core::is_element(key)) return types::is_well_formed(core::split_element(key), record);
   return !head.tombstone || head.expiry_ms == 0;
@@ -518,7 +525,8 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
   const auto& stored = pin->stored();
   // An amendment may come without its value. If the value is not here, repair brings both.
   const bool has_value =
-      !record.is_bare || (amends(record.head, stored) && stored.bytes_left_out == 0);
+      !record.is_bare ||
+      (amends(record.head, stored) && !amends_stub(record, stored) && stored.bytes_left_out == 0);
   if (record.is_bare && has_value) record.value = stored.record.value;
   record.is_bare = false;
   const auto made = record.head.made();
@@ -562,7 +570,8 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
   const bool joins_ours = is_share && stored.presence == ports::Presence::found &&
                           stored.record.head.stamp == head.stamp;
   const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
-  if (record.is_bare && (!amends_ours || is_share)) return false;
+  if (record.is_bare && (!amends_ours || is_share || amends_stub(record, stored))) return false;
+  if (core::is_stub(incoming.key, record) && head.is_live(clock_.hlc().ms())) return false;
   if (storage_.isolated_keys.contains(core::key_for_users(incoming.key))) return false;
   if (!storage_.max_ttl.admits(incoming.key, head)) return false;
   if (!is_ordinary(incoming) && work.merged.incomplete.may_have(incoming.key)) return false;

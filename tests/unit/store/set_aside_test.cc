@@ -63,6 +63,20 @@ TEST_CASE("what was stamped above the bound goes to the rescue list, all else st
   CHECK(set_aside_above(store, Hlc::from_ms(right)).value() == 0);
 }
 
+TEST_CASE("a stub is readable, and leaves the store if it would be live at the earlier time") {
+  Disk disk{core::Prng{1}};
+  MemoryStore store{disk};
+  ports::Batch batch;
+  for (const auto& [key, expiry_ms] : {std::pair{"expired", right}, std::pair{"live", ahead}})
+    batch.records.add_write(core::encode_key(key), std::nullopt,
+                            core::Record{make_value(right - 1, "x", expiry_ms).head});
+  REQUIRE(store.write(batch).has_value());
+  CHECK(set_aside_above(store, Hlc::from_ms(right)).value() == 1);
+  CHECK(keys_of(store.snapshot()->list(core::all_keys(), all_values).value()) ==
+        std::vector<core::Bytes>{"expired"});
+  CHECK(store.count_rescued()->unmarked == 1);
+}
+
 TEST_CASE("large values are moved in several batches") {
   Disk disk{core::Prng{1}};
   MemoryStore store{disk};
