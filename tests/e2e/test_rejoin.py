@@ -11,6 +11,7 @@ from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
 
 JOBS = 20_000  # More than one page of `rescue list` can skip.
+ALLOWED = {"resp.allow_pops": ["queue"], "resp.allow_flush": True}
 checks = Checks()
 
 
@@ -120,7 +121,7 @@ def beyond_window(cluster):
 
 def main():
     for story, settings in (within_window, {}), (beyond_window, {"keep_deletes": "0s"}):
-        with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 2, settings) as cluster:
+        with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 2, settings | ALLOWED) as cluster:
             checks.nodes = cluster.nodes
             story(cluster)
     checks.end()
