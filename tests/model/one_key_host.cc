@@ -39,6 +39,11 @@ replica::Replica& Host::replica() {
   return process_->replica;
 }
 
+replica::Clock& Host::clock() {
+  process_->set_now(now_);
+  return process_->clock;
+}
+
 std::vector<ports::KeyedRecord> Host::call(const Body& body) {
   auto& transaction = replica().transaction;
   for (int runs = 0;; ++runs) {

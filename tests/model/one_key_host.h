@@ -30,6 +30,7 @@ class Host {
   void restart();
   history::Page read_past(const history::Query& query);
   replica::Replica& replica();
+  replica::Clock& clock();
 
   static inline const core::Bytes key = core::encode_key("k");
   testing::FakeStore store;

@@ -29,7 +29,7 @@ struct Hosts {
     clocks[host].instant += std::chrono::seconds{1};
     clocks[host].wall.ms += 1000;
   }
-  std::uint64_t now_ms(std::size_t host) { return all[host].replica().clock.hlc().ms(); }
+  std::uint64_t now_ms(std::size_t host) { return all[host].clock().hlc().ms(); }
   Read get(std::size_t host) {
     const auto held = all[host].tree();
     if (held.empty() || !held[0].record.head.is_live(now_ms(host))) return std::nullopt;
@@ -93,8 +93,7 @@ TEST_CASE("stubs change no read, and no final record") {
     Records rumour;
     // A refused message counts as lost in both clusters.
     const auto send = [&](std::size_t to, Records in_lean, Records in_plain, bool is_repair) {
-      for (const auto& one : in_plain)
-        plain.all[to].replica().clock.observe(one.record.head.made().hlc);
+      for (const auto& one : in_plain) plain.all[to].clock().observe(one.record.head.made().hlc);
       const bool is_taken = lean.all[to].take(std::move(in_lean), is_repair);
       if (is_taken) REQUIRE(plain.all[to].take(std::move(in_plain), is_repair));
       return is_taken;
