@@ -30,8 +30,15 @@ def old_backup(cluster):
         a.redis("DEL", "coupon")
         b.cli("join", a.invitation(), check=True)
         restore(c, cluster.folder / "backup")
-        c.cli("join", "--keep-data", b.invitation(), check=True)
+        invitation = b.invitation()
+        # The restore has begun a new cluster, which has forgotten the host of the backup.
+        stopped = c.cli("join", "--keep-data", invitation)
+        equal(stopped.returncode, TROUBLE)
+        assert not (c.folder / "data/cluster.secret.next").exists()
+        advice = stopped.stderr[stopped.stderr.index("starling join"):].splitlines()[0]
+        c.cli(*advice.replace("INVITATION", invitation).split()[1:], check=True)
         cluster.wait_equal()
+        equal(a.status()["roster_members"], 3)
         equal(c.redis("MGET", "session", "coupon"), [b"valid", None])
     with checks.case("a member that turns up after adopt does not bring back what was deleted since"):
         a.cli("backup", cluster.folder / "later", check=True)
@@ -68,17 +75,8 @@ def main():
         a.cli("forget", b.name, "--expel", "--yes", check=True)
         a.redis("SET", "new", "of the other site")
         b.redis("DEL", *deleted)
-        invitation = a.invitation()
-        with checks.case("a join that would let an expelled host back in stops, and changes nothing"):
-            before = b.status()["id"]
-            stopped = b.cli("join", "--keep-data", "--yes", invitation)
-            equal(stopped.returncode, TROUBLE)
-            contains(stopped.stderr, a.name, "--force")
-            assert not (b.folder / "data/cluster.secret.next").exists()
-            equal((b.status()["id"], b.redis("EXISTS", *deleted), a.status()["roster_members"]), (before, 0, 1))
-        with checks.case("the command that it prints joins, and both sites keep their changes"):
-            words = stopped.stderr[stopped.stderr.index("starling join"):].splitlines()[0].replace("INVITATION", invitation).split()[1:]
-            b.cli(*words, "--yes", check=True)
+        with checks.case("sites that have forgotten each other both keep their changes"):
+            contains(b.cli("join", "--keep-data", "--yes", a.invitation(), check=True).stdout, "had forgotten edge-a")
             cluster.wait_equal()
             equal(a.redis("EXISTS", *deleted), 0)
             equal(b.redis("EXISTS", "new"), 1)
