@@ -345,6 +345,7 @@ core::Result<void> Assembly::Inside::open_secure_peers() {
   if (!made) return std::unexpected(made.error());
   secure_peers = *std::move(made);
   secure_peers->use_proxy(proxy_options_of(settings.peers));
+  secure_peers->dial_seeds_from(settings.peers.listen);
   return {};
 }
 

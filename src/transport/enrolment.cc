@@ -65,8 +65,10 @@ void Enrolment::abandon_proof() {
 void Enrolment::try_address() {
   const auto& address = addresses_[tried_];
   is_incoming_ = false;
+  DialOptions options{.timeout = connect_timeout, .proxy = proxy_};
+  if (const auto* const at = std::get_if<TokenAt>(&credential_)) options.from = at->from;
   dialler_ = std::make_unique<Dialler>(
-      loop_, address, DialOptions{.timeout = connect_timeout, .proxy = proxy_}, prng_.fork(address),
+      loop_, address, options, prng_.fork(address),
       DialHandlers{
           [this](std::unique_ptr<net::ByteStream> stream) { on_connected(std::move(stream)); },
           [this](const std::string& why) { on_unreachable(why); }});

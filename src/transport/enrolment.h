@@ -32,6 +32,7 @@ namespace starling::transport {
 struct TokenAt {
   identity::JoinToken token;
   std::string address;
+  net::SocketAddress from{};  // See DialOptions.
 };
 using JoinCredential = std::variant<identity::Invitation, TokenAt>;
 

@@ -45,6 +45,8 @@ class SecurePeers {
   void offer(std::function<core::Bytes()> decision) { decision_ = std::move(decision); }
   // For the connections to inviting members.
   void use_proxy(transport::ProxyOptions proxy) { proxy_ = proxy; }
+  // Seeds are dialled from the same address as members, so the same firewall rules apply.
+  void dial_seeds_from(const net::SocketAddress& listen) { listen_ = listen; }
   const transport::Security& security() const { return security_; }
   transport::SealedChannels& channels() { return channels_; }
 
@@ -130,6 +132,7 @@ class SecurePeers {
   transport::SealedChannels channels_;
   transport::Security security_;
   transport::ProxyOptions proxy_;
+  net::SocketAddress listen_{};
   const node::Node* node_ = nullptr;
   std::function<core::Bytes()> decision_ = [] { return core::Bytes{}; };
   std::optional<identity::JoinToken> token_;

@@ -24,7 +24,7 @@ std::unique_ptr<transport::Enrolment> SecurePeers::probe(
     done(std::move(answer->report));
   };
   return std::make_unique<transport::Enrolment>(
-      loop_, workers_, *tls_, transport::TokenAt{*token_, address}, std::move(hello), prng,
+      loop_, workers_, *tls_, transport::TokenAt{*token_, address, listen_}, std::move(hello), prng,
       std::move(on_answer), core::Duration{}, proxy_);
 }
 
@@ -33,7 +33,7 @@ void SecurePeers::join_by_token(const std::string& address, const wire::Hello& s
   STARLING_ASSERT(has_token());
   if (auto fine = check_not_revoked(token_->id()); !fine)
     return done(std::unexpected(fine.error()));
-  join(transport::TokenAt{*token_, address}, self, prng, {}, std::move(done));
+  join(transport::TokenAt{*token_, address, listen_}, self, prng, {}, std::move(done));
 }
 
 core::Result<void> SecurePeers::check_not_revoked(std::uint64_t token) const {
