@@ -76,7 +76,7 @@ TEST_CASE("deletes are purged although some member is always away and hosts keep
   delete_one("k");
   for (std::uint64_t day = 0; day < 6; ++day) {
     fleet.pass(30s, 1s);
-    fleet.add(newcomers.emplace_back(4 + day, std::vector<std::uint64_t>{1}));
+    fleet.add(newcomers.emplace_back(4 + day, std::vector<std::uint64_t>{1, 2, 3}));
     fleet.pass(100s, 1s);
     fleet.send_away(*next);
     fleet.bring_back(*absent);

@@ -455,7 +455,7 @@ TEST_CASE("a limit of forgotten ids is told to the operator, and no member is lo
   persisted.roster = membership::Roster::from(full)->encode();
   FakeHost host{1, {}, persisted};
   host.start();
-  CHECK(said(host, "n2").contains("can forget 16384 nodes"));
+  CHECK(said(host, "n2").contains("has forgotten 16384 nodes"));
   // The other side of a cut has forgotten others meanwhile.
   auto theirs = introduction(2, {{entry(1), entry(2)}, {{.id = {99}, .until = moved}}}, moved);
   hear(host, theirs);
