@@ -4,8 +4,8 @@ with keep_deletes = "0s". Also what a new host downloads from the full node. Tak
 
     window.py [--rounds N] [--only queue|limiter|sessions ...]
 
-Both nodes first get the same load, and the second one purges it. Then they take turns. Processor time includes the expiry and
-the purge that follow, and is the better measure on a busy machine. Exits with 1 if an aim is missed.
+Both nodes first get the same load, and the second one purges it. Then they take turns. Processor time covers both phases with their
+expiry and purges, and is the better measure on a busy machine. Exits with 1 if an aim is missed.
 """
 import argparse
 import os
@@ -67,9 +67,10 @@ class Comparison:
     def __init__(self, workload, full, zero, newcomer):
         self.workload, self.newcomer = workload, newcomer
         self.full, self.zero = self.nodes = full.start().wait_ready(), zero.start(keep_deletes="0s").wait_ready()
-        self.rates = self.seconds_before = None
+        self.rates, self.operations, self.seconds_of_download = [], 0, 0.0
 
     def take_turns(self, rounds):
+        self.operations += rounds * BATCHES_PER_ROUND * BATCH
         return [[run_round(node, self.workload) for node in self.nodes] for _ in range(rounds)]
 
     def fill(self):
@@ -79,14 +80,13 @@ class Comparison:
     def measure(self, rounds):
         await_purge(self.zero, 0)
         print(f"{self.workload.__name__}: {share_of_budget(self.full):.0%} of the budget are in use")
-        self.seconds_before = [processor_seconds(node) for node in self.nodes]
         self.rates = self.take_turns(rounds)
 
     def report(self):
         await_purge(self.zero, 0)
         await_purge(self.full, 1)
-        operations = len(self.rates) * BATCHES_PER_ROUND * BATCH
-        full, zero = ((processor_seconds(node) - before) / operations * 1e6 for node, before in zip(self.nodes, self.seconds_before))
+        full = (processor_seconds(self.full) - self.seconds_of_download) / self.operations * 1e6
+        zero = processor_seconds(self.zero) / self.operations * 1e6
         ratio = statistics.median(ours / theirs for ours, theirs in self.rates)
         peak = self.full.peak_bytes() >> 20
         print(f"{self.workload.__name__}: {statistics.median(rate for rate, _ in self.rates):,.0f} a second, {ratio:.2f} x (aim: at least {RATIO_MIN}); "
@@ -94,18 +94,19 @@ class Comparison:
         return ratio >= RATIO_MIN and peak <= MEMORY_MIB
 
     def download(self):
-        began = time.monotonic()
+        began, seconds_before = time.monotonic(), processor_seconds(self.full)
         self.newcomer.start(peers__join=self.full.invitation()).wait_ready(300)
         received = self.newcomer.status()["counters"]["peer_bytes_in"]
         print(f"{self.workload.__name__}: a new host receives {received / 2**20:.1f} MiB, and is ready after {time.monotonic() - began:.0f} s")
         self.newcomer.kill()
+        self.seconds_of_download = processor_seconds(self.full) - seconds_before
         wait_until(lambda: self.full.cli("forget", self.newcomer.name, "--yes").returncode == 0, 60, "the removal of the new host", 1)
 
 
 def main():
     workloads = {workload.__name__: workload for workload in (queue, limiter, sessions)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--rounds", type=int, default=100)
+    parser.add_argument("--rounds", type=int, default=50)
     parser.add_argument("--only", nargs="+", choices=workloads, default=workloads)
     options = parser.parse_args()
     sys.stdout.reconfigure(line_buffering=True)

@@ -84,8 +84,13 @@ void MaxTtlJob::on_documents_listed(const ports::Listing& listing) {
     if (max_ttl_.databases().contains(space)) continue;
     walking_[space] = 0;
     if (std::exchange(walked_[space], 0) == 0) continue;
-    storage_.records.write_meta(ports::Meta::max_ttl, core::encode_by_space(walked_));
+    save_walked();
   }
+}
+
+void MaxTtlJob::save_walked() {
+  storage_.records.write_meta(ports::Meta::max_ttl, core::encode_by_space(walked_));
+  storage_.records.dead().set_max_ttls(walked_);
 }
 
 bool MaxTtlJob::may_write() const {
@@ -203,7 +208,7 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
 
 void MaxTtlJob::end_walk() {
   walked_ = walking_;
-  storage_.records.write_meta(ports::Meta::max_ttl, core::encode_by_space(walked_));
+  save_walked();
   // A shortened record may have aged long ago.
   for (auto& [space, database] : max_ttl_.databases()) database.removed = {};
   if (set_aside_ == 0) return;

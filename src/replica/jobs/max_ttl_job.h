@@ -54,6 +54,7 @@ class MaxTtlJob {
   void on_walked(const ports::Listing& listing);
   void bring_within_limit(const core::Bytes& key);
   void end_walk();
+  void save_walked();
 
   core::Hlc bound_now(const Database& database) const;
   bool has_aged_records(const Database& database, core::Hlc bound) const;

@@ -6,7 +6,6 @@
 #include "core/assert.h"
 #include "core/time.h"
 #include "replica/limits.h"
-#include "types/key_metadata.h"
 
 namespace starling::replica {
 namespace {
@@ -17,7 +16,9 @@ void subtract_at_most(std::uint64_t& sum, std::uint64_t amount) { sum -= std::mi
 }
 
 DeadRecords::DeadRecords(const Persisted& persisted)
-    : bytes_{persisted.purgeable.dead}, expired_bytes_{persisted.hidden_bytes} {
+    : bytes_{persisted.purgeable.dead},
+      expired_bytes_{persisted.hidden_bytes},
+      max_ttls_{persisted.max_ttl_seconds} {
   if (persisted.purgeable.expiring != core::BySpace{}) next_ = core::Hlc{};
 }
 
@@ -39,9 +40,9 @@ void DeadRecords::on_change(const ports::Change& change) {
   });
 }
 
-void DeadRecords::on_metadata(core::BytesView before, core::BytesView after) {
-  const auto added = types::KeyMetadata::hidden_in(after);
-  const auto removed = types::KeyMetadata::hidden_in(before);
+void DeadRecords::on_metadata(core::BytesView base, core::BytesView before, core::BytesView after) {
+  const auto added = hidden_in(base, after, max_ttls_);
+  const auto removed = hidden_in(base, before, max_ttls_);
   bytes_.add(added.ended, added.weight);
   bytes_.remove(removed.ended, removed.weight);
   expired_bytes_ += added.weight;

@@ -26,7 +26,9 @@ class DeadRecords {
   // A change was added to the open batch.
   void on_change(const ports::Change& change);
   // An entry of the key metadata has changed. Empty: there is no entry.
-  void on_metadata(core::BytesView before, core::BytesView after);
+  void on_metadata(core::BytesView base, core::BytesView before, core::BytesView after);
+  // As Meta::max_ttl.
+  void set_max_ttls(const core::BySpace& max_ttls) { max_ttls_ = max_ttls; }
 
   // ---- expiry -----------------------------------------------------------------------------------
   const core::PurgePoint& position() const { return position_; }
@@ -73,6 +75,7 @@ class DeadRecords {
   core::AgeHistogram bytes_;
   core::BySpace expired_{};
   std::uint64_t expired_bytes_;
+  core::BySpace max_ttls_;
   core::PurgePoint position_;
   // No record after the position expires earlier, except those that the running listing will tell.
   std::optional<core::Hlc> next_;

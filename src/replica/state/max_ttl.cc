@@ -17,7 +17,6 @@ constexpr core::BytesView max_ttl_prefix = "life/";
 // Confirmations sort last, so a listing that is cut short has all limits and their ends.
 constexpr core::BytesView max_ttl_end_prefix = "life/end/";
 constexpr core::BytesView max_ttl_confirmation_prefix = "life/ok/";
-constexpr int max_ttl_seconds_bits = 32;
 static_assert(core::limits::max_ttl_seconds_max >> max_ttl_seconds_bits == 0);
 
 core::BytesView prefix_of(TtlDocument::Kind kind) {

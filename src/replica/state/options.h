@@ -53,6 +53,17 @@ struct Options {
   }
 };
 
+// A number of Meta::max_ttl has the seconds in this many low bits, and a hash of its history above.
+inline constexpr int max_ttl_seconds_bits = 32;
+
+// The dead elements that only this entry of the key metadata tells of. Under a max_ttl there are
+// none: each element expires itself, and is purged without the entry's knowledge.
+inline types::KeyMetadata::Hidden hidden_in(core::BytesView base, core::BytesView entry,
+                                            const core::BySpace& max_ttls) {
+  if (max_ttls[core::space_of(base)] << (64 - max_ttl_seconds_bits) != 0) return {};
+  return types::KeyMetadata::hidden_in(entry);
+}
+
 struct Persisted {
   core::Hlc clock_lease;
   core::Hlc horizon;
@@ -78,16 +89,16 @@ struct Persisted {
   // This start has taken the store back to a member's time. The node then starts as confirmed, or
   // it would again follow any member that is still ahead.
   bool was_clock_set_back = false;
-  std::uint64_t hidden_bytes = 0;  // The sum of KeyMetadata::hidden_in().
+  std::uint64_t hidden_bytes = 0;  // The sum of hidden_in().
   std::uint64_t next_end_ms = 0;   // The earliest KeyMetadata::next_end_ms().
 
-  // Call it for each entry of the key metadata, after `horizon` and `purgeable` are set.
+  // Call it for each entry of the key metadata, after the other fields are set.
   void note_entry(core::BytesView key, core::BytesView value) {
     metadata_filter.on_change(core::base_of_derived(key), std::nullopt, value);
     const auto entry = types::KeyMetadata::decode(value);
     needs_sweeps = needs_sweeps || entry.may_need_sweep(horizon);
     next_end_ms = types::earlier_end(next_end_ms, entry.next_end_ms());
-    const auto hidden = types::KeyMetadata::hidden_in(value);
+    const auto hidden = hidden_in(core::base_of_derived(key), value, max_ttl_seconds);
     purgeable.dead.add(hidden.ended, hidden.weight);
     hidden_bytes += hidden.weight;
   }

@@ -258,9 +258,10 @@ void RecordTable::write_derived(Pin pin, ports::ReadResult&& after) {
   auto& entry = *pin.entry_;
   const bool is_index_entry = key.starts_with(core::index_prefix);
   if (!is_index_entry) {
-    metadata_filter_.on_change(core::BytesView{key}.substr(core::metadata_prefix.size()),
-                               derived_value(entry.stored), derived_value(after));
-    dead_.on_metadata(derived_value(entry.stored).value_or(""), derived_value(after).value_or(""));
+    const auto base = core::BytesView{key}.substr(core::metadata_prefix.size());
+    metadata_filter_.on_change(base, derived_value(entry.stored), derived_value(after));
+    dead_.on_metadata(base, derived_value(entry.stored).value_or(""),
+                      derived_value(after).value_or(""));
   }
   if (!missing_.empty()) missing_.erase(key);
   const bool was_there = holds_value(entry.stored);

@@ -300,6 +300,11 @@ void KeySweep::drop_if_unused() {
   if (!entry_.is_empty()) return;
   if (entry_.stream.last_id != types::StreamId{})
     return entry_.count_nothing();  // Its writers are indexed.
+  // An expired key keeps its TTL record until the purge. That is cheaper to read than a range.
+  if (entry_.has_expired && entry_.removable_from > horizon_) {
+    const auto ttl = collection_.head_at(core::encode_key_ttl(key_, entry_.last_ended));
+    if (ttl && !ttl->tombstone) return;
+  }
   collection_.is_dropped_ = true;
   transaction_.each(core::range_beginning(core::begin_of_elements(key_)), core::Direction::forwards,
                     0, [this](const types::Row&) { return collection_.is_dropped_ = false; });

@@ -118,6 +118,17 @@ TEST_CASE_FIXTURE(Fleet, "no value outlives its write by more than max_ttl, on a
   CHECK(ttl_of(a, core::encode_key("k")) == "for ever");
 }
 
+TEST_CASE_FIXTURE(Fleet, "aged generations of a busy counter do not use up the tombstone budget") {
+  declare(a, 2s);
+  pass(5s);
+  send_away(c);
+  for (int generation = 0; generation < 50; ++generation) {
+    increment(a, key_of("n"));
+    pass(3s, 1s);
+  }
+  CHECK(status(a).dead_bytes < 3'000);
+}
+
 TEST_CASE_FIXTURE(Fleet, "collections and counters end max_ttl after their creation, and age") {
   declare(a, 60s);
   pass(5s);

@@ -84,18 +84,19 @@ TEST_CASE_FIXTURE(Churn, "a listing that has missed too many changes is repeated
 }
 
 TEST_CASE("the elements of expired keys count from the middle of their ends") {
+  const auto key = core::encode_key("k");
   types::KeyMetadata entry;
   entry.changes = 7;
   entry.dead_weight = 900;
   DeadRecords dead{Persisted{}};
-  dead.on_metadata("", entry.encode());
+  dead.on_metadata(key, "", entry.encode());
   CHECK(dead.expired_bytes() == 0);
   entry.note_hidden(10'000, 50'000);
   entry.note_hidden(30'000, 50'000);
-  dead.on_metadata("", entry.encode());
+  dead.on_metadata(key, "", entry.encode());
   CHECK(dead.expired_bytes() == 900);
   CHECK(dead.bytes().buckets().at(0).last == core::Cut{20});
-  dead.on_metadata(entry.encode(), "");
+  dead.on_metadata(key, entry.encode(), "");
   CHECK(dead.bytes().total() == 0);
 }
 
