@@ -6,6 +6,7 @@
 
 #include "core/limits.h"
 #include "merkle/hash.h"
+#include "replica/state/options.h"
 
 namespace starling::replica {
 namespace {
