@@ -91,7 +91,7 @@ Outcome<CheckRound> round_from(const Json& status) {
 }
 
 bool seeks_cluster(const Json& status) {
-  return status.contains("restored") || is_true(status, "rejoining") ||
+  return is_true(status, "rejoining") ||
          part(status, "refused_peers").dump().contains("this node was forgotten");
 }
 
@@ -118,7 +118,8 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
     if (roster->is_in_first_sync && verdict.is_equal()) {
       verdict.doubts.push_back(
           {"the cluster", "this node has not finished its first sync", "starling status"});
-    } else if (verdict.members == 1 && seeks_cluster(asked->object)) {
+    } else if (asked->object.contains("restored") ||
+               (verdict.members == 1 && seeks_cluster(asked->object))) {
       verdict.doubts.push_back(
           {"the cluster", "this node has to join it again", "starling doctor"});
       ++verdict.members;
