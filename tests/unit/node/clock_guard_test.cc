@@ -148,7 +148,7 @@ TEST_CASE("a lone node renews its lease only while a key has a TTL, which runs o
   FakeHost host{1};
   host.start();
   step({&host}, -2 * hour_ms);
-  host.pass(10s);
+  for (int second = 0; second < 90; ++second) host.pass(1s);  // Its first roll call commits.
   const auto lease = stored(host, ports::Meta::clock_lease);
   host.pass(5min);
   CHECK(stored(host, ports::Meta::clock_lease) == lease);
