@@ -105,22 +105,12 @@ TEST_CASE("runs with history that once broke a promise") {
       {56430606, 3},  // A record is found corrupt while its leaf is listed for a split.
       {56440128, 2},  // A frozen node refuses a single write, which then loses.
       {56440053, 8},  // Only a later write stays, in a generation with a selected TTL.
+      {56450706, 3},  // A joiner holds the only intact copy of a damaged record.
   };
   for (const auto& [seed, hosts] : runs) {
     const auto outcome =
         World{make_plan({.seed = seed, .hosts = hosts, .has_history = true}), false}.run();
     for (const auto& violation : outcome.violations) FAIL_CHECK(seed, ": ", violation.detail);
-  }
-}
-
-// Such a node once ignored rumours of elements. The run also joins two sites from one image, which
-// drops the only intact copy of the damaged record (KI-21).
-TEST_CASE("a node that is declared complete after damage loses at most the damaged record") {
-  const auto outcome =
-      World{make_plan({.seed = 56450706, .hosts = 3, .has_history = true}), false}.run();
-  for (const auto& violation : outcome.violations) {
-    CHECK(violation.detail ==
-          "increment 25 of typed-2-0 hash a on host 0 at 1700003612491.3@2e4f52aa026fb3a3 is lost");
   }
 }
 

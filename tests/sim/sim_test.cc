@@ -124,18 +124,7 @@ TEST_CASE("140 clusters of four hosts keep all promises and reach every rare pat
   CHECK(sum.stats.undos_interrupted > 3);
 }
 
-TEST_CASE("59 clusters of two hosts keep all promises") {
-  expect_all_kept(run_seeds(141, 148, 2));
-  expect_all_kept(run_seeds(150, 200, 2));
-}
-
-// KI-37. When this run has no violation, return its seed to the test above.
-TEST_CASE("a new host's history lacks a write that was replaced during its first sync") {
-  const auto outcome =
-      World{make_plan({.seed = 149, .hosts = 2, .has_history = true}), false}.run();
-  REQUIRE(outcome.violations.size() == 1);
-  CHECK(outcome.violations.front().detail.starts_with("host 0 reads key-0 at 1700003603000 "));
-}
+TEST_CASE("60 clusters of two hosts keep all promises") { expect_all_kept(run_seeds(141, 200, 2)); }
 
 TEST_CASE("one missing record shows among 1,000 busy keys, one and two hops from their writer") {
   using namespace std::chrono_literals;

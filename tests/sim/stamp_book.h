@@ -25,7 +25,7 @@ class StampBook {
   // The first `batches_left` batches are on the disk. After a power loss they are also durable.
   void on_down(std::size_t host, core::NodeId id, std::uint64_t batches_left, bool has_lost_power);
 
-  // Two hosts run under this id: until one of them notices, both may issue the same stamp.
+  // Two disks are used under this id. Until that is noticed, both may issue the same stamp.
   void on_shared(core::NodeId id) { shared_.insert(id); }
   // The host has another disk: its earlier stamps are no longer compared with its new ones.
   void on_new_disk(std::size_t host);
