@@ -76,6 +76,7 @@ HostKeys::Files HostKeys::files() const {
 }
 
 void HostKeys::replace_files(const Files& files) {
+  changing_to_.reset();
   for (const auto& entry : fs::directory_iterator{folder_.file("")}) fs::remove(entry.path());
   for (const auto& [name, bytes] : files) write_private(folder_.file(name), bytes);
 }

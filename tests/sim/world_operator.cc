@@ -312,11 +312,15 @@ void World::look_for_intruder(const std::string& notice) {
 void World::adopt_fullest(int looks) {
   if (looks > 1) timeline_.after(meet_again_after, [this, looks] { adopt_fullest(looks - 1); });
   std::optional<std::size_t> fullest;
-  const auto count_of = [&](std::size_t host) { return hosts_[host]->status()->live_records; };
+  // A host that was left alone during its first sync is current, and may have purged since.
+  const auto rank_of = [&](std::size_t host) {
+    const auto status = hosts_[host]->status();
+    return std::pair{status->is_current, status->live_records};
+  };
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (!is_ready(i)) continue;
     if (hosts_[i]->status()->is_current && !at(i).status()->first_sync) return;
-    if (!fullest || count_of(i) > count_of(*fullest)) fullest = i;
+    if (!fullest || rank_of(i) > rank_of(*fullest)) fullest = i;
   }
   if (!fullest) return;
   tell(std::format("host {} is declared complete", *fullest));
