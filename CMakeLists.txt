@@ -25,7 +25,8 @@ sub_layers(src/reconcile common "initiator responder")
 sub_layers(src/node api context "overlay calls horizon" roster replication "inspect clock")
 sub_layers(src/resp protocol lua dispatch "data server operator")
 sub_layers(tools/starling format copy client commands assurance)
-sub_layers(src/replica state write "jobs merge")
+sub_layers(src/replica cache state write "jobs merge")
+sub_layers(src/store encoding)
 
 # Each foreign library is linked to one folder, and only that folder's sources include it.
 owns(merkle PkgConfig::xxhash)

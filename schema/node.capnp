@@ -157,10 +157,10 @@ struct HandoverRequest {
 struct HandoverReply {
   # Only `ready` with `holdsAll` confirms a handover.
   number @0 :UInt64;
-  standing @1 :Standing;
+  availability @1 :Availability;
   result @2 :Result;
 
-  enum Standing {
+  enum Availability {
     notReady @0;
     # Also a node that is behind.
     ready @1;

@@ -20,7 +20,7 @@ struct Version : core::Record {
 
   Source source = Source::row;
   core::Stamp replaced_by{};  // The write that its row names as the successor.
-  bool is_stub = false;       // It had expired when it arrived: core/stub.h.
+  bool is_stub = false;       // It had expired when it arrived: types/stub.h.
 
   bool has_value() const {
     return source >= Source::row && !head.tombstone && !is_bare && !is_stub;

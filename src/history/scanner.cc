@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "core/assert.h"
-#include "core/stub.h"
 #include "history/limits.h"
+#include "types/stub.h"
 
 namespace starling::history {
 namespace {
@@ -199,7 +199,7 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
           (item.first_selected == core::Hlc{} || change.hlc < item.first_selected))
         item.first_selected = change.hlc;
     }
-    const bool is_stub = source >= From::row && core::is_stub(place.key, record);
+    const bool is_stub = source >= From::row && types::is_stub(place.key, record);
     if (head.stamp.hlc <= core::end_of(last_cut))
       place.versions.push_back({std::move(record), source,
                                 source == From::row ? row.successor.stamp : core::Stamp{},

@@ -50,7 +50,7 @@ class SecureStream {
   void resume_reading();
   void call_when_below(std::size_t bytes) { stream_->call_when_below(bytes); }
   void limit_unsent(std::size_t bytes) { stream_->limit_unsent(bytes); }
-  core::Traffic take_traffic() { return stream_->take_traffic(); }
+  pacing::Traffic take_traffic() { return stream_->take_traffic(); }
   void close();
 
   // The handshake is over, if there is one.

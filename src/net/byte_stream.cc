@@ -383,7 +383,7 @@ std::uint32_t ByteStream::packets_received() const {
   return kernel ? kernel->data_packets_received : 0;
 }
 
-core::Traffic ByteStream::take_traffic() {
+pacing::Traffic ByteStream::take_traffic() {
   auto& in = *inside_;
   const auto kernel = in.ask_kernel();
   if (!kernel) return {};

@@ -19,9 +19,9 @@
 
 #include "core/bytes.h"
 #include "core/time.h"
-#include "core/traffic.h"
 #include "net/descriptor.h"
 #include "net/event_loop.h"
+#include "pacing/traffic.h"
 
 namespace starling::net {
 
@@ -99,7 +99,7 @@ class ByteStream {
   std::uint32_t packets_received() const;
   // The bytes of IP packets since the last call, with headers, acknowledgements and
   // retransmissions. The kernel does not report the payload of packets that arrive twice.
-  core::Traffic take_traffic();
+  pacing::Traffic take_traffic();
   // This host no longer has the address that the stream uses here, so nothing can arrive.
   bool is_cut_off() const;
   // The recent delivery rate, as measured by the kernel. Zero: not known.

@@ -47,8 +47,8 @@ std::optional<std::uint64_t> MonthlyEstimate::bytes() const {
   return burst + static_cast<std::uint64_t>(usual * factor);
 }
 
-void LinkCosts::add(const core::TrafficByPeer& traffic, std::span<const node::MemberStatus> members,
-                    core::Instant now) {
+void LinkCosts::add(const pacing::TrafficByPeer& traffic,
+                    std::span<const node::MemberStatus> members, core::Instant now) {
   for (const auto& [peer, bytes] : traffic) accounts_.try_emplace(peer, MonthlyEstimate{now});
   auto before = std::exchange(accounts_, {});
   for (const auto& member : members) {
@@ -56,7 +56,7 @@ void LinkCosts::add(const core::TrafficByPeer& traffic, std::span<const node::Me
     if (entry.empty()) continue;
     auto& account = accounts_.insert(std::move(entry)).position->second;
     const auto found = traffic.find(member.id);
-    const auto bytes = found == traffic.end() ? core::Traffic{} : found->second;
+    const auto bytes = found == traffic.end() ? pacing::Traffic{} : found->second;
     if (member.is_linked) account.is_metered = member.is_metered;
     if (account.is_metered) metered_ += bytes;
     account.traffic += bytes;

@@ -10,8 +10,8 @@
 
 #include "core/ids.h"
 #include "core/time.h"
-#include "core/traffic.h"
 #include "node/api/status.h"
+#include "pacing/traffic.h"
 #include "views/measurements.h"
 
 namespace starling::observe {
@@ -40,23 +40,23 @@ class MonthlyEstimate {
 class LinkCosts {
  public:
   // `traffic` is new since the last call. Peers that are not among `members` are dropped.
-  void add(const core::TrafficByPeer& traffic, std::span<const node::MemberStatus> members,
+  void add(const pacing::TrafficByPeer& traffic, std::span<const node::MemberStatus> members,
            core::Instant now);
 
   std::map<core::NodeId, views::LinkCost> by_peer() const;
   // Includes the traffic with former members, so it only grows.
-  core::Traffic metered() const { return metered_; }
+  pacing::Traffic metered() const { return metered_; }
 
  private:
   struct Account {
     MonthlyEstimate estimate;
-    core::Traffic traffic{};
+    pacing::Traffic traffic{};
     bool is_metered = false;
     bool has_caught_up = false;
   };
 
   std::map<core::NodeId, Account> accounts_;
-  core::Traffic metered_;
+  pacing::Traffic metered_;
 };
 
 }

@@ -6,7 +6,7 @@
 #include "core/function_ref.h"
 #include "core/limits.h"
 #include "core/range.h"
-#include "store/history_row.h"
+#include "store/encoding/history_row.h"
 #include "types/key_metadata.h"
 
 namespace starling::store {

@@ -3,11 +3,11 @@
 #include <rocksdb/db.h>
 #include <rocksdb/write_batch.h>
 
-#include "store/history_row.h"
-#include "store/key_layout.h"
+#include "store/encoding/history_row.h"
+#include "store/encoding/key_layout.h"
+#include "store/encoding/stored_record.h"
 #include "store/limits.h"
 #include "store/rocks_history.h"
-#include "store/stored_record.h"
 
 namespace starling::store {
 namespace {

@@ -10,8 +10,8 @@
 #include "core/purge_point.h"
 #include "core/range.h"
 #include "ports/store.h"
-#include "store/key_layout.h"
-#include "store/stored_record.h"
+#include "store/encoding/key_layout.h"
+#include "store/encoding/stored_record.h"
 
 namespace starling::store {
 

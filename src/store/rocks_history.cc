@@ -9,8 +9,8 @@
 #include <ranges>
 #include <span>
 
-#include "store/history_row.h"
-#include "store/key_layout.h"
+#include "store/encoding/history_row.h"
+#include "store/encoding/key_layout.h"
 #include "store/limits.h"
 
 namespace starling::store {

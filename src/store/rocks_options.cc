@@ -15,10 +15,10 @@
 #include <memory>
 
 #include "core/little_endian.h"
+#include "store/encoding/stored_record.h"
 #include "store/limits.h"
 #include "store/rocks_history.h"
 #include "store/rocks_store.h"
-#include "store/stored_record.h"
 
 namespace starling::store {
 

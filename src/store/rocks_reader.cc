@@ -5,11 +5,11 @@
 
 #include <utility>
 
-#include "store/conflict_row.h"
-#include "store/history_row.h"
-#include "store/key_layout.h"
+#include "store/encoding/conflict_row.h"
+#include "store/encoding/history_row.h"
+#include "store/encoding/key_layout.h"
+#include "store/encoding/stored_record.h"
 #include "store/rocks_history.h"
-#include "store/stored_record.h"
 
 namespace starling::store {
 namespace {

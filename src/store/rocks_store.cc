@@ -25,17 +25,17 @@
 #include "core/assert.h"
 #include "core/key.h"
 #include "store/cached_reads.h"
-#include "store/conflict_row.h"
+#include "store/encoding/conflict_row.h"
+#include "store/encoding/history_row.h"
+#include "store/encoding/key_layout.h"
+#include "store/encoding/stored_record.h"
 #include "store/format.h"
-#include "store/history_row.h"
-#include "store/key_layout.h"
 #include "store/limits.h"
 #include "store/log_files.h"
 #include "store/reclaim.h"
 #include "store/rocks_history.h"
 #include "store/rocks_options.h"
 #include "store/rocks_reader.h"
-#include "store/stored_record.h"
 
 namespace starling::store {
 

@@ -16,15 +16,15 @@
 #include <utility>
 
 #include "core/key.h"
-#include "core/stub.h"
-#include "store/conflict_row.h"
 #include "store/durable_files.h"
+#include "store/encoding/conflict_row.h"
+#include "store/encoding/key_layout.h"
+#include "store/encoding/stored_record.h"
 #include "store/format.h"
-#include "store/key_layout.h"
 #include "store/log_files.h"
 #include "store/rocks_options.h"
-#include "store/stored_record.h"
 #include "store/takeover.h"
+#include "types/stub.h"
 
 namespace starling::store {
 namespace {
@@ -315,7 +315,7 @@ class Copy {
     }
     auto record = read(key, bytes);
     // The clock lease may be lost, and under an old date a stub would read as an empty value.
-    if (!record || core::is_stub(key, *record)) return {};
+    if (!record || types::is_stub(key, *record)) return {};
     batch_.bytes += key.size() + record->value.size();
     batch_.records.add_write(key, std::nullopt, *record);
     ++found_.records;

@@ -7,9 +7,9 @@
 #include "core/limits.h"
 #include "core/little_endian.h"
 #include "core/range.h"
-#include "core/stub.h"
-#include "store/history_row.h"
+#include "store/encoding/history_row.h"
 #include "types/key_metadata.h"
+#include "types/stub.h"
 
 namespace starling::store {
 namespace {
@@ -32,7 +32,7 @@ class SetAside {
       if (!part) return std::unexpected(part.error());
       for (const auto& [key, record, bytes] : part->records) {
         const bool would_revive =
-            core::is_stub(record.head, bytes) && record.head.is_live(bound_.ms());
+            types::is_stub(record.head, bytes) && record.head.is_live(bound_.ms());
         if (record.head.made().hlc <= bound_ && !would_revive) continue;
         if (auto moved = move(key, record.head); !moved) return std::unexpected(moved.error());
       }
@@ -76,7 +76,7 @@ class SetAside {
     if (auto done = doubt_entry_of(key); !done) return done;
     if (stored->presence != ports::Presence::found) return {};
     batch_.bytes += key.size() + stored->record.value.size();
-    if (core::is_stub(key, stored->record)) {
+    if (types::is_stub(key, stored->record)) {
       batch_.rescues.push_back(
           {core::Bytes{core::key_for_users(key)}, std::move(stored->record), ports::Mark::none});
     } else if (space == core::siblings) {

@@ -11,10 +11,10 @@
 
 #include "core/ids.h"
 #include "core/result.h"
-#include "core/traffic.h"
 #include "net/event_loop.h"
 #include "net/udp_socket.h"
 #include "node/api/effect.h"
+#include "pacing/traffic.h"
 #include "transport/beacons.h"
 #include "transport/counters.h"
 #include "transport/name_cache.h"
@@ -48,7 +48,7 @@ class Datagrams {
   net::SocketAddress address() const { return socket_->address(); }
   DatagramCounters counters() const;
   // The bytes of IP packets since the last call.
-  core::TrafficByPeer take_traffic() { return std::exchange(traffic_, {}); }
+  pacing::TrafficByPeer take_traffic() { return std::exchange(traffic_, {}); }
 
   // For bind().
   Datagrams(net::EventLoop& loop, NameCacheOptions names,
@@ -67,7 +67,7 @@ class Datagrams {
   std::move_only_function<void(node::BeaconReceived)> beacon_sink_;
   std::set<net::SocketAddress> beacons_from_;  // The source addresses of this node's last beacons.
   DatagramCounters counters_;
-  core::TrafficByPeer traffic_;
+  pacing::TrafficByPeer traffic_;
   std::unique_ptr<net::UdpSocket> socket_;
 };
 

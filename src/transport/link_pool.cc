@@ -212,7 +212,7 @@ struct LinkPool::Inside final : LinkOwner {
   core::Prng prng;
   std::move_only_function<void(node::Event)> sink;
   LinkCounters counters;
-  core::TrafficByPeer traffic;
+  pacing::TrafficByPeer traffic;
 
   std::map<membership::Address, Dialled> dialled;
   Links greeting;  // Connections in their handshake.
@@ -521,7 +521,7 @@ struct LinkPool::Inside final : LinkOwner {
     sink(node::LinkMoved{link.peer().node, has_repair_moved});
   }
 
-  void on_traffic(core::NodeId member, core::Traffic bytes) override { traffic[member] += bytes; }
+  void on_traffic(core::NodeId member, pacing::Traffic bytes) override { traffic[member] += bytes; }
 
   void on_measured(PeerLink& link) override {
     sink(node::LinkMeasured{link.peer().node, link.path()});
@@ -916,7 +916,7 @@ void LinkPool::move(const membership::Address& address) {
   }
 }
 
-core::TrafficByPeer LinkPool::take_traffic() {
+pacing::TrafficByPeer LinkPool::take_traffic() {
   for (const auto& [peer, link] : inside_->up) link->report_traffic();
   for (const auto& [peer, old] : inside_->asleep) old.link->report_traffic();
   return std::exchange(inside_->traffic, {});

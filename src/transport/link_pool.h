@@ -27,11 +27,11 @@
 #include "core/prng.h"
 #include "core/result.h"
 #include "core/time.h"
-#include "core/traffic.h"
 #include "net/address.h"
 #include "net/event_loop.h"
 #include "node/api/effect.h"
 #include "node/api/event.h"
+#include "pacing/traffic.h"
 #include "transport/counters.h"
 #include "transport/dialler.h"
 #include "transport/peer_link.h"
@@ -108,7 +108,7 @@ class LinkPool {
   void move(const membership::Address& address);
 
   // The bytes of IP packets since the last call, including those of closed connections.
-  core::TrafficByPeer take_traffic();
+  pacing::TrafficByPeer take_traffic();
   std::vector<LinkReport> links() const;
   const LinkCounters& counters() const;
   std::size_t queued_bytes() const;

@@ -100,7 +100,7 @@ class LinkOwner {
   // The link makes progress: part of a large message has arrived here, or any data has arrived at
   // the peer. Called at most once a second.
   virtual void on_moved(PeerLink& link, bool has_repair_moved) = 0;
-  virtual void on_traffic(core::NodeId member, core::Traffic bytes) = 0;
+  virtual void on_traffic(core::NodeId member, pacing::Traffic bytes) = 0;
   // PeerLink::path() has changed.
   virtual void on_measured(PeerLink& link) = 0;
   virtual void on_drained(PeerLink& link) = 0;

@@ -12,8 +12,8 @@
 #include "core/ids.h"
 #include "core/key.h"
 #include "core/time.h"
-#include "core/traffic.h"
 #include "node/api/status.h"
+#include "pacing/traffic.h"
 #include "policy/anchors.h"
 #include "policy/compliance.h"
 
@@ -23,7 +23,7 @@ struct Outlook;
 
 namespace starling::views {
 
-using core::Traffic;
+using pacing::Traffic;
 
 struct LinkCost {
   Traffic traffic{};        // IP packets, over all connections and datagrams.

@@ -77,7 +77,7 @@ void fields(auto& pass, Is<node::HandoverRequest> auto& request) {
 
 void fields(auto& pass, Is<node::HandoverReply> auto& reply) {
   pass(FIELD(Number), reply.number);
-  pass(FIELD(Standing), reply.standing, UpTo{node::HandoverReply::Standing::leaving});
+  pass(FIELD(Availability), reply.availability, UpTo{node::HandoverReply::Availability::leaving});
   pass(FIELD(Result), reply.result, UpTo{node::HandoverReply::Result::removed});
 }
 

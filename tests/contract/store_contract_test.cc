@@ -10,7 +10,7 @@
 
 #include "contract/store_homes.h"
 #include "core/limits.h"
-#include "store/key_layout.h"
+#include "store/encoding/key_layout.h"
 #include "support/writes.h"
 
 namespace starling::store_contract_test {

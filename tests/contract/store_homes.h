@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "store/key_layout.h"
+#include "store/encoding/key_layout.h"
 #include "store/rocks_store.h"
 #include "support/memory_store.h"
 #include "support/records.h"

@@ -26,7 +26,7 @@ TARGETS = {
               "replica/merge/ wire/ transport/bundle. transport/compression.",
     "records": "wire/record_list. transport/compression.",
     "proxy": "net/proxy.",
-    "stored": "core/record. core/key. core/by_space. store/stored_record. store/key_layout. store/conflict_row. store/listing. "
+    "stored": "core/record. core/key. core/by_space. store/encoding/stored_record. store/encoding/key_layout. store/encoding/conflict_row. store/listing. "
               "store/set_aside. merkle/saved_leaf. types/key_metadata. types/share. membership/roster. policy/member_report. "
               "app/data_dir/identity. replica/jobs/",
     "strangers": "transport/peer_link. transport/framing. transport/sealed_channels. transport/beacons. transport/enrolment. "

@@ -229,7 +229,7 @@ inline std::vector<NamedFrame> frames() {
   add("node/handover_request",
       node::HandoverRequest{
           node::HandoverRequest::Purpose::leave, 103, {1'700'000'003}, {104, {105, 106}}, 107});
-  add("node/handover_reply", node::HandoverReply{103, node::HandoverReply::Standing::stopping,
+  add("node/handover_reply", node::HandoverReply{103, node::HandoverReply::Availability::stopping,
                                                  node::HandoverReply::Result::holds_all});
   add("node/dial_test", node::DialTest{true, true});
   add("node/survey",

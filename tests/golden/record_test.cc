@@ -6,7 +6,7 @@
 #include <doctest/doctest.h>
 
 #include "core/key.h"
-#include "store/history_row.h"
+#include "store/encoding/history_row.h"
 
 namespace starling::core::record_test {
 namespace {

@@ -1,5 +1,5 @@
-// Repairs that send stubs (core/stub.h) must not change what any client reads. Each history runs on
-// two clusters of real replicas, with and without stubs. Every host has a clock of its own.
+// Repairs that send stubs (types/stub.h) must not change what any client reads. Each history runs
+// on two clusters of real replicas, with and without stubs. Every host has a clock of its own.
 
 #include <doctest/doctest.h>
 
@@ -9,9 +9,9 @@
 #include <optional>
 
 #include "core/prng.h"
-#include "core/stub.h"
 #include "merkle/hash.h"
 #include "model/one_key_host.h"
+#include "types/stub.h"
 
 namespace starling::model::stubs_test {
 namespace {
@@ -52,12 +52,12 @@ struct Hosts {
   }
   Records stubs_of(std::size_t host) {
     auto records = all[host].tree();
-    for (auto& [key, record] : records) core::stub_if_expired(key, record, now_ms(host));
+    for (auto& [key, record] : records) types::stub_if_expired(key, record, now_ms(host));
     return records;
   }
   bool has_stub(std::size_t host) {
     const auto held = all[host].tree();
-    return !held.empty() && core::is_stub(held[0].key, held[0].record);
+    return !held.empty() && types::is_stub(held[0].key, held[0].record);
   }
 
   std::array<core::Now, 3> clocks;
@@ -65,7 +65,7 @@ struct Hosts {
 };
 
 TEST_CASE("an empty value is no stub") {
-  CHECK(merkle::value_hash("") == core::hash_of_empty_value);
+  CHECK(merkle::value_hash("") == types::hash_of_empty_value);
 }
 
 TEST_CASE_FIXTURE(Hosts,

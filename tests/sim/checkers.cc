@@ -5,8 +5,8 @@
 #include <format>
 
 #include "core/key.h"
-#include "core/stub.h"
 #include "sim/sibling_book.h"
+#include "types/stub.h"
 
 namespace starling::sim {
 
@@ -84,7 +84,7 @@ std::optional<Violation> check_genuine(const History& history, const core::Bytes
     if (was_deleted) return std::nullopt;
     return Violation{"genuine", "a tombstone that no client wrote: " + where};
   }
-  if (core::is_stub(key, record)) {
+  if (types::is_stub(key, record)) {
     const bool was_written = std::ranges::any_of(history.writes(), [&](const Write& write) {
       return write.intent.key == key && write.rank && write.rank->stamp == record.head.stamp &&
              write.fate != Fate::refused && record.head.kind != core::ChangeKind::ttl_change &&

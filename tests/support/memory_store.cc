@@ -4,11 +4,11 @@
 
 #include "core/assert.h"
 #include "core/key.h"
-#include "store/conflict_row.h"
-#include "store/history_row.h"
-#include "store/key_layout.h"
+#include "store/encoding/conflict_row.h"
+#include "store/encoding/history_row.h"
+#include "store/encoding/key_layout.h"
+#include "store/encoding/stored_record.h"
 #include "store/listing.h"
-#include "store/stored_record.h"
 #include "support/row_map.h"
 
 namespace starling::store {

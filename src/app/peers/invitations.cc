@@ -8,7 +8,7 @@
 
 #include "merkle/hash.h"
 #include "views/findings.h"
-#include "views/invitations_json.h"
+#include "views/membership_json.h"
 
 namespace starling::app {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "config/text_file.h"
-#include "views/tokens_json.h"
+#include "views/membership_json.h"
 
 namespace starling::app {
 

@@ -107,11 +107,11 @@ struct HandoverRequest {
 };
 // Only `ready` with `holds_all` confirms a handover.
 struct HandoverReply {
-  enum class Standing : std::uint8_t { not_ready, ready, blocked, stopping, leaving };
+  enum class Availability : std::uint8_t { not_ready, ready, blocked, stopping, leaving };
   enum class Result : std::uint8_t { lacks_records, holds_all, removed };  // Each is durable.
 
   std::uint64_t number = 0;
-  Standing standing = Standing::not_ready;
+  Availability availability = Availability::not_ready;
   Result result = Result::lacks_records;
   friend bool operator==(const HandoverReply&, const HandoverReply&) = default;
 };

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "core/limits.h"
-#include "core/stub.h"
 #include "node/limits.h"
 #include "replica/write/rewrite.h"
 #include "types/stream.h"
+#include "types/stub.h"
 
 namespace starling::node {
 namespace {
@@ -230,7 +230,7 @@ core::Record Rescue::uncounted_part_of(const ports::Kept& listed) {
 RescueOutcome Rescue::judge(const RescueEntry& entry) {
   const auto& rescued = *entry.rescued;
   // The clock was set back after this stub had arrived.
-  if (core::is_stub(rescued, entry.bytes) && rescued.is_live(replica_.transaction.now_ms()))
+  if (types::is_stub(rescued, entry.bytes) && rescued.is_live(replica_.transaction.now_ms()))
     return RescueOutcome::corrupt;
   auto& collection = replica_.transaction.collection(core::key_for_users(entry.key));
   // Applying an entry of a stream writes a new marker.

@@ -14,20 +14,20 @@ namespace {
 
 using HandoverPurpose = HandoverRequest::Purpose;
 using HandoverResult = HandoverReply::Result;
-using Standing = HandoverReply::Standing;
+using Availability = HandoverReply::Availability;
 
 const char* clause_of(const std::optional<HandoverReply>& reply) {
   if (!reply) return " has not answered";
-  switch (reply->standing) {
-    case Standing::ready:
+  switch (reply->availability) {
+    case Availability::ready:
       break;
-    case Standing::not_ready:
+    case Availability::not_ready:
       return " is not ready, or is behind";
-    case Standing::blocked:
+    case Availability::blocked:
       return " is frozen, or its disk is too full";
-    case Standing::stopping:
+    case Availability::stopping:
       return " is stopping";
-    case Standing::leaving:
+    case Availability::leaving:
       return " is leaving";
   }
   return " has not caught up with this node";
@@ -144,7 +144,7 @@ std::vector<core::NodeId> Handover::candidates() const {
   });
   std::ranges::sort(peers, {}, [this](core::NodeId peer) {
     const auto asked = asked_of(peer);
-    const bool is_ready = asked.reply && asked.reply->standing == Standing::ready;
+    const bool is_ready = asked.reply && asked.reply->availability == Availability::ready;
     return std::tuple{is_ready ? core::Instant::min() : asked.at, shared_.links.is_metered(peer),
                       peer};
   });
@@ -166,8 +166,8 @@ void Handover::on_reply(core::NodeId peer, const HandoverReply& reply) {
     return;
   }
   if (reply.result != HandoverResult::holds_all) return;
-  if (reply.standing == Standing::stopping) shared_up_to_ = writer_.last_stamp();
-  if (reply.standing != Standing::ready) return;
+  if (reply.availability == Availability::stopping) shared_up_to_ = writer_.last_stamp();
+  if (reply.availability != Availability::ready) return;
   state_ == State::leaving ? commit_leave(peer) : finish_shutdown(peer);
 }
 
@@ -299,9 +299,9 @@ bool Handover::is_shutdown_worth_delaying() const {
   return std::ranges::any_of(candidates(), [&](core::NodeId peer) {
     const auto reply = asked_of(peer).reply;
     if (!reply) return is_early || has_unsent;
-    if (reply->standing == Standing::ready) return true;
+    if (reply->availability == Availability::ready) return true;
     // The others cannot confirm, but a second copy of a write is better than none.
-    return has_unsent && reply->standing != Standing::blocked &&
+    return has_unsent && reply->availability != Availability::blocked &&
            reply->result == HandoverResult::lacks_records;
   });
 }
@@ -364,7 +364,7 @@ void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
 
 void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult result) {
   const auto send = [this, peer, number, result] {
-    const HandoverReply message{number, standing(result == HandoverResult::holds_all), result};
+    const HandoverReply message{number, availability(result == HandoverResult::holds_all), result};
     out_.at_once(SendFrame{peer, {clock_.hlc(), message}});
   };
   if (result == HandoverResult::lacks_records) return send();
@@ -376,19 +376,19 @@ void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult res
   });
 }
 
-Standing Handover::standing(bool holds_all) const {
-  if (!holds_all && (shared_.is_frozen() || storage_.disk.is_tight())) return Standing::blocked;
-  if (state_ == State::leaving || has_left()) return Standing::leaving;
-  if (parts_.readiness.readiness() == Readiness::stopping) return Standing::stopping;
+Availability Handover::availability(bool holds_all) const {
+  if (!holds_all && (shared_.is_frozen() || storage_.disk.is_tight())) return Availability::blocked;
+  if (state_ == State::leaving || has_left()) return Availability::leaving;
+  if (parts_.readiness.readiness() == Readiness::stopping) return Availability::stopping;
   // A node that is behind may still set aside what it holds.
   const bool is_ready = storage_.lifecycle() == replica::Lifecycle::serving &&
                         parts_.readiness.is_source() && storage_.stability.is_current();
-  return is_ready ? Standing::ready : Standing::not_ready;
+  return is_ready ? Availability::ready : Availability::not_ready;
 }
 
 // A member that is about to go might never pass the new roster on.
 void Handover::remove(core::NodeId peer, std::uint64_t number) {
-  if (standing(true) != Standing::ready ||
+  if (availability(true) != Availability::ready ||
       !parts_.joining.remove_members({&peer, 1}, stability::RemovalReason::left))
     return reply(peer, number, HandoverResult::lacks_records);
   inherited_at_ = clock_.hlc();

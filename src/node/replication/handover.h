@@ -100,7 +100,7 @@ class Handover {
   // Whether this store may be the only one with its own writes, or those of a member that left.
   bool has_unsent_writes() const;
 
-  HandoverReply::Standing standing(bool holds_all) const;
+  HandoverReply::Availability availability(bool holds_all) const;
   void remove(core::NodeId peer, std::uint64_t number);
   void reply(core::NodeId peer, std::uint64_t number, HandoverReply::Result result);
   void close_links_of_removed();

@@ -9,12 +9,12 @@
 
 #include "core/guards.h"
 #include "core/key.h"
-#include "core/stub.h"
 #include "node/limits.h"
 #include "reconcile/common/size.h"
 #include "replica/limits.h"
 #include "replica/state/disk_admission.h"
 #include "stability/replacement.h"
+#include "types/stub.h"
 
 namespace starling::node {
 
@@ -312,7 +312,7 @@ void Sessions::perform(reconcile::List&& list) {
       list.range, list.options,
       [this, want = list.options.want, done = std::move(list.done)](ports::Listing listing) {
         for (auto& one : listing.records)
-          core::stub_if_expired(one.key, one.record, clock_.hlc().ms());
+          types::stub_if_expired(one.key, one.record, clock_.hlc().ms());
         const auto may_send = [this](const auto& one) {
           return replica_.writer.may_send(one.record);
         };
@@ -332,7 +332,7 @@ void Sessions::perform(reconcile::Fetch&& fetch) {
     for (auto& [key, stored] : results) {
       const bool is_whole = stored.presence == ports::Presence::found && stored.bytes_left_out == 0;
       needs_sync |= is_whole && !replica_.writer.may_send(stored.record);
-      core::stub_if_expired(key, stored.record, clock_.hlc().ms());
+      types::stub_if_expired(key, stored.record, clock_.hlc().ms());
       found.push_back(is_whole ? std::optional{std::move(stored.record)} : std::nullopt);
     }
     if (!needs_sync) return answer(done, std::move(found));

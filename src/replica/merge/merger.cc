@@ -10,7 +10,6 @@
 #include "core/key.h"
 #include "core/limits.h"
 #include "core/siblings.h"
-#include "core/stub.h"
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "replica/merge/merge_decision.h"
@@ -18,6 +17,7 @@
 #include "stability/replacement.h"
 #include "stability/rules.h"
 #include "types/generations.h"
+#include "types/stub.h"
 
 namespace starling::replica {
 namespace {
@@ -49,7 +49,7 @@ bool amends(const core::RecordHead& head, const ports::ReadResult& stored) {
 // The stored version lacks the value that this amendment has left out.
 bool amends_stub(const core::Record& record, const ports::ReadResult& stored) {
   return record.is_bare && amends(record.head, stored) &&
-         core::is_stub(stored.record.head, stored.value_bytes());
+         types::is_stub(stored.record.head, stored.value_bytes());
 }
 
 // The record amends a version that a later write has replaced here. It cannot win, but between the
@@ -103,7 +103,7 @@ bool is_sound(const ports::KeyedRecord& incoming) {
   const auto& [key, record] = incoming;
   const auto& head = record.head;
   if (!types::is_possible_at(key, head.kind)) return false;
-  if (record.is_bare || core::is_stub(key, record)) return true;
+  if (record.is_bare || types::is_stub(key, record)) return true;
   if (!head.tombstone && merkle::value_hash(record.value) != head.value_hash) return false;
   if (core::is_element(key)) return types::is_well_formed(core::split_element(key), record);
   return !head.tombstone || head.expiry_ms == 0;
@@ -571,7 +571,7 @@ bool Merger::may_take(const Work& work, const ports::KeyedRecord& incoming,
                           stored.record.head.stamp == head.stamp;
   const bool amends_ours = joins_ours || amends(head, stored) || is_late(head, stored);
   if (record.is_bare && (!amends_ours || is_share || amends_stub(record, stored))) return false;
-  if (core::is_stub(incoming.key, record) && head.is_live(clock_.hlc().ms())) return false;
+  if (types::is_stub(incoming.key, record) && head.is_live(clock_.hlc().ms())) return false;
   if (storage_.isolated_keys.contains(core::key_for_users(incoming.key))) return false;
   if (!storage_.max_ttl.admits(incoming.key, head)) return false;
   if (!is_ordinary(incoming) && work.merged.incomplete.may_have(incoming.key)) return false;

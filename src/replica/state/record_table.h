@@ -15,13 +15,13 @@
 #include "merkle/index.h"
 #include "merkle/watch.h"
 #include "ports/store.h"
+#include "replica/cache/open_records.h"
+#include "replica/cache/range_cache.h"
+#include "replica/cache/recent_records.h"
+#include "replica/cache/stored_keys.h"
 #include "replica/state/dead_records.h"
-#include "replica/state/open_records.h"
 #include "replica/state/options.h"
-#include "replica/state/range_cache.h"
-#include "replica/state/recent_records.h"
 #include "replica/state/sibling_places.h"
-#include "replica/state/stored_keys.h"
 
 namespace starling::replica {
 

@@ -15,7 +15,7 @@
 #include "resp/operator/text_operation.h"
 #include "resp/operator/vote_operation.h"
 #include "resp/protocol/numbers.h"
-#include "views/leave_json.h"
+#include "views/membership_json.h"
 #include "views/precedent_json.h"
 
 namespace starling::resp::commands {

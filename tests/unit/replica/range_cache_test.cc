@@ -1,4 +1,4 @@
-#include "replica/state/range_cache.h"
+#include "replica/cache/range_cache.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "replica/state/stored_keys.h"
+#include "replica/cache/stored_keys.h"
 
 #include <doctest/doctest.h>
 

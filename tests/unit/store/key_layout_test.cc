@@ -1,4 +1,4 @@
-#include "store/key_layout.h"
+#include "store/encoding/key_layout.h"
 
 #include <doctest/doctest.h>
 

@@ -8,7 +8,7 @@
 #include <thread>
 
 #include "contract/store_homes.h"
-#include "store/history_row.h"
+#include "store/encoding/history_row.h"
 #include "store/limits.h"
 #include "store/salvage.h"
 #include "store/takeover.h"

@@ -1,4 +1,4 @@
-#include "store/stored_record.h"
+#include "store/encoding/stored_record.h"
 
 #include <doctest/doctest.h>
 

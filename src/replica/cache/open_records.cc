@@ -1,4 +1,4 @@
-#include "replica/state/open_records.h"
+#include "replica/cache/open_records.h"
 
 #include <utility>
 

@@ -1,13 +1,18 @@
 #pragma once
-// The reply to STARLING INVITE LIST. It contains no secret.
+// The replies to STARLING INVITE LIST, TOKEN LIST and LEAVE. They contain no secret.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "core/time.h"
+#include "membership/roster.h"
+#include "node/api/status.h"
 
 namespace starling::views {
+
+std::string leave_json(const node::Status& status);
 
 struct InvitationRow {
   std::uint64_t id;
@@ -18,5 +23,8 @@ struct InvitationRow {
 };
 
 std::string invitations_json(const std::vector<InvitationRow>& rows);
+
+// `configured`: the id of the token in this node's settings.
+std::string tokens_json(const membership::Roster& roster, std::optional<std::uint64_t> configured);
 
 }

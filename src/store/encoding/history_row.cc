@@ -1,4 +1,4 @@
-#include "store/history_row.h"
+#include "store/encoding/history_row.h"
 
 #include "store/limits.h"
 

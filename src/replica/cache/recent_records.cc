@@ -1,4 +1,4 @@
-#include "replica/state/recent_records.h"
+#include "replica/cache/recent_records.h"
 
 #include <algorithm>
 #include <cstring>

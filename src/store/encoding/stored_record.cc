@@ -1,11 +1,11 @@
-#include "store/stored_record.h"
+#include "store/encoding/stored_record.h"
 
 #include <array>
 
 #include "core/guards.h"
 #include "core/little_endian.h"
-#include "core/stub.h"
 #include "merkle/hash.h"
+#include "types/stub.h"
 
 namespace starling::store {
 namespace {
@@ -69,7 +69,7 @@ core::Result<StoredRecord> decode_stored(core::BytesView bytes) {
 
 ports::ReadResult read_result(const StoredRecord& stored, core::BytesView value) {
   ports::ReadResult result{ports::Presence::corrupt, stored.without_value()};
-  if (!is_sound(stored.header, value) && !core::is_stub(stored.header.head, stored.value_bytes))
+  if (!is_sound(stored.header, value) && !types::is_stub(stored.header.head, stored.value_bytes))
     return result;
   result.presence = ports::Presence::found;
   result.record.value = value;

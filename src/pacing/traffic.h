@@ -6,7 +6,7 @@
 
 #include "core/ids.h"
 
-namespace starling::core {
+namespace starling::pacing {
 
 struct Traffic {
   std::uint64_t in = 0;
@@ -16,6 +16,6 @@ struct Traffic {
   void operator+=(const Traffic& more) { *this = {in + more.in, out + more.out}; }
 };
 
-using TrafficByPeer = std::map<NodeId, Traffic>;
+using TrafficByPeer = std::map<core::NodeId, Traffic>;
 
 }

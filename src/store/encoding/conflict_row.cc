@@ -1,4 +1,4 @@
-#include "store/conflict_row.h"
+#include "store/encoding/conflict_row.h"
 
 #include <utility>
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "ports/store.h"
-#include "replica/state/recent_records.h"
+#include "replica/cache/recent_records.h"
 
 namespace starling::replica {
 
