@@ -234,7 +234,6 @@ def stolen(a, b, c):
 
 def forgotten(a, b, c):
     with checks.case("forget ends all links within 5 s, and new ones are refused, also after a restart"):
-        c.redis("SET", "since:handover", "1")  # Otherwise it would refuse writes once it is forgotten.
         began = time.monotonic()
         c.redis("SET", "at work", "1")  # Without a write since its last shutdown, it would become read-only.
         a.cli("forget", "edge-c", "--expel", "--yes", check=True)
