@@ -105,7 +105,7 @@ TEST_CASE("a joiner's delete that the horizon passes before it has spread is und
   const std::vector<Action> way{{write, 3},     {erase, 3}, {heartbeat, 0, 1}, {heartbeat, 1, 0},
                                 {repair, 1, 3}, {inherit},  {move_horizon, 0}, {meet, 0, 1},
                                 {meet, 1, 3},   {purge, 1}, {purge, 3}};
-  CHECK(replay(bounds, way) == "a deleted value came back");
+  CHECK(replay(bounds, way) == "a current member lacked a record that another one had");
   bounds.window = 1;
   CHECK(replay(bounds, way).empty());
 }
