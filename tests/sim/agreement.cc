@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <format>
 
+#include "types/stub.h"
+
 namespace starling::sim {
 namespace {
 
@@ -30,9 +32,11 @@ std::optional<std::string> what_differs(const node::Status& one, const node::Sta
   return std::nullopt;
 }
 
-Contents above(core::Hlc horizon, Contents contents) {
+// A repair sends an expired string without its value, so only some hosts may have that value.
+Contents comparable(Contents contents, core::Hlc horizon, core::Hlc now) {
   std::erase_if(contents,
                 [&](const auto& entry) { return has_passed(horizon, entry.second.head); });
+  for (auto& [key, record] : contents) types::stub_if_expired(key, record, now.ms());
   return contents;
 }
 
@@ -53,9 +57,11 @@ std::optional<std::string> what_differs(const std::vector<HostState>& all, std::
   for (const auto& one : all) statuses.push_back(one.status);
   if (auto difference = what_differs(statuses, members, apart)) return difference;
   const auto horizon = statuses.front().horizon;
-  const auto expected = above(horizon, all.front().contents);
+  const auto now = std::ranges::min_element(statuses, {}, &node::Status::hlc)->hlc;
+  const auto expected = comparable(all.front().contents, horizon, now);
   for (const auto& [status, contents] : all) {
-    if (above(horizon, contents) != expected) return status.name + " holds different records";
+    if (comparable(contents, horizon, now) != expected)
+      return status.name + " holds different records";
   }
   return std::nullopt;
 }
