@@ -160,7 +160,7 @@ Violations check_kept(const Contents& before, const Contents& after,
   Violations violations;
   for (const auto& [key, record] : before) {
     const auto& head = record.head;
-    if (after.contains(key) || !has_value(head, now) || types::is_stub(key, record)) continue;
+    if (after.contains(key) || !has_value(head, now)) continue;
     if (listed.contains({core::Bytes{core::key_for_users(key)}, head.stamp})) continue;
     violations.push_back(
         {always::no_live_record_dropped,
