@@ -11,7 +11,7 @@ from cluster import Cluster, wait_until  # noqa: E402
 from contents import contents  # noqa: E402
 
 JOBS = 20_000  # More than one page of `rescue list` can skip.
-ALLOWED = {"resp.allow_pops": ["queue"], "resp.allow_flush": True}
+POPS = {"resp.allow_pops": ["queue"]}
 checks = Checks()
 
 
@@ -72,15 +72,32 @@ def within_window(cluster):
         rejoin(cluster)
         check_merged(cluster)
         equal(listed(shop, "--all") + listed(office, "--all"), [])
+    with checks.case("a flushed host that still holds rules is told to start empty, and not to bring its deletes"):
+        contains(flush_and_join(cluster).stderr, "empty its data directory")
+        shop.stop()
+        shutil.rmtree(shop.folder / "data")
+        shop.start().wait_ready().cli("join", office.invitation(), check=True)
+        check_merged(cluster)
+
+
+def flush_and_join(cluster):
+    """The second host becomes a spare with the office's backup."""
+    office, spare = cluster.nodes
+    office.cli("backup", cluster.folder / "backup", check=True)
+    spare.stop()
+    office.cli("forget", spare.name, "--expel", "--yes", check=True)
+    shutil.rmtree(spare.folder / "data")
+    spare.cli("restore", cluster.folder / "backup", "--config", spare.config_path, check=True)
+    spare.start(**{"resp.allow_flush": True}).wait_ready().redis("FLUSHALL")
+    return spare.cli("join", office.invitation())
+
+
+def flushed_spare(cluster):
     with checks.case("a restored spare is flushed, and joins without --keep-data: the fleet loses nothing"):
-        spare, before = shop, contents(office.redis_port)
-        office.cli("backup", cluster.folder / "backup", check=True)
-        spare.stop()
-        office.cli("forget", spare.name, "--expel", "--yes", check=True)
-        shutil.rmtree(spare.folder / "data")
-        spare.cli("restore", cluster.folder / "backup", "--config", spare.config_path, check=True)
-        spare.start().wait_ready().redis("FLUSHALL")
-        spare.cli("join", office.invitation(), check=True)
+        share(cluster)
+        before = contents(cluster.nodes[0].redis_port)
+        joined = flush_and_join(cluster)
+        equal(joined.returncode, 0, joined.stderr)
         cluster.wait_equal()
         for node in cluster.nodes:
             equal(contents(node.redis_port), before, node.name)
@@ -120,8 +137,8 @@ def beyond_window(cluster):
 
 
 def main():
-    for story, settings in (within_window, {}), (beyond_window, {"keep_deletes": "0s"}):
-        with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 2, settings | ALLOWED) as cluster:
+    for story, settings in (within_window, POPS), (flushed_spare, {}), (beyond_window, POPS | {"keep_deletes": "0s"}):
+        with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 2, settings) as cluster:
             checks.nodes = cluster.nodes
             story(cluster)
     checks.end()

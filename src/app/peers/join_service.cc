@@ -141,6 +141,12 @@ core::Result<void> JoinService::check_data() const {
   if (keys == 0 && status.is_index_loaded && status.pending_sweeps == 0) return {};
   if (keys == 0)
     return core::fail(core::Errc::refused, "this node is still counting its keys: try again");
+  if (keys == status.keys[core::documents] && status.tombstones > 0) {
+    return core::fail(core::Errc::refused,
+                      "this node has no keys, but still holds rules or reports of its cluster. "
+                      "Stop it, empty its data directory, and join again. With --keep-data, its "
+                      "deletes would remove those keys on every member");
+  }
   return core::fail(
       core::Errc::refused,
       "this node holds data (" + std::to_string(keys) +
