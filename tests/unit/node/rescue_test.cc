@@ -244,12 +244,13 @@ TEST_CASE("a present record stamped too far ahead is not overwritten") {
 }
 
 TEST_CASE("apply is refused while writes are refused, and waits while the disk is stalled") {
-  FakeHost host{1, {"nowhere:1"}};
-  host.start();  // The node looks for its cluster and has no roster yet.
+  FakeHost host{1};
+  host.start();
+  host.deliver(CopyFound{});
   host.deliver(LocalRescue{host.make_reply_to(901), Act::apply, core::all_keys()});
   const auto reply = host.reply_to(901);
   REQUIRE(reply);
-  CHECK(std::get<Refused>(*reply).why == Refusal::no_roster);
+  CHECK(std::get<Refused>(*reply).why == Refusal::new_id);
 
   Place place{{{"a", record(early, "1")}}};
   place.host.takes_batches = false;
