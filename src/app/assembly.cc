@@ -392,6 +392,10 @@ void Assembly::Inside::invite(const node::OnReply& answer, const resp::Invitatio
   auto& invitations = secure_peers->invitations();
   if (request.act == Act::list) return invitations.list(done);
   if (request.act == Act::revoke) return invitations.revoke(request.id, done);
+  // The invited host would wait for ever for a member that is ready.
+  if (seeds->awaits_cluster() || node->has_left())
+    return done(
+        core::fail(core::Errc::refused, "this node is in no cluster: run this on a member"));
   if (lacks_permit("invite", answer)) return;
   invitations.make(request.uses, request.valid_for, address_texts(), done);
 }

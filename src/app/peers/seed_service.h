@@ -37,6 +37,7 @@ class SeedService {
   // The process is about to end: nothing new begins.
   void stop();
 
+  bool awaits_cluster() const { return need_ == Need::cluster; }
   // See node::Status::join_obstacle.
   const std::string& obstacle() const { return obstacle_; }
 
