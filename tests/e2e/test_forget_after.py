@@ -111,6 +111,7 @@ def by_operator(cluster):
         b.cli("leave", "--yes", check=True)
         wait_for_members(a, 2)
         equal(b.status()["id"], old)
+        contains(b.cli("invite").stderr, "in no cluster")
         b.stop()
         wait_for_return(b.start(), old)
 
@@ -126,6 +127,19 @@ def by_operator(cluster):
         equal((c.status()["id"], c.redis("GET", "unsent"), a.redis("GET", "unsent")), (old, b"1", None))
         wipe(c)
         wait_for_return(c.start(), old)
+
+    with checks.case("a handover between two forgotten hosts does not bring their deletes into the cluster"):
+        cluster.wait_linked("abc").wait_equal("abc")
+        a.kill()
+        equal(b.redis("DEL", "late"), 1)
+        b.stop()
+        contains(b.log_tail(5), "edge-c holds all data")
+        c.kill()
+        a.start().wait_ready()
+        for node in (b, c):
+            wait_until(lambda: a.cli("forget", node.name, "--yes").returncode == 0, 60, "forget", 0.5)
+        start_refused(b, "removed it and other hosts")
+        equal(a.redis("GET", "late"), b"1")
 
 
 def main():
