@@ -23,6 +23,7 @@ std::string warning_of(const Json& status) {
            "deleted\n"
            "since are back. If any member is left, type starling invite there, and\n"
            "starling join --keep-data INVITATION here.\n"
+           "All join tokens of the backup are revoked: see starling token create.\n"
            "The new cluster has no voters: see starling voters plan.";
   }
   if (is_true(status, "in_first_sync")) {
