@@ -192,6 +192,13 @@ bool PeerLink::is_stuck_on_sign() {
 
 void PeerLink::on_bytes(core::BytesView bytes) {
   if (state_ == State::closed) return;
+  // A host could delay its introduction, unseen by operators, until its token has been revoked.
+  if (inviter_ && terms_.security.trust_of(peer_.node, tls().peer_key()) == PeerTrust::stranger &&
+      !is_vouched_for(PeerTrust::stranger)) {
+    ++counters_.strangers;
+    buffer_.reset();
+    return fail("its voucher is no longer valid");
+  }
   heard_at_ = loop_.now().instant;
   signs_lasted_ = {};
   stuck_since_.reset();

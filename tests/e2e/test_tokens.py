@@ -103,7 +103,7 @@ def lifecycle(a, b, c, d):
         c.start().wait_ready()
         expect_refused(start_empty(d, c, first), f"the token {old['id']} is revoked")
         contains(c.cli("token", "add", c.folder / "token").stderr, "revoked permanently")
-        contains(a.cli("report", "--full").stdout, f"the token {old['id']} was revoked")
+        wait_until(lambda: f"the token {old['id']} was revoked" in a.cli("report", "--full").stdout, 30, "the report", 0.2)
     with checks.case("a member adds new contents of its token file, and a waiting host joins with them, both without a restart"):
         third = new_token(a)
         for node in (c, d):
@@ -167,6 +167,13 @@ def afterwards(a, b, c, d):
         a.cli("restore", a.folder / "backup", "--data-dir", a.folder / "data", check=True)
         a.start().wait_running().cli("adopt", "--yes", check=True)
         equal(tokens(a, "valid"), [])
+    with checks.case("nor does a restored cluster of one, which needs no adopt"):
+        follow(a, "After an expulsion")
+        a.cli("backup", a.folder / "backup-of-one", check=True)
+        a.kill()
+        shutil.rmtree(a.folder / "data")
+        a.cli("restore", a.folder / "backup-of-one", "--data-dir", a.folder / "data", check=True)
+        equal(tokens(a.start().wait_ready(), "valid"), [])
         a.kill()
     with checks.case("no log, store or backup contains a token"):
         for path in a.cluster.folder.rglob("*"):

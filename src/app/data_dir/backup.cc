@@ -168,12 +168,24 @@ core::Result<void> prepare(const fs::path& data_dir, bool holds_backup) {
   return make_durable(data_dir);
 }
 
+// A backup lacks later revocations and expulsions.
+core::Result<void> revoke_stored_tokens(ports::Store& store) {
+  auto roster = read_roster(store);
+  if (!roster) return std::unexpected(roster.error());
+  auto tokens = roster->tokens();
+  tokens.revoke_all({});
+  roster->set_tokens(std::move(tokens));
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::roster, roster->encode());
+  return write_durably(store, batch);
+}
+
 // A restored store that had other members must join them. Any other begins a new cluster.
 core::Result<void> await_members(ports::Store& store, const std::string& data_dir,
                                  const Manifest& manifest) {
   const auto was_alone = forget_id_if_alone(store);
   if (!was_alone) return std::unexpected(was_alone.error());
-  if (*was_alone) return {};
+  if (*was_alone) return revoke_stored_tokens(store);
   return set_restored_from(data_dir, manifest.cluster);
 }
 

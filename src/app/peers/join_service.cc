@@ -186,6 +186,11 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
   // An expelled host knows the secret, and could pose as the cluster with a revoked token.
   if (ours.tokens().is(parts_.peers.token()->id(), membership::TokenState::revoked))
     return core::fail(core::Errc::refused, "its token is revoked");
+  if (!parts_.peers.recognises_inviter(joined)) {
+    return core::fail(core::Errc::refused,
+                      "it does not know the node at " + joined.address +
+                          ", which does not have the same token in its settings");
+  }
   const auto theirs = membership::Roster::decode(joined.welcome.roster);
   if (!theirs) return std::unexpected(theirs.error());
   if (!parts_.node.is_empty() && was_forgotten_with_others(credentials.id, ours, *theirs)) {

@@ -61,10 +61,7 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                              attempt_->enrolment->take(stream, first);
                     },
                 .answer_token = std::bind_front(&SecurePeers::answer_token, this),
-                .is_revoked =
-                    [this](std::uint64_t token) {
-                      return node_->roster().tokens().is(token, membership::TokenState::revoked);
-                    }} {}
+                .is_revoked = std::bind_front(&SecurePeers::is_revoked, this)} {}
 
 SecurePeers::~SecurePeers() = default;
 

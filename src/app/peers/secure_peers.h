@@ -89,6 +89,9 @@ class SecurePeers {
   // As join(), through any member.
   void join_by_token(const std::string& address, const wire::Hello& self, const core::Prng& prng,
                      Joining done);
+  // Whether the inviter is in this node's roster, or has signed with this node's token. Its answer
+  // alone proves less: any host that has seen a roster with that token can make it.
+  bool recognises_inviter(const Joined& joined) const;
   // While a node waits for its cluster, it only answers probes.
   void set_waiting(bool is_waiting) { is_waiting_ = is_waiting; }
   bool admits_by_token() const;
@@ -112,6 +115,7 @@ class SecurePeers {
   wire::Welcome welcome_with(core::Bytes voucher) const;
   bool is_joining() const;
   void answer_token(const transport::TokenClaim& claim, transport::OnWelcome answer);
+  bool is_revoked(std::uint64_t token) const;
   // Also for the node that asks: with a revoked token, an expelled host could pose as the cluster.
   core::Result<void> check_not_revoked(std::uint64_t token) const;
   // The token with this key hash, from the roster or the settings.

@@ -6,6 +6,15 @@
 #include "core/assert.h"
 
 namespace starling::app {
+namespace {
+
+// What an inviter signs with the token. It is shorter than a session's binding, so this signature
+// and a host's proof cannot replace each other.
+core::Bytes inviter_statement(const core::Bytes& inviter_key, const core::Bytes& host_key) {
+  return "inviter" + inviter_key + host_key;
+}
+
+}
 
 membership::TokenEntry roster_entry_of(const identity::JoinToken& token) {
   return {token.id(), token.key_hash(), token.answer_key()};
@@ -36,8 +45,22 @@ void SecurePeers::join_by_token(const std::string& address, const wire::Hello& s
   join(transport::TokenAt{*token_, address, listen_}, self, prng, {}, std::move(done));
 }
 
+bool SecurePeers::recognises_inviter(const Joined& joined) const {
+  STARLING_ASSERT(has_token());
+  const auto statement = inviter_statement(joined.inviter_key, joined.key);
+  return node_->trust_of({}, joined.inviter_key) == node::PeerTrust::member ||
+         identity::token_proved_by(joined.welcome.report, statement) == token_->key_hash();
+}
+
+// A full table may have dropped the token, and would then never revoke it.
+bool SecurePeers::is_revoked(std::uint64_t token) const {
+  const auto& tokens = node_->roster().tokens();
+  if (tokens.find(token) != nullptr) return tokens.is(token, membership::TokenState::revoked);
+  return token != 0 && tokens.entries().size() >= membership::limits::tokens_max;
+}
+
 core::Result<void> SecurePeers::check_not_revoked(std::uint64_t token) const {
-  if (!security_.is_revoked(token)) return {};
+  if (!is_revoked(token)) return {};
   return core::fail(
       core::Errc::refused,
       "the token " + core::to_hex(token) +
@@ -75,6 +98,7 @@ void SecurePeers::answer_token(const transport::TokenClaim& claim, transport::On
     transport::OnWelcome answer;
     core::Bytes proof;
     core::Result<core::Bytes> voucher{};
+    core::Bytes signature{};  // For recognises_inviter(); sent in place of a report.
 
     void end(wire::Welcome welcome) {
       welcome.token_proof = proof;
@@ -87,13 +111,19 @@ void SecurePeers::answer_token(const transport::TokenClaim& claim, transport::On
   if (auto why = refusal_of(claim, token->id); !why.empty()) return job->end({.refusal = why});
   if (claim.is_probe) return job->end({.report = report_(claim.node)});
   const bool is_taken = workers_.submit(
-      [job, key = credentials_.key, id = credentials_.id, host = claim.key, token = token->id] {
+      [job, key = credentials_.key, id = credentials_.id, host = claim.key, token = token->id,
+       configured = token_] {
         job->voucher = identity::make_voucher(key, id, host, token);
+        if (configured && configured->id() == token)
+          job->signature = configured->prove(inviter_statement(key.hash(), host)).value_or("");
       },
       [this, job, claim, token = token->id] {
         // The token may have been revoked meanwhile.
         const auto why = job->voucher ? refusal_of(claim, token) : job->voucher.error().detail;
-        job->end(why.empty() ? welcome_with(*job->voucher) : wire::Welcome{.refusal = why});
+        if (!why.empty()) return job->end({.refusal = why});
+        auto welcome = welcome_with(*job->voucher);
+        welcome.report = std::move(job->signature);
+        job->end(std::move(welcome));
       });
   if (!is_taken) job->end({.refusal = "the member is busy, try again"});
 }

@@ -59,11 +59,11 @@ struct Host {
   net::EventLoop loop;
   starling::testing::TemporaryDirectory folder;
   const JoinToken token = JoinToken::parse(token_text).value();
-  const Credentials credentials{key_of(0).id(), key_of(0), core::Bytes(32, 's'), {}};
+  const Credentials credentials;
   store::Disk disk{core::Prng{1}};
   store::MemoryStore store{disk};
   net::WorkerPool workers{loop, {.threads = 1, .jobs_max = 100}};
-  node::Node node{options_of(credentials), {}, store, core::Prng{2}};
+  node::Node node;
   Driver driver{loop, workers, store, node, no_outlets()};
   std::unique_ptr<SecurePeers> peers =
       SecurePeers::make(loop, credentials, folder.file("")).value();
@@ -71,7 +71,9 @@ struct Host {
                             [](node::Event) {}};
   const std::string address = links.listen(any_port())->to_text();
 
-  Host() {
+  explicit Host(node::Persisted persisted = {}, std::size_t key = 0)
+      : credentials{key_of(key).id(), key_of(key), core::Bytes(32, 's'), {}},
+        node{options_of(credentials), std::move(persisted), store, core::Prng{2}} {
     peers->follow(node, [](const core::Notice&) {});
     peers->use_token(token);
     peers->offer_report([](core::NodeId) { return "the report"; });
@@ -184,6 +186,57 @@ TEST_CASE("a valid token brings a voucher, which ends with the token") {
     const auto without_token = welcome.voucher.replace(8, 8, 8, '\0');
     CHECK_FALSE(member.links_with(without_token));
   }
+}
+
+TEST_CASE("a link that has not led to a membership ends with the token") {
+  Host member;
+  REQUIRE(member.change(Act::add));
+  const auto voucher = member.answer_to(host_key, proof_of(member.token)).voucher;
+  const Talker thief{member.loop, host_key, member.address,
+                     member.framed({.node = key_of(host_key).id(), .voucher = voucher, .link = 1})};
+  REQUIRE(member.frame(thief, 1).empty());
+  REQUIRE(member.change(Act::revoke));
+  REQUIRE(thief.stream->write(transport::make_frame({})));
+  CHECK(run_until(member.loop, [&] { return thief.is_closed; }));
+  CHECK(member.links.counters().strangers == 1);
+}
+
+TEST_CASE("the voucher of an unknown token counts, unless a full table may have dropped it") {
+  constexpr auto full = membership::limits::tokens_max;
+  const auto key = key_of(0);
+  for (const auto count : {full - 1, full}) {
+    membership::TokenTable tokens;
+    for (std::uint64_t id = 1; id <= count; ++id) REQUIRE(tokens.add({id, key.hash(), key.hash()}));
+    membership::Roster roster{membership::Contact{.id = key.id(), .key = key.hash()}};
+    roster.set_tokens(tokens);
+    node::Persisted persisted;
+    persisted.roster = roster.encode();
+    Host member{std::move(persisted)};
+    const auto voucher = identity::make_voucher(key, key.id(), key_of(host_key).hash(), full + 1);
+    CHECK(member.links_with(*voucher) == (count < full));
+    CHECK_FALSE(member.peers->security().is_revoked(0));
+  }
+}
+
+TEST_CASE("a returning host recognises an unknown inviter only by its signature with the token") {
+  Host inviter;
+  const Host host{{}, host_key};
+  REQUIRE(inviter.change(Act::add));
+  const auto join = [&] {
+    return SecurePeers::Joined{key_of(host_key).hash(),
+                               inviter.answer_to(host_key, proof_of(host.token)), inviter.address,
+                               key_of(0).hash()};
+  };
+  auto relayed = join();
+  CHECK(host.peers->recognises_inviter(relayed));
+  relayed.inviter_key = key_of(attacker_key).hash();
+  CHECK_FALSE(host.peers->recognises_inviter(relayed));
+
+  inviter.peers->use_token(*JoinToken::parse(token_text + "0"));
+  const auto by_roster = join();
+  REQUIRE(by_roster.welcome.refusal.empty());
+  CHECK_FALSE(host.peers->recognises_inviter(by_roster));
+  CHECK(inviter.peers->recognises_inviter(by_roster));  // Its roster has that key.
 }
 
 TEST_CASE("a wrong token gets no proof, no report and no roster") {
