@@ -26,7 +26,7 @@ struct Fixture {
     const auto now = host->now;
     Persisted persisted;
     static_cast<replica::Persisted&>(persisted) = store.tree(horizon);
-    host = std::make_unique<FakeHost>(1, std::vector<std::string>{}, std::move(persisted));
+    host = std::make_unique<FakeHost>(1, std::vector<std::uint64_t>{}, std::move(persisted));
     host->store = std::move(store);
     host->now = now;
     host->start();
