@@ -106,7 +106,8 @@ constexpr Terms all_terms[] = {
     {Exemption::correction_while_joining, "correction_while_joining", all_profiles, "KI-95", 10,
      Basis::hosts, "corrections without a fault while the hosts of a large cluster join"},
     {Exemption::expired_past, "expired_past", all_profiles, "Expired past", 3, Basis::past_keys,
-     "keys at a cut that lack exactly the versions which their host has purged as expired"},
+     "keys at a cut that lack exactly the versions which their host has purged as expired, or has "
+     "got as stubs"},
     {Exemption::past_not_kept, "past_not_kept", all_profiles, "Bounded history", 0.3,
      Basis::past_keys, "keys at a cut for which the node says so"},
     {Exemption::unheard_loser, "unheard_loser", all_profiles, "Missed versions", 0.2,

@@ -154,7 +154,7 @@ TEST_CASE("without a rule for generations, a promise is broken") {
                                             {late_writes_journaled, 26},
                                             {increment_copies_ttl, 1}}) {
     CAPTURE(guard);
-    CHECK(found_without(guard, with_applications, seed) != "");
+    CHECK(found_without(guard, with_applications, seed, 5 * plans_max) != "");
   }
 }
 TEST_CASE("if a repair does not hold a replacement back, a promise is broken") {

@@ -288,7 +288,7 @@ TEST_CASE(
     return first_of(holdings.violations());
   };
   CHECK(violation_after(6, {}) == "");
-  CHECK(violation_after(4, {}) == "only known records are removed");
+  CHECK(violation_after(4, {}) == always::no_live_record_dropped);
   CHECK(violation_after(6, write) == "nothing dead comes back");
 }
 

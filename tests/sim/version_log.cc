@@ -27,7 +27,9 @@ Writes amount_of(core::BytesView key, types::Type type, core::BytesView text, do
 }
 
 Version::Version(core::BytesView key, const core::Record& record)
-    : core::Record{record.head, {}, false, record.context}, place{key} {
+    : core::Record{record.head, {}, false, record.context},
+      place{key},
+      is_stub{types::is_stub(key, record)} {
   if (!is_typed(key)) amount = head.value_hash;
   if (!is_typed(key) || record.value.empty()) return;
   if (!core::is_element(key)) {
@@ -120,6 +122,9 @@ void VersionLog::add_own(Versions& made) const {
 
 std::set<core::Stamp> VersionLog::expired() const {
   std::set<core::Stamp> changes;
+  for (const auto& [batch, version] : entries_) {
+    if (version.is_stub) changes.insert(version.head.made());
+  }
   for (const auto& [batch, version] : removed_) {
     if (!version.head.tombstone && !core::is_share(version.place) &&
         !core::is_ttl_record(version.place))

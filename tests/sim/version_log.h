@@ -23,6 +23,7 @@ struct Version : core::Record {
   core::Stamp generation{};   // Of the key.
   bool is_own = false;        // This disk has it from its writer.
   bool is_new = false;        // Its place was empty.
+  bool is_stub = false;
 };
 
 // The writes in the value of a typed key, or the hash of any other value. A member of a set is 1.
@@ -50,7 +51,7 @@ class VersionLog {
   core::Hlc begun_again_at() const { return begins_.empty() ? core::Hlc{} : begins_.back().at; }
   Versions received() const;
   void add_own(Versions& made) const;
-  // The strings and fields that were purged because they had expired.
+  // The strings and fields that were purged because they had expired, or that arrived as stubs.
   std::set<core::Stamp> expired() const;
   // The disk has taken a record of this key that is older than one which it had purged, or one of a
   // generation that had ended.

@@ -390,6 +390,7 @@ class World final : private Receiver, private Surroundings {
   // By host: as of its last answer.
   std::map<std::size_t, std::pair<history::Circumstances, history::Reach>> past_of_;
   bool is_audited_ = false;
+  bool has_skipped_time_ = false;  // To the nodes that is a suspend, even in a calm plan.
   // By host: the changes whose rumours its process has got.
   std::map<std::size_t, std::vector<core::Stamp>> rumoured_;
   std::deque<core::Bytes> recorded_;  // The newest datagrams, as an attacker saw them.

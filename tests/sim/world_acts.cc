@@ -174,7 +174,7 @@ void World::forget_other_site(const Fault& fault, std::size_t host) {
 // The disk of `twin` has the id of another host.
 void World::begin_sharing(const Fault& fault, std::size_t twin) {
   twins_.insert(twin);
-  if (!fault.is_noticed) copied_.insert(hosts_[twin]->id());
+  if (!fault.is_noticed || at(twin).is_blank()) copied_.insert(hosts_[twin]->id());
 }
 
 bool World::is_held_by_another(std::size_t host) const {

@@ -37,6 +37,7 @@ void World::begin_suspend(const Fault& fault) {
 
 void World::skip(core::Duration time) {
   if (time == 0s) return;
+  has_skipped_time_ = true;
   tell(std::format("{:.0f} s pass", seconds_of(time)));
   for (std::size_t host = 0; host < links_.size(); ++host) {
     at(host).skip(time);
