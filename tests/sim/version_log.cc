@@ -5,6 +5,7 @@
 
 #include "merkle/hash.h"
 #include "support/writes.h"
+#include "types/stub.h"
 
 namespace starling::sim {
 namespace {
