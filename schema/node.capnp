@@ -400,6 +400,6 @@ struct Welcome {
   # beside a refusal. Without it, a receiver that has proved a token ignores all other fields.
   report @6 :Data;
   # The answer to a probe, instead of secret, roster and voucher: whether the sender is a member or
-  # With a voucher: the sender's signature with the token, if its settings contain that token.
   # waits for a cluster. At most 24 KiB.
+  # With a voucher: the sender's signature with the token, if its settings contain that token.
 }

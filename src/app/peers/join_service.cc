@@ -269,8 +269,9 @@ core::Result<bool> join_before_start(const StartupJoin& join) {
   if (!has_data) return std::unexpected(has_data.error());
   if (*has_data) {
     return core::fail(core::Errc::bad_setting,
-                      "[peers] join: this node holds data; to take it into the cluster, start the "
-                      "node without this setting and type: starling join --keep-data INVITATION");
+                      "[peers] join: this node holds data. Empty its data directory; or, to take "
+                      "its writes and deletes into the cluster, start the node without this "
+                      "setting and run: starling join --keep-data INVITATION");
   }
   const auto joined = await_welcome(join, *invitation);
   if (!joined) return std::unexpected(joined.error());

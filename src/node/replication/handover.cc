@@ -326,7 +326,12 @@ void Handover::finish_shutdown(core::NodeId receiver) {
     out_.at_once(core::Notice{severity, "handover", std::move(text)});
   };
   const bool has_members = parts_.joining.roster().size() > 1;
-  if (receiver) {
+  if (has_members && storage_.records.rescued().unsent > 0) {
+    receiver = {};
+    log(core::Severity::warning,
+        "this node stops with unsent writes on its rescue list, which no member can take over. "
+        "Keep its data directory");
+  } else if (receiver) {
     writer_.set_handed_over(true);
     log(core::Severity::info, name_of(receiver) + " holds all data of this node");
   } else if (has_members && has_unsent_writes()) {

@@ -154,6 +154,17 @@ TEST_CASE_FIXTURE(Members, "leave: refused for the only member, and with a rescu
   CHECK(progress_of(host).contains(advice));
 }
 
+TEST_CASE_FIXTURE(Members, "shutdown: warns of unsent writes on the rescue list") {
+  auto persisted = persisted_by(a);
+  persisted.rescued_records.unsent = 1;
+  FakeHost host{FakeHost::options_of(1), persisted};
+  host.start();
+  shut_down(host);
+  host.pass(10s);
+  CHECK(may_stop(host));
+  CHECK(host.has_noticed("unsent writes on its rescue list"));
+}
+
 TEST_CASE_FIXTURE(Members, "shutdown: idle nodes stop one after another without any delay") {
   for (auto* const host : {&a, &b, &c}) {
     shut_down(*host);
