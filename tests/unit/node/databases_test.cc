@@ -75,7 +75,7 @@ TEST_CASE("records are counted by key space, also after a restart") {
   Persisted persisted;
   static_cast<replica::Persisted&>(persisted) = store.tree({});
   const auto now = host->now;
-  host = std::make_unique<FakeHost>(1, std::vector<std::string>{}, std::move(persisted));
+  host = std::make_unique<FakeHost>(1, std::vector<std::uint64_t>{}, std::move(persisted));
   host->store = std::move(store);
   host->now = now;
   host->start();
