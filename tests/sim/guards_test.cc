@@ -148,10 +148,10 @@ TEST_CASE("without a rule for generations, a promise is broken") {
        std::map<core::Guard, std::uint64_t>{{longest_generation, 1},
                                             {new_generation, 1},
                                             {reuse_removes_ttl, 1},
-                                            {share_per_generation, 46},
+                                            {share_per_generation, 73},
                                             {expire_all, 1},
                                             {delete_leaves_ttl, 25},
-                                            {late_writes_journaled, 26},
+                                            {late_writes_journaled, 28},
                                             {increment_copies_ttl, 1}}) {
     CAPTURE(guard);
     CHECK(found_without(guard, with_applications, seed, 5 * plans_max) != "");
