@@ -83,8 +83,9 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
                     : std::map<core::Bytes, core::Stamp>{};
   for (const auto& removal : batch.removals) held.erase(removal.key);
   for (const auto& conflict : batch.conflicts) {
-    if (is_ruled(conflict.key))
-      journaled_[{conflict.key, conflict.record.head.stamp}] = conflict.winner.head.stamp;
+    if (!is_ruled(conflict.key)) continue;
+    // The first winner is the cause. Other hosts may meet only a successor of it.
+    journaled_.try_emplace({conflict.key, conflict.record.head.stamp}, conflict.winner.head.stamp);
   }
   for (const auto& change : testing::writes_of(batch)) {
     const core::Bytes key{core::key_for_users(change.key)};
