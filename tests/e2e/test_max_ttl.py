@@ -64,7 +64,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             equal((client(a).dbsize(), client(b, 0).get("kept")), (0, "v"))
         with checks.case("it allows FLUSHDB, but no shorter limit while it has keys"):
             cluster.wait_equal(timeout=30)
-            contains(b.cli("max-ttl", "1d", "--db", "2", "--yes").stderr, "only an empty database")
+            # Until edge-b itself has compared its data, it refuses for that reason.
+            wait_until(lambda: "only an empty database" in b.cli("max-ttl", "1d", "--db", "2", "--yes").stderr, 30, "the refusal")
             contains(refusal(client(b, 2).flushall), "FLUSHALL is disabled")
             contains(refusal(client(b, 0).flushdb), "FLUSHDB is disabled")
             client(b, 2).flushdb()

@@ -28,7 +28,8 @@ TEST_CASE("a roster keeps contacts of members, and only the ids of forgotten one
   const auto contents = roster.contents();
   CHECK(contents.entries.size() == 2);
   CHECK(contents.forgotten ==
-        std::vector<stability::MembershipInterval>{{.id = {2}, .until = {50}}});
+        std::vector<stability::MembershipInterval>{
+            {.id = {2}, .until = {50}, .reason = stability::RemovalReason::forgotten}});
   CHECK(Roster::from(contents).value() == roster);
 }
 
@@ -77,7 +78,7 @@ TEST_CASE("the stored form decodes to the same roster") {
   const auto roster = Roster::from(contents).value();
   CHECK(Roster::decode(roster.encode()).value() == roster);
   CHECK(Roster::decode(Roster{}.encode()).value() == Roster{});
-  CHECK(Roster{}.encode() == std::string("\x07\0\0\0\0\0\0", 7));
+  CHECK(Roster{}.encode() == std::string("\x07\0\0\0\0\0\0\0\0", 9));
 }
 
 TEST_CASE("a malformed stored form is refused") {

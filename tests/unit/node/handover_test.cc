@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <chrono>
 
 #include "fake_trio.h"
@@ -109,7 +110,11 @@ TEST_CASE_FIXTURE(Members, "leave: a confirmation of an earlier attempt does not
   for (auto& one : std::exchange(a.frames, {})) {
     if (one.peer == core::NodeId{2}) b.deliver(FrameReceived{{1}, one.frame});
   }
-  const auto late = b.frames.back().frame;
+  const auto sent = std::ranges::find_if(b.frames, [](const SendFrame& one) {
+    return std::holds_alternative<HandoverReply>(one.frame.body);
+  });
+  REQUIRE(sent != b.frames.end());
+  const auto late = sent->frame;
   REQUIRE(std::get<HandoverReply>(late.body).result == HandoverReply::Result::holds_all);
   a.pass(10s);
   REQUIRE_FALSE(try_write(a));

@@ -161,7 +161,8 @@ TEST_CASE("STATUS shows the horizon and the member that holds it back") {
              R"("held_ms":9000,"advice":")"));
   CHECK(says(R"("current":false)"));
   CHECK(says(R"("rescued_records":3)"));
-  CHECK(says(R"("rejoining":true,"former_id":"0000000000000abc")"));
+  CHECK(says(R"("rejoining":true)"));
+  CHECK(says(R"("former_id":"0000000000000abc")"));
   const auto info = server.ask("INFO starling");
   CHECK(info.contains("horizon_held_by:edge-b\r\n"));
   CHECK(info.contains("horizon_held_ms:9000\r\n"));
