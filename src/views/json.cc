@@ -48,7 +48,6 @@ void put_stability(Json& json, const node::Status& status) {
   json["horizon_held_by"] = holder_json(status);
   json["completeness"] = text_of(status.completeness);
   json["acknowledged"] = status.acknowledged.second;
-  json["rejoining"] = status.is_joiner;
   json["former_id"] = {};
   if (status.former_origin != core::NodeId{}) {
     json["former_id"] = core::to_text(status.former_origin);
