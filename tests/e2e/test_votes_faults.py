@@ -1,4 +1,6 @@
 """Decisions by vote with rival proposals, forged records, lost voters and an old backup: three voters and two other members."""
+import concurrent.futures
+import contextlib
 import pathlib
 import shutil
 import sys
@@ -80,9 +82,18 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
         d.stop()
         shutil.rmtree(d.folder / "data")
         says(d, f"restore {folder}/backup --config {d.config_path}")
-        says(d.start().wait_ready(), f"join --keep-data {a.invitation()}")
-        await_limits(d, 1)
-        trust(d, anew)
+
+        def has_limit():
+            with contextlib.suppress(OSError):  # The join restarts it.
+                return d.status()["life_max"]
+
+        # If the limit arrives before the value, d refuses the value, and the join waits until d trusts the new voters.
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            join = pool.submit(says, d.start().wait_ready(), f"join --keep-data {a.invitation()}")
+            wait_until(has_limit, 60, "the old limit")
+            await_limits(d, 1)
+            trust(d, anew)
+            join.result()
         await_limits(d)
         cluster.wait_equal()
         equal((ttl(a, 1), ttl(d, 1)), (-1, -1))
