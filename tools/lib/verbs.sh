@@ -13,7 +13,7 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   release [--packages LIST] make all files of a release, for amd64 and arm64, in build/dist; with the list
                             build-packages.txt of an earlier one: the same bytes again
   test quick                between two edits: tidy, the unit tests of the changed folders, 20 simulations
-  test                      the gate, all that must pass before a merge: about 18 minutes on two cores after "up"
+  test                      the gate, all that must pass before a merge: about 45 minutes on two cores after "up"
   soak [PART...]            all that is long, with fresh seeds; ends with one table
                             (--minutes N, --seed N, --list)
   test unit [FOLDER...]     run the unit tests of all or some folders of src/, with sanitizers
