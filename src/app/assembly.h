@@ -2,7 +2,6 @@
 // Builds all parts of the daemon from its settings, connects them, and shuts them down in order.
 // Contains no protocol logic.
 
-#include <functional>
 #include <memory>
 
 #include "config/load.h"
@@ -14,17 +13,13 @@ namespace starling::app {
 
 class Assembly {
  public:
-  // A backup reader has no admin port, and neither contacts peers nor listens for them.
-  enum class Role { member, backup_reader };
-
   // Opens the store and all listening sockets. An error is one line for stderr that says what
   // failed, where, and what to do. `log` must outlive the assembly. On SIGHUP the configuration is
   // loaded again from `surroundings`.
   static core::Result<std::unique_ptr<Assembly>> build(config::Surroundings surroundings,
                                                        config::StartOptions start_options,
                                                        observe::Log& log,
-                                                       wire::Versions spoken = {},
-                                                       Role role = Role::member);
+                                                       wire::Versions spoken = {});
   ~Assembly();
 
   enum class End {
@@ -34,9 +29,8 @@ class Assembly {
     // Execute the program again: the node has a new id, or the next start must repair the store.
     restart_process
   };
-  // Runs until the daemon stops. A second signal ends the process at once. Calls `on_started` when
-  // it handles signals.
-  End run(const std::function<void()>& on_started = [] {});
+  // Runs until the daemon stops. A second signal ends the process at once.
+  End run();
 
  private:
   struct Inside;

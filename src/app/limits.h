@@ -3,7 +3,14 @@
 
 #include <cstddef>
 
+#include "core/limits.h"
+
 namespace starling::app::limits {
+
+// Workers wait for the disk most of the time. With several of them, a sync does not wait for a
+// listing.
+inline constexpr std::size_t worker_threads = 4;
+inline constexpr std::size_t worker_jobs_max = 2 * core::limits::pending_operations_max;
 
 // Vouchers in one hello, see core::limits::hello_bytes_max.
 inline constexpr std::size_t vouchers_max = 4;

@@ -22,6 +22,7 @@
 #endif
 
 #include "app/assembly.h"
+#include "app/backup_reader.h"
 #include "app/data_dir/backup.h"
 #include "app/data_dir/credentials.h"
 #include "app/runtime/process.h"
@@ -98,29 +99,13 @@ int restore(int argc, char** argv) {
 
 // Serves the store in `scratch` on a unix socket there. Prints its path, and then takes `signals`.
 int serve_scratch(const std::string& scratch, const sigset_t& signals) {
-  namespace config = starling::config;
-  using starling::app::Assembly;
-  const auto socket = scratch + "/resp.sock";
-  const config::Surroundings surroundings{
-      {"--name", "backup", "--data-dir", scratch, "--resp-socket", socket, "--resp-value-max",
-       "16MiB", "--scrub-days", "0"},
-      {},
-      STARLING_VERSION};
-  auto options = config::load(surroundings);
-  if (!options) return complain(options.error().detail, exit_failed);
-  options->settings.resp.listen.clear();
-  // Static, because no destructor may run: see run().
-  static starling::observe::Log log{{.node = "backup"}};
-  log.close();
-  static const auto assembly = Assembly::build(surroundings, *std::move(options), log, spoken,
-                                               Assembly::Role::backup_reader);
-  if (!assembly) return complain(assembly.error().detail, exit_failed);
-  const auto end = (*assembly)->run([&] {
-    std::puts(socket.c_str());
-    std::fflush(stdout);
-    sigprocmask(SIG_UNBLOCK, &signals, nullptr);
-  });
-  return end == Assembly::End::stopped ? 0 : complain("the backup is damaged", exit_failed);
+  const auto served =
+      starling::app::serve_backup(scratch, STARLING_VERSION, [&](const std::string& socket) {
+        std::puts(socket.c_str());
+        std::fflush(stdout);
+        sigprocmask(SIG_UNBLOCK, &signals, nullptr);
+      });
+  return served ? 0 : complain(served.error().detail, exit_failed);
 }
 
 // starlingd read-backup DIR: lets `starling diff` read a backup, until that program ends.
@@ -128,11 +113,11 @@ int read_backup(const std::string& folder) {
   // No signal may end this process before it has removed its directory.
   sigset_t signals;
   sigemptyset(&signals);
-  for (const int number : {SIGINT, SIGTERM, SIGHUP}) sigaddset(&signals, number);
+  for (const int number : {SIGINT, SIGTERM}) sigaddset(&signals, number);
   sigprocmask(SIG_BLOCK, &signals, nullptr);
+  std::signal(SIGHUP, SIG_IGN);
   std::signal(SIGPIPE, SIG_IGN);
   prctl(PR_SET_PDEATHSIG, SIGTERM);
-  unsetenv("NOTIFY_SOCKET");
   std::error_code error;
   auto scratch = (std::filesystem::temp_directory_path(error) / "starling-XXXXXX").string();
   if (error || mkdtemp(scratch.data()) == nullptr) {

@@ -87,9 +87,9 @@ struct RespServer::Inside {
   net::Timer reading;   // The timeout for `readers`.
   net::Timer blocking;  // The next timeout of a command that waits for a key.
 
-  Inside(net::EventLoop& on, RespSettings settings, World world)
+  Inside(net::EventLoop& on, RespSettings settings, World& world, Administration& administration)
       : loop{on},
-        service{std::move(settings), std::move(world)},
+        service{std::move(settings), world, administration},
         at_turn_end{on, [this] { settle_touched(); }},
         next_turn{on, [this] { go_on(); }},
         timer{on, [this] { on_tick(); }},
@@ -379,7 +379,7 @@ struct RespServer::Inside {
   void go_on() {
     report_memory();
     service.report_interest();
-    service.subscriptions.release(service.world.submit);
+    service.release_publications();
     deliver_messages();
     for (const auto id : std::exchange(gone, {})) service.world.submit(node::LocalCancel{id});
     if (can_read_values()) {
@@ -516,8 +516,9 @@ struct RespServer::Inside {
   }
 };
 
-RespServer::RespServer(net::EventLoop& loop, RespSettings settings, World world)
-    : inside_{std::make_unique<Inside>(loop, std::move(settings), std::move(world))} {
+RespServer::RespServer(net::EventLoop& loop, RespSettings settings, World& world,
+                       Administration& administration)
+    : inside_{std::make_unique<Inside>(loop, std::move(settings), world, administration)} {
   inside_->service.on_reply = [inside = inside_.get()](node::ClientId id, std::uint64_t ticket,
                                                        node::LocalReply answer) {
     auto* const client = inside->find(id.value);

@@ -27,7 +27,8 @@ struct Encryption {
 
 class RespServer {
  public:
-  RespServer(net::EventLoop& loop, RespSettings settings, World world);
+  RespServer(net::EventLoop& loop, RespSettings settings, World& world,
+             Administration& administration);
   ~RespServer();
 
   // Both may be called several times. Without `encryption`, clients are served in clear.

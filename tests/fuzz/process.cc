@@ -37,7 +37,7 @@ Process::Process(ports::Store& store, const app::Identity& identity, const core:
     : id{identity.id},
       store_{store},
       now_{now},
-      service_{settings, make_world()},
+      service_{settings, *this, *this},
       node_{options_of(id), identity.persisted, store, core::Prng{id.value}} {
   service_.dice = core::Prng{id.value};
   service_.on_reply = [this](node::ClientId client, std::uint64_t ticket, node::LocalReply reply) {
@@ -46,31 +46,6 @@ Process::Process(ports::Store& store, const app::Identity& identity, const core:
   node_.resume_split_call(
       [this](core::BytesView plan) { return resp::body_of_parts(service_, plan); });
   node_.start(now_);
-}
-
-resp::World Process::make_world() {
-  const auto refuse = [this](const node::OnReply& to, auto&&...) { unsupported_.push_back(to); };
-  const auto refuse_call = [refuse](const node::ReplyTo& to, auto&&...) { refuse(to.answer); };
-  const auto nothing = [](auto...) { return std::string{"{}"}; };
-  return {.submit = [this](node::Event event) { deliver(std::move(event)); },
-          .status = [this] { return status(); },
-          .now = [this] { return now_; },
-          .measure = [this] { return views::Measurements{status(), {}}; },
-          .back_up = refuse,
-          .invite = refuse,
-          .join = refuse_call,
-          .rotate_key = refuse_call,
-          .monitor = nothing,
-          .history = nothing,
-          .rules = nothing,
-          .anchors = refuse,
-          .specify = refuse,
-          .documents = [this]() -> const policy::Documents& { return documents_; },
-          .report = refuse,
-          .prefetch = [this](auto... record) { node_.prefetch(record...); },
-          .run = [this](node::LocalCall& call) { return node_.run(call, now_); },
-          .vote = refuse,
-          .token = refuse_call};
 }
 
 resp::Connection* Process::connection_of(node::ClientId client) {
@@ -157,7 +132,7 @@ bool Process::serve_clients() {
   service_.turn_shares.begin_turn(1);
   service_.report_interest();
   auto& subscriptions = service_.subscriptions;
-  subscriptions.release(service_.world.submit);
+  service_.release_publications();
   bool has_served = subscriptions.has_messages();
   if (has_served) {
     subscriptions.deliver(

@@ -17,7 +17,7 @@ namespace starling::fuzz {
 std::string name_of_host(core::NodeId id);
 std::string address_of_host(core::NodeId id);
 
-class Process {
+class Process final : resp::World, resp::Administration {
  public:
   static constexpr std::size_t clients = 3;
 
@@ -33,7 +33,7 @@ class Process {
   bool run_turn();
   // Everything that the client has received on its present connection.
   const std::string& heard_by(std::size_t client) const { return clients_[client].heard; }
-  node::Status status() { return node_.status(now_); }
+  node::Status status() const override { return node_.status(now_); }
   bool has_forgotten(core::NodeId peer) const {
     return node_.trust_of(peer, {}) == node::PeerTrust::forgotten;
   }
@@ -52,7 +52,22 @@ class Process {
     std::string heard;
   };
 
-  resp::World make_world();
+  void submit(node::Event event) override { deliver(std::move(event)); }
+  void prefetch(core::BytesView key, types::Type type, core::BytesView name) override {
+    node_.prefetch(key, type, name);
+  }
+  std::optional<node::Ran> run(node::LocalCall& call) override { return node_.run(call, now_); }
+  bool is_loading() const override { return false; }
+  bool has_caught_up() const override { return true; }
+  core::Now now() const override { return now_; }
+  views::Measurements measure() const override { return {status(), {}}; }
+  const policy::Documents& documents() const override { return documents_; }
+  void carry_out(const node::ReplyTo& reply_to, const resp::AdminRequest&) override {
+    unsupported_.push_back(reply_to.answer);
+  }
+  std::string show(View) override { return "{}"; }
+  core::Result<void> load_users() override { return {}; }
+
   resp::Connection* connection_of(node::ClientId client);
   bool serve_clients();
   template <typename Effect>
@@ -62,7 +77,7 @@ class Process {
   const core::Now& now_;
   policy::Documents documents_;
   resp::Service service_;
-  node::Node node_;
+  mutable node::Node node_;  // Its status() is not const.
   std::array<Client, clients> clients_;
   std::deque<node::Event> from_store_;
   std::vector<node::OnReply> unsupported_;  // Requests that only app/ can carry out.

@@ -105,4 +105,17 @@ void Supervisor::still_starting(const std::string& line) const {
   sd_notifyf(0, "EXTEND_TIMEOUT_USEC=60000000\nWATCHDOG=1\nSTATUS=%s", line.c_str());
 }
 
+// The allocator keeps freed memory for a second. Large calls free some 20 MiB each.
+void MemoryTrimmer::on_turn(core::Instant now) {
+  constexpr std::chrono::milliseconds between_looks{10};
+  if (now < seen_at_ + between_looks) return;
+  seen_at_ = now;
+  const auto resident = resident_bytes();
+  resident_least_ = std::min(resident_least_, resident);
+  // A steady load would only fetch the same pages again.
+  if (resident <= std::max(budget_bytes_, resident_least_ + budget_bytes_ / 32)) return;
+  return_memory_now();
+  resident_least_ = resident_bytes();
+}
+
 }

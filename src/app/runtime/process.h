@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <string>
 
+#include "core/time.h"
+
 namespace starling::app {
 
 // Resident memory; 0 when it is unknown.
@@ -13,6 +15,18 @@ std::uint64_t resident_bytes();
 // nothing.
 void return_memory_when_idle();
 void return_memory_now();
+
+// Returns freed memory to the system when the process grows beyond its budget.
+class MemoryTrimmer {
+ public:
+  explicit MemoryTrimmer(std::size_t budget_bytes) : budget_bytes_{budget_bytes} {}
+  void on_turn(core::Instant now);
+
+ private:
+  std::size_t budget_bytes_;
+  core::Instant seen_at_{};
+  std::size_t resident_least_ = 0;  // Since memory was last returned.
+};
 
 // How many file descriptors each part of the process may open. The store's share is reserved: if it
 // cannot open a file, the process must end.

@@ -12,13 +12,18 @@
 
 namespace starling::resp {
 
-Service::Service(RespSettings settings_, World world_)
+Service::Service(RespSettings settings_, World& world_, Administration& administration_)
     : settings{std::move(settings_)},
-      world{std::move(world_)},
+      world{world_},
+      administration{administration_},
       dice{core::from_little_endian(identity::random_bytes(8))},
       commands(command_table().size()) {}
 
 Service::~Service() = default;
+
+void Service::release_publications() {
+  subscriptions.release([this](node::Event event) { world.submit(std::move(event)); });
+}
 
 void Service::report_interest() {
   const node::Listen wanted{.to_publications = !subscriptions.is_empty(),

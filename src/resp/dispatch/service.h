@@ -18,12 +18,6 @@
 #include "core/prng.h"
 #include "core/result.h"
 #include "core/time.h"
-#include "identity/invitation.h"
-#include "node/api/event.h"
-#include "node/api/status.h"
-#include "policy/anchors.h"
-#include "policy/decision.h"
-#include "policy/documents.h"
 #include "policy/pop_rights.h"
 #include "resp/dispatch/cursors.h"
 #include "resp/dispatch/key_events.h"
@@ -36,6 +30,7 @@
 #include "resp/dispatch/tracking.h"
 #include "resp/dispatch/turn_shares.h"
 #include "resp/dispatch/waiters.h"
+#include "resp/dispatch/world.h"
 #include "resp/limits.h"
 #include "views/measurements.h"
 
@@ -97,72 +92,6 @@ struct RespSettings {
   }
 };
 
-struct InvitationRequest {
-  enum class Act { make, list, revoke };
-  Act act = Act::make;
-  std::uint16_t uses = 1;  // This and the next: to make one.
-  std::chrono::seconds valid_for = std::chrono::hours{1};
-  std::uint64_t id = 0;  // To revoke one.
-};
-
-struct TokenCommand {
-  enum class Act { add, list, revoke };
-  Act act = Act::list;
-  std::string token{};   // To add. Secret.
-  std::uint64_t id = 0;  // To revoke.
-};
-
-struct JoinOptions {
-  bool keeps_data = false;
-  bool is_forced = false;  // Also if the inviter has missed a removal.
-  std::string decision{};  // The first digits of the hash of the decision to follow; empty: any.
-};
-
-// Access to the node and to the host.
-struct World {
-  // The node has handled the event when this returns. Replies come later.
-  std::function<void(node::Event)> submit;
-  std::function<node::Status()> status;
-  std::function<core::Now()> now;
-  std::function<views::Measurements()> measure;  // Also contains the status.
-  // Copies the store into `folder`. Answered later, by node::AdminResult.
-  std::function<void(node::OnReply, const std::string& folder)> back_up;
-  // Makes, lists or revokes invitations of this node. Answered later, by node::AdminResult.
-  std::function<void(node::OnReply, const InvitationRequest& request)> invite;
-  // Joins the cluster of the member that made the invitation. Refused if this node holds keys,
-  // unless `keeps_data`. Answered later, by node::AdminResult.
-  std::function<void(node::ReplyTo, const identity::Invitation& invitation, JoinOptions)> join;
-  // Changes the key of this node. Answered later, by node::AdminResult.
-  std::function<void(node::ReplyTo)> rotate_key;
-  // The data for the web page, and the last 24 hours: JSON.
-  std::function<std::string()> monitor;
-  std::function<std::string()> history;
-  // The specifications of the fleet, and the members' compliance with them: JSON.
-  std::function<std::string()> rules;
-  // Answered later, by node::AdminResult with lines of JSON.
-  std::function<void(node::OnReply, const policy::AnchorRequest&)> anchors;
-  // Answered later, by node::AdminResult.
-  std::function<void(node::OnReply, policy::Action order, const std::string& text)> specify;
-  // The documents of the fleet. Valid until the next event.
-  std::function<const policy::Documents&()> documents;
-  // This node's observations of the last minutes, signed by it: lines of JSON. Answered later, by
-  // node::AdminResult.
-  std::function<void(node::OnReply, std::size_t minutes, bool is_full)> report;
-  // node::Node::prefetch and run.
-  std::function<void(core::BytesView key, types::Type type, core::BytesView name)> prefetch;
-  std::function<std::optional<node::Ran>(node::LocalCall&)> run;
-  // Answered later, by node::AdminResult.
-  std::function<void(node::OnReply, policy::VoteOrder)> vote{};
-  // False: the node is behind or has to join again, so it may hold items that were popped long ago.
-  std::function<bool()> has_caught_up = [] { return true; };
-  // Reads the file of users again, and gives them to RespServer::reload.
-  std::function<core::Result<void>()> load_users = [] { return core::Result<void>{}; };
-  // See node::Node::is_loading.
-  std::function<bool()> is_loading = [] { return false; };
-  // Answered by node::AdminResult.
-  std::function<void(node::ReplyTo, const TokenCommand&)> token{};
-};
-
 // Per row of the command table.
 struct CommandStatistics {
   std::uint64_t calls = 0;
@@ -186,7 +115,8 @@ struct ClientStatistics {
 
 class Service {
  public:
-  Service(RespSettings settings, World world);
+  // `world` and `administration` outlive the service.
+  Service(RespSettings settings, World& world, Administration& administration);
   ~Service();
 
   std::uint64_t next_ticket() { return ++tickets_; }
@@ -215,7 +145,8 @@ class Service {
   bool holds_answer(node::ClientId client, std::size_t bytes);
 
   RespSettings settings;
-  World world;
+  World& world;
+  Administration& administration;
   // Gives an answer to the connection of the client, if it is still there.
   std::function<void(node::ClientId, std::uint64_t ticket, node::LocalReply)> on_reply;
   // Whether the client has closed its socket, even if that has not been read yet.
@@ -263,6 +194,8 @@ class Service {
   // Reports to the node what the clients subscribe to, if that has changed. Do not call it at the
   // end of a turn.
   void report_interest();
+  // Passes the messages that clients have published to the node.
+  void release_publications();
   // Made for the first script.
   ScriptEngine& scripts();
   std::size_t scripts_kept() const;

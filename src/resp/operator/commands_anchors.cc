@@ -16,9 +16,7 @@ namespace {
 using policy::AnchorRequest;
 
 std::unique_ptr<Operation> ask_anchors(Caller caller, AnchorRequest request) {
-  return std::make_unique<TextOperation>(caller, [request](const World& world, node::ReplyTo to) {
-    world.anchors(to.answer, request);
-  });
+  return std::make_unique<TextOperation>(caller, request);
 }
 
 std::unique_ptr<Operation> starling_anchors(Caller caller, Request& request, Reply& reply) {

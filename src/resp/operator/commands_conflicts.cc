@@ -110,8 +110,9 @@ class ConflictsOperation final : public AskingOperation {
       summary_.is_restored = summary_.trouble.empty();
       if (!verdict_) return finish(reply);
       summary_.rules = verdict_->rules;
-      service_.world.specify([](const node::LocalReply&) {}, policy::Action::decide,
-                             views::verdict_text(*verdict_));
+      service_.administration.carry_out(
+          {{}, [](const node::LocalReply&) {}},
+          DocumentRequest{policy::Action::decide, views::verdict_text(*verdict_)});
       return finish(reply);
     }
     auto* listing = std::get_if<node::KeptListing>(&answer);

@@ -125,7 +125,7 @@ std::unique_ptr<Operation> starling_forget(Caller caller, Request& request, Repl
     return refuse(reply, "ERR usage: STARLING FORGET NODE [EXPEL]");
   }
   return std::make_unique<TextOperation>(
-      caller, [member = words[2], is_expulsion](const World& world, node::ReplyTo reply_to) {
+      caller, [member = words[2], is_expulsion](World& world, node::ReplyTo reply_to) {
         world.submit(node::LocalForget{std::move(reply_to), member, is_expulsion});
       });
 }
@@ -149,7 +149,7 @@ std::unique_ptr<Operation> starling_clock(Caller caller, Request& request, Reply
     return refuse(reply, "ERR usage: STARLING CLOCK FOLLOW MEMBER");
   }
   return std::make_unique<TextOperation>(
-      caller, [member = words[3]](const World& world, node::ReplyTo reply_to) {
+      caller, [member = words[3]](World& world, node::ReplyTo reply_to) {
         world.submit(node::LocalFollowClock{std::move(reply_to), member});
       });
 }
@@ -161,10 +161,7 @@ std::unique_ptr<Operation> starling_invite(Caller caller, Request& request, Repl
                   "ERR usage: STARLING INVITE [USES 1 to 4096] [SECONDS 1 to 2592000], or LIST, or "
                   "REVOKE id");
   }
-  return std::make_unique<TextOperation>(
-      caller, [wanted](const World& world, const node::ReplyTo& reply_to) {
-        world.invite(reply_to.answer, *wanted);
-      });
+  return std::make_unique<TextOperation>(caller, *wanted);
 }
 
 std::unique_ptr<Operation> starling_token(Caller caller, Request& request, Reply& reply) {
@@ -182,10 +179,7 @@ std::unique_ptr<Operation> starling_token(Caller caller, Request& request, Reply
   } else if (!is("list", 3)) {
     return refuse(reply, "ERR usage: STARLING TOKEN ADD token, or LIST, or REVOKE id");
   }
-  return std::make_unique<TextOperation>(caller,
-                                         [command](const World& world, node::ReplyTo reply_to) {
-                                           world.token(std::move(reply_to), command);
-                                         });
+  return std::make_unique<TextOperation>(caller, command);
 }
 
 std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply& reply) {
@@ -213,16 +207,11 @@ std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply&
         "ERR " + (invitation ? "usage: STARLING JOIN INVITATION [KEEPDATA] [FORCE] [VOTERS hash]"
                              : invitation.error().detail));
   }
-  return std::make_unique<TextOperation>(caller, [options, invitation = *std::move(invitation)](
-                                                     const World& world, node::ReplyTo reply_to) {
-    world.join(std::move(reply_to), invitation, options);
-  });
+  return std::make_unique<TextOperation>(caller, JoinRequest{*std::move(invitation), options});
 }
 
 std::unique_ptr<Operation> starling_rotatekey(Caller caller, Request&, Reply&) {
-  return std::make_unique<TextOperation>(caller, [](const World& world, node::ReplyTo reply_to) {
-    world.rotate_key(std::move(reply_to));
-  });
+  return std::make_unique<TextOperation>(caller, KeyRotation{});
 }
 
 void starling_precedents(Caller caller, const Request&, Reply& reply) {
@@ -250,10 +239,7 @@ std::unique_ptr<Operation> starling_precedent(Caller caller, Request& request, R
   } else {
     return refuse(reply, precedent_usage);
   }
-  return std::make_unique<TextOperation>(
-      caller, [order, text = std::move(text)](const World& to, const node::ReplyTo& reply_to) {
-        to.specify(reply_to.answer, order, text);
-      });
+  return std::make_unique<TextOperation>(caller, DocumentRequest{order, std::move(text)});
 }
 
 std::unique_ptr<Operation> starling_specify(Caller caller, Request& request, Reply& reply) {
@@ -267,11 +253,8 @@ std::unique_ptr<Operation> starling_specify(Caller caller, Request& request, Rep
   if (order == std::end(orders)) {
     return refuse(reply, "ERR usage: STARLING SPECIFY TEST|APPLY DOCUMENT, or REMOVE ID");
   }
-  return std::make_unique<TextOperation>(
-      caller, [act = order->second, text = request.arguments[3]](const World& world,
-                                                                 const node::ReplyTo& reply_to) {
-        world.specify(reply_to.answer, act, text);
-      });
+  return std::make_unique<TextOperation>(caller,
+                                         DocumentRequest{order->second, request.arguments[3]});
 }
 
 std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Reply& reply) {
@@ -282,10 +265,7 @@ std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Repl
   if (minutes == 0 || minutes > 30 * day || (words.size() > 3 && !is_full)) {
     return refuse(reply, "ERR usage: STARLING REPORT [MINUTES, 1 to 43200 [FULL]]");
   }
-  return std::make_unique<TextOperation>(
-      caller, [minutes, is_full](const World& world, const node::ReplyTo& reply_to) {
-        world.report(reply_to.answer, minutes, is_full);
-      });
+  return std::make_unique<TextOperation>(caller, ReportRequest{minutes, is_full});
 }
 
 std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply& reply) {
@@ -294,10 +274,9 @@ std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply&
     return refuse(reply,
                   "ERR invalid address: give HOST:PORT, where the other node listens for peers");
   }
-  return std::make_unique<TextOperation>(
-      caller, [address](const World& world, node::ReplyTo reply_to) {
-        world.submit(node::LocalMeet{std::move(reply_to), address});
-      });
+  return std::make_unique<TextOperation>(caller, [address](World& world, node::ReplyTo reply_to) {
+    world.submit(node::LocalMeet{std::move(reply_to), address});
+  });
 }
 
 std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Reply& reply) {
@@ -307,10 +286,7 @@ std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Repl
     return refuse(reply,
                   "ERR a backup needs an absolute path of a directory that does not exist yet");
   }
-  return std::make_unique<TextOperation>(
-      caller, [folder](const World& world, const node::ReplyTo& reply_to) {
-        world.back_up(reply_to.answer, folder);
-      });
+  return std::make_unique<TextOperation>(caller, BackupRequest{folder});
 }
 
 Rows membership_rows() {

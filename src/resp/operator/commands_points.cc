@@ -22,10 +22,7 @@ namespace {
 
 std::unique_ptr<Operation> change_history_rules(Caller caller, policy::Action action,
                                                 const std::string& text) {
-  return std::make_unique<TextOperation>(caller,
-                                         [action, text](const World& world, node::ReplyTo to) {
-                                           world.specify(to.answer, action, text);
-                                         });
+  return std::make_unique<TextOperation>(caller, DocumentRequest{action, text});
 }
 
 // Asks the members whether they hold a document.

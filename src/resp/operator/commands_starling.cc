@@ -171,16 +171,17 @@ void starling_status(Caller caller, const Request&, Reply& reply) {
 }
 
 void starling_monitor(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(caller.service.world.monitor());
+  reply.bulk(caller.service.administration.show(Administration::View::monitor));
 }
 
 void starling_history(Caller caller, const Request&, Reply& reply) {
-  reply.bulk(caller.service.world.history());
+  reply.bulk(caller.service.administration.show(Administration::View::history));
 }
 
 void starling_spec(Caller caller, const Request& request, Reply& reply) {
   const auto& what = request.arguments[2];
-  if (core::equals_ignoring_case(what, "list")) return reply.bulk(caller.service.world.rules());
+  if (core::equals_ignoring_case(what, "list"))
+    return reply.bulk(caller.service.administration.show(Administration::View::rules));
   if (core::equals_ignoring_case(what, "checks")) return reply.bulk(views::checks_json());
   reply.error(texts::syntax);
 }

@@ -107,10 +107,7 @@ std::unique_ptr<Operation> starling_trust(Caller caller, Request& request, Reply
 }
 
 std::unique_ptr<Operation> make_vote_operation(Caller caller, policy::VoteOrder order) {
-  return std::make_unique<TextOperation>(
-      caller, [given = std::move(order)](const World& world, node::ReplyTo to) {
-        world.vote(to.answer, given);
-      });
+  return std::make_unique<TextOperation>(caller, std::move(order));
 }
 
 bool is_decision_hash(core::BytesView text, std::size_t digits_min) {

@@ -10,9 +10,14 @@ namespace starling::resp::commands {
 
 class TextOperation final : public AskingOperation {
  public:
-  using Submit = std::function<void(const World&, node::ReplyTo)>;
+  using Submit = std::function<void(World&, node::ReplyTo)>;
   TextOperation(Caller caller, Submit submit)
       : AskingOperation{caller}, submit_{std::move(submit)} {}
+  TextOperation(Caller caller, AdminRequest request)
+      : TextOperation{caller, [&to = caller.service.administration, request = std::move(request)](
+                                  World&, const node::ReplyTo& reply_to) {
+                        to.carry_out(reply_to, request);
+                      }} {}
 
   void ask() override { submit_(service_.world, reply_to_); }
   std::size_t held_bytes() const override { return sizeof *this; }

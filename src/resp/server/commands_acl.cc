@@ -117,7 +117,7 @@ void acl_log(Caller caller, const Request& request, Reply& reply) {
 }
 
 void acl_load(Caller caller, const Request&, Reply& reply) {
-  const auto loaded = caller.service.world.load_users();
+  const auto loaded = caller.service.administration.load_users();
   loaded ? reply.ok() : reply.error("ERR the users have not changed: " + loaded.error().detail);
 }
 

@@ -16,7 +16,7 @@ bool has(const std::string& text, const std::string& line) {
 
 TEST_CASE("during the first sync clients can connect, but get no data") {
   FakeServer server;
-  server.service.world.is_loading = [] { return true; };
+  server.node.is_loading = true;
   for (const std::string line :
        {"GET k", "SET k v NX", "DBSIZE", "SCAN 0", "KEYS *", "RANDOMKEY", "BLPOP k 0",
         "XREAD BLOCK 0 STREAMS k 0", "EVAL return 0", "WATCH k", "FLUSHALL", "PING"}) {
@@ -28,9 +28,7 @@ TEST_CASE("during the first sync clients can connect, but get no data") {
   }
   CHECK(server.ask("SET k v").starts_with("-LOADING "));
   SUBCASE("EXEC comes during the sync") {}
-  SUBCASE("EXEC comes after it") {
-    server.service.world.is_loading = [] { return false; };
-  }
+  SUBCASE("EXEC comes after it") { server.node.is_loading = false; }
   CHECK(server.ask("EXEC").starts_with("-EXECABORT "));
 }
 

@@ -13,53 +13,43 @@ namespace starling::resp::testing {
 FakeNode::FakeNode() = default;
 FakeNode::~FakeNode() = default;
 
-World FakeNode::world() {
-  return {
-      .submit = [this](node::Event event) { on_event(std::move(event)); },
-      .status = [this] { return status; },
-      .now =
-          [this] {
-            return core::Now{core::Instant{core::Duration{now * 1'000'000}},
-                             core::WallTime{static_cast<std::int64_t>(now - lead_ms)}};
-          },
-      .measure = [this] { return views::Measurements{status, daemon}; },
-      .back_up = [this](node::OnReply answer,
-                        const std::string& folder) { say(std::move(answer), "BACKUP " + folder); },
-      .invite =
-          [this](node::OnReply answer, const InvitationRequest& request) {
-            say(std::move(answer),
-                std::to_string(request.uses) + " for " + std::to_string(request.valid_for.count()));
-          },
-      .join =
-          [this](const node::ReplyTo& reply_to, const identity::Invitation& invitation,
-                 JoinOptions join) {
-            say(reply_to.answer,
-                (join.keeps_data ? "KEEP, JOIN " : "JOIN ") + invitation.addresses.front());
-          },
-      .rotate_key = [this](const node::ReplyTo& reply_to) { say(reply_to.answer, "ROTATE"); },
-      .monitor = [] { return std::string{R"({"type":"monitor"})"}; },
-      .history = [] { return std::string{R"({"type":"history"})"}; },
-      .rules = [] { return std::string{R"({"type":"rules"})"}; },
-      .anchors = [this](node::OnReply answer,
-                        const policy::AnchorRequest&) { say(std::move(answer), "ANCHORS"); },
-      .specify = [this](node::OnReply answer, policy::Action,
-                        const std::string& text) { say(std::move(answer), "SPECIFY " + text); },
-      .documents = [this]() -> const policy::Documents& { return documents; },
-      .report = [this](node::OnReply answer, std::size_t minutes,
-                       bool) { say(std::move(answer), "REPORT " + std::to_string(minutes)); },
-      .prefetch = [this](core::BytesView key, auto...) { expected.emplace_back(key); },
-      .run = [this](node::LocalCall& call) -> std::optional<node::Ran> {
-        bool is_cold = false;
-        if (auto ran = run_at_once(call, is_cold)) return ran;
-        std::exchange(call.before_waiting, nullptr)(call, is_cold);
-        on_call(std::move(call));
-        return std::nullopt;
-      },
-      .vote = [this](
-                  node::OnReply answer,
-                  const policy::VoteOrder& order) { say(std::move(answer), "VOTE " + order.hash); },
-      .token = [this](const node::ReplyTo& reply_to,
-                      const TokenCommand&) { say(reply_to.answer, "TOKEN"); }};
+core::Now FakeWorld::now() const {
+  return {core::Instant{core::Duration{node_.now * 1'000'000}},
+          core::WallTime{static_cast<std::int64_t>(node_.now - node_.lead_ms)}};
+}
+
+std::optional<node::Ran> FakeWorld::run(node::LocalCall& call) {
+  bool is_cold = false;
+  if (auto ran = node_.run_at_once(call, is_cold)) return ran;
+  std::exchange(call.before_waiting, nullptr)(call, is_cold);
+  node_.on_call(std::move(call));
+  return std::nullopt;
+}
+
+void FakeWorld::carry_out(const node::ReplyTo& reply_to, const AdminRequest& request) {
+  struct Describe {
+    std::string operator()(const BackupRequest& one) { return "BACKUP " + one.folder; }
+    std::string operator()(const InvitationRequest& one) {
+      return std::to_string(one.uses) + " for " + std::to_string(one.valid_for.count());
+    }
+    std::string operator()(const JoinRequest& one) {
+      return (one.options.keeps_data ? "KEEP, JOIN " : "JOIN ") + one.invitation.addresses.front();
+    }
+    std::string operator()(const KeyRotation&) { return "ROTATE"; }
+    std::string operator()(const policy::AnchorRequest&) { return "ANCHORS"; }
+    std::string operator()(const DocumentRequest& one) { return "SPECIFY " + one.text; }
+    std::string operator()(const ReportRequest& one) {
+      return "REPORT " + std::to_string(one.minutes);
+    }
+    std::string operator()(const policy::VoteOrder& one) { return "VOTE " + one.hash; }
+    std::string operator()(const TokenCommand&) { return "TOKEN"; }
+  };
+  node_.say(reply_to.answer, std::visit(Describe{}, request));
+}
+
+std::string FakeWorld::show(View view) {
+  if (view == View::monitor) return R"({"type":"monitor"})";
+  return view == View::history ? R"({"type":"history"})" : R"({"type":"rules"})";
 }
 
 std::optional<node::Ran> FakeNode::run_at_once(node::LocalCall& call, bool& is_cold) {
@@ -282,7 +272,7 @@ void FakeNode::say(node::OnReply to, std::string text) {
 }
 
 FakeServer::FakeServer(RespSettings settings, Via via)
-    : service{std::move(settings), node.world()},
+    : service{std::move(settings), world, world},
       client{std::make_unique<Connection>(service, via, "127.0.0.1:5000", "127.0.0.1:7379")} {
   service.settings.trusts_clients = true;
   service.on_reply = [this](node::ClientId, std::uint64_t ticket, node::LocalReply answer) {
@@ -303,7 +293,7 @@ std::string FakeServer::hear() {
     heard_before = heard_.size();
     for (auto& [to, answer] : std::exchange(node.answers, {})) to(std::move(answer));
     heard_ += client->take_output();
-    service.subscriptions.release(service.world.submit);
+    service.release_publications();
     service.subscriptions.deliver(
         {.protocol_of = [this](node::ClientId) { return client->session().protocol; },
          .push = [this](node::ClientId, core::BytesView message) { client->push(message); },

@@ -24,8 +24,6 @@ class FakeNode final : public node::RecordAccess {
   FakeNode();
   ~FakeNode();
 
-  World world();
-
   // ---- set by the test: its clock, and how it answers
   std::uint64_t now = noon_ms;
   std::uint64_t lead_ms = 0;  // How far `now` is ahead of the wall clock.
@@ -33,6 +31,8 @@ class FakeNode final : public node::RecordAccess {
   bool refuses_only_growth = false;  // Of these, only changes that need room.
   bool reads_at_once = false;
   bool runs_now = false;
+  bool is_loading = false;
+  bool has_caught_up = true;
   std::uint64_t turn = 1;      // In which calls run at once.
   std::set<core::Bytes> cold;  // Encoded keys whose reads wait for thaw().
   std::uint64_t amount = 0;    // Of a refusal.
@@ -104,6 +104,8 @@ class FakeNode final : public node::RecordAccess {
   std::uint64_t now_ms() const override { return now; }
 
  private:
+  friend class FakeWorld;
+
   void on_event(node::Event event);
   void on_call(node::LocalCall call);
   void on_scan(const node::LocalScan& scan);
@@ -128,6 +130,32 @@ class FakeNode final : public node::RecordAccess {
   std::size_t bytes_ = 0;          // Written by the running body.
 };
 
+// Connects a service to a fake node.
+class FakeWorld : public World, public Administration {
+ public:
+  explicit FakeWorld(FakeNode& node) : node_{node} {}
+
+  void submit(node::Event event) override { node_.on_event(std::move(event)); }
+  void prefetch(core::BytesView key, types::Type, core::BytesView) override {
+    node_.expected.emplace_back(key);
+  }
+  std::optional<node::Ran> run(node::LocalCall& call) override;
+  bool is_loading() const override { return node_.is_loading; }
+  bool has_caught_up() const override { return node_.has_caught_up; }
+  core::Now now() const override;
+  node::Status status() const override { return node_.status; }
+  views::Measurements measure() const override { return {node_.status, node_.daemon}; }
+  const policy::Documents& documents() const override { return node_.documents; }
+
+  // The answer describes the request.
+  void carry_out(const node::ReplyTo& reply_to, const AdminRequest& request) override;
+  std::string show(View view) override;
+  core::Result<void> load_users() override { return {}; }
+
+ private:
+  FakeNode& node_;
+};
+
 // A server without sockets, and one client of it.
 class FakeServer {
  public:
@@ -145,6 +173,7 @@ class FakeServer {
   static std::string encode(const std::vector<std::string>& words);
 
   FakeNode node;
+  FakeWorld world{node};
   Service service;
   std::unique_ptr<Connection> client;
   std::size_t lost = 0;  // Times that the client was to be disconnected.

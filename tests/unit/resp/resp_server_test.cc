@@ -16,10 +16,23 @@ using net::testing::Caller;
 using net::testing::run_until;
 using testing::FakeServer;
 
+// Has the time of a real loop, and counts cancelled calls.
+struct TimedWorld final : testing::FakeWorld {
+  TimedWorld(testing::FakeNode& node, net::EventLoop& on) : FakeWorld{node}, loop{on} {}
+  core::Now now() const override { return loop.now(); }
+  void submit(node::Event event) override {
+    if (std::holds_alternative<node::LocalCancel>(event)) ++cancels;
+    FakeWorld::submit(std::move(event));
+  }
+
+  net::EventLoop& loop;
+  std::size_t cancels = 0;
+};
+
 // A server on real sockets with a fake node, whose answers arrive at the end of each turn.
 class Fixture {
  public:
-  explicit Fixture(RespSettings settings = {}) : server{loop, std::move(settings), world()} {
+  explicit Fixture(RespSettings settings = {}) : server{loop, std::move(settings), world, world} {
     loop.on_turn_end([this] {
       if (is_silent) return false;
       for (auto& [to, answer] : std::exchange(node.answers, {})) to(std::move(answer));
@@ -31,20 +44,9 @@ class Fixture {
 
   net::EventLoop loop;
   testing::FakeNode node;
-  std::size_t cancels = 0;
+  TimedWorld world{node, loop};
   bool is_silent = false;  // The node's answers are held back.
   RespServer server;
-
- private:
-  World world() {
-    auto made = node.world();
-    made.now = [this] { return loop.now(); };
-    made.submit = [this, submit = made.submit](node::Event event) {
-      if (std::holds_alternative<node::LocalCancel>(event)) ++cancels;
-      submit(std::move(event));
-    };
-    return made;
-  }
 };
 
 TEST_CASE("a client is served over TCP, also with a pipeline") {
@@ -93,7 +95,7 @@ TEST_CASE("a client that leaves while its WAIT is not over gives its place back"
     CHECK(fixture.server.clients() == 1);
   }
   CHECK(run_until(fixture.loop, [&] { return fixture.server.clients() == 0; }));
-  CHECK(run_until(fixture.loop, [&] { return fixture.cancels == 1; }));
+  CHECK(run_until(fixture.loop, [&] { return fixture.world.cancels == 1; }));
 }
 
 TEST_CASE("a client that has closed its sending side gets all replies") {
@@ -236,7 +238,7 @@ TEST_CASE("calls of a client that disconnects are cancelled") {
     REQUIRE(caller.stream->write(FakeServer::encode({"SET", "a", "1"})));
     CHECK(run_until(fixture.loop, [&] { return fixture.node.calls == 1; }));
   }
-  CHECK(run_until(fixture.loop, [&] { return fixture.cancels == 1; }));
+  CHECK(run_until(fixture.loop, [&] { return fixture.world.cancels == 1; }));
   CHECK(fixture.server.clients() == 0);
   REQUIRE(fixture.node.answers.size() == 1);
   const auto& [to, answer] = fixture.node.answers.front();

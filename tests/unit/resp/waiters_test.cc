@@ -77,7 +77,7 @@ TEST_CASE_FIXTURE(WaitingClients, "a change is not lost during a run, or with a 
 TEST_CASE("a node that is behind refuses pops") {
   FakeServer server;
   server.service.settings.pops.prefixes = {""};
-  server.service.world.has_caught_up = [] { return false; };
+  server.node.has_caught_up = false;
   CHECK(server.ask("BRPOP q 0").starts_with("-ERR this host may not pop while it is behind"));
 }
 

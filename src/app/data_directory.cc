@@ -1,0 +1,106 @@
+#include "app/data_directory.h"
+
+#include "app/data_dir/backup.h"
+#include "app/data_dir/host_check.h"
+#include "app/data_dir/identity.h"
+#include "app/data_dir/identity_copy.h"
+#include "app/runtime/process.h"
+#include "store/takeover.h"
+
+namespace starling::app {
+namespace {
+
+// Addresses in the copy of the identity may be this old. Changes of members are copied at once.
+constexpr core::Duration identity_copy_interval = std::chrono::seconds{60};
+
+}
+
+core::Result<void> DataDirectory::open(const store::RocksOptions& options, const Reader& read) {
+  if (auto whole = check_whole(settings_.data_dir); !whole) return whole;
+  remove_backup_for_client(settings_.data_dir);
+  auto opened = open_once(options, read);
+  // Some damage is only found when the data is read.
+  if (!opened && opened.error().code == core::Errc::corrupt && !is_mended_) {
+    store_.reset();
+    auto marked = store::mark_damaged(settings_.data_dir, opened.error().detail);
+    opened = marked ? open_once(options, read) : marked;
+  }
+  if (opened) files_in_quarantine_ = store::files_in_quarantine(settings_.data_dir);
+  return opened;
+}
+
+core::Result<void> DataDirectory::open_once(const store::RocksOptions& options,
+                                            const Reader& read) {
+  auto opened = store::open_or_salvage(options, [this](std::uint64_t records) {
+    Supervisor{}.still_starting("repairing the store: " + std::to_string(records) + " records");
+    notice({core::Severity::info, "store", "repairing the store"});
+  });
+  if (!opened) return std::unexpected(opened.error());
+  store_ = std::move(opened->store);
+  if (opened->salvage) {
+    if (auto noted = note_salvage(*opened->salvage); !noted) return noted;
+  }
+  if (auto prepared = prepare_identity(); !prepared) return prepared;
+  return read();
+}
+
+// If the store is damaged again right after a repair, another repair will not help.
+bool DataDirectory::schedule_repair(const core::Error& error) {
+  return error.code == core::Errc::corrupt && !is_mended_ &&
+         store::mark_damaged(settings_.data_dir, error.detail);
+}
+
+core::Result<void> DataDirectory::note_salvage(const store::Salvage& salvage) {
+  std::string names;
+  for (const auto& name : salvage.damaged) names += (names.empty() ? "" : " ") + name;
+  log_.write(
+      core::Severity::alarm,
+      "the store was damaged and has been repaired; peers will send the records that are missing",
+      {{"set_aside", names},
+       {"quarantine", settings_.data_dir + "/quarantine"},
+       {"records_kept", std::to_string(salvage.records)},
+       {"values_unreadable", std::to_string(salvage.lost_values)}},
+      loop_.now().wall);
+  is_mended_ = true;
+  const auto recovered = recover_identity(*store_, settings_.data_dir);
+  if (!recovered) return std::unexpected(recovered.error());
+  if (*recovered) {
+    notice({core::Severity::alarm, "identity",
+            "the damage has hit this node's own metadata: it rejoins its cluster under a new id"});
+  }
+  return note_loss(*store_);
+}
+
+core::Result<void> DataDirectory::prepare_identity() {
+  if (settings_.peers.await_join) {
+    if (auto marked = await_join_if_new(*store_); !marked) return marked;
+  }
+  const auto is_waiting = settings_.peers.has_token() ? await_join_if_unused(*store_) : false;
+  if (!is_waiting) return std::unexpected(is_waiting.error());
+  return check_host(settings_.data_dir, settings_.host_id, [&](const auto& evidence) {
+    // Each copy of a waiting store gets its own id when it joins.
+    if (*is_waiting) return core::Result<void>{};
+    const auto stored = read_identity(*store_);
+    if (stored && stored->id) {
+      notice({core::Severity::warning, "identity",
+              evidence + ", so this node takes a new id. If the original no longer runs: " +
+                  "starling forget " + core::to_text(stored->id)});
+    }
+    return renew_identity(*store_);
+  });
+}
+
+bool DataDirectory::copy_identity(const membership::Roster& roster, net::WorkerPool& workers) {
+  if (is_copying_identity_) return false;
+  const auto now = loop_.now().instant;
+  const std::pair hashes{roster.hash(), roster.hash_of_keys()};
+  if (std::exchange(roster_seen_, hashes) == hashes && now < copy_due_at_) return false;
+  copy_due_at_ = now + identity_copy_interval;
+  // After a failure, such as a full disk, the old copy stays until the next try.
+  is_copying_identity_ =
+      workers.submit([this] { static_cast<void>(save_identity_copy(*store_, settings_.data_dir)); },
+                     [this] { is_copying_identity_ = false; });
+  return true;
+}
+
+}

@@ -1,0 +1,216 @@
+#include "app/operator_service.h"
+
+#include <map>
+#include <memory>
+#include <variant>
+
+#include "anchors/tally.h"
+#include "app/data_dir/backup.h"
+#include "views/report_json.h"
+#include "views/rules_json.h"
+
+namespace starling::app {
+namespace {
+
+// Of anchors. A report must fit into one reply, and each anchor vouches for the earlier ones.
+constexpr std::size_t reported_signature_bytes_max = 1024 * 1024;
+
+}
+
+void OperatorService::carry_out(const node::ReplyTo& reply_to, const resp::AdminRequest& request) {
+  std::visit([&](const auto& one) { on(reply_to, one); }, request);
+}
+
+std::string OperatorService::show(View view) {
+  if (view == View::history) return parts_.monitor.history().json();
+  if (view == View::rules)
+    return views::rules_json(parts_.rules.documents(), parts_.rules.enforcer(),
+                             parts_.node.status(parts_.loop.now()), parts_.loop.now());
+  auto measured = parts_.measure();
+  for (const auto& link : parts_.links.links()) {
+    if (link.round_trip) measured.daemon.round_trips.emplace(link.peer, *link.round_trip);
+  }
+  return parts_.monitor.json(measured, parts_.loop.now());
+}
+
+bool OperatorService::intercept(const node::Event& event) {
+  if (lacks_permit(event)) return true;
+  const auto* const request = std::get_if<node::LocalAdmin>(&event);
+  const bool ends_restore = request != nullptr && request->act == node::LocalAdmin::Act::adopt &&
+                            parts_.secure_peers.credentials().restored_from;
+  if (ends_restore) end_restore(*request);
+  return ends_restore;
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const resp::InvitationRequest& request) {
+  const auto& answer = reply_to.answer;
+  using Act = resp::InvitationRequest::Act;
+  const auto done = [answer](Invitations::Outcome text) {
+    answer(node::AdminResult{text.has_value(), text ? *text : text.error().detail});
+  };
+  auto& invitations = parts_.secure_peers.invitations();
+  if (request.act == Act::list) return invitations.list(done);
+  if (request.act == Act::revoke) return invitations.revoke(request.id, done);
+  // The invited host would wait for ever for a member that is ready.
+  if (parts_.seeds.awaits_cluster() || parts_.node.has_left())
+    return done(
+        core::fail(core::Errc::refused, "this node is in no cluster: run this on a member"));
+  if (lacks_permit("invite", answer)) return;
+  invitations.make(request.uses, request.valid_for, parts_.address.all(), done);
+}
+
+// On a restored node, `starling adopt` declares all other members lost.
+void OperatorService::end_restore(node::LocalAdmin request) {
+  const auto answer = request.reply_to.answer;
+  request.is_restored = true;
+  request.reply_to.answer = [this, answer](const node::LocalReply&) {
+    if (auto begun = parts_.secure_peers.begin_new_cluster(); !begun)
+      return parts_.give_up(begun.error());
+    parts_.notice(
+        {core::Severity::warning, "adopt",
+         "the operator has declared all other members lost: this node begins a new cluster"});
+    answer(node::Adopted{true});
+  };
+  parts_.rules.remove_unapproved(true, [this, request, answer](const node::AdminResult& said) {
+    if (!said.is_done) return answer(said);
+    parts_.driver.deliver(request);
+  });
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const resp::KeyRotation&) {
+  const auto refuse = [answer = reply_to.answer](const std::string& why) {
+    answer(node::AdminResult{false, why});
+  };
+  if (auto fine = parts_.node.may_rotate_key(); !fine) return refuse(fine.error().detail);
+  parts_.secure_peers.rotate_key([this, reply_to, refuse](core::Result<node::KeyRotated> rotated) {
+    if (!rotated) return refuse(rotated.error().detail);
+    rotated->reply_to = reply_to;
+    parts_.driver.deliver(*std::move(rotated));
+  });
+}
+
+bool OperatorService::lacks_permit(const std::string& command, const node::OnReply& answer) const {
+  // A restored node has no link over which a permit could come.
+  if (parts_.secure_peers.credentials().restored_from) return false;
+  const auto why =
+      parts_.rules.votes().refusal_of(command, parts_.id, parts_.node.time(parts_.loop.now()));
+  if (why) answer(node::AdminResult{false, *why});
+  return why.has_value();
+}
+
+bool OperatorService::lacks_permit(const node::Event& event) const {
+  if (const auto* forget = std::get_if<node::LocalForget>(&event))
+    return lacks_permit("forget " + forget->member, forget->reply_to.answer);
+  if (const auto* meet = std::get_if<node::LocalMeet>(&event))
+    return lacks_permit("meet " + meet->address, meet->reply_to.answer);
+  if (const auto* token = std::get_if<node::LocalToken>(&event))
+    return token->act != node::LocalToken::Act::revoke &&
+           lacks_permit("invite", token->reply_to.answer);
+  const auto* order = std::get_if<node::LocalAdmin>(&event);
+  return order != nullptr && order->act == node::LocalAdmin::Act::adopt &&
+         lacks_permit("adopt", order->reply_to.answer);
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const resp::BackupRequest& request) {
+  if (is_backing_up_)
+    return reply_to.answer(
+        node::AdminResult{false, "another backup is running, try again when it has ended"});
+  const auto status = parts_.node.status(parts_.loop.now());
+  Manifest manifest{.cluster = parts_.secure_peers.cluster_of_data(),
+                    .node = parts_.id,
+                    .name = parts_.configuration.settings().name,
+                    .cut = status.cut,
+                    .time = parts_.loop.now().wall,
+                    .version = parts_.configuration.version()};
+  answer_from_worker(is_backing_up_, reply_to.answer,
+                     [this, folder = request.folder, manifest = std::move(manifest)] {
+                       if (folder.empty()) {
+                         const auto made = back_up_for_client(
+                             parts_.store, parts_.configuration.settings().data_dir, manifest);
+                         return made ? node::AdminResult{true, *made}
+                                     : node::AdminResult{false, made.error().detail};
+                       }
+                       const auto made = back_up(parts_.store, folder, manifest);
+                       return made ? node::AdminResult{true, "backed up into " + folder}
+                                   : node::AdminResult{false, made.error().detail};
+                     });
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const resp::ReportRequest& request) {
+  if (is_reporting_)
+    return reply_to.answer(node::AdminResult{false, "another report is being made, try again"});
+  const auto minutes = request.minutes;
+  const bool is_full = request.is_full;
+  const auto measured = parts_.measure();
+  const auto begun = views::begin_report({.measured = measured,
+                                          .history = parts_.monitor.history(),
+                                          .documents = parts_.rules.documents(),
+                                          .enforcer = parts_.rules.enforcer()},
+                                         minutes, parts_.loop.now());
+  const core::WallTime since{parts_.loop.now().wall.ms -
+                             static_cast<std::int64_t>(minutes) * 60'000};
+  parts_.auditor.note_hour();
+  std::map<std::string, std::string> annexes;
+  if (is_full) annexes["decisions"] = parts_.rules.votes().decisions_json(measured.node);
+  answer_from_worker(is_reporting_, reply_to.answer,
+                     [=, source = &parts_.store, snapshot = parts_.store.snapshot(),
+                      unwritten = parts_.audit.unwritten(),
+                      key = parts_.secure_peers.credentials().key]() mutable {
+                       using enum policy::AuditKind;
+                       policy::Observations observed;
+                       for (const auto kind : {violation, correction, metrics, event}) {
+                         if (auto read = observed.read(*snapshot, kind, since); !read)
+                           return node::AdminResult{false, read.error().detail};
+                       }
+                       for (const auto& entry : unwritten) observed.add(entry.second);
+                       observed.drop_before(since);
+                       if (is_full) {
+                         auto hours = anchors::signed_hours_since(*source, since,
+                                                                  reported_signature_bytes_max);
+                         if (!hours) return node::AdminResult{false, hours.error().detail};
+                         annexes["anchors"] = *std::move(hours);
+                       }
+                       const auto text = views::finish_report(begun, observed, annexes);
+                       const auto signature = key.sign(text, views::report_use);
+                       if (!signature) return node::AdminResult{false, signature.error().detail};
+                       return node::AdminResult{
+                           true, text + "\n" + views::signature_json(key.public_key(), *signature)};
+                     });
+}
+
+void OperatorService::answer_from_worker(bool& is_busy, const node::OnReply& answer,
+                                         std::move_only_function<node::AdminResult()> job) {
+  // Filled by the worker, read by the loop.
+  auto said = std::make_shared<node::AdminResult>();
+  is_busy = parts_.workers.submit([said, job = std::move(job)]() mutable { *said = job(); },
+                                  [&is_busy, said, answer] {
+                                    is_busy = false;
+                                    answer(std::move(*said));
+                                  });
+  if (is_busy) return;
+  answer(node::AdminResult{false, "too many operations are waiting, try again"});
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const resp::JoinRequest& request) {
+  parts_.joins.join(reply_to, request.invitation, request.options);
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const resp::TokenCommand& request) {
+  parts_.tokens.carry_out(reply_to, request);
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const resp::DocumentRequest& request) {
+  parts_.rules.carry_out(request.action, request.text,
+                         {parts_.loop.now().instant, parts_.node.time(parts_.loop.now())},
+                         reply_to.answer);
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const policy::VoteOrder& request) {
+  parts_.rules.vote(request, reply_to.answer);
+}
+
+void OperatorService::on(const node::ReplyTo& reply_to, const policy::AnchorRequest& request) {
+  parts_.anchoring.answer(reply_to.answer, request);
+}
+
+}

@@ -1,0 +1,81 @@
+#pragma once
+// Carries out the operator's commands that the node cannot: backups, reports, invitations and
+// changes of key. Passes the others to their services, and checks the voters' permits.
+
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "app/anchor_service.h"
+#include "app/configuration.h"
+#include "app/governance/auditor.h"
+#include "app/governance/fleet_policy.h"
+#include "app/monitor.h"
+#include "app/peers/own_address.h"
+#include "app/peers/seed_service.h"
+#include "app/peers/token_service.h"
+#include "resp/dispatch/world.h"
+#include "transport/link_pool.h"
+
+namespace starling::app {
+
+class OperatorService final : public resp::Administration {
+ public:
+  // All outlive the service.
+  struct Parts {
+    core::NodeId id;
+    net::EventLoop& loop;
+    const Configuration& configuration;
+    store::RocksStore& store;
+    net::WorkerPool& workers;
+    SecurePeers& secure_peers;
+    const OwnAddress& address;
+    node::Node& node;
+    Driver& driver;
+    const transport::LinkPool& links;
+    Monitor& monitor;
+    const AuditLog& audit;
+    Auditor& auditor;
+    FleetPolicy& rules;
+    AnchorService& anchoring;
+    JoinService& joins;
+    const SeedService& seeds;
+    TokenService& tokens;
+    std::function<views::Measurements()> measure;
+    std::function<core::Result<void>()> load_users;
+    std::function<void(const core::Notice&)> notice;
+    std::function<void(const core::Error&)> give_up;
+  };
+  explicit OperatorService(Parts parts) : parts_{std::move(parts)} {}
+
+  void carry_out(const node::ReplyTo& reply_to, const resp::AdminRequest& request) override;
+  std::string show(View view) override;
+  core::Result<void> load_users() override { return parts_.load_users(); }
+
+  // True: this service answers the event, so the caller must not deliver it to the node.
+  bool intercept(const node::Event& event);
+
+ private:
+  void on(const node::ReplyTo& reply_to, const resp::InvitationRequest& request);
+  void on(const node::ReplyTo& reply_to, const resp::KeyRotation& request);
+  void on(const node::ReplyTo& reply_to, const resp::BackupRequest& request);
+  void on(const node::ReplyTo& reply_to, const resp::ReportRequest& request);
+  void on(const node::ReplyTo& reply_to, const resp::JoinRequest& request);
+  void on(const node::ReplyTo& reply_to, const resp::TokenCommand& request);
+  void on(const node::ReplyTo& reply_to, const resp::DocumentRequest& request);
+  void on(const node::ReplyTo& reply_to, const policy::VoteOrder& request);
+  void on(const node::ReplyTo& reply_to, const policy::AnchorRequest& request);
+  void end_restore(node::LocalAdmin request);
+  // These answer a guarded command that lacks its permit, and then return true.
+  bool lacks_permit(const std::string& command, const node::OnReply& answer) const;
+  bool lacks_permit(const node::Event& event) const;
+  // `is_busy` is true until the job has ended.
+  void answer_from_worker(bool& is_busy, const node::OnReply& answer,
+                          std::move_only_function<node::AdminResult()> job);
+
+  Parts parts_;
+  bool is_backing_up_ = false;
+  bool is_reporting_ = false;
+};
+
+}

@@ -1,0 +1,94 @@
+#include "app/peers/peer_network.h"
+
+namespace starling::app {
+
+transport::ProxyOptions proxy_options_of(const config::PeerOptions& peers) {
+  return {.server = peers.proxy ? &*peers.proxy : nullptr,
+          .skips_direct = peers.use_proxy == config::UseProxy::always};
+}
+
+core::Result<void> PeerNetwork::open(Driver& driver, const wire::Hello& self,
+                                     std::size_t silent_connections_max, const core::Prng& prng) {
+  transport::LinkOptions options;
+  options.cluster = parts_.secure_peers.cluster();
+  options.self = self;
+  options.compresses = parts_.settings.compression;
+  options.uncompressed_databases = parts_.settings.uncompressed_databases;
+  options.silent_connections_max = silent_connections_max;
+  options.dial.proxy = proxy_options_of(parts_.settings);
+  options.on_proxy_error = [this](const std::string& text) {
+    parts_.notice({core::Severity::warning, "proxy", text});
+  };
+  links_ = std::make_unique<transport::LinkPool>(
+      parts_.loop, std::move(options), parts_.secure_peers.security(), prng,
+      [&driver](node::Event event) { driver.deliver(std::move(event)); });
+  if (auto listening = links_->listen(parts_.settings.listen); !listening) {
+    return std::unexpected(listening.error());
+  }
+  auto bound = transport::Datagrams::bind(parts_.loop, parts_.settings.listen,
+                                          [this, &driver](node::DatagramReceived event) {
+                                            links_->on_datagram(event.datagram.sender);
+                                            driver.deliver(std::move(event));
+                                          },
+                                          {self.node, parts_.secure_peers.channels()});
+  if (!bound) return std::unexpected(bound.error());
+  datagrams_ = std::move(*bound);
+  datagrams_->use_beacons(
+      parts_.secure_peers.credentials().secret,
+      [&driver](node::BeaconReceived event) { driver.deliver(std::move(event)); });
+  return {};
+}
+
+Outlets PeerNetwork::outlets() {
+  Outlets outlets;
+  outlets.datagram = [this](node::SendDatagram&& effect) { datagrams_->send(effect); };
+  outlets.frames = [this](core::NodeId peer, std::span<const node::Frame> frames) {
+    // If this returns false, a frame was dropped and counted. Heartbeats later reveal a lost
+    // rumour, and a session that lost a frame times out.
+    static_cast<void>(links_->send(peer, frames));
+  };
+  outlets.dial = [this](node::Dial&& effect) {
+    effect.is_test ? links_->test(effect.address) : links_->dial(effect.address, effect.peer);
+  };
+  outlets.undial = [this](node::Undial&& effect) { links_->undial(effect.address, effect.peer); };
+  outlets.beacon = [this] { datagrams_->send_beacon(); };
+  outlets.drop_link = [this](node::DropLink&& effect) {
+    if (effect.is_forgotten) parts_.secure_peers.channels().close(effect.peer);
+    links_->drop(effect.peer, effect.reason);
+  };
+  outlets.set_metered = [this](node::SetMetered effect) {
+    links_->set_metered(effect.peer, effect.is_metered);
+  };
+  outlets.key_in_force = [this] {
+    parts_.secure_peers.use_key([this] { links_->renew("this node has a new key"); });
+  };
+  return outlets;
+}
+
+void PeerNetwork::count_traffic(const node::Status& status) {
+  auto traffic = links_->take_traffic();
+  for (const auto& [peer, bytes] : datagrams_->take_traffic()) traffic[peer] += bytes;
+  link_costs_.add(traffic, status.members, parts_.loop.now().instant);
+}
+
+void PeerNetwork::measure(views::Daemon& daemon) const {
+  const auto counted = links_->counters();
+  const auto sent = datagrams_->counters();
+  daemon.peer_bytes = {counted.bytes_in + sent.bytes_in, counted.bytes_out + sent.bytes_out};
+  daemon.metered_bytes = link_costs_.metered();
+  daemon.link_costs = link_costs_.by_peer();
+  daemon.link_queue_bytes = links_->queued_bytes();
+  daemon.dropped_queue_full = counted.dropped_queue_full;
+  daemon.dropped_no_link = counted.dropped_no_link;
+  daemon.foreign_cluster = counted.foreign_cluster + sent.foreign;
+  daemon.foreign_malformed = counted.foreign_malformed + counted.hostile_frames + sent.malformed;
+  daemon.foreign_own_id = counted.foreign_own_id;
+  daemon.foreign_silent = counted.handshakes_timed_out;
+  daemon.foreign_crowd = counted.half_open_refused;
+  daemon.foreign_tls = counted.tls_failed;
+  daemon.foreign_key = counted.strangers;
+  daemon.foreign_forgotten = counted.forgotten;
+  daemon.foreign_pass = counted.passes_refused;
+}
+
+}

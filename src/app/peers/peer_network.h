@@ -1,0 +1,50 @@
+#pragma once
+// The links and datagrams to peers: opens them, performs the node's effects on them, and counts
+// their traffic.
+
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "app/peers/secure_peers.h"
+#include "app/runtime/driver.h"
+#include "observe/link_costs.h"
+#include "transport/datagrams.h"
+#include "transport/link_pool.h"
+#include "views/measurements.h"
+
+namespace starling::app {
+
+// The result refers to `peers`.
+transport::ProxyOptions proxy_options_of(const config::PeerOptions& peers);
+
+class PeerNetwork {
+ public:
+  // All outlive the network.
+  struct Parts {
+    net::EventLoop& loop;
+    const config::PeerOptions& settings;
+    SecurePeers& secure_peers;
+    std::function<void(const core::Notice&)> notice;
+  };
+  explicit PeerNetwork(Parts parts) : parts_{std::move(parts)} {}
+
+  // Only the outlets that concern peers are set. They work after open(), like the functions below.
+  Outlets outlets();
+  // Listens, and delivers all that arrives to `driver`.
+  core::Result<void> open(Driver& driver, const wire::Hello& self,
+                          std::size_t silent_connections_max, const core::Prng& prng);
+
+  transport::LinkPool& links() { return *links_; }
+  // About once a second.
+  void count_traffic(const node::Status& status);
+  void measure(views::Daemon& daemon) const;
+
+ private:
+  Parts parts_;
+  std::unique_ptr<transport::LinkPool> links_;
+  std::unique_ptr<transport::Datagrams> datagrams_;
+  observe::LinkCosts link_costs_;
+};
+
+}

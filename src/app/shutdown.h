@@ -1,0 +1,51 @@
+#pragma once
+// Ends the loop in order: drains the clients, hands over, stops the node (which syncs and tells its
+// peers), and waits until the last frames are sent.
+
+#include <functional>
+#include <utility>
+
+#include "app/governance/audit_log.h"
+#include "app/runtime/driver.h"
+#include "resp/resp_server.h"
+#include "transport/link_pool.h"
+
+namespace starling::app {
+
+class Shutdown {
+ public:
+  // All outlive this.
+  struct Parts {
+    net::EventLoop& loop;
+    Driver& driver;
+    resp::RespServer& clients;
+    transport::LinkPool& links;
+    const AuditLog& audit;
+    std::function<void()> write_audit;
+  };
+  explicit Shutdown(Parts parts) : parts_{std::move(parts)} {}
+
+  void stop();
+  // Answers running commands, then ends like a crash: the node does not tell its peers that it
+  // leaves, because it comes back immediately. May follow stop().
+  void restart();
+
+  bool has_begun() const { return goal_ != Goal::none; }
+  bool is_restart() const { return goal_ == Goal::restart; }
+
+ private:
+  enum class Goal : std::uint8_t { none, stop, restart };
+  // What a shutdown waits for, in this order.
+  enum class Step : std::uint8_t { clients, handover, node, links };
+
+  void begin(Goal goal, core::Duration timeout);
+  void advance();
+
+  Parts parts_;
+  Goal goal_ = Goal::none;
+  Step step_ = Step::clients;
+  core::Instant deadline_{};
+  net::Timer timer_{parts_.loop, [this] { advance(); }};
+};
+
+}

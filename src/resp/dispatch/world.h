@@ -1,0 +1,111 @@
+#pragma once
+// The two interfaces through which commands reach the rest of the daemon.
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "core/result.h"
+#include "core/time.h"
+#include "identity/invitation.h"
+#include "node/api/event.h"
+#include "node/api/status.h"
+#include "policy/anchors.h"
+#include "policy/decision.h"
+#include "policy/documents.h"
+#include "views/measurements.h"
+
+namespace starling::resp {
+
+// The node and the clocks.
+class World {
+ public:
+  virtual ~World() = default;
+
+  // The node has handled the event when this returns. Replies come later.
+  virtual void submit(node::Event event) = 0;
+  // These three are those of node::Node.
+  virtual void prefetch(core::BytesView key, types::Type type, core::BytesView name) = 0;
+  virtual std::optional<node::Ran> run(node::LocalCall& call) = 0;
+  virtual bool is_loading() const = 0;
+  // False: the node is behind or has to join again, so it may hold items that were popped long ago.
+  virtual bool has_caught_up() const = 0;
+
+  virtual core::Now now() const = 0;
+  virtual node::Status status() const = 0;
+  virtual views::Measurements measure() const = 0;  // Also contains the status.
+  // The documents of the fleet. Valid until the next event.
+  virtual const policy::Documents& documents() const = 0;
+};
+
+struct InvitationRequest {
+  enum class Act { make, list, revoke };
+  Act act = Act::make;
+  std::uint16_t uses = 1;  // This and the next: to make one.
+  std::chrono::seconds valid_for = std::chrono::hours{1};
+  std::uint64_t id = 0;  // To revoke one.
+};
+
+struct TokenCommand {
+  enum class Act { add, list, revoke };
+  Act act = Act::list;
+  std::string token{};   // To add. Secret.
+  std::uint64_t id = 0;  // To revoke.
+};
+
+struct JoinOptions {
+  bool keeps_data = false;
+  bool is_forced = false;  // Also if the inviter has missed a removal.
+  std::string decision{};  // The first digits of the hash of the decision to follow; empty: any.
+};
+
+// Joins the cluster of the member that made the invitation. Refused if this node holds keys, unless
+// `keeps_data`.
+struct JoinRequest {
+  identity::Invitation invitation;
+  JoinOptions options;
+};
+
+struct BackupRequest {
+  std::string folder;  // Empty: inside the data directory.
+};
+
+struct KeyRotation {};
+
+struct DocumentRequest {
+  policy::Action action;
+  std::string text;  // A document of the fleet, or the id of one.
+};
+
+// This node's observations of the last minutes, signed by it: lines of JSON.
+struct ReportRequest {
+  std::size_t minutes = 0;
+  bool is_full = false;
+};
+
+using AdminRequest =
+    std::variant<InvitationRequest, TokenCommand, JoinRequest, BackupRequest, KeyRotation,
+                 DocumentRequest, ReportRequest, policy::AnchorRequest, policy::VoteOrder>;
+
+// The operator's commands that need more than the node.
+class Administration {
+ public:
+  enum class View {
+    monitor,  // The data for the web page.
+    history,  // The last 24 hours.
+    rules     // The specifications of the fleet, and the members' compliance with them.
+  };
+
+  virtual ~Administration() = default;
+
+  // Answered by node::AdminResult.
+  virtual void carry_out(const node::ReplyTo& reply_to, const AdminRequest& request) = 0;
+  // Returns JSON.
+  virtual std::string show(View view) = 0;
+  // Reads the file of users again, and gives them to RespServer::reload.
+  virtual core::Result<void> load_users() = 0;
+};
+
+}
