@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/limits.h"
+#include "types/stub.h"
 #include "views/json.h"
 #include "views/json_parts.h"
 
@@ -169,6 +170,8 @@ Json row_object(core::BytesView key, const node::WhyRow& row, const Judgement& j
   if (row.contact != Contact::answered) return json;
   if (finding.head) {
     json.update(side_object(key, *finding.head, finding.value_bytes, names, now));
+    if (!core::is_element(key) && types::is_stub(*finding.head, finding.value_bytes))
+      json["bytes"] = nullptr;
     json["hash"] = core::to_hex(finding.head->value_hash);
     json["expired"] = finding.head->is_expired(now.ms());
     if (judgement.verdict_of(row) == "loses") {

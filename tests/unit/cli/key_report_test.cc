@@ -147,4 +147,12 @@ TEST_CASE("a malformed reply is an error, and bytes from a node cannot control t
   }
 }
 
+TEST_CASE("an unknown size is not shown as zero") {
+  auto stub = row("edge-a", "wins");
+  stub["bytes"] = nullptr;
+  const auto holder = key_report_of(Json::array({stub}), true, "only").holders[0];
+  CHECK(row_of(holder)[3] == "–");
+  CHECK(plain_row(holder)[6].empty());
+}
+
 }

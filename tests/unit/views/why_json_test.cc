@@ -135,4 +135,14 @@ TEST_CASE("a row shows the record and the state of its node") {
                                     {"behind", true}}));
 }
 
+TEST_CASE("the size of an expired string that arrived without its value is unknown") {
+  auto expired = head(noon_ms - 9, 1);
+  expired.expiry_ms = noon_ms - 1;
+  auto writer = found(1, expired);
+  writer.finding.value_bytes = 100;
+  const auto json = json_of({writer, found(2, expired)});
+  CHECK(json["members"][0]["bytes"] == 100);
+  CHECK(json["members"][1]["bytes"].is_null());
+}
+
 }

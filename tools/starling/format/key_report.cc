@@ -11,6 +11,7 @@ namespace {
 constexpr std::size_t hash_digits_shown = 8;
 
 Holder holder_of(const Json& row) {
+  const bool has_size = row.contains("bytes") && !row["bytes"].is_null();
   return {.name = text_field(row, "name"),
           .is_self = is_true(row, "self"),
           .answer = text_field(row, "answer"),
@@ -20,7 +21,7 @@ Holder holder_of(const Json& row) {
           .origin = text_field(row, "origin"),
           .hash = text_field(row, "hash"),
           .age_ms = number_field(row, "age_ms"),
-          .bytes = number_field(row, "bytes"),
+          .bytes = has_size ? std::optional{number_field(row, "bytes")} : std::nullopt,
           .expiry_ms = number_field(row, "expiry"),
           .is_tombstone = is_true(row, "tombstone"),
           .is_expired = is_true(row, "expired"),
@@ -179,9 +180,8 @@ Outcome<KeyReport> parse_key_report(const std::string& json) {
 
 std::vector<std::string> row_of(const Holder& holder) {
   const bool has_record = !holder.hlc.empty();
-  const auto bytes = !holder.is_tombstone  ? grouped(holder.bytes)
-                     : holder.type.empty() ? "deleted"
-                                           : "replaced";
+  const auto size = holder.bytes ? grouped(*holder.bytes) : "–";
+  const auto bytes = !holder.is_tombstone ? size : holder.type.empty() ? "deleted" : "replaced";
   return {escaped(holder.name),
           has_record ? stamp_text(holder.hlc, Milliseconds{holder.age_ms}) : "–",
           has_record ? shortened(holder.origin, origin_columns_max) : "–",
@@ -199,7 +199,7 @@ std::vector<std::string> plain_row(const Holder& holder) {
           escaped(holder.because),
           escaped(holder.hlc),
           escaped(holder.origin),
-          holder.hlc.empty() ? "" : std::to_string(holder.bytes),
+          holder.bytes ? std::to_string(*holder.bytes) : "",
           escaped(holder.hash),
           holder.is_tombstone ? "tombstone" : "",
           holder.expiry_ms == 0 ? "" : std::to_string(holder.expiry_ms)};

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,7 +21,7 @@ struct Holder {
   std::string origin;
   std::string hash;
   std::uint64_t age_ms = 0;
-  std::uint64_t bytes = 0;
+  std::optional<std::uint64_t> bytes{};  // None: the member does not know the size.
   std::uint64_t expiry_ms = 0;
   bool is_tombstone = false;
   bool is_expired = false;
