@@ -8,8 +8,15 @@
 #include "core/key.h"
 #include "core/limits.h"
 #include "replica/limits.h"
+#include "types/element.h"
 
 namespace starling::replica {
+namespace {
+
+// For the expired TTL records of one key. The data of further ones go on the rescue list.
+constexpr std::size_t ended_ttls_bytes_max = 4 * 1024 * 1024;
+
+}
 
 MaxTtlJob::MaxTtlJob(Storage& storage, Clock& clock, const LocalWriter& writer,
                      Transaction& transaction, Sweeper& sweeper, const Purger& purger,
@@ -39,6 +46,8 @@ void MaxTtlJob::end_turn() {
   if (std::exchange(duties_checked_at_, cut) != cut && begin_duty()) return;
   for (const auto& [space, database] : max_ttl_.databases()) {
     if (!has_aged_records(database, database.bound)) continue;
+    // The first walk needs the TTL records, to tell which elements have expired.
+    if (walked_[space] == 0 && max_ttl_.versions()[space] != 0) continue;
     if (!may_list) return;
     is_busy_ = true;
     return storage_.list_purgeable(std::max(database.removed, storage_.index.passed()),
@@ -157,9 +166,14 @@ void MaxTtlJob::walk_on() {
 void MaxTtlJob::on_walked(const ports::Listing& listing) {
   auto& rest = to_walk_.back();
   rest.begin = listing.covered.end;
+  if (!listing.records.empty()) {
+    const auto base = core::key_for_users(listing.records.front().key);
+    ended_.erase(ended_.begin(), ended_.lower_bound(core::begin_of_elements(base)));
+  }
   std::vector<core::Bytes> keys;
   std::size_t bytes = 0;
   for (const auto& [key, record, value_bytes] : listing.records) {
+    note_if_ended(key, record.head);
     if (!max_ttl_.broken_by(key, record.head)) continue;
     if (bytes > core::limits::listing_bytes_max) {
       rest.begin = key;
@@ -182,6 +196,29 @@ void MaxTtlJob::on_walked(const ports::Listing& listing) {
   });
 }
 
+void MaxTtlJob::note_if_ended(const core::Bytes& key, const core::RecordHead& head) {
+  constexpr std::size_t entry_bytes = 96;
+  if (core::is_ttl_record(key) && head.is_expired(clock_.hlc().ms()) &&
+      ended_.size() * (key.size() + entry_bytes) < ended_ttls_bytes_max)
+    ended_[key] = head.expiry_ms;
+}
+
+// Whether this is an element or share that has expired with its key or field. One that was written
+// after that end does not count, because its writer did not know of the TTL.
+bool MaxTtlJob::has_expired(core::BytesView key, const core::Record& record) const {
+  if (!core::is_element(key)) return false;
+  const auto element = core::split_element(key);
+  if (element.is_ttl || !types::is_well_formed(element, record)) return false;
+  const auto is_ended_by = [&](const core::Bytes& ttl_record) {
+    const auto end = ended_.find(ttl_record);
+    return end != ended_.end() && record.head.made().hlc.ms() <= end->second;
+  };
+  const auto generation = types::split_value(element, record.value).generation;
+  return is_ended_by(core::encode_key_ttl(element.base, generation.id)) ||
+         (element.is_share && element.kind == core::Kind::field &&
+          is_ended_by(core::encode_field_ttl(element.element, element.first_generation())));
+}
+
 void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
   auto& records = storage_.records;
   const auto* const database = max_ttl_.find(key);
@@ -193,7 +230,8 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
   // The node that declared the limit saw an empty database, so nobody meant it for older values.
   const bool is_older = record.head.stamp.hlc < database->schedule.declared(*ttl) &&
                         core::space_of(key) != core::siblings;
-  if (record.head.is_live(clock_.hlc().ms()) && (is_older || core::is_element(key))) {
+  if (record.head.is_live(clock_.hlc().ms()) && (is_older || core::is_element(key)) &&
+      !has_expired(key, record)) {
     ++set_aside_;
     records.rescue({key, record, ports::Mark::unsent});
   }
@@ -207,6 +245,7 @@ void MaxTtlJob::bring_within_limit(const core::Bytes& key) {
 }
 
 void MaxTtlJob::end_walk() {
+  ended_.clear();
   walked_ = walking_;
   save_walked();
   // A shortened record may have aged long ago.

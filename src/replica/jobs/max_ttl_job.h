@@ -9,6 +9,7 @@
 //               └───────────────────── is_stepping ────────────────────────┘
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -52,6 +53,8 @@ class MaxTtlJob {
   void begin_walk();
   void walk_on();
   void on_walked(const ports::Listing& listing);
+  void note_if_ended(const core::Bytes& key, const core::RecordHead& head);
+  bool has_expired(core::BytesView key, const core::Record& record) const;
   void bring_within_limit(const core::Bytes& key);
   void end_walk();
   void save_walked();
@@ -72,6 +75,9 @@ class MaxTtlJob {
   core::BySpace walked_;  // The limits that all stored records satisfy.
   core::BySpace walking_{};
   std::vector<core::Range> to_walk_;
+  // The expired TTL records that the walk has passed, with their ends. They come before their data,
+  // so the walk may have removed them.
+  std::map<core::Bytes, std::uint64_t> ended_;
   std::uint64_t set_aside_ = 0;  // Records that the present walk has set aside.
   // Duties also follow from the roster, so they are checked at each cut. None: at once.
   std::optional<core::Cut> duties_checked_at_;

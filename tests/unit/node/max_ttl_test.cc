@@ -373,4 +373,28 @@ TEST_CASE_FIXTURE(Fleet, "a node whose clock is known to be ahead lets nothing a
 }
 
 }
+TEST_CASE_FIXTURE(Fleet, "a new limit does not put expired collections on the rescue list") {
+  auto ttl = 5s;
+  auto since_expiry = 2s;
+  SUBCASE("their TTL records obey the limit") {}
+  SUBCASE("their TTL records break the limit") { ttl = 30s; }
+  SUBCASE("their TTL records have aged") { since_expiry = 120s; }
+  send_away(c);  // Nothing is purged.
+  put_field(a, key_of("hash"));
+  increment(a, key_of("counter"));
+  for (const auto* name : {"hash", "counter"})
+    expire(a, key_of(name), static_cast<std::uint64_t>(ttl / 1ms));
+  pass(ttl + since_expiry, 1s);
+  REQUIRE(stored(b) == 4);
+
+  declare(a, 20s);
+  pass(90s, 1s);
+  for (auto* host : {&a, &b}) {
+    CHECK(stored(*host) == 0);
+    CHECK(host->store.rescued.empty());
+  }
+  bring_back(c);
+  check_agreement();
+}
+
 }
