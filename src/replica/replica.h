@@ -93,6 +93,8 @@ class Replica {
   bool is_stepping() const {
     return purger_.is_stepping() || sweeper.is_behind() || max_ttl_job_.is_stepping();
   }
+  // Storage::keys() may include keys that expired long ago.
+  bool is_recounting_expired() const { return expiry_counter_.is_recounting(); }
   const Purger& purger() const { return purger_; }
   Scrub& scrub() { return scrub_; }
   std::uint64_t records_loaded() const { return loader_.records_loaded(); }

@@ -22,7 +22,7 @@ core::Stamp last_change_of(const core::Record* record, std::uint64_t now_ms) {
 
 void CallAccess::begin(const LocalCall& call, std::size_t added_bytes_max) {
   call_ = &call;
-  is_dropped_ = is_postponed_ = is_locked_out_ = false;
+  is_dropped_ = is_postponed_ = is_locked_out_ = lacks_key_count_ = false;
   runs_once_.reset();
   unlisted_.reset();
   added_.clear();
@@ -230,6 +230,8 @@ std::optional<Refused> CallAccess::refusal(bool needs_room) const {
 }
 
 std::uint64_t CallAccess::live_records(core::Space database) const {
+  lacks_key_count_ = replica_.is_recounting_expired();
+  if (lacks_key_count_) transaction_.lack_listing();
   return storage_.keys()[database] + transaction_.keys_added(database);
 }
 

@@ -33,6 +33,8 @@ class CallAccess final : public RecordAccess {
   bool is_postponed() const { return is_postponed_; }
   // The call must wait for the end of the split call.
   bool is_locked_out() const { return is_locked_out_; }
+  // The last run has asked for the number of keys, which is not known yet.
+  bool lacks_key_count() const { return lacks_key_count_; }
   bool has_plan() const { return plan_.has_value(); }
   SplitPlan take_plan() { return *std::exchange(plan_, std::nullopt); }
   // The listing that the last run has lacked.
@@ -95,6 +97,7 @@ class CallAccess final : public RecordAccess {
   bool is_dropped_ = false;
   bool is_postponed_ = false;
   bool is_locked_out_ = false;
+  mutable bool lacks_key_count_ = false;
   std::optional<SplitPlan> plan_;
   std::optional<KeyQuery> unlisted_;
   mutable std::optional<bool> runs_once_;

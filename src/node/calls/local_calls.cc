@@ -232,6 +232,11 @@ void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
   if (call.work_dropped / limits::dropped_budgets_max > storage_.options.call_work_max) {
     return refuse(call, Refusal::too_many_runs);
   }
+  if (access_.lacks_key_count()) {
+    call.held.reset();
+    call.must_wait = true;
+    return for_key_count_.push_back(suspend(std::move(call)));
+  }
   if (!call.reads_ahead) {
     std::erase_if(lacks.keys, [&](const auto& key) {
       return key != lacks.first_key && may_be_read_ahead(key);
@@ -455,6 +460,11 @@ void LocalCalls::answer_write(ReplyTo reply_to, Ack ack, Answer answer,
 }
 
 void LocalCalls::end_turn() {
+  if (!replica_.is_recounting_expired()) {
+    for (const auto number : std::exchange(for_key_count_, {})) {
+      if (auto woken = wake(number)) run_when_readable(*std::move(woken));
+    }
+  }
   resume();
   resume_throttled();
   if (std::exchange(has_run_, false)) out_.after_written(AnswersDue{Ack::fast, turn_});

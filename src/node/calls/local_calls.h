@@ -132,6 +132,7 @@ class LocalCalls {
   CallAccess access_;
   std::deque<LocalCall> locked_out_;  // They wait for the end of the split call, in order.
   std::map<std::uint64_t, LocalCall> suspended_;
+  std::vector<std::uint64_t> for_key_count_;  // Suspended until the expired keys are counted.
   std::uint64_t suspensions_ = 0;
   std::size_t scans_ = 0;               // Scans of records or conflicts that wait for the store.
   std::size_t scans_running_ = 0;       // Scans of records only.

@@ -5,7 +5,13 @@
 
 namespace starling::replica {
 
+bool ExpiryCounter::is_recounting() const {
+  constexpr std::chrono::seconds timeout{10};
+  return is_recounting_ && (!started_at_ || clock_.instant() < *started_at_ + timeout);
+}
+
 void ExpiryCounter::end_turn() {
+  if (!started_at_) started_at_ = clock_.instant();
   const auto up_to = core::end_of({clock_.hlc().ms() / 1000});
   sweep_from_ms_ = types::earlier_end(sweep_from_ms_, up_to.ms());
   auto& dead = storage_.records.dead();
@@ -18,6 +24,7 @@ void ExpiryCounter::end_turn() {
 
 void ExpiryCounter::on_listed(const ports::PurgeListing& listing) {
   storage_.records.dead().end_listing(listing);
+  if (listing.is_complete) is_recounting_ = false;
   for (const auto& [key, head, value_bytes] : listing.records) {
     if (head.is_dead_when_made() || head.expiry_ms < sweep_from_ms_) continue;
     const auto base = core::key_for_users(key);

@@ -4,6 +4,7 @@
 // It needs no deadline, because a node has a turn in each second.
 
 #include <cstdint>
+#include <optional>
 
 #include "ports/store.h"
 #include "replica/state/clock.h"
@@ -20,6 +21,9 @@ class ExpiryCounter {
 
   // Starts a listing: see Storage::list.
   void end_turn();
+  // A start counts all expired records again. True until that is done, but for 10 s at most: sweeps
+  // can hold it up.
+  bool is_recounting() const;
 
  private:
   void on_listed(const ports::PurgeListing& listing);
@@ -28,6 +32,8 @@ class ExpiryCounter {
   const Clock& clock_;
   Sweeper& sweeper_;
   std::uint64_t sweep_from_ms_;  // Earlier processes have swept the keys that ended before.
+  bool is_recounting_ = storage_.records.dead().needs_listing({});
+  std::optional<core::Instant> started_at_;
 };
 
 }

@@ -621,4 +621,21 @@ TEST_CASE("a call does not run now if a record is on disk, or if the node accept
 }
 
 }
+TEST_CASE("the first count of keys after a start leaves out those that have expired") {
+  constexpr core::Space database = 1;
+  Persisted persisted;
+  persisted.live_records[database] = persisted.purgeable.expiring[database] = 2;
+  testing::FakeHost host{1, {}, persisted};
+  const auto now_ms = core::hlc_of(host.now.wall).ms();
+  for (const auto expiry_ms : {now_ms - 5'000, now_ms + 60'000}) {
+    host.store.records[core::encode_key(std::to_string(expiry_ms), database)].head = {
+        .stamp = {core::Hlc::from_ms(now_ms - 9'000), {1}}, .expiry_ms = expiry_ms};
+  }
+  host.node.start(host.now);
+  const auto count = [](RecordAccess& records) {
+    return std::to_string(records.live_records(database));
+  };
+  CHECK(testing::answer(host.call({}, false, count)) == "1");
+}
+
 }
