@@ -62,7 +62,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 {tracker_, rumours_, sessions_, joining_, readiness_}},
       compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
       roll_calls_{shared_, members_, neighbours_, joining_, surveys_, persisted},
-      rescue_{shared_},
+      rescue_{shared_, persisted.applied_deletes},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},
       local_calls_{shared_, second_holders_, persisted},

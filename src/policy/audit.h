@@ -11,7 +11,7 @@
 
 namespace starling::policy {
 
-// These letters are stored.
+// These letters are stored. The table has another user: see ports::Table.
 enum class AuditKind : char {
   violation = 'v',
   correction = 'c',

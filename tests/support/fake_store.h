@@ -44,6 +44,7 @@ class FakeStore final : public ports::StoreView {
   std::set<core::Bytes> corrupt;
   std::set<core::Bytes> headless;  // Of the corrupt ones, those whose head does not decode.
   std::set<core::Bytes> corrupt_rescued;
+  std::map<std::pair<ports::Table, core::Bytes>, core::Bytes> tables;
 };
 
 // Reads the store as it is at each call.
@@ -59,7 +60,12 @@ class FakeSnapshot final : public ports::Snapshot {
                                                    std::size_t entries_max) const override {
     return store_.list_purgeable(after, up_to, entries_max);
   }
-  core::Result<void> walk(ports::Table, core::BytesView, Visit) const override { return {}; }
+  core::Result<void> walk(ports::Table table, core::BytesView from, Visit visit) const override {
+    for (const auto& [place, value] : store_.tables) {
+      if (place.first == table && place.second >= from && !visit(place.second, value)) break;
+    }
+    return {};
+  }
   core::Result<ports::KeptListing> list_kept(ports::KeptList which, const core::Range& range,
                                              ports::ListOptions options) const override {
     if (which == ports::KeptList::conflicts) return ports::KeptListing{store_.conflicts, {}};
@@ -132,6 +138,10 @@ inline void FakeStore::write(const ports::Batch& batch) {
   for (const auto& [key, record, mark] : batch.rescues) rescue(key, record, mark);
   conflicts.insert(conflicts.end(), batch.conflicts.begin(), batch.conflicts.end());
   for (const auto& [name, value] : batch.meta) meta.insert_or_assign(name, value);
+  for (const auto& [table, key, value] : batch.tables) {
+    tables.erase({table, key});
+    if (value) tables[{table, key}] = *value;
+  }
   if (batch.drops_all_leaves) leaves.clear();
   for (const auto& [begin, bytes] : batch.leaves) leaves.insert_or_assign(begin, bytes);
   for (const auto& begin : batch.leaves_dropped) leaves.erase(begin);

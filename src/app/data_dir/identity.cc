@@ -12,6 +12,7 @@
 #include "core/prng.h"
 #include "core/range.h"
 #include "membership/roster.h"
+#include "node/inspect/rescue.h"
 #include "store/discard.h"
 #include "store/set_aside.h"
 
@@ -126,6 +127,7 @@ core::Result<Identity> recall_identity(ports::Store& store) {
   persisted.acknowledged =
       acknowledged ? core::Hlc{node::decode_meta_number(*acknowledged)} : persisted.completeness;
   persisted.rescued_records = facts.take(store.count_rescued());
+  persisted.applied_deletes = facts.take(node::read_applied_deletes(*store.snapshot()));
   persisted.delivered = facts.bytes(ports::Meta::delivered);
   persisted.heard = facts.bytes(ports::Meta::heard);
   persisted.run_gaps = facts.bytes(ports::Meta::run_gaps);

@@ -3,6 +3,7 @@
 // kept.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -69,7 +70,8 @@ struct Persisted : replica::Persisted {
   core::Bytes absences{};    // See membership/absences.h.
   core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
-  FirstSync first_sync = FirstSync::done;  // These three as in ports::Meta.
+  std::map<core::Stamp, core::Stamp> applied_deletes{};  // See node/inspect/rescue.h.
+  FirstSync first_sync = FirstSync::done;                // These three as in ports::Meta.
   core::NodeId forgotten_by{};
   std::uint64_t forgotten_in = 0;
   core::NodeId left_as{};      // See Meta::left_as.

@@ -16,6 +16,24 @@ namespace {
 
 constexpr std::size_t applied_deletes_max = 64 * 1024;  // 5 MiB.
 
+// Applied deletes share the table of the audit log, which uses other first letters. The key of an
+// entry has both stamps.
+constexpr core::BytesView applied_delete_prefix = "r";
+
+core::Bytes key_of_applied_delete(const core::Stamp& present, const core::Stamp& former) {
+  core::Bytes key{applied_delete_prefix};
+  for (const auto& [hlc, origin] : {present, former})
+    key += core::little_endian(hlc.value) + core::little_endian(origin.value);
+  return key;
+}
+
+bool are_versions_of_one_share(const ports::Kept& a, const ports::Kept& b) {
+  if (a.key != b.key || !core::is_share(a.key) || a.record.head.stamp != b.record.head.stamp)
+    return false;
+  const auto key = core::split_element(a.key);
+  return types::is_well_formed(key, a.record) && types::is_well_formed(key, b.record);
+}
+
 core::Bytes place_on_list(const ports::Kept& listed) {
   return ports::rescue_place(listed.key, listed.record.head, listed.mark);
 }
@@ -42,6 +60,23 @@ std::optional<history::Take> unheard_take(replica::Transaction& transaction,
   return history::Take{listed.key, listed.record.head.stamp, std::move(up_to)};
 }
 
+}
+
+core::Result<AppliedDeletes> read_applied_deletes(const ports::Snapshot& store) {
+  AppliedDeletes deletes;
+  const auto key_bytes = key_of_applied_delete({}, {}).size();
+  const auto read = store.walk(
+      ports::Table::audit, applied_delete_prefix, [&](core::BytesView key, core::BytesView) {
+        if (!key.starts_with(applied_delete_prefix) || key.size() != key_bytes) return false;
+        const auto number = [key](std::size_t at) {
+          return core::from_little_endian(key.substr(applied_delete_prefix.size() + 8 * at, 8));
+        };
+        deletes.emplace(core::Stamp{{number(0)}, {number(1)}},
+                        core::Stamp{{number(2)}, {number(3)}});
+        return deletes.size() < applied_deletes_max;
+      });
+  if (!read) return std::unexpected(read.error());
+  return deletes;
 }
 
 void Rescue::on_local(LocalRescue call) {
@@ -79,14 +114,41 @@ void Rescue::begin(LocalRescue call) {
   shared_.read_kept({ports::KeptList::rescue, range, options, std::move(done)}, discards);
 }
 
+// Keeps the records in the scope of the call. The versions of a share have increments in common, so
+// they are applied as one record.
+void Rescue::select_records(Job& job) {
+  auto& listing = job.listing;
+  const bool joins = job.call.act != LocalRescue::Act::discard;
+  const auto is_left_out = [&job](core::BytesView place) {
+    return job.call.scope == LocalRescue::Scope::unsent &&
+           ports::mark_at(place) == ports::Mark::none;
+  };
+  auto listed = std::exchange(listing.records, {});
+  for (auto next = listed.begin(); next != listed.end();) {
+    const bool is_first = next == listed.begin();
+    auto one = std::move(*next++);
+    std::vector places{place_on_list(one)};
+    for (; joins && next != listed.end() && are_versions_of_one_share(one, *next); ++next) {
+      places.push_back(place_on_list(*next));
+      one.record =
+          types::join_shares(core::split_element(one.key), next->record, one.record).record;
+      if (next->mark == ports::Mark::unsent) one.mark = ports::Mark::unsent;
+    }
+    const bool may_have_more_versions =
+        joins && next == listed.end() && !listing.rest.empty() && core::is_share(one.key);
+    if (may_have_more_versions && !is_first) {
+      listing.rest = places.front();
+    } else if (!std::ranges::all_of(places, is_left_out)) {
+      listing.records.push_back(std::move(one));
+      job.places.push_back(std::move(places));
+    }
+  }
+  std::erase_if(listing.corrupt, is_left_out);
+}
+
 void Rescue::on_listed(Job job) {
   if (storage_.pending_reads().is_full()) return refuse(job.call, Refusal::overloaded);
-  if (job.call.scope == LocalRescue::Scope::unsent) {
-    using ports::Mark;
-    std::erase_if(job.listing.records, [](const auto& one) { return one.mark == Mark::none; });
-    std::erase_if(job.listing.corrupt,
-                  [](const auto& place) { return ports::mark_at(place) == Mark::none; });
-  }
+  select_records(job);
   std::vector<core::Bytes> keys;
   std::size_t bytes = 0;
   for (const auto& listed : job.listing.records) {
@@ -111,8 +173,11 @@ void Rescue::perform(Job job) {
   while (entries.size() < records.size()) {
     replica::Lacks lacks;
     auto entry = act_on(act, records[entries.size()], lacks);
-    job.version = version();
     if (!entry) return wait_for(std::move(lacks), std::move(job));
+    if (entry->outcome == RescueOutcome::written || entry->outcome == RescueOutcome::discarded) {
+      for (const auto& place : job.places[entries.size()]) drop(place);
+    }
+    job.version = version();
     entries.push_back(*std::move(entry));
     job.keys.clear();
     job.held.reset();
@@ -138,7 +203,7 @@ void Rescue::answer(Job job) {
   const auto& records = job.listing.records;
   const bool is_done = entries.size() == records.size();
   const auto& listed_end = job.listing.rest.empty() ? call.range.end : job.listing.rest;
-  rest = {is_done ? listed_end : place_on_list(records[entries.size()]), call.range.end};
+  rest = {is_done ? listed_end : job.places[entries.size()].front(), call.range.end};
   for (const auto& place : job.listing.corrupt) {
     if (place >= rest.begin) continue;
     const bool discards = call.act == LocalRescue::Act::discard && is_done;
@@ -201,9 +266,6 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
         lacks.refusal == Refusal::record_ahead ? RescueOutcome::ahead : RescueOutcome::misfit;
   } else if (!is_complete) {
     return std::nullopt;
-  }
-  if (entry.outcome == RescueOutcome::written || entry.outcome == RescueOutcome::discarded) {
-    drop(place_on_list(listed));
   }
   return entry;
 }
@@ -273,8 +335,12 @@ RescueOutcome Rescue::write(const ports::Kept& listed) {
   const bool is_noted = head.tombstone ? has_room
                                        : head.is_expired(transaction.now_ms()) &&
                                              applied_deletes_.size() < applied_deletes_max / 2;
-  if (is_noted && !transaction.lacks_records())
-    applied_deletes_[collection.entry().floor] = head.stamp;
+  if (is_noted && !transaction.lacks_records()) {
+    const auto floor = collection.entry().floor;
+    applied_deletes_[floor] = head.stamp;
+    storage_.records.write_table(
+        {ports::Table::audit, key_of_applied_delete(floor, head.stamp), core::Bytes{}});
+  }
   return RescueOutcome::written;
 }
 
@@ -311,7 +377,14 @@ RescueOutcome Rescue::write_element(const ports::Kept& listed) {
 void Rescue::drop(const core::Bytes& place) {
   storage_.records.drop_rescued(place);
   ++dropped_;
-  if (storage_.records.rescued().of(ports::mark_at(place)) == 0) applied_deletes_.clear();
+  auto left = storage_.records.rescued();
+  // The elements of a delete may have the other mark. But such entries may stay for ever, and must
+  // not block later deletes.
+  const bool needs_space = applied_deletes_.size() >= applied_deletes_max / 2;
+  if ((needs_space ? left.of(ports::mark_at(place)) : left.total()) > 0) return;
+  for (const auto& [present, former] : std::exchange(applied_deletes_, {}))
+    storage_.records.write_table(
+        {ports::Table::audit, key_of_applied_delete(present, former), std::nullopt});
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {

@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "node/api/event.h"
@@ -21,14 +22,21 @@
 
 namespace starling::node {
 
+// The former stamps of applied deletes, by their new ones. The elements that were written after
+// such a delete come later on the list, and may be applied by a later process.
+using AppliedDeletes = std::map<core::Stamp, core::Stamp>;
+// Blocks.
+core::Result<AppliedDeletes> read_applied_deletes(const ports::Snapshot& store);
+
 class Rescue {
  public:
   // `shared` outlives this.
-  explicit Rescue(Shared& shared)
+  Rescue(Shared& shared, AppliedDeletes applied_deletes)
       : shared_{shared},
         replica_{shared.replica},
         storage_{shared.replica.storage},
-        out_{shared.out} {}
+        out_{shared.out},
+        applied_deletes_{std::move(applied_deletes)} {}
 
   // Answered by one RescueChunk, or refused.
   void on_local(LocalRescue call);
@@ -44,6 +52,8 @@ class Rescue {
     LocalRescue call;
     std::uint64_t version;  // The version() of the list that this job has seen.
     ports::KeptListing listing{};
+    // For each listed record, its places: the versions of one share are joined into one record.
+    std::vector<std::vector<core::Bytes>> places{};
     RescueChunk chunk{};  // Has an entry for each record that is done.
     // The keys and ranges that the next record has waited for.
     std::vector<core::Bytes> keys{};
@@ -54,6 +64,7 @@ class Rescue {
   std::uint64_t version() const { return storage_.records.set_aside_ever() + dropped_; }
   void begin(LocalRescue call);
   void on_listed(Job job);
+  static void select_records(Job& job);
   void perform(Job job);
   void wait_for(replica::Lacks lacks, Job job);
   void answer(Job job);
@@ -76,9 +87,7 @@ class Rescue {
   std::map<std::uint64_t, Job> jobs_;  // Calls whose listing is running.
   std::size_t looks_ = 0;              // Number of look_for() calls whose listing is running.
   std::deque<LocalRescue> paused_;
-  // The former stamps of applied deletes, by their new ones. The elements that were written after
-  // such a delete come later on the list.
-  std::map<core::Stamp, core::Stamp> applied_deletes_;
+  AppliedDeletes applied_deletes_;
 };
 
 }

@@ -278,6 +278,11 @@ void RecordTable::write_meta(ports::Meta meta, core::Bytes value) {
   batch_.meta.emplace_back(meta, std::move(value));
 }
 
+void RecordTable::write_table(ports::TableChange change) {
+  batch_.bytes += change.key.size() + (change.value ? change.value->size() : 0);
+  batch_.tables.push_back(std::move(change));
+}
+
 bool RecordTable::on_corrupt(const core::Bytes& key, const core::RecordHead& head) {
   if (!missing_.insert(key).second) return false;
   ranges_.forget(key);

@@ -88,6 +88,7 @@ class RecordTable {
   // Sets a derived entry (core/key.h), or removes it if `after` is absent.
   void write_derived(Pin pin, ports::ReadResult&& after);
   void write_meta(ports::Meta meta, core::Bytes value);
+  void write_table(ports::TableChange change);
   // Removes the record from the store and from every cut, if it is still exactly `head`. The caller
   // knows this from the pinned copy, or from a listing whose watch shows no change of the key.
   // False, and nothing happens, if the key holds another record or was changed in this turn.

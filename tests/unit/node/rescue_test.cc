@@ -319,4 +319,66 @@ TEST_CASE("adopt declares a node that is behind complete, durably") {
         core::Hlc::from_ms(early).value);
 }
 
+TEST_CASE("the elements of a replaced collection follow its delete after a restart") {
+  auto mark = ports::Mark::unsent;
+  SUBCASE("the delete is unsent") {}
+  SUBCASE("the delete is unmarked") { mark = ports::Mark::none; }
+  const auto base = core::encode_key("a");
+  auto member = record(early + 1, "");
+  member.value = types::element_value({{{1}, {}}}, "m", "");
+  const auto element = core::encode_element(base, core::Kind::member, "m");
+  Place before{{}};
+  before.host.store.rescue(base, grave(early), mark);
+  before.host.store.rescue(element, member);
+  before.ask(Act::apply, core::all_keys(), 1);
+  REQUIRE(before.waiting() == 1);
+
+  Persisted persisted;
+  persisted.rescued_records.unsent = 1;
+  persisted.applied_deletes =
+      read_applied_deletes(starling::testing::FakeSnapshot{before.host.store}).value();
+  FakeHost host{1, {}, persisted};
+  host.store = before.host.store;
+  host.now = testing::after(before.host.now, 1s);
+  host.start();
+  host.pass(1s);
+  host.deliver(LocalRescue{host.make_reply_to(800), Act::apply, core::all_keys()});
+  CHECK(host.store.records.contains(element));
+  CHECK(host.store.rescued.empty());
+  CHECK(host.store.tables.empty());
+}
+
+TEST_CASE("increments that are in two listed versions of a share count once") {
+  auto older_mark = ports::Mark::unsent;
+  std::size_t records_before = 0;
+  SUBCASE("in one chunk") {}
+  SUBCASE("the older one is unmarked") { older_mark = ports::Mark::none; }
+  SUBCASE("a chunk ends between them") { records_before = limits::rescue_chunk_records - 1; }
+  const auto base = core::encode_key("hits");
+  Place place{{}};
+  auto& host = place.host;
+  FakeHost writer{2};
+  writer.start();
+  for (const auto mark : {older_mark, ports::Mark::unsent}) {
+    writer.call({base}, true, [&](RecordAccess& records) {
+      records.collection(base).add(types::Decimal::from_integer(5));
+      return core::Bytes{};
+    });
+    const auto& [key, share] = *writer.store.records.lower_bound(core::begin_of_elements(base));
+    host.store.rescue(key, share, mark);
+  }
+  REQUIRE(place.waiting() == 2);
+  for (std::size_t i = 0; i < records_before; ++i)
+    host.store.rescue(core::encode_key(std::to_string(i)), record(early, "v"));
+
+  std::uint64_t ticket = 800;
+  for (auto rest = core::all_keys(); !rest.is_empty(); ++ticket) {
+    host.deliver(LocalRescue{host.make_reply_to(ticket), Act::apply, rest, SIZE_MAX,
+                             LocalRescue::Scope::unsent});
+    rest = std::get<RescueChunk>(host.reply_to(ticket).value()).rest;
+  }
+  CHECK(answer(host.get("hits")) == "10");
+  CHECK(place.waiting() == 0);
+}
+
 }
