@@ -119,22 +119,30 @@ void Enrolment::on_ready() {
                      " is not the one that made the invitation, or has a new key since"));
 }
 
-bool Enrolment::show_pass() {
-  auto ours = self_;
-  ours.pass = invitation()->pass;
-  return stream_->write(make_frame(wire::encode_hello(ours, invitation()->cluster)));
+void Enrolment::show_pass() {
+  greet(invitation()->cluster,
+        [work = before_pass_, pass = invitation()->pass]() -> core::Result<core::Bytes> {
+          if (auto done = work(); !done) return std::unexpected(done.error());
+          return pass;
+        });
 }
 
 void Enrolment::prove_token(core::ClusterId cluster) {
+  greet(cluster, [token = std::get<TokenAt>(credential_).token,
+                  binding = stream_->tls()->binding()] { return token.prove(binding); });
+}
+
+void Enrolment::greet(core::ClusterId cluster,
+                      std::function<core::Result<core::Bytes>()> make_proof) {
   proof_ = std::make_shared<Proof>();
   const bool is_taken = workers_.submit(
-      [proof = proof_, token = std::get<TokenAt>(credential_).token,
-       binding = stream_->tls()->binding()] { proof->bytes = token.prove(binding); },
+      [proof = proof_, make_proof = std::move(make_proof)] { proof->bytes = make_proof(); },
       [this, proof = proof_, cluster] {
         if (!proof->is_wanted) return;
         if (!proof->bytes) return end(core::fail(core::Errc::refused, proof->bytes.error().detail));
         auto ours = self_;
-        ours.token_proof = *proof->bytes;
+        auto& field = invitation() ? ours.pass : ours.token_proof;
+        field = *proof->bytes;
         // A closed stream is reported by on_closed.
         static_cast<void>(stream_->write(make_frame(wire::encode_hello(ours, cluster))));
       });
@@ -167,8 +175,7 @@ bool Enrolment::on_hello(core::BytesView payload) {
                                             " cannot invite this one: " + theirs.error().detail));
     return false;
   }
-  if (invitation()) return is_incoming_ || show_pass();
-  prove_token(cluster);
+  if (!is_incoming_) invitation() ? show_pass() : prove_token(cluster);
   return !outcome_;
 }
 

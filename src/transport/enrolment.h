@@ -49,6 +49,9 @@ class Enrolment {
             ProxyOptions proxy = {});
   ~Enrolment();
 
+  // `work` runs on a worker before the pass is sent. Its error ends the enrolment.
+  void before_pass(std::function<core::Result<void>()> work) { before_pass_ = std::move(work); }
+
   // Takes an incoming connection if its `first` bytes have a dial token of the inviting member, and
   // no other connection is in use.
   bool take(std::unique_ptr<net::ByteStream>& stream, core::BytesView first);
@@ -66,8 +69,10 @@ class Enrolment {
   void try_address();
   void on_connected(std::unique_ptr<net::ByteStream> stream);
   void on_ready();
-  bool show_pass();
+  void show_pass();
   void prove_token(core::ClusterId cluster);
+  // Sends this host's hello, with the pass or the proof that `make_proof` returns on a worker.
+  void greet(core::ClusterId cluster, std::function<core::Result<core::Bytes>()> make_proof);
   void abandon_proof();
   bool on_hello(core::BytesView payload);
   Outcome judge_answer(core::BytesView payload) const;
@@ -85,6 +90,7 @@ class Enrolment {
   const wire::Hello self_;
   core::Prng prng_;
   std::move_only_function<void(Outcome)> callback_;
+  std::function<core::Result<void>()> before_pass_ = [] { return core::Result<void>{}; };
   const core::Instant waits_until_;
   const ProxyOptions proxy_;
   bool is_incoming_ = false;  // The peer has dialled `stream_`.

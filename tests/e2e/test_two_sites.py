@@ -35,6 +35,8 @@ def old_backup(cluster):
         stopped = c.cli("join", "--keep-data", invitation)
         equal(stopped.returncode, TROUBLE)
         assert not (c.folder / "data/cluster.secret.next").exists()
+        c.kill()  # The invitation has one use, and the first attempt has shown it.
+        c.start().wait_ready()
         advice = stopped.stderr[stopped.stderr.index("starling join"):].splitlines()[0]
         c.cli(*advice.replace("INVITATION", invitation).split()[1:], check=True)
         cluster.wait_equal()
@@ -53,6 +55,21 @@ def old_backup(cluster):
         b.start().wait_ready().cli("join", "--keep-data", "--force", "--yes", a.invitation(), check=True)
         cluster.wait_equal([a.name, b.name])
         equal(a.redis("GET", "session"), None)
+
+
+def unheard_forget(cluster):
+    a, b, c = checks.nodes = cluster.nodes
+    with checks.case("join on a forgotten host fails if the inviter is away, and its advice helps if the inviter has not heard"):
+        of_a = a.invitation()
+        b.kill()
+        c.kill()
+        a.cli("forget", c.name, "--expel", "--yes", check=True)
+        a.kill()
+        old = c.start().wait_ready().status()["id"]
+        contains(c.cli("join", of_a).stderr, "cannot ask whether it is still a member")
+        contains(c.cli("join", b.start().wait_ready().invitation(), check=True).stderr, "create the invitation there")
+        c.cli("join", a.start().wait_ready().invitation(), check=True)
+        assert c.status()["id"] != old
 
 
 def main():
@@ -80,6 +97,8 @@ def main():
             cluster.wait_equal()
             equal(a.redis("EXISTS", *deleted), 0)
             equal(b.redis("EXISTS", "new"), 1)
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.Path(folder, "c"), 3) as cluster:
+        unheard_forget(cluster)
     checks.end()
 
 

@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import pathlib
 import shutil
+import subprocess
 import sys
 import tempfile
 
@@ -60,6 +61,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
     says(d, f"backup {folder}/backup")
     says(a, "check --within 30s")
     decide("max-ttl 1h --db 1 --yes")
+    await_limits(e, 1)
+    says(e, f"backup {folder}/limited")
     with checks.case("a proposal that waits for a list that was given up says so, and its advice helps"):
         says(a, "voters propose edge-a edge-d edge-e")
         d.stop()
@@ -97,6 +100,17 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
         await_limits(d)
         cluster.wait_equal()
         equal((ttl(a, 1), ttl(d, 1)), (-1, -1))
+    with checks.case("a join that such a limit holds up advises voters trust, which helps"):
+        e.stop()
+        shutil.rmtree(e.folder / "data")
+        says(e, f"restore {folder}/limited --config {e.config_path}")
+        await_limits(e.start().wait_ready(), 1)
+        with subprocess.Popen([cluster.binary("starling"), "--addr", e.socket_path, "join", "--keep-data", "--yes", a.invitation()],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as join:
+            assert any("starling voters trust HASH" in line for line in join.stderr)
+            trust(e, anew)
+            equal(join.wait(), 0)
+        equal(ttl(e, 1), -1)
     with checks.case("a limit that was set and lifted without a vote does not wake when votes end"):
         says(a, "--db 2 redis SET k v")
         junk = {f"life/!{number}": "" for number in range(4100)}  # More than one listing holds.

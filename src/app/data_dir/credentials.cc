@@ -223,7 +223,9 @@ core::Result<Credentials> recall_credentials(ports::Store& store, const std::str
     if (!stored) return std::unexpected(stored.error());
   }
   // This disk may be one of many from an image, which must not all join under one key.
-  if (std::error_code error; !fs::exists(folder / next_secret_name, error))
+  const bool is_bound =
+      read_id_file(folder / next_joined_name).value_or(std::nullopt).value_or(0) != 0;
+  if (std::error_code error; !is_bound && !fs::exists(folder / next_secret_name, error))
     fs::remove(folder / next_key_name, error);
   auto secret = recall_secret(folder, !has_key);
   if (!secret) return std::unexpected(secret.error());
@@ -274,13 +276,29 @@ core::Result<identity::NodeKey> next_key(const std::string& data_dir) {
   return make_next_key(data_dir, identity::NodeKey::make);
 }
 
+core::Result<identity::NodeKey> next_key_for(const std::string& data_dir,
+                                             const Credentials& present, std::uint64_t invitation) {
+  const auto path = fs::path{data_dir} / next_joined_name;
+  const auto bound_to = read_id_file(path);
+  if (!bound_to || bound_to->value_or(invitation) != invitation) {
+    if (auto done = discard_next_key(data_dir, present); !done)
+      return std::unexpected(done.error());
+    std::error_code error;
+    fs::remove(path, error);
+  }
+  return next_key(data_dir);
+}
+
+core::Result<void> bind_next_key(const std::string& data_dir, std::uint64_t invitation) {
+  return write_private(fs::path{data_dir} / next_joined_name, core::to_hex(invitation));
+}
+
 core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,
                                     std::uint64_t invitation) {
   if (secret.size() != secret_bytes) {
     return core::fail(core::Errc::malformed, "the member has sent no secret of its cluster");
   }
-  auto noted = write_private(fs::path{data_dir} / next_joined_name, core::to_hex(invitation));
-  if (!noted) return noted;
+  if (auto bound = bind_next_key(data_dir, invitation); !bound) return bound;
   return write_private(fs::path{data_dir} / next_secret_name, secret);
 }
 

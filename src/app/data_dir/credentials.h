@@ -77,8 +77,13 @@ core::Result<Credentials> prepare_rotation(const std::string& data_dir, const Cr
 core::Result<void> finish_change(const std::string& data_dir, core::BytesView key);
 
 // The key for the next id of this node. It is kept, so that an invitation can be shown again when
-// the answer got lost. A restart removes it, unless a member has accepted it.
+// the answer got lost. A restart removes it, unless a member may have accepted it.
 core::Result<identity::NodeKey> next_key(const std::string& data_dir);
+// The same, but never a key that was shown with another invitation. Zero stands for a token.
+core::Result<identity::NodeKey> next_key_for(const std::string& data_dir,
+                                             const Credentials& present, std::uint64_t invitation);
+// Call it before the invitation is shown: the member then counts it as used by the next key.
+core::Result<void> bind_next_key(const std::string& data_dir, std::uint64_t invitation);
 // Keeps the secret of the cluster that this node is about to join, and the id of the invitation.
 core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,
                                     std::uint64_t invitation = 0);

@@ -132,13 +132,8 @@ bool JoinService::is_return() const {
 }
 
 void JoinService::on_membership(const core::Result<bool>& is_member) {
-  const std::string text = "this node is a member of that cluster already";
-  if (is_member) return *is_member ? finish(true, text) : enrol();
-  const auto refusals = parts_.node.status(parts_.loop.now()).refused_peers;
-  if (!request_.options.keeps_data &&
-      std::ranges::none_of(refusals, &node::RefusedPeer::was_dialled)) {
-    return finish(true, "as far as it knows, " + text);
-  }
+  if (is_member)
+    return *is_member ? finish(true, "this node is a member of that cluster already") : enrol();
   finish(false, "this node cannot ask whether it is still a member: " + is_member.error().detail);
 }
 

@@ -10,6 +10,12 @@ namespace {
 
 constexpr std::size_t jobs_max = 512;
 
+// Zero for a token.
+std::uint64_t invitation_id_of(const transport::JoinCredential& credential) {
+  const auto* const invitation = std::get_if<identity::Invitation>(&credential);
+  return invitation != nullptr ? identity::id_of_pass(invitation->pass) : 0;
+}
+
 }
 
 struct SecurePeers::Attempt {
@@ -143,8 +149,8 @@ void SecurePeers::join(const transport::JoinCredential& credential, const wire::
   attempt_ = std::make_unique<Attempt>(credential, self, prng, std::move(done));
   auto trouble = std::make_shared<core::Result<void>>();  // Filled by the worker.
   const bool is_taken = workers_.submit(
-      [this, trouble] {
-        auto key = next_key(data_dir_);
+      [this, trouble, present = credentials_] {
+        auto key = next_key_for(data_dir_, present, invitation_id_of(attempt_->credential));
         auto tls = key ? identity::Tls::make(*key) : std::unexpected(key.error());
         if (!tls) {
           *trouble = std::unexpected(tls.error());
@@ -161,6 +167,8 @@ void SecurePeers::join(const transport::JoinCredential& credential, const wire::
             loop_, workers_, *attempt.tls, attempt.credential, attempt.self, attempt.prng,
             [this](core::Result<wire::Welcome> welcome) { on_welcome(std::move(welcome)); }, wait,
             proxy_);
+        attempt.enrolment->before_pass(
+            std::bind_front(bind_next_key, data_dir_, invitation_id_of(attempt.credential)));
       });
   if (!is_taken) end_attempt(core::fail(core::Errc::refused, "this node is busy, try again"));
 }
@@ -171,10 +179,9 @@ void SecurePeers::on_welcome(core::Result<wire::Welcome> welcome) {
   // Copied first: the argument that moves `welcome` may be evaluated before the other.
   auto secret = welcome->secret;
   auto decision = welcome->decision;
-  const auto* const invitation = std::get_if<identity::Invitation>(&attempt_->credential);
   const bool is_taken = workers_.submit(
       [this, kept, secret = std::move(secret), decision = std::move(decision),
-       id = invitation ? identity::id_of_pass(invitation->pass) : 0] {
+       id = invitation_id_of(attempt_->credential)] {
         *kept = set_next_decision(data_dir_, decision);
         if (*kept) *kept = keep_next_secret(data_dir_, secret, id);
       },

@@ -84,6 +84,16 @@ TEST_CASE("the key of a failed join does not outlive a restart") {
   CHECK(next_key(home.folder)->id() != shown.id());
 }
 
+TEST_CASE("a key that has shown an invitation outlives a restart, for that invitation only") {
+  Home home;
+  const auto shown = next_key_for(home.folder, home.recall(), 7).value();
+  REQUIRE(bind_next_key(home.folder, 7));
+  CHECK(next_key_for(home.folder, home.recall(), 7)->id() == shown.id());
+  const auto other = next_key_for(home.folder, home.recall(), 8).value();
+  CHECK(other.id() != shown.id());
+  CHECK(next_key_for(home.folder, home.recall(), 8)->id() != other.id());
+}
+
 TEST_CASE("a new id never comes from a key that a copy of the disk may have, too") {
   Home home;
   home.recall();

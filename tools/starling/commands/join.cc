@@ -45,7 +45,25 @@ Outcome<Json> await_status(const Access& access, Milliseconds timeout, const cha
   return trouble(otherwise, "starling status, and the log of starlingd");
 }
 
-// Shows the progress of the first sync until it ends. Returns immediately if clients need not wait.
+// Its hash; empty: none, or the daemon knows no votes.
+std::string followed_decision(const Access& access) {
+  const auto asked = ask_for_object(access, {"STARLING", "VOTERS"});
+  return asked ? text_field(part(asked->object, "decision"), "hash") : "";
+}
+
+// A node that has missed a change of the voters keeps the maximum TTLs of its last decision.
+std::string first_sync_progress(const Json& status, const Access& access) {
+  if (status.is_null()) return "the node does not answer";
+  const auto progress = escaped(text_field(part(status, "first_sync"), "progress"));
+  if (part(status, "life_max").empty() || !progress.contains("maximum TTL") ||
+      followed_decision(access).empty())
+    return progress;
+  return progress +
+         ". If starling voters on a member shows a newer decision, type here: starling voters "
+         "trust HASH";
+}
+
+// Shows the progress of the first sync until it ends, or the node is ready without it.
 Outcome<void> await_first_sync(Context context) {
   Json status;
   const auto has_ended = [&](const Json& now) {
@@ -55,9 +73,7 @@ Outcome<void> await_first_sync(Context context) {
   std::uint64_t received = 0;
   auto received_at = std::chrono::steady_clock::now();
   while (!await_status(context.access, progress_interval, "", has_ended)) {
-    const auto progress = status.is_null()
-                              ? "the node does not answer"
-                              : escaped(text_field(part(status, "first_sync"), "progress"));
+    const auto progress = first_sync_progress(status, context.access);
     const auto now = std::chrono::steady_clock::now();
     const auto count =
         status.is_null() ? received : number_field(part(status, "counters"), "exchanged_in");
@@ -131,12 +147,6 @@ Outcome<bool> may_bring_deletes(const Join& command, Context context) {
                       "If you have emptied this node on purpose, join without --keep-data.");
   return agreed(command.has_yes, "They delete older values of their keys on every member.",
                 "starling join --keep-data INVITATION");
-}
-
-// Its hash; empty: none, or the daemon knows no votes.
-std::string followed_decision(const Access& access) {
-  const auto asked = ask_for_object(access, {"STARLING", "VOTERS"});
-  return asked ? text_field(part(asked->object, "decision"), "hash") : "";
 }
 
 Outcome<Exit> list_invitations(Context context) {
@@ -218,6 +228,9 @@ Outcome<Exit> run(const Join& command, Context context) {
   if (was_member && !context.output.is_json()) {
     if (auto synced = await_first_sync(context); !synced) return std::unexpected(synced.error());
     context.output.line(escaped(reply->text) + "; nothing has changed");
+    context.output.note(
+        "if you have run starling forget on a member that the inviting one cannot reach, create "
+        "the invitation there");
     context.output.next("starling status");
     return Exit::yes;
   }
