@@ -29,7 +29,7 @@ struct Heartbeat {
   bool frozen = false;          // The sender takes part in no repair.
   bool catching_up = false;     // Its root may differ because rumours are still on their way.
   std::uint32_t keys_hash = 0;  // Covers the keys of all members, as the sender knows them.
-  bool unready = false;         // The sender is in its first sync, or was forgotten.
+  bool unready = false;         // The sender has yet to catch up, or was forgotten.
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 

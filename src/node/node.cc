@@ -444,6 +444,8 @@ void Node::on(LocalAdmin&& event) {
     case LocalAdmin::Act::thaw:
       shared_.set_frozen(false);
       break;
+    case LocalAdmin::Act::await_members:
+      return readiness_.await_members();
     case LocalAdmin::Act::adopt: {
       if (event.is_restored) joining_.forget_all_others();
       const bool was_loading = readiness_.end_first_sync();

@@ -196,9 +196,10 @@ constexpr Metric total(std::string_view name, Series series, std::string_view he
 constexpr Metric rows[] = {
     gauge("uptime", Unit::duration, "Time since the start of the process.",
           status<&Status::uptime>),
-    gauge("ready", Unit::flag,
-          "1 when the node is ready; 0 while it starts, loads, or knows that it was forgotten.",
-          [](const Measurements& from) { return number(from.node.is_ready()); }),
+    gauge(
+        "ready", Unit::flag,
+        "1 when the node is ready; 0 while it starts, catches up, or knows that it was forgotten.",
+        [](const Measurements& from) { return number(from.node.is_ready()); }),
     gauge("in_first_sync", Unit::flag,
           "1 from a join until the node has caught up with a ready member.",
           [](const Measurements& from) { return number(from.node.first_sync.has_value()); }),

@@ -89,7 +89,7 @@ HealthFinding writes(const Status& status) {
             "that host should leave instead: starling forget " +
                 name + " --expel"};
   }
-  if (!status.is_ready()) {
+  if (!status.is_ready() && !status.is_catching_up()) {
     return {"node", Level::failure,
             status.name + " does not serve clients yet: " + status.why_not_ready(),
             "wait; starling status shows when it is ready"};
@@ -100,6 +100,10 @@ HealthFinding writes(const Status& status) {
             why.contains("disk")    ? "see the line about the disk"
             : why.contains("rules") ? "starling health --spec"
                                     : "wait; starling status shows when it accepts writes"};
+  }
+  if (status.is_catching_up()) {
+    return {"node", Level::warning, status.name + " is not ready yet: " + status.why_not_ready(),
+            "wait; starling status shows when it is ready"};
   }
   return {"node", Level::ok, status.name + " serves clients, up " + span_text(status.uptime)};
 }

@@ -126,7 +126,7 @@ def afterwards(cluster):
     a, b, c, d = cluster.nodes
     with checks.case("a forgotten host is not ready"):
         a.cli("forget", c.name, "--expel", "--yes", check=True)
-        wait_until(lambda: not c.is_ready(), 60, "edge-c learns that it was forgotten")
+        wait_until(lambda: not c.is_in_service(), 60, "edge-c learns that it was forgotten")
     cluster.stop()
     with checks.case("it remembers that without the network, and still allows reads, export and backup"):
         told = start_under_systemd(c)
@@ -152,7 +152,7 @@ def afterwards(cluster):
     with checks.case("if the host that has forgotten it should leave instead, doctor's other advice helps"):
         b.stop()
         c.cli("forget", a.name, "--expel", "--yes", check=True)
-        wait_until(lambda: not a.is_ready(), 60, "edge-a learns that it was forgotten")
+        wait_until(lambda: not a.is_in_service(), 60, "edge-a learns that it was forgotten")
         a.cli(*a.cli("doctor").stdout.partition("leave instead: starling ")[2].split()[:3], "--yes", check=True)
         a.wait_ready()
 

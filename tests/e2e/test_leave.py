@@ -100,7 +100,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         wait_until(lambda: a.members()[c.name]["state"] == "left", 30, "edge-a has seen the shutdown")
         follow(hosts, "removing-hosts.md", "Remove a host that no longer runs")
         c.start().wait_running()
-        wait_until(lambda: not c.is_ready(), 60, "edge-c learns that it was forgotten")
+        wait_until(lambda: not c.is_in_service(), 60, "edge-c learns that it was forgotten")
         contains(refusal_of(c), "was removed from the cluster")
         c.cli("join", "--keep-data", a.invitation(), check=True)
         follow(hosts, "removing-hosts.md", "Remove a running host")

@@ -143,7 +143,7 @@ def theft(a, b, c, d):
         for node in (a, c):
             node.start().wait_ready()
         wait_until(lambda: b.status()["roster_members"] == 3 and b.redis("GET", "after:expulsion"), 60, "edge-b catches up", 0.1)
-        wait_until(lambda: not d.is_ready(), 30, "the thief learns of its removal", 0.1)
+        wait_until(lambda: not d.is_in_service(), 30, "the thief learns of its removal", 0.1)
         equal(d.redis("GET", "after:expulsion"), None)
         equal(tokens(b, "valid"), [])
     with checks.case("a new host joins after the steps that the warning names"):

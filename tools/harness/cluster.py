@@ -176,10 +176,11 @@ class Node:
         self.kill(signal.SIGTERM)
 
     def wait_ready(self, timeout=30):
+        """Waits until the node serves clients. Unlike is_ready(), it does not wait for the catch-up after a start."""
         def ready():
             if not self.is_running():
                 raise HarnessError(f"{self.name} has ended, exit code {self.exit_code()}:\n{self.log_tail()}")
-            return self.is_ready()
+            return self.is_in_service()
 
         wait_until(ready, timeout, lambda: f"{self.name} ready; its log ends with\n{self.log_tail()}")
         return self
@@ -192,6 +193,12 @@ class Node:
 
         wait_until(has_roster, timeout, lambda: f"an answer of {self.name}; its log ends with\n{self.log_tail()}")
         return self
+
+    def is_in_service(self):
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            code, reason = self.http("/readyz")
+            return code == 200 or "catching up after its start" in reason
+        return False
 
     def is_ready(self):
         with contextlib.suppress(OSError, http.client.HTTPException):

@@ -76,6 +76,7 @@ SeedRound::SeedRound(net::EventLoop& loop, SecurePeers& peers, Options options, 
       prng_{prng},
       done_{std::move(done)} {
   for (const auto& seed : options_.seeds) {
+    if (options_.skipped.contains(seed)) continue;
     if (net::SocketAddress::parse(seed)) {
       resolved_.insert(seed);
     } else if (const auto name = net::parse_host_port(seed)) {
@@ -112,6 +113,7 @@ void SeedRound::on_answer(const std::string& address, const core::Result<core::B
 
 void SeedRound::advance() {
   if (!lookups_.empty()) return;
+  for (const auto& address : options_.skipped) resolved_.erase(address);
   if (!resolved_.empty()) {
     unasked_ =
         prng_.sample(std::vector(resolved_.begin(), resolved_.end()), options_.addresses_max);

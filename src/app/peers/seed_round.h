@@ -24,7 +24,8 @@ class SeedRound {
     std::set<std::string> seeds;  // "host:port"
     std::size_t addresses_max;    // If there are more, a random sample is asked.
     wire::Hello self;
-    const net::Proxy* proxy;  // Null: none.
+    const net::Proxy* proxy;          // Null: none.
+    std::set<std::string> skipped{};  // These seeds or addresses are not asked.
   };
 
   // `done` gets the answers of all other processes, in random order. It runs in a later turn, and

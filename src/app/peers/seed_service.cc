@@ -23,6 +23,8 @@ constexpr core::Duration seed_pause_unanswered = 20s;
 constexpr core::Duration seed_pause_answered = 10min;
 // After a start, most members are still at their old addresses.
 constexpr core::Duration old_addresses_wait = 3s;
+// A member that a node never hears can seem alive for this long after the start.
+constexpr core::Duration assumed_alive_for = 2min;
 
 bool has_no_cluster(const node::Status& status, const membership::Roster& roster) {
   return status.first_sync && roster.size() + roster.forgotten_count() <= 1;
@@ -30,12 +32,31 @@ bool has_no_cluster(const node::Status& status, const membership::Roster& roster
 
 // A restarted node assumes at first that its members are alive, so a link must confirm that.
 bool is_in_contact(const node::Status& status) {
+  // Its links may all lead to nodes that have been away, too.
+  if (status.readiness == node::Readiness::searching) return false;
   const auto alive = std::ranges::count_if(status.members, [](const auto& member) {
     return member.is_in_roster && member.state == membership::MemberState::alive;
   });
   const auto is_linked = [](const auto& member) { return !member.is_self && member.is_linked; };
   return std::cmp_greater(2 * alive, status.roster_members) &&
          std::ranges::any_of(status.members, is_linked);
+}
+
+// A majority proves little: nodes that were removed while they were off can be a majority of their
+// old roster, and hubs with new addresses can each have a part of the spokes.
+bool has_absentees(const node::Status& status) {
+  return std::ranges::any_of(status.members, [&](const auto& member) {
+    return member.is_in_roster && member.state != membership::MemberState::alive &&
+           member.heard_ago.value_or(status.uptime) + assumed_alive_for > status.uptime;
+  });
+}
+
+std::set<std::string> linked_addresses(const node::Status& status) {
+  std::set<std::string> addresses;
+  for (const auto& member : status.members) {
+    if (member.is_self || member.is_linked) addresses.insert(member.address);
+  }
+  return addresses;
 }
 
 }
@@ -53,7 +74,8 @@ SeedService::Need SeedService::need_of(const node::Status& status) const {
     return Need::none;
   if (has_no_cluster(status, parts_.node.roster())) return Need::cluster;
   if (status.forgotten_by) return Need::readmission;
-  return is_in_contact(status) ? Need::none : Need::contact;
+  if (!is_in_contact(status)) return Need::contact;
+  return has_absentees(status) ? Need::absentees : Need::none;
 }
 
 SeedReport SeedService::report_for(core::NodeId asker) const {
@@ -81,11 +103,16 @@ void SeedService::on_status(const node::Status& status) {
   const auto need = need_of(status);
   parts_.peers.set_waiting(need == Need::cluster || parts_.node.has_left() ||
                            status.readiness == node::Readiness::forgotten);
+  const bool may_find_members =
+      need != Need::none && (!has_asked_ || parts_.joins.state() != JoinService::State::idle);
+  if (may_find_members && status.readiness == node::Readiness::searching)
+    parts_.driver.deliver(node::LocalAdmin{{}, node::LocalAdmin::Act::await_members});
   if (std::exchange(need_, need) == need) return;
   obstacle_ = need == Need::cluster ? "it is asking its seeds" : "";
-  pause_ = seed_pause_min;
+  const bool may_be_dialled = need == Need::contact || need == Need::absentees;
+  pause_ = need == Need::absentees ? old_addresses_wait : seed_pause_min;
   if (phase_ != Phase::resting) return;
-  next_round_.arm(parts_.loop.now().instant + (need == Need::contact ? old_addresses_wait : 0s));
+  next_round_.arm(parts_.loop.now().instant + (may_be_dialled ? old_addresses_wait : 0s));
 }
 
 void SeedService::stop() {
@@ -99,9 +126,10 @@ void SeedService::ask() {
   if (need_ == Need::none) return;
   const auto& peers = parts_.settings.peers;
   if (!parts_.peers.has_token()) return rest("its settings contain no usable token");
+  const auto status = parts_.node.status(parts_.loop.now());
   auto seeds = peers.seeds;
   if (need_ != Need::cluster) {
-    for (const auto& refusal : parts_.node.status(parts_.loop.now()).refused_peers) {
+    for (const auto& refusal : status.refused_peers) {
       if (refusal.was_dialled) seeds.insert(refusal.address);
     }
   }
@@ -110,9 +138,10 @@ void SeedService::ask() {
   phase_ = Phase::asking;
   round_ = std::make_unique<SeedRound>(
       parts_.loop, parts_.peers,
-      SeedRound::Options{std::move(seeds),
-                         asks_all ? limits::seed_addresses_max : limits::seed_probes_max,
-                         parts_.hello(), peers.proxy ? &*peers.proxy : nullptr},
+      SeedRound::Options{
+          std::move(seeds), asks_all ? limits::seed_addresses_max : limits::seed_probes_max,
+          parts_.hello(), peers.proxy ? &*peers.proxy : nullptr,
+          need_ == Need::absentees ? linked_addresses(status) : std::set<std::string>{}},
       core::Prng{prng_.next()}, [this](const auto& answers) { on_round(answers); });
 }
 
@@ -124,10 +153,14 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   const bool is_answered = std::ranges::any_of(answers, [](const auto& answer) {
     return answer.kind == SeedAnswer::Kind::reported || answer.kind == SeedAnswer::Kind::refused;
   });
-  const auto most = is_answered ? seed_pause_answered : seed_pause_unanswered;
+  auto most = is_answered ? seed_pause_answered : seed_pause_unanswered;
+  // Members may be off for weeks.
+  if (need_ == Need::absentees)
+    most = std::clamp(status.uptime / 10, seed_pause_unanswered, seed_pause_answered);
   pause_ = std::min(2 * pause_, need_ == Need::cluster ? seed_pause_waiting : most);
   const bool can_act = status.is_running() && parts_.joins.state() == JoinService::State::idle;
   if (need_ == Need::none || !can_act) return rest(obstacle_);
+  if (need_ == Need::absentees) return seek_absentees(answers, status);
   need_ == Need::cluster ? seek_cluster(answers) : seek_members(answers);
 }
 
@@ -178,10 +211,22 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
     if ((report.removal || !is_counted) && report.stage != SeedReport::Stage::unready)
       return rejoin(answer);
     const auto* const contact = parts_.node.roster().find(report.id);
-    if (contact == nullptr || !parts_.node.is_linked_to(contact->key)) unlinked = address;
+    if (contact != nullptr && parts_.node.is_linked_to(contact->key)) continue;
+    if (unlinked.empty() || report.stage != SeedReport::Stage::unready) unlinked = address;
   }
   if (is_counted) obstacle.clear();
   unlinked.empty() ? rest(std::move(obstacle)) : dial(unlinked, std::move(obstacle));
+}
+
+// A member that seems alive belongs to this node's group, so another link to it would not help.
+void SeedService::seek_absentees(SeedRound::Answers answers, const node::Status& status) {
+  std::erase_if(answers, [&](const SeedAnswer& answer) {
+    const auto member =
+        std::ranges::find(status.members, answer.report.id, &node::MemberStatus::id);
+    return answer.report.counts_asker && member != status.members.end() &&
+           member->state == membership::MemberState::alive;
+  });
+  seek_members(answers);
 }
 
 // After a refusal the node dials the member. Either it gets a link after all, or it learns that it
@@ -206,7 +251,9 @@ void SeedService::dial(const std::string& address, std::string obstacle) {
 void SeedService::rest(std::string obstacle) {
   if (phase_ == Phase::stopped) return;
   phase_ = Phase::resting;
+  has_asked_ = true;
   if (need_ == Need::none) return;
+  if (need_ == Need::absentees) obstacle.clear();  // As far as it knows, this node need not join.
   if (!obstacle.empty() && obstacle != obstacle_) {
     parts_.notice(need_ == Need::cluster
                       ? core::Notice{core::Severity::info, "seeds",

@@ -47,6 +47,7 @@ class SeedService {
     none,
     cluster,     // The node has never had one.
     contact,     // It reaches no majority, or nobody. The members may have new addresses.
+    absentees,   // A member is missing since this node started, and may be in a separate group.
     readmission  // A member has forgotten it.
   };
 
@@ -56,6 +57,7 @@ class SeedService {
   void on_round(const SeedRound::Answers& answers);
   void seek_cluster(const SeedRound::Answers& answers);
   void seek_members(const SeedRound::Answers& answers);
+  void seek_absentees(SeedRound::Answers answers, const node::Status& status);
   void found();
   void rejoin(const membership::SeedAnswer& member);
   void dial(const std::string& address, std::string obstacle);
@@ -66,6 +68,7 @@ class SeedService {
   membership::Founding founding_{parts_.settings.name, parts_.settings.peers.founders};
   Phase phase_ = Phase::resting;
   Need need_ = Need::none;
+  bool has_asked_ = false;  // A first cycle is complete.
   std::string obstacle_;
   core::Duration pause_{};
   std::unique_ptr<SeedRound> round_;  // While asking.

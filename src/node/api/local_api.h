@@ -424,7 +424,8 @@ struct LocalAdmin {
     thaw,
     hand_over,  // Once, before `stop`: see node/replication/handover.h. Writes end for good.
     stop,
-    adopt,  // Declares this node complete; answered by Adopted.
+    adopt,          // Declares this node complete; answered by Adopted.
+    await_members,  // See ReadinessTracker::await_members. Not answered.
   };
   ReplyTo reply_to;
   Act act;

@@ -36,6 +36,10 @@ std::string Status::why_not_ready() const {
     case Readiness::loading:
       if (awaits_cluster()) return "it is " + first_sync_text();
       return "its first sync is running: " + first_sync_text();
+    case Readiness::searching:
+      return "it is catching up after its start, and looks for a member that is ready";
+    case Readiness::catching_up:
+      return "it is catching up after its start";
     case Readiness::ready:
       break;
     case Readiness::forgotten:

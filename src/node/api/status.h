@@ -178,6 +178,9 @@ struct HistoryStatus {
 enum class Readiness : std::uint8_t {
   starting,  // No roster is in force yet.
   loading,   // Clients must wait for the first sync.
+  // In these two, commands work, but the data may be as old as the last shutdown.
+  searching,  // No linked member is known to be ready.
+  catching_up,
   ready,
   forgotten,  // Commands work, but the data no longer follows the cluster.
   leaving,    // These two answer reads, and refuse writes: see LeaveStatus.
@@ -287,6 +290,9 @@ struct Status {
   Counters counters;
 
   bool is_ready() const { return readiness == Readiness::ready; }
+  bool is_catching_up() const {
+    return readiness == Readiness::searching || readiness == Readiness::catching_up;
+  }
   // A roster is in force, and the node is not stopping.
   bool is_running() const {
     return readiness != Readiness::starting && readiness != Readiness::stopping;

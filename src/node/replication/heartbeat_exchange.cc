@@ -124,7 +124,7 @@ gossip::Heartbeat HeartbeatExchange::heartbeat_at(core::Cut cut) const {
   heartbeat.acknowledgement = core::end_of(tracker_.acknowledgement());
   heartbeat.digest_version = merkle::digest_version;
   heartbeat.frozen = shared_.is_frozen();
-  heartbeat.unready = !readiness_.is_source();
+  heartbeat.unready = !readiness_.is_source() || readiness_.is_catching_up();
   heartbeat.catching_up = rumours_.is_catching_up();
   return heartbeat;
 }

@@ -55,7 +55,8 @@ std::uint64_t HeartbeatExchange::common_interval() {
   if (std::exchange(irregular_records_, irregular) != irregular)
     irregular_until_ = {sent_cut_.second + limits::metered_hurry_cuts + hurried - 1};
   if (shared_.is_frozen()) return gossip::limits::quiet_heartbeat_cuts;
-  if (sent_cut_ < irregular_until_ || readiness_.is_in_first_sync()) return hurried;
+  if (sent_cut_ < irregular_until_ || readiness_.is_in_first_sync() || readiness_.is_catching_up())
+    return hurried;
   return storage_.stability.is_current() ? gossip::limits::quiet_heartbeat_cuts
                                          : gossip::limits::idle_heartbeat_cuts;
 }

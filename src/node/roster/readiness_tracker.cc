@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <numeric>
+#include <ranges>
 #include <utility>
 
 #include "core/little_endian.h"
@@ -15,6 +16,12 @@ constexpr core::Duration currency_timeout = std::chrono::seconds{3};
 // Entries of streams that have waited for their writer's bound appear with the next sweep. The
 // first sync waits at most this much longer for sweeps, because a bound may never come.
 constexpr std::chrono::seconds first_sweeps_timeout{2};
+// A host that boots offline is not ready for this long. It covers a handshake with lost packets.
+constexpr std::chrono::seconds catch_up_idle_timeout{5};
+// Whatever hinders repair, nodes must not wait for each other for ever.
+constexpr std::chrono::seconds catch_up_stall_timeout{60};
+// A link may be too slow for the writes, so that repair makes progress and never ends.
+constexpr std::chrono::minutes catch_up_timeout{15};
 
 }
 
@@ -24,7 +31,10 @@ ReadinessTracker::ReadinessTracker(Shared& shared, const membership::Membership&
       members_{members},
       first_sync_{persisted.first_sync},
       forgotten_by_{persisted.forgotten_by},
-      forgotten_in_{persisted.forgotten_in} {}
+      forgotten_in_{persisted.forgotten_in} {
+  if (persisted.roster && !lacks_keys() && !shared.options.serves_while_loading)
+    catch_up_ = CatchUp{};
+}
 
 Readiness ReadinessTracker::readiness() const {
   const auto refusal = shared_.replica.writer.refusal();
@@ -33,7 +43,9 @@ Readiness ReadinessTracker::readiness() const {
   if (!shared_.replica.has_begun()) return Readiness::starting;
   if (is_loading()) return Readiness::loading;
   if (refusal == Refusal::leaving) return Readiness::leaving;
-  return is_forgotten() ? Readiness::forgotten : Readiness::ready;
+  if (is_forgotten()) return Readiness::forgotten;
+  if (!catch_up_) return Readiness::ready;
+  return linked_ready_members().empty() ? Readiness::searching : Readiness::catching_up;
 }
 
 void ReadinessTracker::on_join() {
@@ -51,38 +63,114 @@ void ReadinessTracker::write_first_sync(FirstSync next) {
 }
 
 void ReadinessTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat) {
-  if (first_sync_ == FirstSync::done) return;
-  if (heartbeat.unready || !storage_.stability.membership_history().contains(peer)) {
-    sources_.erase(peer);
-    return;
-  }
+  if (!is_in_first_sync() && !catch_up_) return;
+  const bool is_member = storage_.stability.membership_history().contains(peer);
+  const bool is_ready = !heartbeat.unready;
+  const auto known = sources_.find(peer);
+  if (known != sources_.end() && (!is_member || known->second.is_ready != is_ready))
+    sources_.erase(known);
+  if (!is_member) return;
   // The heartbeat's own cut is too early a target: it lacks the writes of the last seconds.
   const auto present = core::cut_of(shared_.clock.hlc());
   if (present <= heartbeat.cut) return;  // Our clock has not followed the peer's yet.
-  auto& source = sources_.try_emplace(peer, present).first->second;
+  auto& source = sources_.try_emplace(peer, present, is_ready).first->second;
+  source.is_frozen = heartbeat.frozen;
   source.records = heartbeat.root.count;
 }
 
-std::vector<core::NodeId> ReadinessTracker::sources_of_bounds() const {
+bool ReadinessTracker::has_covered(core::NodeId member) const {
+  const auto source = sources_.find(member);
+  return source != sources_.end() &&
+         storage_.stability.frontier_of(member) >= source->second.target;
+}
+
+core::NodeId ReadinessTracker::covered_ready_member() const {
+  for (const auto& [member, source] : sources_) {
+    if (source.is_ready && has_covered(member)) return member;
+  }
+  return {};
+}
+
+std::vector<core::NodeId> ReadinessTracker::linked_ready_members() const {
   std::vector<core::NodeId> linked;
   for (const auto& [member, source] : sources_) {
-    if (!has_bounds_ && shared_.links.is_up(member)) linked.push_back(member);
+    if (source.is_ready && shared_.links.is_up(member)) linked.push_back(member);
   }
   return linked;
 }
 
 core::NodeId ReadinessTracker::end_turn() {
-  if (first_sync_ == FirstSync::done || !sources_of_bounds().empty()) return {};
-  const auto to_ask = caught_up_ ? core::NodeId{} : check_caught_up();
-  if (!caught_up_) return {};
-  const bool awaits_rules = rules_reflect_ && *rules_reflect_ < caught_up_->document_changes;
-  const bool awaits_currency = !storage_.stability.is_current() &&
-                               shared_.clock.instant() < caught_up_->awaits_currency_until;
+  if (catch_up_) continue_catch_up();
+  return is_in_first_sync() ? continue_first_sync() : core::NodeId{};
+}
+
+// ---- the catch-up after a start -----------------------------------------------------------------
+
+void ReadinessTracker::await_members() {
+  if (catch_up_) catch_up_->expected_at = shared_.clock.uptime();
+}
+
+void ReadinessTracker::continue_catch_up() {
+  using enum core::Severity;
+  if (!shared_.replica.has_begun() || storage_.is_renewing()) return;
+  const auto others = storage_.stability.member_count() - 1;
+  if (others == 0) return catch_up_.reset();
+  if (const auto member = covered_ready_member(); member && !is_in_first_sync())
+    return end_catch_up(info, "this node has caught up with " + core::to_text(member));
+  const auto covered = std::ranges::count_if(std::views::keys(sources_),
+                                             [this](core::NodeId id) { return has_covered(id); });
+  if (std::cmp_equal(covered, others) && !is_in_first_sync())
+    return end_catch_up(info, "this node has caught up with all members");
+
+  const auto now = shared_.clock.uptime();
+  const auto repaired = shared_.counters.exchanged_in;
+  const bool has_received = std::exchange(catch_up_->repaired, repaired) != repaired;
+  if (has_received || !storage_.is_loaded()) catch_up_->progressed_at = now;
+  if (has_received || expects_records()) catch_up_->expected_at = now;
+  if (now >= catch_up_->expected_at + catch_up_idle_timeout)
+    return end_catch_up(info, "no member can send more now: this node goes on with its own data");
+  if (now >= catch_up_->progressed_at + catch_up_stall_timeout || now >= catch_up_timeout)
+    end_catch_up(warning,
+                 "this node cannot catch up, and its data may be stale: run starling doctor");
+}
+
+bool ReadinessTracker::expects_records() const {
+  // Removed nodes that return together can be a majority of their old roster. They should rejoin.
+  if (forgotten_by()) return true;
+  if (shared_.is_frozen() || storage_.disk.is_tight()) return false;
+  return std::ranges::any_of(shared_.links.up(), [this](core::NodeId peer) {
+    const auto source = sources_.find(peer);
+    return source == sources_.end() || (!source->second.is_frozen && !has_covered(peer));
+  });
+}
+
+void ReadinessTracker::end_catch_up(core::Severity severity, const std::string& why) {
+  catch_up_.reset();
+  if (!is_in_first_sync()) sources_.clear();
+  shared_.out.notice(severity, "catch-up", why);
+}
+
+// ---- the first sync -----------------------------------------------------------------------------
+
+std::vector<core::NodeId> ReadinessTracker::sources_of_bounds() const {
+  if (has_bounds_ || !is_in_first_sync()) return {};
+  return linked_ready_members();
+}
+
+// Whether the records that have arrived are in effect.
+bool ReadinessTracker::has_settled(const CaughtUp& caught_up) const {
+  if (rules_reflect_ && *rules_reflect_ < caught_up.document_changes) return false;
+  const auto now = shared_.clock.instant();
+  if (!storage_.stability.is_current() && now < caught_up.awaits_currency_until) return false;
   auto& sweeper = shared_.replica.sweeper;
-  const bool awaits_sweeps =
-      (sweeper.pending() > 0 || !sweeper.writer_waits().is_empty()) &&
-      shared_.clock.instant() < caught_up_->awaits_currency_until + first_sweeps_timeout;
-  if (!awaits_rules && !awaits_currency && !awaits_sweeps && end_first_sync()) {
+  return (sweeper.pending() == 0 && sweeper.writer_waits().is_empty()) ||
+         now >= caught_up.awaits_currency_until + first_sweeps_timeout;
+}
+
+core::NodeId ReadinessTracker::continue_first_sync() {
+  if (!sources_of_bounds().empty()) return {};
+  const auto to_ask = caught_up_ ? core::NodeId{} : check_caught_up();
+  if (caught_up_ && has_settled(*caught_up_) && end_first_sync()) {
     shared_.out.notice(
         core::Severity::info, "join",
         "the first sync is complete: this node has caught up with " + caught_up_->with);
@@ -94,8 +182,7 @@ core::NodeId ReadinessTracker::check_caught_up() {
   const auto& stability = storage_.stability;
   const auto now = shared_.clock.instant();
   const auto document_changes = storage_.records.document_changes();
-  for (const auto& [member, source] : sources_) {
-    if (stability.frontier_of(member) < source.target) continue;
+  if (const auto member = covered_ready_member()) {
     const bool asks = first_sync_ == FirstSync::blocking && !stability.is_current();
     caught_up_ = {core::to_text(member), document_changes, asks ? now + currency_timeout : now};
     return asks ? member : core::NodeId{};
@@ -116,6 +203,7 @@ bool ReadinessTracker::end_first_sync() {
   // Otherwise a power loss could make a node that has served clients wait for the network again.
   shared_.out.after_synced([this] {
     first_sync_ = FirstSync::done;
+    catch_up_.reset();
     sources_.clear();
   });
   return true;
@@ -125,11 +213,13 @@ std::optional<FirstSyncProgress> ReadinessTracker::progress() const {
   if (first_sync_ == FirstSync::done) return std::nullopt;
   FirstSyncProgress progress{.records = storage_.index.newest().count};
   for (const auto& [member, source] : sources_) {
-    if (shared_.links.is_up(member))
+    if (source.is_ready && shared_.links.is_up(member))
       progress.expected = std::max(progress.expected.value_or(progress.records), source.records);
   }
   return progress;
 }
+
+// ---- a node that was forgotten ------------------------------------------------------------------
 
 void ReadinessTracker::on_refused(const PeerRefused& refused) {
   const bool is_by_member = refused.peer && refused.is_by_peer;

@@ -1,15 +1,14 @@
 #pragma once
 // Decides whether applications may rely on the data of this node.
 //
-//   starting ──is empty or was salvaged─▶ loading
-//       │                                    │ has caught up with a ready member, or `adopt`
-//       └────────────────▶ ready ◀───────────┘
-//                           │ ▲ the roster changes, or that member accepts a link
-//     a member says so      ▼ │
-//                         forgotten
+//   starting ──is empty or was salvaged─▶ loading ──has caught up, or `adopt`──▶ ready ◀─▶
+//   forgotten
+//       └──has data──▶ searching ◀─▶ catching_up ──has caught up, or cannot────────▲
 //
-// A node that is in contact with most members stays ready, whatever one member says.
-// Both `loading` and `forgotten` survive a restart. See "The first sync" in ../README.md.
+// A node is `forgotten` when a member says so, until the roster changes or that member accepts a
+// link. A node that is in contact with most members stays ready, whatever one member says.
+// Both `loading` and `forgotten` survive a restart. See "The first sync" and "The catch-up after a
+// start" in ../README.md.
 
 #include <algorithm>
 #include <cstdint>
@@ -37,6 +36,8 @@ class ReadinessTracker {
   void on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat);
   void on_refused(const PeerRefused& refused);
   void on_link_up(core::NodeId peer);
+  // The driver is still looking for members, so this node must not conclude that it is offline.
+  void await_members();
   // This node has taken over the bounds of a source: see replication/bound_exchange.h.
   void on_bounds_taken() { has_bounds_ = true; }
   // The conflict rules in force reflect this many changes of the fleet's documents.
@@ -56,19 +57,29 @@ class ReadinessTracker {
   core::NodeId forgotten_by() const {
     return forgotten_in_ == storage_.stability.roster_hash() ? forgotten_by_ : core::NodeId{};
   }
-  // Whether another node may end its first sync by catching up with this one.
+  // Whether this node has received the data of its cluster, and still follows it.
   bool is_source() const { return first_sync_ == FirstSync::done && !is_forgotten(); }
   bool is_in_first_sync() const { return first_sync_ != FirstSync::done; }
+  bool is_catching_up() const { return catch_up_.has_value(); }
   // The first sync waits for the bounds of one of these linked members, if there are any.
   std::vector<core::NodeId> sources_of_bounds() const;
   // None if no first sync is running.
   std::optional<FirstSyncProgress> progress() const;
 
  private:
-  // A member that is ready.
+  // A member whose heartbeat has arrived.
   struct Source {
-    core::Cut target;           // Contains all that it held when it first said so.
+    core::Cut target;  // Contains all that it held when it first reported this `is_ready`.
+    bool is_ready = false;
+    bool is_frozen = false;
     std::uint64_t records = 0;  // In its newest root.
+  };
+
+  // The times are uptimes.
+  struct CatchUp {
+    core::Duration expected_at{};  // When there last was something to wait for.
+    core::Duration progressed_at{};
+    std::uint64_t repaired = 0;  // Records, by `progressed_at`.
   };
 
   // The moment at which all records had arrived.
@@ -82,7 +93,19 @@ class ReadinessTracker {
     return first_sync_ == FirstSync::blocking || first_sync_ == FirstSync::after_loss;
   }
   bool is_with_majority() const;
-  core::NodeId check_caught_up();  // Returns the same as end_turn().
+  bool has_covered(core::NodeId member) const;
+  core::NodeId covered_ready_member() const;  // Zero: none.
+  std::vector<core::NodeId> linked_ready_members() const;
+
+  // These two return the same as end_turn().
+  core::NodeId continue_first_sync();
+  core::NodeId check_caught_up();
+  bool has_settled(const CaughtUp& caught_up) const;
+
+  void continue_catch_up();
+  bool expects_records() const;
+  void end_catch_up(core::Severity severity, const std::string& why);
+
   void write_first_sync(FirstSync next);
   void set_forgotten_by(core::NodeId member);
 
@@ -92,7 +115,8 @@ class ReadinessTracker {
   FirstSync first_sync_;
   bool has_bounds_ = false;
   bool is_ending_ = false;  // The end of the first sync is written, but may not be durable yet.
-  std::map<core::NodeId, Source> sources_;  // Empty after the first sync.
+  std::map<core::NodeId, Source> sources_;  // Only during a first sync or catch-up.
+  std::optional<CatchUp> catch_up_;
   std::optional<CaughtUp> caught_up_;
   std::optional<std::uint64_t> rules_reflect_;  // None: the driver supplies no rules.
   // See ports::Meta.

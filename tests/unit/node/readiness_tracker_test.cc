@@ -139,6 +139,28 @@ TEST_CASE_FIXTURE(NewHost, "first sync: a node that has just become ready can be
   CHECK(testing::answer(next.get("setting")) == "chosen");
 }
 
+TEST_CASE_FIXTURE(NewHost, "catch-up: each wait is bounded, and clients are served meanwhile") {
+  Persisted persisted;
+  persisted.roster = c.store.meta.at(ports::Meta::roster);
+  FakeHost host{FakeHost::options_of(3), persisted};
+  host.start();
+  host.set("sale", "1");
+  CHECK(testing::answer(host.get("sale")) == "1");
+  host.pass(4s);
+  SUBCASE("offline") {}
+  SUBCASE("the seeds are being asked") {
+    host.deliver(LocalAdmin{{}, LocalAdmin::Act::await_members});
+    host.pass(4s);
+  }
+  SUBCASE("a linked member sends nothing") {
+    link(host, a);
+    host.pass(55s);
+  }
+  CHECK(readiness_of(host) == Readiness::searching);
+  host.pass(2s);
+  CHECK(readiness_of(host) == Readiness::ready);
+}
+
 TEST_CASE_FIXTURE(NewHost, "forgotten nodes that are no majority do not keep each other ready") {
   add(joiner);
   pass(6s);
