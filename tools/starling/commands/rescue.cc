@@ -87,6 +87,8 @@ class Round {
   void show_kept() {
     if (kept_.empty()) return;
     context_.output.table({"KEY", "WRITTEN", "BY", "BYTES", "HELD NOW", "MARK"}, kept_);
+    if (seen_ > shown_ && command_.action == Rescue::Action::list)
+      context_.output.line("only the first " + grouped(shown_) + " are shown; for more: --limit N");
   }
   std::uint64_t seen() const { return seen_; }
 
@@ -156,6 +158,9 @@ void say_next(const Rescue& command, const RescueTotals& totals, Output& output)
     output.next(
         "starling why KEY        starling rescue apply KEY… (or --all)        "
         "starling rescue discard KEY…");
+  } else if (totals.newer_here > 0) {
+    output.line("apply never overrides newer data: repeat the writes that you still need by hand");
+    output.next("starling rescue list        starling rescue discard KEY…");
   } else {
     output.next("starling rescue list");
   }
