@@ -21,7 +21,7 @@ namespace starling::membership {
 enum class Presence : std::uint8_t {
   present,
   away,
-  overdue,  // Away for longer than `forget_after`.
+  overdue,  // Away for longer than `forget_after`, and able to return through the caller.
 };
 
 // A roll has one entry for each member of the roster, the caller included.

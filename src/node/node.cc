@@ -61,7 +61,7 @@ Node::Node(NodeOptions options, const Persisted& persisted, const ports::StoreVi
                 {members_, neighbours_, heartbeats_, router_, frontier_gossip_},
                 {tracker_, rumours_, sessions_, joining_, readiness_}},
       compares_{shared_, members_, neighbours_, surveys_, prng.fork("compares")},
-      roll_calls_{shared_, members_, neighbours_, joining_, surveys_, persisted},
+      roll_calls_{shared_, members_, neighbours_, dial_tests_, joining_, surveys_, persisted},
       rescue_{shared_, persisted.applied_deletes},
       key_reports_{shared_, members_, joining_, rescue_, surveys_},
       publications_{shared_, rumours_, neighbours_, forwarding_, heartbeats_},

@@ -205,14 +205,18 @@ std::string names_of_those(const Status& status, Predicate is_meant) {
 }
 
 void removals(const Status& status, Findings& findings) {
+  const bool has_quorum = status.overdue_without_quorum.empty();
+  const auto& ids = has_quorum ? status.overdue_without_hub : status.overdue_without_quorum;
   const auto overdue = names_of_those(status, [&](const MemberStatus& member) {
-    return std::ranges::binary_search(status.overdue_without_quorum, member.id);
+    return std::ranges::binary_search(ids, member.id);
   });
   if (!overdue.empty()) {
-    findings.push_back({"roster", Level::warning,
-                        "forget_after cannot remove " + overdue + ": this node reaches no majority",
-                        "start those hosts, or connect them again; only for a host that you know "
-                        "to be destroyed or retired: starling forget NODE"});
+    findings.push_back(
+        {"roster", Level::warning,
+         "forget_after cannot remove " + overdue + ": this node reaches " +
+             (has_quorum ? "no member that they could dial to return" : "no majority"),
+         "start those hosts, or connect them again; only for a host that you know "
+         "to be destroyed or retired: starling forget NODE"});
   }
   constexpr auto limit = membership::forgotten_max_for(stability::RemovalReason::absent);
   if (status.forgotten_ids < limit * 3 / 4) return;

@@ -161,6 +161,32 @@ TEST_CASE("forget_after: a shop that dies together with both its hubs is forgott
   for (const auto host : scene.running()) CHECK(scene.roster(10).contains(fleet.host(host).id()));
 }
 
+TEST_CASE("forget_after: shops remove no office, because it could not dial them to return") {
+  for (const auto& [offices, shops] : {std::pair{1U, 1U}, {3U, 1U}, {3U, 9U}}) {
+    CAPTURE(offices);
+    CAPTURE(shops);
+    Scene scene{{.hosts = offices + shops, .offices = offices}};
+    auto& fleet = scene.fleet;
+    for (std::size_t host = 0; host < offices; ++host) scene.shut_down({host});
+    fleet.write(offices, 0);
+    CHECK_FALSE(scene.forgets(offices, 1, 2 * limit));
+    CHECK(fleet.host(offices).status()->overdue_without_hub.size() >= std::min(offices, 2U));
+    fleet.start(0);
+    CHECK(fleet.run_until([&] { return fleet.is_equal(); }, 2 * limit));
+    CHECK(scene.forgets(0, offices - 1, 4 * limit));
+    scene.check_reunion();
+    CHECK(scene.forgotten_at(0) == offices - 1);
+  }
+}
+
+TEST_CASE("forget_after: two offices forget six that have shut down") {
+  Scene scene{{.hosts = 12, .offices = 8}};
+  scene.shut_down({2, 3, 4, 5, 6, 7});
+  CHECK(scene.forgets(0, 6, 3 * limit));
+  scene.check_reunion();
+  CHECK(scene.forgotten_at(0) == 6);
+}
+
 TEST_CASE("forget_after: when it is off, a joiner gets its vote, and no roll call follows") {
   Scene scene{{.hosts = 4, .offices = 1}, 1, {}};
   auto& fleet = scene.fleet;

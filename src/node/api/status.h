@@ -261,6 +261,7 @@ struct Status {
   std::size_t forgotten_ids = 0;
   // Members that `forget_after` cannot remove, in order of ids. Filled together with `members`.
   std::vector<core::NodeId> overdue_without_quorum{};
+  std::vector<core::NodeId> overdue_without_hub{};  // They could not dial a member to return.
   bool is_large = false;  // In a large cluster this node has links to some members only.
   core::Hlc horizon;      // 0: it has never moved.
   std::optional<core::Duration> horizon_age{};  // How far the horizon is behind our clock.
@@ -304,6 +305,10 @@ struct Status {
   }
   // A clause for operators; empty if the node is ready.
   std::string why_not_ready() const;
+  // "5000 of about 20000 records (25 %)", and what hinders the sync. Requires `first_sync`.
+  bool is_removed() const {
+    return readiness == Readiness::left || readiness == Readiness::forgotten;
+  }
   // "5000 of about 20000 records (25 %)", and what hinders the sync. Requires `first_sync`.
   std::string first_sync_text() const;
 

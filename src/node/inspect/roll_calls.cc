@@ -31,10 +31,12 @@ std::uint64_t version_of(const membership::Roster& roster) {
 }
 
 RollCalls::RollCalls(Shared& shared, membership::Membership& members, const Neighbours& neighbours,
-                     Joining& joining, Surveys& surveys, const Persisted& persisted)
+                     const DialTests& dial_tests, Joining& joining, Surveys& surveys,
+                     const Persisted& persisted)
     : shared_{shared},
       members_{members},
       neighbours_{neighbours},
+      dial_tests_{dial_tests},
       joining_{joining},
       surveys_{surveys},
       tick_{is_on() ? roll_tick_when_on : roll_tick_when_off},
@@ -69,6 +71,12 @@ bool RollCalls::is_overdue(core::NodeId id) const {
   return is_on() && absences_.away_for(id) >= forget_after_;
 }
 
+// Finding a role takes a while, and the office may stop before that.
+bool RollCalls::could_dial_us(core::NodeId id) const {
+  if (shared_.options.role == membership::Role::hub) return true;
+  return !neighbours_.acts_as_spoke() && !absences_.is_one_way(id);
+}
+
 // A member may come and go between two ticks.
 void RollCalls::on_changed(const membership::Changed& change) {
   if (is_on() && seems_present(change.id)) absences_.on_seen(change.id);
@@ -78,8 +86,13 @@ void RollCalls::measure_absences(core::Duration elapsed) {
   // Absences from an earlier time with the setting on must not count when it is turned on again.
   const auto watched = is_on() ? joining_.roster().ids() : std::vector<core::NodeId>{};
   absences_.keep_only(watched);
-  for (const auto id : watched)
+  for (const auto id : watched) {
     seems_present(id) ? absences_.on_seen(id) : absences_.on_missed(id, elapsed);
+    // A large cluster has found its roles, and many of its links end before they are tested.
+    const bool can_dial_us = dial_tests_.can_dial_us(id);
+    if (can_dial_us || (shared_.links.is_up(id) && !neighbours_.is_large()))
+      absences_.on_linked(id, can_dial_us);
+  }
   using enum membership::Absences::Stored;
   const bool may_wait =
       instant() < saved_at_ + std::min(forget_after_ / 16, absences_save_pause_max);
@@ -92,7 +105,7 @@ std::vector<membership::RollEntry> RollCalls::expected_roll() const {
   std::vector<membership::RollEntry> roll;
   roll.reserve(joining_.roster().size());
   for (const auto& [id, member] : joining_.roster().contacts()) {
-    const auto absence = is_overdue(id) ? Presence::overdue : Presence::away;
+    const auto absence = is_overdue(id) && could_dial_us(id) ? Presence::overdue : Presence::away;
     roll.push_back({id, member.standing, seems_present(id) ? Presence::present : absence});
   }
   return roll;
@@ -104,7 +117,18 @@ std::vector<core::NodeId> RollCalls::overdue_without_quorum() const {
   if (membership::has_quorum(roll)) return {};
   std::vector<core::NodeId> overdue;
   for (const auto& entry : roll) {
-    if (entry.presence == Presence::overdue) overdue.push_back(entry.id);
+    if (is_overdue(entry.id)) overdue.push_back(entry.id);
+  }
+  return overdue;
+}
+
+std::vector<core::NodeId> RollCalls::overdue_without_hub() const {
+  if (!is_on()) return {};
+  std::vector<core::NodeId> overdue;
+  for (const auto id : joining_.roster().ids()) {
+    if (id != self_ && seems_present(id) && neighbours_.role_of(id) == membership::Role::hub)
+      return {};
+    if (is_overdue(id) && !could_dial_us(id)) overdue.push_back(id);
   }
   return overdue;
 }

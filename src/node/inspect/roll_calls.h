@@ -6,6 +6,8 @@
 // members can be stale. A quorum consists of fresh answers, and each member that answers can veto
 // the removal of a member that it has seen in time.
 //
+// A removed host returns by dialling a member. So a node expires only members that could dial it.
+//
 // With the setting off, a node vetoes all removals, and calls the roll only to promote a candidate.
 
 #include <cstdint>
@@ -16,6 +18,7 @@
 #include "membership/absences.h"
 #include "membership/roll_call.h"
 #include "node/inspect/surveys.h"
+#include "node/overlay/dial_tests.h"
 #include "node/roster/joining.h"
 
 namespace starling::node {
@@ -24,7 +27,8 @@ class RollCalls {
  public:
   // The references outlive this.
   RollCalls(Shared& shared, membership::Membership& members, const Neighbours& neighbours,
-            Joining& joining, Surveys& surveys, const Persisted& persisted);
+            const DialTests& dial_tests, Joining& joining, Surveys& surveys,
+            const Persisted& persisted);
 
   // Call it at least once a second. Only a node that is `ready` calls the roll: hosts in their
   // first sync must not remove the members that have the data.
@@ -40,6 +44,8 @@ class RollCalls {
 
   // The members that are overdue, if this node sees no quorum that could remove them.
   std::vector<core::NodeId> overdue_without_quorum() const;
+  // The members that have been away for too long, but could dial neither this node nor a hub.
+  std::vector<core::NodeId> overdue_without_hub() const;
 
  private:
   struct Farewell {
@@ -52,6 +58,7 @@ class RollCalls {
   bool is_on() const { return forget_after_ > core::Duration{}; }
   bool seems_present(core::NodeId id) const;
   bool is_overdue(core::NodeId id) const;
+  bool could_dial_us(core::NodeId id) const;
   // As the failure detector sees it.
   std::vector<membership::RollEntry> expected_roll() const;
   membership::RosterChanges changes_after(membership::Roll roll) const;
@@ -63,6 +70,7 @@ class RollCalls {
   Shared& shared_;
   membership::Membership& members_;
   const Neighbours& neighbours_;
+  const DialTests& dial_tests_;
   Joining& joining_;
   Surveys& surveys_;
   const core::NodeId self_ = shared_.options.id;

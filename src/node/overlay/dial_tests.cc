@@ -124,7 +124,9 @@ void DialTests::end_attempt(core::NodeId peer) {
 // ---- tests of this node -------------------------------------------------------------------------
 
 void DialTests::ask() {
-  if (instant() < may_ask_at_ || neighbours_.seems_meshed()) return;
+  if (instant() < may_ask_at_) return;
+  // An office with a single shop seems meshed, too.
+  if (neighbours_.seems_meshed() && shared_.options.forget_after == core::Duration{}) return;
   for (const auto peer : neighbours_.linked()) {
     if (!needs_test(peer)) continue;
     may_ask_at_ = instant() + 2 * limits::neighbour_timeout;

@@ -6,8 +6,9 @@
 //   a hub can dial this node     it is a hub, too
 //   another peer can             nothing follows: the two may be behind one router
 //
-// No test runs until a member has been out of reach, or has a role. So a mesh pays nothing. A spoke
-// repeats its test less and less often, because a busy peer can fail one.
+// No test runs until a member has been out of reach, or has a role. So a mesh pays nothing, unless
+// `forget_after` is on, which must know who can be dialled.
+// A spoke repeats its test less and less often, because a busy peer can fail one.
 
 #include <map>
 #include <optional>
@@ -37,6 +38,11 @@ class DialTests {
 
   // Runs the tests that are due, and sets the role. Call it at least once a second.
   void poll(membership::Effects& effects);
+
+  // Whether this peer is known to be able to dial this node. The knowledge ends with its link.
+  bool can_dial_us(core::NodeId peer) const {
+    return can_dial_us_.contains(peer) && can_dial_us_.at(peer);
+  }
 
  private:
   // A test that this node makes for a peer.

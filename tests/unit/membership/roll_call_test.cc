@@ -64,6 +64,19 @@ TEST_CASE("the strictest reason of a removal counts, in either order") {
   CHECK(one.removal_reason({1}) == forgotten);
 }
 
+TEST_CASE("a member that has never dialled this node is remembered over a restart") {
+  Absences first;
+  first.on_linked({2}, true);
+  for (const core::NodeId id : {core::NodeId{1}, core::NodeId{2}}) {
+    first.on_linked(id, false);
+    first.on_seen(id);
+  }
+  const Absences second{first.save()};
+  CHECK(second.is_one_way({1}));
+  CHECK_FALSE(second.is_one_way({2}));
+  CHECK_FALSE(second.is_one_way({3}));
+}
+
 TEST_CASE("absences survive a restart, and a return must be saved at once") {
   Absences first;
   first.on_seen({1});
@@ -75,7 +88,7 @@ TEST_CASE("absences survive a restart, and a return must be saved at once") {
   CHECK_FALSE(second.was_seen_within({2}, 10s));
   CHECK(second.stored() == Absences::Stored::exact);
   second.on_seen({1});
-  CHECK(second.stored() == Absences::Stored::too_long);
+  CHECK(second.stored() == Absences::Stored::outdated);
   CHECK(Absences{first.save() + "x"}.away_for({1}).count() == 0);
 }
 
