@@ -190,6 +190,7 @@ std::string status_json(const Measurements& from) {
                           {"progress", status.first_sync_text()}};
   }
   put_stability(json, status);
+  if (status.is_removed()) json["removed"] = true;
   if (from.daemon.is_restored) json["restored"] = {{"advice", restored_advice}};
   json["refused_peers"] = refused_peers_json(status);
   json.update(gauges(from));
@@ -242,7 +243,8 @@ std::string check_json(const node::Status& status) {
     }
   }
   Json json{{"type", "check"},
-            {"equal", unequal.empty() && status.root.has_value() && !status.first_sync},
+            {"equal", unequal.empty() && status.root.has_value() && !status.first_sync &&
+                          !status.is_removed()},
             {"cut", status.cut.second},
             {"others", others},
             {"frozen", status.is_frozen}};

@@ -118,7 +118,7 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
     if (roster->is_in_first_sync && verdict.is_equal()) {
       verdict.doubts.push_back(
           {"the cluster", "this node has not finished its first sync", "starling status"});
-    } else if (asked->object.contains("restored") ||
+    } else if (asked->object.contains("restored") || is_true(asked->object, "removed") ||
                (verdict.members == 1 && seeks_cluster(asked->object))) {
       verdict.doubts.push_back(
           {"the cluster", "this node has to join it again", "starling doctor"});
