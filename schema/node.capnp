@@ -144,6 +144,9 @@ struct HandoverRequest {
   }
   rosterHash @6 :UInt64;
   # The exclusive or of `rosterHash` and `keysHash` of its heartbeats.
+  newestWrites @7 :List(Gossip.Stamp);
+  # For each writer, the newest stamp that the sender held when its writes ended, unless all members
+  # are known to hold it. At most 64. An empty list proves nothing.
 
   enum Purpose {
     stop @0;

@@ -21,6 +21,15 @@ std::optional<stability::RemovalReason> inherited_removal(const Rejoin& rejoin) 
   return history.removal_reason(id);
 }
 
+// Hosts that an operator has forgotten may have gone on as a cluster of their own. A handover among
+// them does not bring their writes and deletes to the members.
+bool is_receiver_outside(const Rejoin& rejoin) {
+  const auto& [is_empty, id] = rejoin.holdings;
+  if (is_empty || !id || rejoin.theirs.contains(id)) return false;
+  const auto reason = rejoin.theirs.membership_history().removal_reason(id);
+  return !reason || *reason >= stability::RemovalReason::forgotten;
+}
+
 bool is_inviter_trusted(const Rejoin& rejoin) {
   for (const auto& [id, contact] : rejoin.theirs.contacts()) {
     if (contact.key != rejoin.inviter_key) continue;
@@ -35,7 +44,7 @@ bool is_inviter_trusted(const Rejoin& rejoin) {
 core::Result<void> may_rejoin(stability::RemovalReason reason, Holdings holdings) {
   using enum stability::RemovalReason;
   if (reason == expelled) return core::fail(core::Errc::refused, "it was expelled");
-  if (reason == absent || holdings == Holdings::nothing_new) return {};
+  if (reason == absent || holdings.is_empty || holdings.handed_over_to) return {};
   return core::fail(core::Errc::refused,
                     "an operator has removed it, and it holds data that it has not handed over");
 }
@@ -45,6 +54,11 @@ core::Result<void> may_rejoin(const Rejoin& rejoin) {
     return core::fail(core::Errc::refused, "it has removed the member that would admit it");
   const auto reason = inherited_removal(rejoin);
   if (!reason) return core::fail(core::Errc::refused, "the member does not list it as removed");
+  if (*reason == stability::RemovalReason::forgotten && is_receiver_outside(rejoin)) {
+    return core::fail(
+        core::Errc::refused,
+        "an operator has removed it, and the host that took over its data is not a member either");
+  }
   return may_rejoin(*reason, rejoin.holdings);
 }
 

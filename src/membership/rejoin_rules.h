@@ -2,16 +2,14 @@
 // Decides whether a node that its cluster has removed may rejoin with a token, without an operator.
 // The errors are clauses for operators.
 
-#include <cstdint>
-
 #include "core/result.h"
 #include "membership/roster.h"
 
 namespace starling::membership {
 
-enum class Holdings : std::uint8_t {
-  nothing_new,  // The store is empty, or has handed over all that it holds.
-  own_changes,  // It may hold writes or deletes that no member has.
+struct Holdings {
+  bool is_empty = false;
+  core::NodeId handed_over_to{};  // This host has taken over all data of the store; zero: none.
 };
 
 core::Result<void> may_rejoin(stability::RemovalReason reason, Holdings holdings);

@@ -90,8 +90,8 @@ class Node {
   LeaveState leave_state() const { return handover_.leave_state(); }
   bool has_left() const { return handover_.has_left(); }
   bool has_left_in_this_run() const { return handover_.has_left_in_this_run(); }
-  // A member has taken over this store's data, and no client has written since.
-  bool is_handed_over() const { return replica_.writer.is_handed_over(); }
+  // The member that has taken over all data of this store; zero: none.
+  core::NodeId handed_over_to() const { return replica_.writer.handed_over_to(); }
   // For a reader of the history that has just taken its own snapshot.
   history::Circumstances circumstances() const { return past_.circumstances(); }
   // See Joining::trust_of.

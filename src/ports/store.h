@@ -97,7 +97,7 @@ enum class Meta : std::uint8_t {
   delivered,        // Own writes that all members had got: replica/state/deliveries.h.
   run_gaps,         // Times in which this store has issued no stamp: replica/write/runs.h.
   last_write,       // 8 bytes: no write of this store is stamped later. 0: unknown.
-  handed_over,      // 8 bytes: 1 if no client has written since a member took over the data.
+  handed_over,      // 8 bytes: the member that took over the data; 0 once there is newer data.
   left_as,          // 8 bytes: the id under which this store has left its cluster; 0: none.
   split_call,       // The call that runs in parts; empty: none. See node/calls/split_call.h.
   split_progress,   // How far that call has come.

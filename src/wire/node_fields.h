@@ -73,6 +73,8 @@ void fields(auto& pass, Is<node::HandoverRequest> auto& request) {
   pass(FIELD(Cut), request.cut);
   pass(FIELD(Records), request.records);
   pass(FIELD(RosterHash), request.roster_hash);
+  pass.optional(FIELD(NewestWrites), request.newest_writes,
+                AtMost{node::HandoverRequest::writers_max, "writers"});
 }
 
 void fields(auto& pass, Is<node::HandoverReply> auto& reply) {

@@ -11,7 +11,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import Cluster, drop, wait_until  # noqa: E402
+from cluster import CHAIN, PEER_PORT, Cluster, drop, iptables, make_chain, wait_until  # noqa: E402
 
 checks = Checks()
 
@@ -138,8 +138,26 @@ def by_operator(cluster):
         a.start().wait_ready()
         for node in (b, c):
             wait_until(lambda: a.cli("forget", node.name, "--yes").returncode == 0, 60, "forget", 0.5)
-        start_refused(b, "removed it and other hosts")
+        start_refused(b, "took over its data is not a member")
         equal(a.redis("GET", "late"), b"1")
+
+
+def behind_nat(cluster):
+    office, shop, *_ = cluster.nodes
+    with checks.case("a shop does not remove its only office, which could not dial it to return"):
+        for node in (office, shop):
+            wipe(node)
+        make_chain()
+        iptables("-A", CHAIN, "-d", shop.host, "-p", "tcp", "--dport", str(PEER_PORT), "--syn", "-j", "DROP")
+        for node in (office, shop):
+            node.start().wait_ready()
+        wait_until(lambda: all(member["counts_for_majority"] for member in office.members().values()), 30, "two voters")
+        office.stop()
+        shop.redis("SET", "sale", 1)
+        wait_until(lambda: "no member that they could dial" in shop.cli("doctor").stdout, 30, shop.log_tail, 0.5)
+        office.start().wait_ready()
+        for status in cluster.wait_equal("ab"):
+            equal((status["roster_members"], status["forgotten_ids"]), (2, 0))
 
 
 def main():
@@ -152,7 +170,7 @@ def main():
         try:
             for node in cluster.nodes[:3]:
                 node.start().wait_ready()
-            for part in (partition, scale_down, by_operator):
+            for part in (partition, scale_down, by_operator, behind_nat):
                 part(cluster)
         finally:
             cluster.destroy()

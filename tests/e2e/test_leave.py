@@ -104,6 +104,13 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         contains(refusal_of(c), "was removed from the cluster")
         c.cli("join", "--keep-data", a.invitation(), check=True)
         follow(hosts, "removing-hosts.md", "Remove a running host")
+    with checks.case("check fails on a node that has left, even if no member can tell it so"):
+        cluster.partition("ab", "c")
+        done = c.start().wait_running().cli("check", "--within", "1s")
+        equal(done.returncode, 1)
+        contains(done.stdout, "has to join it again")
+        c.kill()
+        cluster.heal()
     with checks.case("if no member takes the data, leave says why, and the node accepts writes again"):
         b.kill(signal.SIGSTOP)
         done = a.cli("leave", "--yes", "--timeout", "2s")
@@ -119,6 +126,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
             node.start().wait_ready()
         wait_until(lambda: b.redis("EXISTS", "unsent"), 60, "the write is sent")
         assert WARNING not in log_of_stop(a) + log_of_stop(b)
+        contains(b.log_tail(10), "has taken over the data of edge-a")
     with checks.case("if all members leave at once, one at least stays and has all data"):
         for node in a, b:
             node.start().wait_ready()

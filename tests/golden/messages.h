@@ -226,9 +226,12 @@ inline std::vector<NamedFrame> frames() {
           .self = claim, .roster = roster(), .parts = parts, .parts_sent = 90, .is_current = true});
   add("node/link_use", node::LinkUse{true, 1, {98}, true, {{102}}});
   add("node/metering_update", node::MeteringUpdate{node::Metering::always});
-  add("node/handover_request",
-      node::HandoverRequest{
-          node::HandoverRequest::Purpose::leave, 103, {1'700'000'003}, {104, {105, 106}}, 107});
+  add("node/handover_request", node::HandoverRequest{node::HandoverRequest::Purpose::leave,
+                                                     103,
+                                                     {1'700'000'003},
+                                                     {104, {105, 106}},
+                                                     107,
+                                                     {{{108}, {109}}}});
   add("node/handover_reply", node::HandoverReply{103, node::HandoverReply::Availability::stopping,
                                                  node::HandoverReply::Result::holds_all});
   add("node/dial_test", node::DialTest{true, true});

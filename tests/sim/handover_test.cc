@@ -35,10 +35,10 @@ class Departures {
 
   void shut_down(std::size_t host) {
     fates_[host] = Fate::stopping;
-    const bool was_marked = fleet.host(host).node().is_handed_over();
+    const auto marked = fleet.host(host).node().handed_over_to();
     const auto on_done = [=, this](const node::LocalReply&) {
       const auto& node = fleet.host(host).node();
-      const bool is_confirmed = !was_marked && node.is_handed_over() && !node.has_left();
+      const bool is_confirmed = !marked && node.handed_over_to() && !node.has_left();
       fates_[host] = is_confirmed && host >= first_to_go_ ? Fate::destroyed : Fate::stopped;
     };
     fleet.deliver(host, node::LocalAdmin{{{}, on_done}, node::LocalAdmin::Act::hand_over});
@@ -200,7 +200,7 @@ TEST_CASE("handover: under writes, one host shuts down, and then all but two lea
     departures.work(3s);
     const auto last = shape.hosts - 1;
     departures.shut_down(last);
-    CHECK(departures.work(6s, [&] { return departures.running() == last; }) < 4500ms);
+    CHECK(departures.work(6s, [&] { return departures.running() == last; }) < 700ms);
     for (std::size_t host = 2; host < last; ++host) departures.leave(host);
     CHECK(departures.work(60s, [&] { return departures.running() == 2; }) < 20s);
     departures.check();
@@ -216,6 +216,50 @@ TEST_CASE("handover: a busy cluster that shuts down at once waits for nothing") 
     for (std::size_t host = 0; host < shape.hosts; ++host) departures.shut_down(host);
     CHECK(departures.work(6s, [&] { return departures.running() == 0; }) < 700ms);
   }
+}
+
+TEST_CASE("handover: a node does not leave its data to a host that may have been forgotten") {
+  Departures departures{{.hosts = 5}};
+  auto& fleet = departures.fleet;
+  fleet.split(3);
+  departures.work(40s);
+  SUBCASE("it has seen the others go silent") {}
+  SUBCASE("it has just started") {
+    for (const std::size_t host : {3U, 4U}) fleet.kill(host);
+    for (const std::size_t host : {3U, 4U}) fleet.start(host);
+    departures.work(3s);
+  }
+  departures.leave(4, 5s);
+  departures.work(6s);
+  REQUIRE(departures.running() == 5);
+  CHECK(fleet.host(4).status()->leave.text.contains("try again when more members are back"));
+  fleet.split(0);
+  departures.leave(4);
+  CHECK(departures.work(60s, [&] { return departures.running() == 4; }) < 60s);
+  departures.check();
+}
+
+TEST_CASE("handover: a shop leaves while most shops are off") {
+  Departures departures{{.hosts = 5, .offices = 1}};
+  for (const std::size_t host : {2U, 3U, 4U}) departures.fleet.lose_power(host);
+  departures.work(90s);
+  departures.leave(1);
+  CHECK(departures.work(20s, [&] { return departures.running() == 1; }) < 20s);
+}
+
+TEST_CASE("handover: a store is no longer handed over when it has taken the writes of a peer") {
+  Fleet fleet{{.hosts = 2}};
+  fleet.found(2);
+  fleet.run_for(10s);
+  fleet.deliver(1, node::LocalAdmin{fleet.reply_to(1), node::LocalAdmin::Act::hand_over});
+  fleet.run_for(2s);
+  fleet.kill(1);
+  fleet.start(1);
+  fleet.run_for(10s);
+  CHECK(fleet.host(1).node().handed_over_to() == fleet.host(0).id());
+  fleet.write(0, 0);
+  fleet.run_for(2s);
+  CHECK_FALSE(fleet.host(1).node().handed_over_to());
 }
 
 TEST_CASE("handover: leaves and shutdowns among faults lose nothing") { run_seeds(0, 10); }

@@ -22,22 +22,6 @@ constexpr core::Duration inviter_wait = 45s;
 // The same before the start, which tries for ever, and reports after each such time.
 constexpr core::Duration inviter_wait_at_start = 2s;
 
-// Hosts that an operator has forgotten together may have gone on as a cluster of their own. Their
-// handovers to each other do not show that the members have their writes and deletes.
-bool was_forgotten_with_others(core::NodeId self, const membership::Roster& ours,
-                               const membership::Roster& theirs) {
-  using enum stability::RemovalReason;
-  const auto& history = theirs.membership_history();
-  const auto is_shut_out = [&](core::NodeId id) {
-    const auto reason = history.removal_reason(id);
-    return reason == forgotten || reason == expelled;
-  };
-  const auto is_outside = [&](core::NodeId id) { return is_shut_out(id) || !history.find(id); };
-  const auto ids = ours.ids();
-  return is_outside(self) && std::ranges::any_of(ids, is_shut_out) &&
-         std::ranges::count_if(ids, is_outside) > 1;
-}
-
 core::Result<SecurePeers::Joined> await_welcome(const StartupJoin& join,
                                                 const identity::Invitation& invitation) {
   transport::SilentConnections incoming{join.loop, join.silent_connections_max,
@@ -112,8 +96,7 @@ void JoinService::join_by_token(const std::string& address, Purpose purpose,
 }
 
 membership::Holdings JoinService::holdings() const {
-  return parts_.node.is_empty() || parts_.node.is_handed_over() ? membership::Holdings::nothing_new
-                                                                : membership::Holdings::own_changes;
+  return {parts_.node.is_empty(), parts_.node.handed_over_to()};
 }
 
 // A script may repeat its join. Only the inviting member knows whether it has forgotten this node:
@@ -188,11 +171,6 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
   }
   const auto theirs = membership::Roster::decode(joined.welcome.roster);
   if (!theirs) return std::unexpected(theirs.error());
-  if (!parts_.node.is_empty() && was_forgotten_with_others(credentials.id, ours, *theirs)) {
-    return core::fail(core::Errc::refused,
-                      "an operator has removed it and other hosts, so it may hold writes and "
-                      "deletes that only they have");
-  }
   return membership::may_rejoin({credentials.id, holdings(), ours, *theirs, joined.inviter_key});
 }
 

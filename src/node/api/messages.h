@@ -92,6 +92,8 @@ struct MeteringUpdate {
 
 // From a node that accepts no more writes: see node/replication/handover.h.
 struct HandoverRequest {
+  static constexpr std::size_t writers_max = 64;  // A request is repeated, so it must be small.
+
   enum class Purpose : std::uint8_t {
     stop,  // These two ask whether the receiver holds all data of the sender.
     leave,
@@ -103,6 +105,8 @@ struct HandoverRequest {
   core::Cut cut{};            // Contains all that the sender held when its writes ended.
   merkle::Summary records{};  // All that it holds now, whatever their cuts.
   std::uint64_t roster_hash = 0;
+  // For each writer, the newest stamp that some member may lack. An empty list proves nothing.
+  std::vector<core::Stamp> newest_writes{};
   friend bool operator==(const HandoverRequest&, const HandoverRequest&) = default;
 };
 // Only `ready` with `holds_all` confirms a handover.

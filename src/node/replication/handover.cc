@@ -60,12 +60,16 @@ std::optional<Refusal> Handover::refusal() const {
       return Refusal::not_running;
   }
   // Such a host was taken out of service in order. Any other may be a shop that is still at work.
-  if (writer_.is_handed_over() && parts_.readiness.is_forgotten()) return Refusal::forgotten;
+  if (writer_.handed_over_to() && parts_.readiness.is_forgotten()) return Refusal::forgotten;
   return std::nullopt;
 }
 
 void Handover::end_turn() {
   close_links_of_removed();
+  // The last handover did not include these records, and their sender may have been forgotten.
+  if (state_ == State::serving &&
+      shared_.counters.rumours_taken + shared_.counters.exchanged_in > 0)
+    writer_.set_handed_over_to({});
   const auto now = clock_.instant();
   switch (state_) {
     case State::serving:
@@ -122,6 +126,8 @@ void Handover::ask() {
   auto& request = attempt_->request;
   request.records = storage_.index.newest();
   request.roster_hash = roster_version();
+  // A leave is in no hurry, and a disk is deleted on its word. So it waits for a proof by the tree.
+  if (state_ == State::stopping && attempt_->asked.empty()) request.newest_writes = newest_writes();
   const auto cut = storage_.index.newest_cut();
   const bool is_new_cut = std::exchange(attempt_->roots_sent_at, cut) != cut;
   for (const auto peer : candidates()) {
@@ -129,6 +135,21 @@ void Handover::ask() {
     out_.at_once(SendFrame{peer, {clock_.hlc(), request}});
     if (is_new_cut && !has_left()) parts_.exchange.compare_now(peer);
   }
+}
+
+// Empty if there are too many writers.
+std::vector<core::Stamp> Handover::newest_writes() const {
+  const auto self = shared_.options.id;
+  const auto& stability = storage_.stability;
+  std::vector<core::Stamp> newest{
+      {std::max(writer_.last_stamp(), writer_.last_stamp_before_start()), self}};
+  for (const auto& [origin, hlc] : storage_.origins.all()) {
+    const bool is_known_to_all =
+        hlc <= stability.known_to_all() && stability.membership_history().covers(origin, hlc);
+    if (origin && !is_known_to_all) newest.push_back({hlc, origin});
+  }
+  if (newest.size() > HandoverRequest::writers_max) return {};
+  return newest;
 }
 
 // Members that are ready stay candidates. The others take turns, those on the LAN first.
@@ -166,15 +187,21 @@ void Handover::on_reply(core::NodeId peer, const HandoverReply& reply) {
     return;
   }
   if (reply.result != HandoverResult::holds_all) return;
-  if (reply.availability == Availability::stopping) shared_up_to_ = writer_.last_stamp();
+  if (reply.availability == Availability::stopping) on_shared_with(peer);
   if (reply.availability != Availability::ready) return;
-  state_ == State::leaving ? commit_leave(peer) : finish_shutdown(peer);
+  if (state_ == State::stopping) return finish_shutdown(peer);
+  if (reaches_majority()) commit_leave(peer);
 }
 
 std::string Handover::obstacle() const {
   if (shared_.is_frozen()) return "this node is frozen";
   if (!storage_.is_loaded()) return "this node is still reading its store";
   auto peers = candidates();
+  if (state_ == State::leaving && !peers.empty() && !reaches_majority()) {
+    return "this node reaches no majority, or no hub, so the hosts that it does reach may have "
+           "been forgotten; try again when more members are back, or after starling forget of "
+           "those that are gone for good";
+  }
   std::ranges::sort(peers);
   std::string text;
   for (const auto peer : peers)
@@ -229,6 +256,31 @@ std::string Handover::objection() const {
   return {};
 }
 
+// A host cannot know that it was forgotten behind a partition, but only a majority should do that.
+// Unlike a roll call, this needs no votes. Shops may be off at night, and are no cluster by
+// themselves.
+bool Handover::reaches_majority() const {
+  using membership::Role;
+  std::size_t present = 1;
+  std::size_t missing = 0;
+  bool are_all_spokes = parts_.members.self().role == Role::spoke;
+  for (const auto& [id, contact] : parts_.joining.roster().contacts()) {
+    if (id == shared_.options.id) continue;
+    const auto* const member = parts_.members.members().find(id);
+    const bool is_spoke = parts_.neighbours.role_of(id) == Role::spoke;
+    const bool has_shut_down =
+        contact.standing.is_handed_over() ||
+        (member != nullptr && member->state == membership::MemberState::left);
+    if (member != nullptr && !member->is_gone()) {
+      ++present;
+      are_all_spokes &= is_spoke;
+    } else if (!has_shut_down && !is_spoke) {
+      ++missing;
+    }
+  }
+  return are_all_spokes ? present == parts_.joining.roster().size() : present > missing;
+}
+
 void Handover::fail_leave(std::string why) {
   failure_ = std::move(why);
   enter(State::serving);
@@ -239,7 +291,7 @@ void Handover::fail_leave(std::string why) {
 void Handover::commit_leave(core::NodeId receiver) {
   if (auto why = objection(); !why.empty()) return fail_leave(std::move(why));
   receiver_ = receiver;
-  writer_.set_handed_over(true);
+  writer_.set_handed_over_to(receiver);
   storage_.records.write_meta(ports::Meta::left_as, core::little_endian(shared_.options.id.value));
   enter(State::awaiting_removal);
 }
@@ -294,7 +346,7 @@ void Handover::on_shutdown(OnHandedOver done) {
 
 bool Handover::is_shutdown_worth_delaying() const {
   if (shared_.is_frozen() || storage_.is_renewing() || parts_.readiness.is_loading()) return false;
-  const bool has_unsent = has_unsent_writes();
+  const bool has_unsent = has_unsent_writes() || has_unsent_inheritance();
   const bool is_early = clock_.instant() < attempt_->began_at + limits::handover_reply_timeout;
   return std::ranges::any_of(candidates(), [&](core::NodeId peer) {
     const auto reply = asked_of(peer).reply;
@@ -311,13 +363,22 @@ bool Handover::has_unsent_writes() const {
   if (parts_.readiness.is_loading() || (storage_.is_loaded() && storage_.index.newest().count == 0))
     return false;
   const auto& stability = storage_.stability;
-  if (inherited_at_ && !stability.has_covered_one_after(*inherited_at_)) return true;
   const bool are_earlier_held = writer_.was_handed_over_at_start() || shared_up_to_ ||
                                 stability.has_covered_one_after(writer_.last_stamp_before_start());
   const auto last = writer_.last_client_stamp();
   const bool are_recent_held = last == core::Hlc{} || shared_.rumours.held_by(last) > 0 ||
                                stability.has_covered_one_after(last);
   return !are_earlier_held || !are_recent_held;
+}
+
+bool Handover::has_unsent_inheritance() const {
+  return inheritance_ && !storage_.stability.has_covered_one_after(inheritance_->at);
+}
+
+void Handover::on_shared_with(core::NodeId peer) {
+  shared_up_to_ = writer_.last_stamp();
+  // The disk of a member that has handed over may be deleted.
+  if (state_ == State::stopping && inheritance_ && inheritance_->from != peer) inheritance_.reset();
 }
 
 void Handover::finish_shutdown(core::NodeId receiver) {
@@ -332,12 +393,16 @@ void Handover::finish_shutdown(core::NodeId receiver) {
         "this node stops with unsent writes on its rescue list, which no member can take over. "
         "Keep its data directory");
   } else if (receiver) {
-    writer_.set_handed_over(true);
+    writer_.set_handed_over_to(receiver);
     log(core::Severity::info, name_of(receiver) + " holds all data of this node");
   } else if (has_members && has_unsent_writes()) {
     log(core::Severity::warning,
         "this node stops with writes that no other host has confirmed (" + obstacle() +
             "). Keep its data directory: the writes are sent after its next start");
+  } else if (has_members && has_unsent_inheritance()) {
+    log(core::Severity::warning, "this node has taken over the data of " + inheritance_->name +
+                                     ", and stops with what may be the only copy (" + obstacle() +
+                                     "). Keep its data directory");
   } else if (has_members) {
     log(core::Severity::info, "no member has taken over this node's data (" + obstacle() +
                                   "), but its own writes have reached another host");
@@ -353,18 +418,34 @@ void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
   if (request.purpose == HandoverPurpose::remove) return remove(peer, request.number);
   parts_.rumours.acknowledge(peer);
   const auto& stability = storage_.stability;
-  // Equal records need no cut to pass. While others write, only the frontier can give the proof.
+  // Equal records need no cut to pass.
   const bool is_equal = storage_.is_loaded() && request.records == storage_.index.newest();
   if (is_equal && request.purpose == HandoverPurpose::stop &&
       writer_.has_stored_up_to(writer_.last_stamp()))
-    shared_up_to_ = writer_.last_stamp();
+    on_shared_with(peer);
   // The peer may be the only member that knows of an expulsion, or of the result of a roll call.
   const bool holds_all = request.roster_hash == roster_version() &&
-                         (is_equal || stability.frontier_of(peer) >= request.cut);
-  // This store may now hold the only copy of the peer's data.
-  if (holds_all && state_ == State::serving) writer_.set_handed_over(false);
+                         (is_equal || holds_writes(peer, request.newest_writes) ||
+                          stability.frontier_of(peer) >= request.cut);
+  if (holds_all && state_ == State::serving) inherit_from(peer);
   reply(peer, request.number,
         holds_all ? HandoverResult::holds_all : HandoverResult::lacks_records);
+}
+
+bool Handover::holds_writes(core::NodeId peer, const std::vector<core::Stamp>& newest) const {
+  // Bounds say nothing about the records that the peer brought along when it joined.
+  const auto frontier = storage_.stability.frontier_of(peer);
+  if (!frontier ||
+      *frontier <= core::cut_of(storage_.stability.membership_history().find(peer)->since))
+    return false;
+  const auto is_held = [this](const auto& write) { return writer_.heard().holds_up_to(write); };
+  return !newest.empty() && std::ranges::all_of(newest, is_held);
+}
+
+// This store may now hold the only copy of the peer's data.
+void Handover::inherit_from(core::NodeId peer) {
+  writer_.set_handed_over_to({});
+  if (storage_.index.newest().count > 0) inheritance_ = {peer, name_of(peer), clock_.hlc()};
 }
 
 void Handover::reply(core::NodeId peer, std::uint64_t number, HandoverResult result) {
@@ -396,8 +477,6 @@ void Handover::remove(core::NodeId peer, std::uint64_t number) {
   if (availability(true) != Availability::ready ||
       !parts_.joining.remove_members({&peer, 1}, stability::RemovalReason::left))
     return reply(peer, number, HandoverResult::lacks_records);
-  inherited_at_ = clock_.hlc();
-  shared_up_to_.reset();
   closing_.emplace(peer, clock_.instant() + limits::removed_link_timeout);
   reply(peer, number, HandoverResult::removed);
 }

@@ -81,25 +81,38 @@ class Handover {
     core::Cut roots_sent_at{};
     std::map<core::NodeId, Asked> asked{};
   };
+  // The last handover that this node has confirmed.
+  struct Inheritance {
+    core::NodeId from;
+    std::string name;
+    core::Hlc at;
+  };
 
   void enter(State state);
   void begin(HandoverRequest::Purpose purpose, core::Instant ends_at);
   void ask();
+  std::vector<core::Stamp> newest_writes() const;
   std::vector<core::NodeId> candidates() const;
   Asked asked_of(core::NodeId peer) const;
   // Why this node must not leave now, as a sentence; empty if it may.
   std::string objection() const;
   // Why no member has confirmed yet, as a clause.
   std::string obstacle() const;
+  bool reaches_majority() const;
   void commit_leave(core::NodeId receiver);
   void fail_leave(std::string why);
   void finish_leave();
   bool is_shutdown_worth_delaying() const;
   // `receiver` is zero if no member has confirmed.
   void finish_shutdown(core::NodeId receiver);
-  // Whether this store may be the only one with its own writes, or those of a member that left.
+  // Whether this store may be the only one with its own writes, or with those that it took over.
   bool has_unsent_writes() const;
+  bool has_unsent_inheritance() const;
+  // This member is shutting down, and holds all data of this node.
+  void on_shared_with(core::NodeId peer);
 
+  bool holds_writes(core::NodeId peer, const std::vector<core::Stamp>& newest) const;
+  void inherit_from(core::NodeId peer);
   HandoverReply::Availability availability(bool holds_all) const;
   void remove(core::NodeId peer, std::uint64_t number);
   void reply(core::NodeId peer, std::uint64_t number, HandoverReply::Result result);
@@ -123,7 +136,7 @@ class Handover {
   OnHandedOver on_stopped_;
   // A member that was shutting down held all writes of this store up to this last_stamp().
   std::optional<core::Hlc> shared_up_to_;
-  std::optional<core::Hlc> inherited_at_;          // When a member last left its data to this node.
+  std::optional<Inheritance> inheritance_;
   std::set<core::NodeId> syncing_for_;             // Peers whose reply waits for the disk.
   std::map<core::NodeId, core::Instant> closing_;  // Removed members, until their links close.
   core::Hlc last_write_seen_;

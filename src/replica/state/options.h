@@ -83,7 +83,7 @@ struct Persisted {
   core::Bytes heard{};              // See Meta::heard.
   core::Bytes run_gaps{};           // See Meta::run_gaps.
   core::Hlc last_write{};           // See Meta::last_write.
-  bool is_handed_over = false;      // See Meta::handed_over.
+  core::NodeId handed_over_to{};    // See Meta::handed_over.
   core::Bytes ledger{};             // See Meta::history.
   core::Hlc clock_confirmed{};      // See Clock::confirmed_at.
   // This start has taken the store back to a member's time. The node then starts as confirmed, or

@@ -36,7 +36,8 @@ LocalWriter::LocalWriter(Storage& storage, Clock& clock, const Persisted& persis
       heard_{storage.options.id, storage.stability, persisted.heard, persisted.clock_lease},
       former_last_write_{persisted.last_write},
       durable_below_{persisted.clock_lease},
-      was_handed_over_at_start_{persisted.is_handed_over} {}
+      was_handed_over_at_start_{persisted.handed_over_to != core::NodeId{}},
+      handed_over_to_{persisted.handed_over_to} {}
 
 std::optional<Refusal> LocalWriter::refusal(const Change& change) const {
   const auto admission = admission_of(storage_.disk);
@@ -70,7 +71,7 @@ void LocalWriter::store_own(RecordTable::Pin pin, core::Record&& record, bool is
   if (!oldest_in_batch_) oldest_in_batch_ = last_stamp_;
   if (core::space_of(key) != core::documents) {
     last_client_stamp_ = last_stamp_;
-    set_handed_over(false);
+    set_handed_over_to({});
   }
   // An amendment keeps its value, but that of a share changes.
   if (!record.head.tombstone && (is_write || core::is_element(key))) {
@@ -296,9 +297,9 @@ void LocalWriter::end_turn() {
 
 // The first write of a burst clears the saved stamp, in its own batch. The new stamp goes with a
 // batch of a later cut that is synced anyway. So there are at most two entries for each cut.
-void LocalWriter::set_handed_over(bool is_handed_over) {
-  if (std::exchange(is_handed_over_, is_handed_over) == is_handed_over) return;
-  records_.write_meta(ports::Meta::handed_over, core::little_endian(is_handed_over ? 1 : 0));
+void LocalWriter::set_handed_over_to(core::NodeId receiver) {
+  if (std::exchange(handed_over_to_, receiver) == receiver) return;
+  records_.write_meta(ports::Meta::handed_over, core::little_endian(receiver.value));
 }
 
 void LocalWriter::save_last_write() {

@@ -69,10 +69,10 @@ class LocalWriter {
   void keep_context_of_removed(const core::Bytes& key, const core::Record& removed);
 
   // ---- what the members have got ----------------------------------------------------------------
-  // A member has taken over all data. The mark is stored, and the next write of a client clears it.
+  // This member has taken over all data. The mark is stored, and a client's next write clears it.
   // Documents do not count, because a node writes some by itself.
-  void set_handed_over(bool is_handed_over);
-  bool is_handed_over() const { return is_handed_over_; }
+  void set_handed_over_to(core::NodeId receiver);
+  core::NodeId handed_over_to() const { return handed_over_to_; }  // Zero: no member.
   bool was_handed_over_at_start() const { return was_handed_over_at_start_; }
   // All other members hold the writes of this process up to here.
   void on_delivered(core::Hlc up_to) { delivered_ = std::max(delivered_, up_to); }
@@ -162,7 +162,7 @@ class LocalWriter {
 
   std::optional<Refusal> departure_;
   const bool was_handed_over_at_start_;
-  bool is_handed_over_ = was_handed_over_at_start_;
+  core::NodeId handed_over_to_;
 };
 
 }

@@ -6,7 +6,9 @@ namespace starling::membership::rejoin_rules_test {
 namespace {
 
 using enum stability::RemovalReason;
-using enum Holdings;
+
+constexpr Holdings nothing_new{.is_empty = true};
+constexpr Holdings own_changes{};
 
 const Contact office{.id = {1}, .key = core::Bytes(32, 'o')};
 const Contact shop{.id = {2}, .inviter = office.id};
@@ -40,6 +42,22 @@ TEST_CASE("a node rejoins by the reason of its removal, or of its inviter's if i
       CHECK(may_rejoin({self, nothing_new, ours, theirs, office.key}).has_value() ==
             (reason != expelled));
     }
+  }
+}
+
+TEST_CASE("after forget, a handover counts only if its receiver was not forgotten, too") {
+  const auto both = plus(Roster{office}, shop);
+  const auto ours = plus(both, till);
+  const auto returns = [&](const Contact& receiver, const Roster& others) {
+    const auto theirs = minus(others, shop, forgotten);
+    return may_rejoin({shop.id, {.handed_over_to = receiver.id}, ours, theirs, office.key})
+        .has_value();
+  };
+  CHECK(returns(till, ours));
+  CHECK_FALSE(returns(till, both));
+  for (const auto reason : {absent, left, forgotten, expelled}) {
+    CHECK(returns(office, minus(ours, till, reason)));
+    CHECK(returns(till, minus(ours, till, reason)) == (reason == absent || reason == left));
   }
 }
 

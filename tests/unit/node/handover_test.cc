@@ -49,7 +49,7 @@ std::uint64_t stored(FakeHost& host, ports::Meta name) {
 Persisted persisted_by(FakeHost& host) {
   Persisted persisted;
   persisted.roster = host.store.meta.at(ports::Meta::roster);
-  persisted.is_handed_over = stored(host, ports::Meta::handed_over) != 0;
+  persisted.handed_over_to = {stored(host, ports::Meta::handed_over)};
   persisted.left_as = {stored(host, ports::Meta::left_as)};
   return persisted;
 }
@@ -132,7 +132,7 @@ TEST_CASE_FIXTURE(Members, "leave: the receiver is responsible for the writes th
   send_away(a);
   SUBCASE("when it shuts down") {
     shut_down(b);
-    CHECK(has_warned(b));
+    CHECK(b.has_noticed("has taken over the data of n1"));
   }
   SUBCASE("when it leaves") {
     leave(b);
@@ -175,7 +175,8 @@ TEST_CASE_FIXTURE(Members, "shutdown: idle nodes stop one after another without 
     shut_down(*host);
     carry();
     CHECK(may_stop(*host));
-    CHECK(host->node.is_handed_over() == (host != &c));
+    CHECK(!host->node.handed_over_to() == (host == &c));
+    CHECK(host->has_noticed("has taken over the data of n2") == (host == &c));
     CHECK_FALSE(has_warned(*host));
     send_away(*host);
   }
@@ -192,7 +193,7 @@ TEST_CASE_FIXTURE(Members, "shutdown: silent members delay it longer if writes a
   pass(250ms);
   CHECK(may_stop(a));
   CHECK(has_warned(a) == has_unsent);
-  CHECK_FALSE(a.node.is_handed_over());
+  CHECK_FALSE(a.node.handed_over_to());
 }
 
 TEST_CASE_FIXTURE(Members, "shutdown: a node that is forgotten afterwards starts no new writes") {
@@ -210,7 +211,7 @@ TEST_CASE_FIXTURE(Members, "shutdown: a node that is forgotten afterwards starts
     const auto& roster = host.node.roster();
     const HandoverRequest request{.roster_hash = roster.hash() ^ roster.hash_of_keys()};
     host.deliver(FrameReceived{{3}, {{}, request}});
-    CHECK_FALSE(host.node.is_handed_over());
+    CHECK_FALSE(host.node.handed_over_to());
   }
   SUBCASE("it is at work, so it goes on and warns") {
     REQUIRE_FALSE(try_write(host));
