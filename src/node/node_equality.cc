@@ -61,7 +61,7 @@ bool Node::is_uncompared() const {
   return balance > 0;
 }
 
-// A new roster resets the frontiers for the sake of deletes. The old ones still show that records
+// A new roster lowers the frontiers for the sake of deletes. The old ones still show that records
 // were arriving.
 void Node::remember_frontiers() {
   if (neighbours_.is_large()) return;

@@ -62,6 +62,8 @@ inline constexpr std::size_t session_credit = 4;  // Batches in flight each way.
 // Scattered keys cost the answering node one listing each. 512 listings fit well into
 // core::limits::session_timeout.
 inline constexpr std::size_t offer_heads_max = 512;
+// For each peer: see Reconcile::on_passed_winners. Later repairs find the remaining keys.
+inline constexpr std::size_t passed_winners_max = 1024;
 // A session ends if no record moves for this long. Unlike the next timeout, this one also ends a
 // session whose link stays down, or whose peer keeps answering without any result.
 inline constexpr auto session_deadline = 10min;

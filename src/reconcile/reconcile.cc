@@ -79,6 +79,13 @@ void Reconcile::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Su
   if (!has_repair_with(peer)) scheduler_.on_root_heard({peer, cut, root}, now);
 }
 
+void Reconcile::on_passed_winners(core::NodeId peer, const std::set<core::Bytes>& keys) {
+  auto& winners = hints_[peer].passed_winners;
+  for (const auto& key : keys) {
+    if (winners.size() < limits::passed_winners_max) winners.insert(key);
+  }
+}
+
 bool Reconcile::has_repair_with(core::NodeId peer) const {
   return responder_.has_repair_from(peer) || std::ranges::any_of(sessions_, [&](const auto& one) {
            return one.second->options().peer == peer;
@@ -124,6 +131,7 @@ Session& Reconcile::open(SessionOptions options, core::Instant now, Effects& eff
   const bool walks = now < std::exchange(hints.walks_until, std::nullopt).value_or(now);
   options.offers_sketch = !walks && hints.sessions_in_vain < sessions_in_vain_max;
   options.shares_link = std::exchange(hints.shares_link, false);
+  options.passed_winners = std::exchange(hints.passed_winners, {});
   options.outline_records = options_.outline_records;
   const SessionContext context{index_, local_state_, present_cut_, pace_ ? &*pace_ : nullptr};
   auto& session = sessions_[id];
@@ -217,8 +225,11 @@ Responder::Objection Reconcile::objection_to(core::NodeId from, const Probe& pro
   // the lists may take all the time, but pushes get through. So every other session of the peer
   // stays.
   const bool may_refuse = index_.newest().count == 0 || probe.session.value % 2 == 0;
+  const auto hints = hints_.find(from);
+  const bool must_push =
+      probe.is_current && hints != hints_.end() && !hints->second.passed_winners.empty();
   // If the probes have crossed, the peer refuses ours. So its session must continue, too.
-  const bool takes_over = would_stream && may_refuse && may_open(from, now);
+  const bool takes_over = ((would_stream && may_refuse) || must_push) && may_open(from, now);
   return takes_over ? Responder::Objection::own_turn : objection;
 }
 

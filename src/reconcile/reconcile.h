@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "core/prng.h"
@@ -52,6 +53,9 @@ class Reconcile {
                      core::Instant now);
   // Rumours fill the link to `peer`. The next repair leaves them room.
   void on_link_full(core::NodeId peer) { hints_[peer].shares_link = true; }
+  // Records of `peer` have lost to the records with these keys, which have left the tree. No
+  // comparison finds them, so this node opens the next repair itself and pushes them.
+  void on_passed_winners(core::NodeId peer, const std::set<core::Bytes>& keys);
   // Roots of this peer up to this cut lead to no repair.
   void on_repaired_up_to(core::NodeId peer, core::Cut cut) { scheduler_.on_done(peer, cut); }
   // Messages to `peer` were lost. Ends the repairs with it: a timeout could take hours.
@@ -113,6 +117,7 @@ class Reconcile {
     // because it would walk after the cells anyway.
     std::optional<core::Instant> walks_until;
     bool shares_link = false;
+    std::set<core::Bytes> passed_winners;
   };
 
   bool has_repair_with(core::NodeId peer) const;

@@ -110,10 +110,10 @@ std::optional<core::Hlc> joined_since(const MembershipHistory& former,
   for (const auto& after : next.intervals()) {
     const auto* before = former.find(after.id);
     if (before != nullptr) ++known;
-    if (before != nullptr && *before == after) continue;
-    const auto lost = before == nullptr ? core::Hlc{} : before->lost;
-    if (!after.is_member() || after.lost != lost) return std::nullopt;
-    since = std::min({since, after.since, before == nullptr ? since : before->since});
+    const auto old = before != nullptr ? *before : MembershipInterval{after.id, after.since};
+    if (after.lost != old.lost || after.is_expelled() != old.is_expelled()) return std::nullopt;
+    if (before == nullptr || after.since != old.since)
+      since = std::min({since, after.since, old.since});
   }
   return known == former.intervals().size() ? std::optional{since} : std::nullopt;
 }

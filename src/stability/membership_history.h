@@ -60,8 +60,8 @@ bool starts_from_nothing(core::NodeId self, const MembershipHistory& former,
                          const MembershipHistory& next);
 
 // Returns the reading above which the records of newcomers have counted so far, or count now. A
-// newcomer is a member that `next` adds, or whose interval begins later in `next`. Returns none if
-// anything else has changed.
+// newcomer is an id that `next` adds, or whose interval begins later in `next`. Returns none if
+// nothing that members have told can be trusted any more: one has lost data, or was expelled.
 std::optional<core::Hlc> joined_since(const MembershipHistory& former,
                                       const MembershipHistory& next);
 

@@ -22,6 +22,10 @@ void Stability::set_membership_history(MembershipHistory membership_history) {
   core::Cut kept{since.value_or(core::Hlc{}).ms() / 1000};
   const bool is_limited = !since || core::holds(core::Guard::kept_up_to_since);
   if (!is_limited || !core::holds(core::Guard::roster_restart)) kept = {~std::uint64_t{0}};
+  const auto frontier_max = core::holds(core::Guard::roster_restart)
+                                ? std::min(kept, least_frontier_of_removed(former))
+                                : kept;
+  spread_ = std::min(spread_, kept);
 
   std::vector<Member> members;
   latest_since_ = {};
@@ -37,7 +41,7 @@ void Stability::set_membership_history(MembershipHistory membership_history) {
     member.held = std::max(old->held, held_);
     // A member whose interval begins later than before is a joiner again.
     if (since && former.find(interval.id)->since != interval.since) continue;
-    member.frontier = std::min(old->frontier, kept);
+    member.frontier = std::min(old->frontier, frontier_max);
     member.acknowledged = std::min(old->acknowledged, kept);
   }
   members_ = std::move(members);
@@ -46,6 +50,19 @@ void Stability::set_membership_history(MembershipHistory membership_history) {
   if (starts_from_nothing(self_, former, membership_history_)) start_from_nothing();
   find_least();
   review();
+}
+
+// Above its frontier, a removed member may have given records to another member after this node
+// had covered that one. Call it while members_ still follows `former`.
+core::Cut Stability::least_frontier_of_removed(const MembershipHistory& former) const {
+  core::Cut least{~std::uint64_t{0}};
+  for (const auto& interval : membership_history_.intervals()) {
+    if (interval.is_member() || former.is_forgotten(interval.id)) continue;
+    const auto* const removed = find(interval.id);
+    if (removed == nullptr || former.find(interval.id)->since != interval.since) return {};
+    least = std::min(least, removed->frontier);
+  }
+  return least;
 }
 
 const Stability::Member* Stability::find(core::NodeId id) const {
@@ -103,7 +120,8 @@ bool Stability::lower_frontiers_if_uncovered(const core::Stamp& made) {
   if (made.hlc == core::Hlc{} || membership_history_.covers(made.origin, made.hlc)) return false;
   ++revision_;
   const core::Cut below{core::cut_of(made.hlc).second - 1};
-  if (highest_frontier_ <= below) return false;
+  if (std::max(highest_frontier_, spread_) <= below) return false;
+  spread_ = std::min(spread_, below);
   for (auto& member : members_) {
     if (member.id != self_) member.frontier = std::min(member.frontier, below);
   }
@@ -161,6 +179,7 @@ void Stability::set_horizon(core::Hlc horizon) { horizon_ = std::max(horizon_, h
 
 void Stability::start_from_nothing() {
   covered_one_ = {};
+  spread_ = {};
   for (auto& member : members_) {
     if (member.id != self_) member.frontier = {};
   }
@@ -207,6 +226,7 @@ void Stability::review() {
     acknowledgement_ = least_frontier_.cut;
     if (find(self_) != nullptr) acknowledgement_ = std::min(acknowledgement_, own_cut_);
   }
+  spread_ = std::max(spread_, acknowledgement_);
   completeness_ = std::max(completeness_, core::end_of(acknowledgement_));
   if (members_.size() > 1) acknowledged_ = std::max(acknowledged_, core::end_of(acknowledgement_));
   held_ = std::max(held_, core::end_of(least_acknowledgement()));

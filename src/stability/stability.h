@@ -40,10 +40,9 @@ class Stability {
       : self_{self}, step_seconds_{step_seconds}, horizon_{horizon}, completeness_{completeness} {}
 
   // ---- events ---------------------------------------------------------------------------------
-  // Puts a membership history in force. If it only adds members, frontiers and acknowledgements of
-  // the others stay valid up to joined_since(). After any other change they are reset to zero. If
-  // our own interval now begins later, this node has become a joiner, and completeness is reset as
-  // well.
+  // Puts a membership history in force. Frontiers and acknowledgements stay valid up to
+  // joined_since(), and frontiers also only up to that of each removed member. If our own interval
+  // now begins later, this node has become a joiner, and completeness is reset.
   void set_membership_history(MembershipHistory membership_history);
   // Our root at this cut survives power loss.
   void on_own_cut(core::Cut cut);
@@ -115,6 +114,15 @@ class Stability {
   }
   // Whether this process has covered some member, by a repair or by equal roots, at a later cut.
   bool has_covered_one_after(core::Hlc reading) const { return covered_one_ > reading; }
+  // Whether this node has yet to cover all members since it heard of the last join. Until then, a
+  // member that had not heard of it may have moved the horizon past records of the joiner.
+  bool is_join_open() const { return completeness_ <= latest_since_; }
+  // Whether a current node may lack this record from below the horizon, without having lost it.
+  bool may_arrive_late(const core::Stamp& made) const {
+    return is_join_open() && !membership_history_.covers(made.origin, made.hlc);
+  }
+  // Dead records above this reading stay in the store: a member may still hold what they replace.
+  core::Hlc spread_up_to() const { return is_join_open() ? core::end_of(spread_) : completeness_; }
   // No member's horizon is above this reading, provided that all members use the same step.
   core::Hlc highest_possible_horizon() const {
     return std::max(horizon_, step_below(std::max(completeness_, acknowledged_)));
@@ -136,7 +144,7 @@ class Stability {
   core::Hlc next_horizon() const;
   const MembershipHistory& membership_history() const { return membership_history_; }
   std::uint64_t roster_hash() const { return roster_hash_; }
-  // Changes whenever the collection of acknowledgements begins anew. A join does not change it.
+  // Changes whenever the collection of acknowledgements begins anew. Joins and removals keep it.
   std::uint64_t collection() const { return collection_; }
   // Changes whenever roots that were equal before must not be reported to on_equal() any more.
   std::uint64_t revision() const { return revision_; }
@@ -193,6 +201,7 @@ class Stability {
   Member* find(core::NodeId id);
   const Member* find(core::NodeId id) const;
   core::Hlc held_with(core::NodeId id) const;
+  core::Cut least_frontier_of_removed(const MembershipHistory& former) const;
   bool lower_frontiers_if_uncovered(const core::Stamp& made);
   void raise_frontiers(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier,
                        core::Cut rests_on);
@@ -226,6 +235,8 @@ class Stability {
   Least least_acknowledged_;
   core::Cut highest_frontier_;
   core::Cut acknowledgement_;
+  // The largest acknowledgement of this process, lowered by the records that joiners have brought.
+  core::Cut spread_;
   core::Hlc held_;          // All members of this roster held everything up to here.
   core::Hlc latest_since_;  // The largest `since` of all intervals.
   std::map<core::NodeId, core::Hlc> held_with_forgotten_;  // Their last Member::held.

@@ -21,6 +21,11 @@ constexpr std::uint64_t seconds_per_cut = core::limits::horizon_step_seconds;
 constexpr int cuts_kept = 2;
 constexpr int ids_max = 64;
 
+core::Hlc purge_bound_of(const Host& host) {
+  const auto& own = host.stability;
+  return stability::purge_bound(own.horizon(), std::min(own.completeness(), own.spread_up_to()));
+}
+
 int first_cut_with(const Version& version) {
   return (version.reading + readings_per_cut - 1) / readings_per_cut;
 }
@@ -357,9 +362,7 @@ void Cluster::purge(Host& host) {
   const int stored = newest(host.held);
   if (stored == no_version) return;
   const auto from = core::purgeable_from(head_of(stored));
-  const auto bound =
-      stability::purge_bound(host.stability.horizon(), host.stability.completeness());
-  if (!from || *from > bound) return;
+  if (!from || *from > purge_bound_of(host)) return;
   // Records that a host outside the cluster deleted and purged on its own do not matter to others.
   if (!host.belongs_to_cluster) excused_ |= host.held | host.seen;
   host.held = 0;
@@ -379,7 +382,7 @@ void Cluster::move_horizon(Host& host) {
   for (const auto& giver : hosts_) {
     const int version = newest(up_to(giver.durable, cut));
     if (!host.membership_history().contains({giver.id}) || version == no_version) continue;
-    // See "Open" in README.md.
+    // This host has not heard of the joiner. The record must spread from below the horizon.
     if (is_in(brought_late_, version) && giver.membership_history() != host.membership_history())
       continue;
     // What a newcomer wrote before it joined, and has been replaced since, need not spread.
@@ -487,6 +490,11 @@ void Cluster::apply(Action action) {
   const auto a = static_cast<std::size_t>(action.a);
   const auto b = static_cast<std::size_t>(action.b);
   if (must_wait(action)) return;
+  std::array<std::optional<core::Hlc>, hosts_max> bounds_of_spreading;
+  for (const auto& host : hosts_) {
+    if (in_tree(host) != newest(host.held) && host.stability.is_current())
+      bounds_of_spreading[number_of_host(host)] = purge_bound_of(host);
+  }
   auto& used = used_[static_cast<std::size_t>(action.kind)];
   switch (action.kind) {
     case Kind::write:
@@ -650,6 +658,9 @@ void Cluster::apply(Action action) {
       }
     }
     note_own_cut(host);
+    // See reconcile::LocalState::late_purges.
+    const auto bound = bounds_of_spreading[number_of_host(host)];
+    if (bound && purge_bound_of(host) > *bound) end_sessions(host);
     host.was_current |= host.stability.is_current();
   }
 }

@@ -235,10 +235,6 @@ class Cluster {
   bool is_shared(const Host& host) const;
   // Whether one of two copies wrote this version. The other copy may acknowledge without it.
   bool is_of_one_copy(int version) const;
-  // Whether a horizon may pass this version before all members hold it: see "Open" in README.md.
-  bool may_spread_late(int version) const {
-    return is_of_one_copy(version) || is_in(brought_late_, version);
-  }
   void find_copy(Host& host);
   // Whether the host may take this horizon; if not, it takes a new id.
   bool has_acknowledged(Host& host, core::Hlc horizon, core::Hlc since);

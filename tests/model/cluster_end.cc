@@ -24,8 +24,9 @@ void Cluster::compare_current() {
       if (is_above(a) || is_above(b)) continue;
       // A version whose copies were destroyed may still arrive in a delayed message.
       const int newer = is_newer(in_tree(a), in_tree(b)) ? in_tree(a) : in_tree(b);
-      if (is_newer(newest(brought_late_), newer)) continue;  // One of them may have purged it.
-      if (in_tree(a) != in_tree(b) && !is_in(excused_, newer) && !may_spread_late(newer)) {
+      // A joiner's record is still spreading, and has not been purged.
+      if (is_in(brought_late_, newest(a.held | b.held))) continue;
+      if (in_tree(a) != in_tree(b) && !is_in(excused_, newer) && !is_of_one_copy(newer)) {
         break_promise("two current members disagree");
       }
     }

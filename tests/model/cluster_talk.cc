@@ -175,7 +175,7 @@ void Cluster::on_record(Host& host, const Message& message) {
   if (head.stamp.hlc <= horizon) {
     if (head.made().hlc <= horizon && host.stability.is_current() && message.is_giver_current &&
         is_newer(message.version, stored) && !is_in(excused_, message.version) &&
-        !may_spread_late(message.version)) {
+        !is_of_one_copy(message.version) && !host.stability.may_arrive_late(head.made())) {
       break_promise("a current member lacked a record that another one had");
     }
     // The tombstone `stored` has left the tree, but it would still reject the older version of the

@@ -97,17 +97,37 @@ TEST_CASE(
   }
 }
 
-// A known limit: see "Open" in README.md. All members have acknowledged the cut of the delete that
-// host 3 brings. Host 1 takes it, and host 0, which has not heard of host 3, moves the horizon.
-TEST_CASE("a joiner's delete that the horizon passes before it has spread is undone") {
+TEST_CASE("a joiner's delete that the horizon has passed is kept until it has spread") {
   using enum Action::Kind;
-  Bounds bounds{.hosts = 4, .is_durable = true, .before = one_member_is_ahead};
-  const std::vector<Action> way{{write, 3},     {erase, 3}, {heartbeat, 0, 1}, {heartbeat, 1, 0},
-                                {repair, 1, 3}, {inherit},  {move_horizon, 0}, {meet, 0, 1},
-                                {meet, 1, 3},   {purge, 1}, {purge, 3}};
-  CHECK(replay(bounds, way) == "a current member lacked a record that another one had");
-  bounds.window = 1;
-  CHECK(replay(bounds, way).empty());
+  const Bounds bounds{.hosts = 4, .is_durable = true, .before = horizon_passes_a_joiner};
+  std::vector<Action> way{{inherit}, {meet, 0, 1}, {meet, 1, 3}};
+  SUBCASE("its holders go on") {}
+  SUBCASE("its holders restart") { way.insert(way.end(), {{power_loss, 1, 1}, {power_loss, 3}}); }
+  SUBCASE("the value is still on its way afterwards") {
+    way.insert(way.end(), {{keep_record, 0, 1},
+                           {repair, 1, 0},
+                           {repair, 1, 2},
+                           {tick_all},
+                           {heartbeat, 0, 1},
+                           {heartbeat, 2, 1},
+                           {heartbeat, 3, 1}});
+  }
+  way.insert(way.end(), {{purge, 1}, {purge, 3}, {deliver, 0, 1}});
+  CHECK_MESSAGE(replay(bounds, way).empty(), tell(bounds, way));
+}
+
+TEST_CASE("a removal keeps the acknowledgement of a member that is away") {
+  using enum Action::Kind;
+  Cluster cluster{3, 3};
+  for (const auto action : std::vector<Action>{{tick_all},
+                                               {heartbeat, 0, 1},
+                                               {heartbeat, 2, 1},
+                                               {heartbeat, 1, 0},
+                                               {forget, 0, 3},
+                                               {move_horizon, 0}})
+    cluster.apply(action);
+  CHECK(cluster.broken() == nullptr);
+  CHECK(cluster.hosts()[0].stability.horizon() > core::Hlc{});
 }
 
 TEST_CASE("no long history breaks a promise") {

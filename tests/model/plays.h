@@ -37,6 +37,22 @@ inline const std::vector<Action> one_member_is_ahead = [] {
                              {short_heartbeat, 2, 1}};
 }();
 
+// All members have acknowledged the cut of a delete that host 3 brings. Host 1 takes it, and host
+// 0, which has not heard of host 3, moves the horizon.
+inline const std::vector<Action> horizon_passes_a_joiner = [] {
+  using enum Action::Kind;
+  auto way = one_member_is_ahead;
+  way.insert(way.end(), {{write, 3},
+                         {erase, 3},
+                         {sync, 3},
+                         {heartbeat, 0, 1},
+                         {heartbeat, 1, 0},
+                         {repair, 1, 3},
+                         {sync, 1},
+                         {move_horizon, 0}});
+  return way;
+}();
+
 // Four members hold a value. Then two sites lose each other, and each forgets the other one.
 inline const std::vector<Action> sites_forget_each_other = [] {
   using enum Action::Kind;
@@ -62,7 +78,7 @@ inline const std::vector<Action> cluster_from_a_backup = [] {
                              {forget, 1, 1}, {meet, 1, 2}};
 }();
 
-inline const std::array<Play, 31> plays{{
+inline const std::array<Play, 34> plays{{
     {"power fails", {.power_losses = 1, .messages = 2}},
     {"deleted and written again", {.erasures = 2, .cuts = 4, .power_losses = 1, .messages = 1}},
     {"forgotten members come back", {.power_losses = 1, .forgets = 2, .messages = 2}},
@@ -115,6 +131,18 @@ inline const std::array<Play, 31> plays{{
       .cuts = 4,
       .power_losses = 1,
       .messages = 1,
+      .before = one_member_is_ahead}},
+    {"the horizon passes a joiner's delete",
+     {.hosts = 4, .cuts = 4, .power_losses = 4, .messages = 2, .before = horizon_passes_a_joiner}},
+    {"the horizon passes a joiner's delete, a member is forgotten",
+     {.hosts = 4, .writes = 3, .cuts = 4, .forgets = 1, .before = horizon_passes_a_joiner}},
+    {"a host joins and another is forgotten during a purge",
+     {.hosts = 4,
+      .writes = 3,
+      .cuts = 4,
+      .forgets = 1,
+      .messages = 1,
+      .is_durable = true,
       .before = one_member_is_ahead}},
     {"four members", {.hosts = 4, .members = 4, .forgets = 2}},
     {"two sites forget each other",

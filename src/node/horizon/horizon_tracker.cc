@@ -102,6 +102,7 @@ void HorizonTracker::declare_complete(core::Hlc up_to) {
 }
 
 void HorizonTracker::end_turn() {
+  apply();
   if (has_use() && !storage_.stability.is_waiting_for_others()) {
     persist_completeness();
     save_progress();
@@ -128,7 +129,14 @@ bool HorizonTracker::has_use_of_its_own() const {
   if (!storage_.is_loaded()) return false;
   // Only what is durable lets the store purge, and lets the next start be current.
   if (durable_completeness_ < storage_.stability.must_be_complete_to()) return true;
+  if (is_spreading()) return true;
   return replica_.purger().has_purgeable_at(passable(core::end_of(storage_.index.newest_cut())));
+}
+
+bool HorizonTracker::is_spreading() const {
+  const auto& stability = storage_.stability;
+  return storage_.records.passed_records() > 0 && stability.is_current() &&
+         stability.spread_up_to() < stability.horizon();
 }
 
 // Rounds up to a step, so that members whose counts differ a little choose the same horizon.
@@ -185,7 +193,9 @@ void HorizonTracker::persist_completeness() {
 void HorizonTracker::save_progress() {
   const auto& stability = storage_.stability;
   const auto newest = storage_.index.newest_cut();
-  if (newest < next_save_at_ || stability.member_count() < 2 || storage_.is_renewing()) return;
+  const bool is_due = newest >= next_save_at_ || saved_roster_hash_ != stability.roster_hash();
+  if (!is_due || stability.member_count() < 2 || storage_.is_renewing()) return;
+  saved_roster_hash_ = stability.roster_hash();
   next_save_at_ = {newest.second +
                    std::max(stability.step_seconds(), options_.horizon_step_seconds)};
   auto progress = stability.progress();
@@ -205,7 +215,12 @@ void HorizonTracker::raise_horizon(core::Hlc horizon) {
 }
 
 void HorizonTracker::apply(core::Hlc horizon) {
-  replica_.set_horizon(horizon, stability::purge_bound(horizon, durable_completeness_));
+  const auto bound = stability::purge_bound(
+      horizon, std::min(durable_completeness_, storage_.stability.spread_up_to()));
+  replica_.set_horizon(horizon, bound);
+  if (was_spreading_ && bound > purge_bound_) ++late_purges_;
+  purge_bound_ = bound;
+  was_spreading_ = is_spreading();
 }
 
 core::Cut HorizonTracker::acknowledgement() const {

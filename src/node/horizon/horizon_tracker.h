@@ -73,6 +73,10 @@ class HorizonTracker {
   bool has_use() const;
   // Dead records wait that the tombstone window does not explain, so a member may be to blame.
   bool is_purge_overdue() const;
+  // The horizon has passed stored records that some member may still need.
+  bool is_spreading() const;
+  // How often such records have become purgeable.
+  std::uint64_t late_purges() const { return late_purges_; }
 
  private:
   const stability::Window& window() const {
@@ -98,10 +102,14 @@ class HorizonTracker {
   core::Hlc durable_acknowledged_;
   core::Hlc told_;
   core::Hlc told_by_others_;  // The largest acknowledgement of another member, in horizon steps.
+  core::Hlc purge_bound_;
+  bool was_spreading_ = false;  // When the purge bound was last set.
+  std::uint64_t late_purges_ = 0;
   bool is_persisting_ = false;
   bool has_found_copy_ = false;
   stability::Settling settling_;
   core::Cut next_save_at_;
+  std::uint64_t saved_roster_hash_ = 0;    // The saved progress is void under any other roster.
   std::optional<core::Hlc> next_horizon_;  // Written, but not durable yet.
 };
 

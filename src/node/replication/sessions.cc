@@ -99,7 +99,8 @@ void Sessions::update_local_state(bool is_ready) {
       .roster_hash = stability.roster_hash(),
       .is_current = stability.is_current(),
       .is_large = stability.member_count() > limits::small_cluster_members_max,
-      .tombstones_on_full_disk = tombstones_on_full_disk(storage_)};
+      .tombstones_on_full_disk = tombstones_on_full_disk(storage_),
+      .late_purges = tracker_.late_purges()};
   const auto& before = reconcile_.local_state();
   if (local_state == before) return;
   if (local_state.is_current) {
@@ -361,6 +362,7 @@ void Sessions::perform(reconcile::Merge&& merge) {
       [this, recent, received, bytes_of_each, peer = merge.peer, session = merge.session,
        done = std::move(merge.done)](replica::Merger::Merged merged) {
         proofs_.on_merged(peer, session, merged);
+        if (tracker_.is_spreading()) reconcile_.on_passed_winners(peer, merged.passed_winners);
         const auto in_vain = static_cast<std::int64_t>(merged.refused - merged.taken);
         // Large values are not sent to a tight disk again, so they must not delay
         // the repair that brings their deletes.

@@ -20,6 +20,9 @@ struct LocalState {
   // Rounded down to a power of two, so that it rarely changes. Zero if they are few, or the disk is
   // not full.
   std::uint64_t tombstones_on_full_disk = 0;
+  // Counts the purges that have begun later than their horizon. They end all repairs, as a new
+  // horizon does: a deleted value may still be on its way.
+  std::uint64_t late_purges = 0;
 
   bool takes_deletes_only() const { return !has_room && tombstones_on_full_disk == 0; }
   stability::RepairTerms terms_with(bool is_peer_current) const {

@@ -242,6 +242,9 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
   gives_deletes_only_ = reply.takes_deletes_only;
   if (fetches_only_) replacements_.give_up(HeldReplacements::Side::ours);
   leaves_.set_terms(terms_);
+  if (!fetches_only_) {
+    for (const auto& key : std::exchange(options_.passed_winners, {})) pushes_.offer({key});
+  }
   const auto ours = context_.index.root(basis_.cut).count;
   lacking_ = reply.count - std::min(ours, reply.count);
   estimated_ = records_to_get(ours, reply.count, reply.differences);

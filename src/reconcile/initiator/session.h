@@ -47,7 +47,8 @@ struct SessionOptions {
   bool offers_sketch = false;
   // Rumours fill the link. The session then keeps one short answer at a time in its queue.
   bool shares_link = false;
-  std::uint16_t outline_records = 0;  // See Descend.
+  std::uint16_t outline_records = 0;       // See Descend.
+  std::set<core::Bytes> passed_winners{};  // See Reconcile::on_passed_winners.
 };
 
 // References that a session gets from Reconcile. All of them outlive the session.

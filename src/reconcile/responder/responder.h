@@ -39,7 +39,7 @@ class Responder {
     crossed,   // Our own session with this peer continues instead.
     busy,      // A bulk repair is bringing this node records, and the peer would bring the same.
     if_bulk,   // As `busy`, unless the peer brings few records.
-    own_turn,  // This node lacks so much that it opens the repair itself, to stream the records.
+    own_turn,  // This node opens the repair itself, to stream many records or to push passed ones.
   };
 
   // Answers a probe, and admits the session when the roots differ.

@@ -345,8 +345,9 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
 void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
                          const core::Bytes& ender) {
   auto& transaction = transaction_;
-  work.merged.has_lost_to_passed |= core::is_element(ender) || core::is_share(incoming.key) ||
-                                    collection.entry().floor.hlc <= storage_.stability.horizon();
+  if (core::is_element(ender) || core::is_share(incoming.key) ||
+      collection.entry().floor.hlc <= storage_.stability.horizon())
+    work.merged.passed_winners.insert(ender);
   if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record, ender);
   if (knows_better(work) && !storage_.records.is_pinned(ender)) transaction.lack(ender);
   // Nodes that got the element before its end have lost the tombstone that it replaces. If the
@@ -444,8 +445,8 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
     record.value = stored.record.value;
     record.is_bare = false;
   }
-  work.merged.has_lost_to_passed |=
-      is_found && !wins && storage_.index.has_passed(key, winner.head);
+  if (is_found && !wins && storage_.index.has_passed(key, winner.head))
+    work.merged.passed_winners.insert(key);
   if (core::is_element(key) && !record.head.tombstone && !core::is_ttl_record(key)) {
     writer_.heard().on_element(merkle::value_hash(core::key_for_users(key)), record.head.stamp);
   }
@@ -475,7 +476,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
     // A record that the horizon has passed is hidden from the peer.
     const bool is_hidden = newest.presence == ports::Presence::found &&
                            storage_.index.has_passed(of_users, newest.record.head);
-    work.merged.has_lost_to_passed |= is_hidden;
+    if (is_hidden) work.merged.passed_winners.emplace(of_users);
     if (!is_hidden || !knows_better(work)) return;
     if (newest.bytes_left_out > 0) {
       work.records.push_back(std::move(incoming));
@@ -626,12 +627,13 @@ stability::RepairTerms Merger::terms_now(stability::RepairTerms terms) const {
 
 // A current node held every record below the horizon, so it had lost each one that it takes. The
 // exception is an amendment that no horizon has waited for: its writer was no member then, or is
-// behind. The first current member that meets it takes it, and passes it on.
+// behind. The first current member that meets it takes it, and passes it on. The records that a
+// joiner brings may be late, too.
 bool Merger::was_lost(const Work& work, const core::RecordHead& head,
                       const ports::ReadResult& stored) const {
   const bool is_below = head.made().hlc <= storage_.stability.horizon();
   if (!is_below || !work.terms || !work.terms->are_we_current) return false;
-  if (!amends(head, stored)) return true;
+  if (!amends(head, stored)) return !storage_.stability.may_arrive_late(head.made());
   const auto& made = head.made();
   return terms_now(*work.terms).is_peer_current && head.kind != core::ChangeKind::ttl_limit &&
          storage_.stability.membership_history().covers(made.origin, made.hlc);

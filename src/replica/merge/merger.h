@@ -10,6 +10,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "core/time.h"
@@ -43,8 +44,9 @@ class Merger {
     // without value of a version that is not here.
     std::uint64_t refused = 0;
     KeyFilter incomplete{};  // The keys of which an element was refused.
-    // A record has lost to one that the horizon has passed, and that its sender may never get.
-    bool has_lost_to_passed = false;
+    // The keys of records that the horizon has passed, and to which a record has lost. They are in
+    // no tree, so its sender may never ask for them.
+    std::set<core::Bytes> passed_winners{};
   };
   // Called when the store holds each record that was not refused, or a newer version of its key.
   using OnMerged = std::move_only_function<void(Merged)>;

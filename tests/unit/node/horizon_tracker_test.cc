@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <deque>
 
 #include "fake_pair.h"
@@ -84,6 +85,91 @@ TEST_CASE("deletes are purged although some member is always away and hosts keep
   }
   CHECK(status(fleet.a).roster_members == 9);
   CHECK(status(fleet.a).tombstones == 0);
+}
+
+// A joiner has written before a cut that all three members have acknowledged. It meets only one of
+// them, while the horizon of another one moves to that cut.
+struct PassedJoiner : testing::FakeTrio {
+  const core::Bytes key = core::encode_key("k");
+  FakeHost joiner{4, {1, 2, 3}};
+
+  PassedJoiner() {
+    start();
+    away = {&a, &b, &c};
+    add(joiner);
+    away = {&joiner};
+  }
+  void change(FakeHost& host, auto how) {
+    host.call({key}, true, [how](RecordAccess& records) {
+      how(records);
+      return core::Bytes{};
+    });
+    pass(3s);
+  }
+  void write_hash() {
+    for (auto* host : {&a, &joiner})
+      change(*host,
+             [&](auto& records) { records.collection(key).put(types::Type::hash, {"f", "v"}); });
+  }
+  static core::Hlc acknowledged(FakeHost& host) {
+    const auto found = host.store.meta.find(ports::Meta::completeness);
+    return {found == host.store.meta.end() ? 0 : decode_meta_number(found->second)};
+  }
+  core::Hlc acknowledge() {
+    pass(5s);
+    a.set("other", "v");
+    a.del("other");
+    const auto least = [&] {
+      return std::min({acknowledged(a), acknowledged(b), acknowledged(c)});
+    };
+    for (int i = 0; i < 60 && least() == core::Hlc{}; ++i) pass(1s);
+    return least();
+  }
+  void join(FakeHost& holder, FakeHost& unaware) {
+    const auto written = status(joiner).hlc;
+    const auto horizon = acknowledge();
+    REQUIRE(horizon > written);
+    send_away(c);
+    send_away(unaware);
+    gossip::Heartbeat heartbeat;
+    heartbeat.horizon = horizon;
+    heartbeat.roster_hash = status(c).roster_hash;
+    unaware.deliver(DatagramReceived{"host-3:1", Datagram{{3}, 1, status(c).hlc, {}, heartbeat}});
+    REQUIRE(status(unaware).horizon == horizon);
+    bring_back(joiner);
+    pass(20s);
+    REQUIRE(status(holder).horizon == core::Hlc{});
+    REQUIRE(status(holder).root == status(joiner).root);
+    for (auto* host : {&unaware, &c}) {
+      bring_back(*host);
+      pass(long_enough, 1s);
+    }
+  }
+};
+
+TEST_CASE_FIXTURE(PassedJoiner, "a joiner's records spread although a horizon has passed them") {
+  joiner.set("brought", "v");
+  SUBCASE("the delete of a string") {
+    a.set("k", "v");
+    pass(3s);
+    joiner.set("k", "v");
+    joiner.del("k");
+  }
+  SUBCASE("a string that has expired") {
+    a.set("k", "v");
+    pass(3s);
+    change(joiner, [&](auto& records) { records.put(key, "v", records.now_ms() + 1000); });
+  }
+  SUBCASE("the delete of a hash") {
+    write_hash();
+    joiner.del("k");
+  }
+  join(b, a);  // If probes cross, the repair of the host with the lower id continues.
+  for (auto* host : {&a, &b, &c, &joiner}) {
+    CHECK(answer(host->get("brought")) == "v");
+    CHECK(host->store.records.size() == 1);
+    CHECK(status(*host).counters.lost_below_horizon == 0);
+  }
 }
 
 TEST_CASE_FIXTURE(Deleting, "the horizon does not move if nothing was deleted") {

@@ -188,9 +188,37 @@ TEST_CASE_FIXTURE(Joined, "if the newcomer's since is raised, the earlier one is
   CHECK(stability.collection() == collection);
 }
 
-TEST_CASE_FIXTURE(Joined, "any other change of the roster begins the collection anew") {
-  SUBCASE("a member is forgotten") { change({.id = newcomer, .until = end_of({90})}); }
-  SUBCASE("an unknown id is forgotten") { change({.id = {5}, .until = end_of({90})}); }
+TEST_CASE_FIXTURE(Joined, "a removal keeps acknowledgements, and frontiers up to the removed one") {
+  stability.on_equal(newcomer, {65}, {});
+  change({.id = newcomer, .until = end_of({30})});
+  CHECK(stability.frontier() == std::vector<Cut>{{95}, {65}, {65}});
+  CHECK(stability.next_horizon() == end_of({60}));
+
+  change({.id = {5}, .since = end_of({70}), .until = end_of({30})});  // It was unknown here.
+  CHECK(stability.frontier() == std::vector<Cut>{{95}, {0}, {0}});
+  CHECK(stability.acknowledgements() == std::vector<Cut>{{0}, {70}, {70}});
+  CHECK(stability.collection() == collection);
+}
+
+TEST_CASE_FIXTURE(Joined, "only a record that the joiner brings delays the purge") {
+  stability.forget_above(end_of({70}));
+  CHECK(stability.spread_up_to() == end_of({70}));
+  const core::Stamp brought{end_of({50}), newcomer};
+  CHECK(stability.may_arrive_late(brought));
+  CHECK_FALSE(stability.may_arrive_late({brought.hlc, ann}));
+  stability.on_stored(brought);
+  for (const auto member : {newcomer, ann, bob}) {
+    CHECK(stability.spread_up_to() == end_of({49}));
+    stability.on_equal(member, {95}, {});
+  }
+  CHECK(stability.spread_up_to() == end_of({95}));
+  CHECK_FALSE(stability.may_arrive_late(brought));
+}
+
+TEST_CASE_FIXTURE(Joined, "an expulsion or a loss begins the collection anew") {
+  SUBCASE("a member is expelled") {
+    change({.id = newcomer, .until = end_of({90}), .reason = RemovalReason::expelled});
+  }
   SUBCASE("a member has lost data") { change({.id = bob, .lost = end_of({90})}); }
   CHECK(stability.frontier_of(ann) == Cut{0});
   CHECK(stability.acknowledgements()[1] == Cut{0});
