@@ -100,6 +100,8 @@ struct RosterEntry {
   # Its phase in roll calls, modulo 3. 0: a candidate; 1: a voter; 2: it has handed over at shutdown.
   # This field and the next merge by their maximum, and the hash of the keys covers them.
   tenure @10 :Tenure;
+  former @11 :UInt64;
+  # The previous id of the member's store in this cluster. 0: none.
 
   enum Tenure {
     newcomer @0;
@@ -116,6 +118,14 @@ struct Removal {
   by @1 :UInt64;
 }
 
+struct Expulsion {
+  # An operator has expelled the node `id` on the member `by`.
+  id @0 :UInt64;
+  by @1 :UInt64;
+  mark @2 :UInt64;
+  # Random. It distinguishes this command from a repetition.
+}
+
 enum TokenState {
   valid @0;
   revoked @1;
@@ -128,7 +138,8 @@ struct TokenEntry {
   key @1 :Data;
   # SHA-256 of the token's public key.
   answerKey @2 :Data;
-  # 32 bytes, with which a member proves to a joining host that it knows the token.
+  # 32 bytes, with which a member proves to a joining host that it knows the token. Empty while
+  # the members that have the token withhold it.
   state @3 :TokenState;
 }
 
@@ -161,6 +172,8 @@ struct MembershipInterval {
   # hlc: all members are known to hold its records up to this point.
   lost @3 :UInt64;
   reason @4 :RemovalReason;
+  former @5 :UInt64;
+  # As for a member.
 }
 
 struct Introduction {
@@ -193,4 +206,6 @@ struct Introduction {
   # For at most 256 ids of `forgotten`.
   tokens @11 :List(TokenEntry);
   # At most 4096. They belong to parts by their ids, like members.
+  expulsions @12 :List(Expulsion);
+  # At most 4096. They belong to the parts of the expelled ids.
 }

@@ -404,5 +404,6 @@ struct Welcome {
   report @6 :Data;
   # The answer to a probe, instead of secret, roster and voucher: whether the sender is a member or
   # waits for a cluster. At most 24 KiB.
+  tokenSignature @7 :Data;
   # With a voucher: the sender's signature with the token, if its settings contain that token.
 }

@@ -301,7 +301,6 @@ core::Result<void> Assembly::Inside::open_clients() {
                                                                *rules,
                                                                *anchoring,
                                                                *joins,
-                                                               *seeds,
                                                                *tokens,
                                                                [this] { return measure(); },
                                                                [this] { return reload_users(); },

@@ -52,9 +52,8 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::InvitationRe
   if (request.act == Act::list) return invitations.list(done);
   if (request.act == Act::revoke) return invitations.revoke(request.id, done);
   // The invited host would wait for ever for a member that is ready.
-  if (parts_.seeds.awaits_cluster() || parts_.node.has_left())
-    return done(
-        core::fail(core::Errc::refused, "this node is in no cluster: run this on a member"));
+  if (auto fine = parts_.secure_peers.check_in_cluster(); !fine)
+    return done(std::unexpected(fine.error()));
   if (lacks_permit("invite", answer)) return;
   invitations.make(request.uses, request.valid_for, parts_.address.all(), done);
 }

@@ -11,8 +11,8 @@
 #include "app/governance/auditor.h"
 #include "app/governance/fleet_policy.h"
 #include "app/monitor.h"
+#include "app/peers/join_service.h"
 #include "app/peers/own_address.h"
-#include "app/peers/seed_service.h"
 #include "app/peers/token_service.h"
 #include "resp/dispatch/world.h"
 #include "transport/link_pool.h"
@@ -39,7 +39,6 @@ class OperatorService final : public resp::Administration {
     FleetPolicy& rules;
     AnchorService& anchoring;
     JoinService& joins;
-    const SeedService& seeds;
     TokenService& tokens;
     std::function<views::Measurements()> measure;
     std::function<core::Result<void>()> load_users;

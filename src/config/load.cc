@@ -12,6 +12,7 @@
 #include "config/nearest.h"
 #include "config/text_file.h"
 #include "config/validation.h"
+#include "identity/join_token.h"
 
 namespace starling::config {
 namespace {
@@ -110,6 +111,25 @@ std::string redacted(const Assignment& assignment) {
   return proxy->credentials.empty() ? to_toml(value) : "\"http://***@" + proxy->address + '"';
 }
 
+// Names of settings have no digits, and host names and most file names have a dot.
+bool may_be_token(const std::string& word) {
+  const bool is_path =
+      word.starts_with('/') && access(word.substr(0, word.find('/', 1)).c_str(), F_OK) == 0;
+  return !is_path && !word.contains('.') && word.find_first_of("0123456789") != word.npos &&
+         identity::JoinToken::parse(word).has_value();
+}
+
+// An error quotes what is wrong, and that may be a token in the wrong place.
+std::string without_tokens(std::string_view error) {
+  std::string text;
+  while (!error.empty()) {
+    const std::string word{error.substr(0, std::max(error.find_first_of(" \"'`\\[]=:;,"), 1UZ))};
+    text += may_be_token(word) ? "***" : word;
+    error.remove_prefix(word.size());
+  }
+  return text;
+}
+
 core::Result<Settings> take_all(const std::vector<Assignment>& effective) {
   Settings settings;
   for (std::size_t i = 0; i < effective.size(); ++i) {
@@ -184,6 +204,12 @@ core::Result<StartOptions> start_options_of(const Surroundings& surroundings) {
   if (!settings) return std::unexpected(settings.error());
   auto warnings = validate(*settings, *effective, surroundings.environment);
   if (!warnings) return std::unexpected(warnings.error());
+  const auto& token = *std::ranges::find(*effective, "token", &Assignment::key);
+  if (token.source == Source::file && !settings->peers.token.empty() &&
+      is_open_to_others(*flags->config_file)) {
+    warnings->push_back(token.place + ": [peers] token: the file is open to everybody: chmod o= " +
+                        *flags->config_file);
+  }
 
   StartOptions start_options{{}, *std::move(settings), *std::move(warnings), *std::move(effective)};
   if (flags->task == Task::print_config)
@@ -210,8 +236,11 @@ Surroundings surroundings_of(int argc, const char* const* argv, const char* cons
 
 core::Result<StartOptions> load(const Surroundings& surroundings) {
   auto loaded = start_options_of(surroundings);
+  if (loaded) return loaded;
   // An error may quote a path, a flag or a variable.
-  if (!loaded) std::ranges::replace(loaded.error().detail, '\n', ' ');
+  auto& error = loaded.error().detail;
+  std::ranges::replace(error, '\n', ' ');
+  error = without_tokens(error);
   return loaded;
 }
 

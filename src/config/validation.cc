@@ -125,6 +125,11 @@ class Validation {
       return broken("peers", key, "set either token or token_file");
     const auto text =
         is_file ? read_token(peers.token_file) : core::Result<core::Bytes>{peers.token};
+    // A token may contain any character, so load() cannot recognise every one in an error.
+    if (!text && !peers.token_file.starts_with('/') && identity::JoinToken::parse(peers.token_file))
+      return broken("peers", key,
+                    "must name a readable file that is closed to others; the token itself belongs "
+                    "in [peers] token");
     if (!text) return broken("peers", key, text.error().detail);
     const auto parsed = identity::JoinToken::parse(*text);
     if (!parsed) return broken("peers", key, parsed.error().detail);

@@ -177,11 +177,6 @@ bool Passes::revoke(std::uint64_t id) {
   return true;
 }
 
-void Passes::add_host(std::uint64_t id, core::NodeId host) {
-  if (const auto found = entries_.find(id); found != entries_.end())
-    found->second.hosts.insert(host);
-}
-
 std::vector<std::uint64_t> Passes::end_for(const std::set<core::NodeId>& expelled) {
   const auto is_expelled = [&](core::NodeId host) { return expelled.contains(host); };
   std::vector<std::uint64_t> ended;
@@ -197,13 +192,13 @@ void Passes::remove_expired(core::WallTime now) {
   std::erase_if(entries_, [now](const auto& entry) { return entry.second.until < now; });
 }
 
-// ---- vouchers: the signer's id, the token's id, the signer's public key, the signature ----------
+// ---- vouchers: the signer's id, the condition, the signer's public key, the signature -----------
 
 core::Result<core::Bytes> make_voucher(const NodeKey& key, core::NodeId signer,
-                                       core::BytesView joiner_key, std::uint64_t token) {
-  const auto signature = key.sign(core::little_endian(token).append(joiner_key), voucher_use);
+                                       core::BytesView joiner_key, std::uint64_t condition) {
+  const auto signature = key.sign(core::little_endian(condition).append(joiner_key), voucher_use);
   if (!signature) return signature;
-  return core::little_endian(signer.value) + core::little_endian(token) + key.public_key() +
+  return core::little_endian(signer.value) + core::little_endian(condition) + key.public_key() +
          *signature;
 }
 
@@ -212,15 +207,17 @@ core::Result<Signer> signer_of(core::BytesView vouchers, core::BytesView joiner_
     return fail(Errc::malformed, "no member vouches for this node");
   }
   const auto voucher = vouchers.substr(0, voucher_bytes);
-  const auto token = voucher.substr(8, 8);
+  const auto condition = voucher.substr(8, 8);
   const auto public_key = voucher.substr(16, public_key_bytes);
-  if (!is_signed_by(public_key, core::Bytes{token}.append(joiner_key), voucher_use,
+  if (!is_signed_by(public_key, core::Bytes{condition}.append(joiner_key), voucher_use,
                     voucher.substr(16 + public_key_bytes))) {
     return fail(Errc::refused, "its voucher is for another key");
   }
-  return Signer{{core::from_little_endian(voucher.substr(0, 8))},
-                hash_of_key(public_key),
-                core::from_little_endian(token)};
+  // The id is not signed. The caller compares it with the key, but zero would match any member.
+  const core::NodeId id{core::from_little_endian(voucher.substr(0, 8))};
+  if (!id) return fail(Errc::malformed, "its voucher names no signer");
+  const auto number = core::from_little_endian(condition);
+  return Signer{id, hash_of_key(public_key), number, number > voucher_expulsions_max ? number : 0};
 }
 
 std::vector<core::Bytes> keys_vouched_for(core::NodeId peer, const core::Bytes& key,

@@ -48,7 +48,7 @@ class Passes {
     core::WallTime until;
     std::uint16_t uses_left = 0;
     State state = State::open;
-    std::set<core::NodeId> hosts{};  // All ids of the hosts that have used it.
+    std::set<core::NodeId> hosts{};  // The ids under which hosts have joined with it.
   };
 
   // `stored`: what encode() returned in an earlier run. Ignored if that had another key.
@@ -61,8 +61,6 @@ class Passes {
   core::Result<void> use(core::BytesView pass, core::BytesView joiner_key, core::WallTime now);
   // False if there is no such pass.
   bool revoke(std::uint64_t id);
-  // A host that has used the pass `id` is now known as `host`.
-  void add_host(std::uint64_t id, core::NodeId host);
   // Ends the passes that one of these hosts has used. Returns the ids of those that were open.
   std::vector<std::uint64_t> end_for(const std::set<core::NodeId>& expelled);
   void remove_expired(core::WallTime now);
@@ -82,15 +80,23 @@ inline constexpr std::uint16_t passes_uses_max = 4096;
 
 inline constexpr std::size_t voucher_bytes = 8 + 8 + public_key_bytes + signature_bytes;
 
-// `signer` vouches for the key with this hash, whose host has proved the join token `token`, if
-// any. Signs: call it on a worker.
+// A host could keep its voucher for later. So each voucher has a condition, which says when it
+// ends:
+//
+//   0                     only with its signer; for a node's own next key or id
+//   1 to this limit       when a roster has that many expulsions; for an invited host
+//   any other number      when the join token with that id is revoked
+inline constexpr std::uint64_t voucher_expulsions_max = 0xFFFF;
+
+// `signer` vouches for the key with this hash. Signs: call it on a worker.
 core::Result<core::Bytes> make_voucher(const NodeKey& key, core::NodeId signer,
-                                       core::BytesView joiner_key, std::uint64_t token = 0);
+                                       core::BytesView joiner_key, std::uint64_t condition = 0);
 
 struct Signer {
   core::NodeId id;
-  core::Bytes key;          // The hash of the key that signed.
-  std::uint64_t token = 0;  // The voucher ends when this token is revoked; 0: none.
+  core::Bytes key;  // The hash of the key that signed.
+  std::uint64_t condition = 0;
+  std::uint64_t token = 0;  // The id in `condition`; 0: none.
 };
 // The signer of the first voucher. An error means that no member vouches for the key. The caller
 // checks that the signer is a member with this key.

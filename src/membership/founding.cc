@@ -35,6 +35,20 @@ SeedReport::Stage stage_of_member(bool is_ready, std::size_t ids, std::size_t fo
   return ids < founders ? SeedReport::Stage::forming : SeedReport::Stage::open;
 }
 
+bool takes_over_founding(const SeedReport& self, std::span<const SeedAnswer> answers) {
+  if (!self.is_syncing_founder || self.name == *self.founders.begin()) return false;
+  auto missing = self.founders;
+  missing.erase(self.name);
+  for (const auto& [address, kind, report, error] : answers) {
+    if (kind == SeedAnswer::Kind::unreachable) continue;
+    if (kind != SeedAnswer::Kind::reported) return false;
+    const bool yields = report.is_syncing_founder && report.name > self.name;
+    if (report.is_member() && !yields) return false;
+    if (report.stage != SeedReport::Stage::busy) missing.erase(report.name);
+  }
+  return missing.empty();
+}
+
 Founding::Founding(std::string name, std::set<std::string> founders)
     : name_{std::move(name)}, founders_{std::move(founders)} {}
 
@@ -74,9 +88,12 @@ Founding::Step Founding::follow(std::span<const SeedAnswer> answers) const {
   if (chosen != nullptr) {
     const auto& report = chosen->report;
     if (admits(report)) return Join{chosen->address};
-    if (report.stage == unready) return Wait{"the member " + report.name + " is not ready"};
+    if (report.stage == unready)
+      return Wait{"the member " + report.name + " is not ready" + seed_error(answers)};
     return Wait{"the founders (" + list_of_names(report.founders) + ") must join first"};
   }
+  if (std::ranges::contains(answers, SeedAnswer::Kind::refused, &SeedAnswer::kind))
+    return Wait{"a seed refuses this node" + seed_error(answers)};
   if (state_ == State::following)
     return Wait{"the cluster exists, but its members no longer answer" + seed_error(answers)};
   return Wait{"no seed answers as a member, and this node is not a founder" + seed_error(answers)};

@@ -45,6 +45,8 @@ struct SeedReport {
   // What its roster says about the node that has asked.
   bool counts_asker = false;
   std::optional<stability::RemovalReason> removal{};
+  // A founder that has joined a cluster of only founders, and has never been ready.
+  bool is_syncing_founder = false;
 
   bool is_member() const { return stage >= Stage::unready; }
   friend bool operator==(const SeedReport&, const SeedReport&) = default;
@@ -67,6 +69,10 @@ struct SeedAnswer {
   SeedReport report{};  // If `reported`.
   std::string error{};  // Otherwise.
 };
+
+// Whether the node `self` must end its first sync, because the only member that was ever ready has
+// lost its disk. At most one node does so. The cluster stays the same.
+bool takes_over_founding(const SeedReport& self, std::span<const SeedAnswer> answers);
 
 class Founding {
  public:

@@ -12,7 +12,9 @@ inline constexpr std::size_t roster_forgotten_max = 16 * 1024;
 inline constexpr std::size_t roster_removals_max = 256;
 
 // Join tokens, including revoked ones, which must stay known. Enough for a daily rotation over
-// eleven years; 73 bytes each.
+// eleven years; 74 bytes each.
 inline constexpr std::size_t tokens_max = 4096;
+// Expulsions by operators. Each one also uses up a token, so more would be of no use.
+inline constexpr std::size_t expulsions_max = tokens_max;
 
 }

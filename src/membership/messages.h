@@ -144,12 +144,22 @@ struct Removal {
   friend bool operator==(const Removal&, const Removal&) = default;
 };
 
+// An operator's `forget --expel`. A roster has it only if it has heard of this very command, not if
+// the same id was expelled a second time.
+struct Expulsion {
+  core::NodeId id;  // Zero, like `by`: any host, after the backup from which this cluster began.
+  core::NodeId by;
+  std::uint64_t mark = 0;  // Random.
+  friend auto operator<=>(const Expulsion&, const Expulsion&) = default;
+};
+
 // A roster as it is sent. Members and forgotten ids are in order of ids.
 struct RosterContents {
   std::vector<RosterEntry> entries{};  // One entry for each member.
   std::vector<stability::MembershipInterval> forgotten{};
   std::vector<Removal> removals{};
   std::vector<TokenEntry> tokens{};
+  std::vector<Expulsion> expulsions{};
   friend bool operator==(const RosterContents&, const RosterContents&) = default;
 };
 

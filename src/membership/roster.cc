@@ -1,6 +1,7 @@
 #include "membership/roster.h"
 
 #include <algorithm>
+#include <functional>
 #include <initializer_list>
 #include <iterator>
 #include <map>
@@ -25,13 +26,13 @@ static_assert(core::limits::roster_members_max <= 0xFFFF);
 static_assert(forgotten_held_max <= 0xFFFF);
 static_assert(core::limits::key_changes_max <= 0xFF);
 constexpr std::size_t entry_bytes_max =
-    5 * number_bytes + 10 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
+    6 * number_bytes + 10 + core::limits::node_name_bytes_max + core::limits::address_bytes_max +
     core::limits::key_hash_bytes + core::limits::key_changes_max * 2 * number_bytes;
 static_assert(core::limits::roster_members_max * entry_bytes_max +
-                  forgotten_held_max * (4 * number_bytes + 1) +
+                  forgotten_held_max * (5 * number_bytes + 1) +
                   limits::roster_removals_max * 2 * number_bytes +
-                  limits::tokens_max * (number_bytes + 2 * core::limits::key_hash_bytes + 1) +
-                  core::limits::hello_bytes_max <
+                  limits::tokens_max * (number_bytes + 2 * core::limits::key_hash_bytes + 2) +
+                  limits::expulsions_max * 3 * number_bytes + core::limits::hello_bytes_max <
               core::limits::welcome_bytes_max);
 
 // Reads fields from the front. After the first field that is cut short, all others are empty.
@@ -66,6 +67,7 @@ RosterEntry read_entry(Reader& reader) {
   entry.interval.id = {reader.number(number_bytes)};
   entry.interval.since = {reader.number(number_bytes)};
   entry.interval.lost = {reader.number(number_bytes)};
+  entry.interval.former = {reader.number(number_bytes)};
   entry.name = reader.text(reader.number(1));
   entry.address = reader.text(reader.number(2));
   entry.key = reader.text(reader.number(1));
@@ -83,6 +85,7 @@ stability::MembershipInterval read_forgotten(Reader& reader) {
   for (auto* time : {&interval.since, &interval.until, &interval.lost}) {
     *time = {reader.number(number_bytes)};
   }
+  interval.former = {reader.number(number_bytes)};
   interval.reason = static_cast<stability::RemovalReason>(reader.number(1));
   return interval;
 }
@@ -131,7 +134,7 @@ std::uint64_t with_keys(std::uint64_t hash, const Contact& member) {
 
 TokenEntry read_token(Reader& reader) {
   return {reader.number(number_bytes), reader.text(core::limits::key_hash_bytes),
-          reader.text(core::limits::key_hash_bytes), static_cast<TokenState>(reader.number(1))};
+          reader.text(reader.number(1)), static_cast<TokenState>(reader.number(1))};
 }
 
 // The ids that `history` has expelled and `roster` has not.
@@ -144,6 +147,23 @@ std::vector<core::NodeId> missed_expulsions(const Roster& roster,
     if (known == nullptr || !known->is_expelled()) missed.push_back(interval.id);
   }
   return missed;
+}
+
+// The ids that both have expelled, but `unaware` only on nodes that `aware` has no reason to trust.
+// A thief who repeats an expulsion must not make a roster look as if it had heard of it.
+std::set<core::NodeId> feigned_expulsions(const Roster& aware, const Roster& unaware) {
+  const auto& history = aware.membership_history();
+  std::set<core::NodeId> feigned;
+  for (const auto& one : unaware.expulsions()) {
+    if (history.removal_reason(one.id) == stability::RemovalReason::expelled)
+      feigned.insert(one.id);
+  }
+  for (const auto& one : unaware.expulsions()) {
+    const auto* const author = history.find(one.by);
+    const bool is_trusted = author != nullptr && !author->is_expelled();
+    if (is_trusted || aware.expulsions().contains(one)) feigned.erase(one.id);
+  }
+  return feigned;
 }
 
 // An expelled host may know any token, except one that an operator has added after the expulsion.
@@ -194,6 +214,16 @@ void Roster::Shared::add_removals(const std::map<core::NodeId, core::NodeId>& mo
   }
 }
 
+void Roster::Shared::add_expulsions(const std::set<Expulsion>& more) {
+  expulsions.insert(more.begin(), more.end());
+  while (expulsions.size() > limits::expulsions_max) expulsions.erase(expulsions.begin());
+}
+
+void Roster::distrust_tokens() {
+  to_change().tokens.revoke_all({});
+  add_expulsion({.id = {}, .by = {}, .mark = 1});
+}
+
 core::NodeId Roster::forgotten_by(core::NodeId id) const {
   const auto found = shared_->removals.find(id);
   return found == shared_->removals.end() ? core::NodeId{} : found->second;
@@ -234,6 +264,7 @@ core::Result<Roster> Roster::from(RosterContents contents) {
   auto tokens = TokenTable::from(contents.tokens);
   if (!tokens) return std::unexpected{tokens.error()};
   roster.shared_->tokens = *std::move(tokens);
+  roster.shared_->add_expulsions({contents.expulsions.begin(), contents.expulsions.end()});
   return roster;
 }
 
@@ -282,6 +313,7 @@ PartHashes Roster::parts() const {
   }
   for (const auto& [id, contact] : contacts()) parts[part_of(id)] += with_keys(id.value, contact);
   for (const auto& [id, token] : tokens().entries()) parts[part_of({id})] += hash_of(token);
+  for (const auto& one : expulsions()) parts[part_of(one.id)] += core::mix(one.mark ^ one.id.value);
   return parts;
 }
 
@@ -297,6 +329,7 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
   add(whole.entries, contents.entries, [](const RosterEntry& entry) { return entry.interval.id; });
   add(whole.forgotten, contents.forgotten, &stability::MembershipInterval::id);
   add(whole.tokens, contents.tokens, &TokenEntry::id);
+  add(whole.expulsions, contents.expulsions, std::identity{});
   auto roster = from(std::move(whole));
   if (roster && roster->parts() != theirs) {
     return core::fail(core::Errc::malformed, "a roster that does not match its hashes");
@@ -319,6 +352,9 @@ RosterContents Roster::contents(PartSet parts) const {
   }
   for (const auto& [id, token] : tokens().entries()) {
     if (is_in(parts, {id})) contents.tokens.push_back(token);
+  }
+  for (const auto& one : expulsions()) {
+    if (is_in(parts, one.id)) contents.expulsions.push_back(one);
   }
   return contents;
 }
@@ -344,6 +380,11 @@ core::Result<void> Roster::follow(stability::MembershipHistory membership_histor
   Shared next{std::move(membership_history), std::move(followed), shared_->removals};
   next.add_removals(theirs.shared_->removals);
   next.tokens = merged_tokens(*this, theirs, next.history);
+  if (!std::ranges::includes(theirs.expulsions(), expulsions())) next.tokens.revoke_all(tokens());
+  if (!std::ranges::includes(expulsions(), theirs.expulsions()))
+    next.tokens.revoke_all(theirs.tokens());
+  next.expulsions = expulsions();
+  next.add_expulsions(theirs.expulsions());
   if (next != *shared_) shared_ = std::make_shared<Shared>(std::move(next));
   return {};
 }
@@ -390,16 +431,18 @@ std::uint32_t Roster::hash_of_keys() const {
   std::uint64_t hash = 0;
   for (const auto& [id, contact] : contacts()) hash = with_keys(hash, contact);
   for (const auto& [id, token] : tokens().entries()) hash += hash_of(token);
+  for (const auto& one : expulsions()) hash += core::mix(one.mark ^ one.id.value);
   return static_cast<std::uint32_t>(hash);
 }
 
 core::Bytes Roster::encode() const {
-  const auto [entries, forgotten, removals, tokens] = contents();
+  const auto [entries, forgotten, removals, tokens, expulsions] = contents();
   core::Bytes bytes{format};
   core::append_little_endian(bytes, entries.size(), 2);
   for (const auto& [interval, name, address, key, inviter, key_changes, invitation, standing] :
        entries) {
-    append(bytes, {interval.id.value, interval.since.value, interval.lost.value});
+    append(bytes,
+           {interval.id.value, interval.since.value, interval.lost.value, interval.former.value});
     core::append_little_endian(bytes, name.size(), 1);
     bytes += name;
     core::append_little_endian(bytes, address.size(), 2);
@@ -411,8 +454,8 @@ core::Bytes Roster::encode() const {
     for (const auto& change : key_changes) append(bytes, {change.key, change.seen.value});
   }
   core::append_little_endian(bytes, forgotten.size(), 2);
-  for (const auto& [id, since, until, lost, reason] : forgotten) {
-    append(bytes, {id.value, since.value, until.value, lost.value});
+  for (const auto& [id, since, until, lost, reason, former] : forgotten) {
+    append(bytes, {id.value, since.value, until.value, lost.value, former.value});
     core::append_little_endian(bytes, std::to_underlying(reason), 1);
   }
   for (const auto& entry : entries) {
@@ -425,9 +468,13 @@ core::Bytes Roster::encode() const {
   core::append_little_endian(bytes, tokens.size(), 2);
   for (const auto& [id, key, answer_key, state] : tokens) {
     append(bytes, {id});
-    bytes.append(key).append(answer_key);
+    bytes += key;
+    core::append_little_endian(bytes, answer_key.size(), 1);
+    bytes += answer_key;
     core::append_little_endian(bytes, std::to_underlying(state), 1);
   }
+  core::append_little_endian(bytes, expulsions.size(), 2);
+  for (const auto& [id, by, mark] : expulsions) append(bytes, {id.value, by.value, mark});
   return bytes;
 }
 
@@ -457,6 +504,11 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     contents.tokens.push_back(read_token(reader));
   }
+  for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
+    contents.expulsions.push_back({{reader.number(number_bytes)},
+                                   {reader.number(number_bytes)},
+                                   reader.number(number_bytes)});
+  }
   if (!reader.is_at_end() || reader.is_short()) {
     return core::fail(core::Errc::malformed, "cut short, or followed by extra bytes");
   }
@@ -466,6 +518,9 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
 std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware) {
   // A roster that knows of the expulsion has only invitees that may stay.
   auto inviters = missed_expulsions(unaware, aware.membership_history());
+  for (const auto id : feigned_expulsions(aware, unaware)) {
+    if (!std::ranges::contains(inviters, id)) inviters.push_back(id);
+  }
   if (inviters.empty()) return {};
   // With the inviter, because a member that has only taken a new id keeps its invitation, too.
   std::map<std::pair<core::NodeId, std::uint64_t>, core::NodeId> expelled_by_invitation;
@@ -494,6 +549,34 @@ std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster
   std::vector<core::NodeId> invitees{inviters.begin() + expelled, inviters.end()};
   std::ranges::sort(invitees);
   return invitees;
+}
+
+std::set<core::NodeId> ids_of_expelled_hosts(const Roster& roster) {
+  const auto& history = roster.membership_history();
+  std::set<core::NodeId> ids;
+  for (const auto& interval : history.intervals()) {
+    if (!interval.is_expelled()) continue;
+    const auto* step = &interval;
+    while (step != nullptr && ids.insert(step->id).second) step = history.find(step->former);
+  }
+  return ids;
+}
+
+std::vector<Contact> successors_of(core::NodeId former, const Roster& roster) {
+  std::multimap<core::NodeId, core::NodeId> next_ids;
+  for (const auto& interval : roster.membership_history().intervals()) {
+    if (!interval.is_expelled()) next_ids.emplace(interval.former, interval.id);
+  }
+  std::vector<Contact> successors;
+  std::vector ids{former};
+  for (std::size_t i = 0; i < ids.size(); ++i) {
+    // Each step is taken once, so a forged cycle ends.
+    while (const auto step = next_ids.extract(ids[i])) {
+      ids.push_back(step.mapped());
+      if (const auto* const member = roster.find(step.mapped())) successors.push_back(*member);
+    }
+  }
+  return successors;
 }
 
 }

@@ -94,19 +94,26 @@ class Roster {
   bool raise_standing(core::NodeId id, VoterStanding standing);
   // Notes who has forgotten a node, unless that is known.
   void add_removal(const Removal& removal) { to_change().add_removals({{removal.id, removal.by}}); }
+  const std::set<Expulsion>& expulsions() const { return shared_->expulsions; }
+  void add_expulsion(const Expulsion& expulsion) { to_change().add_expulsions({expulsion}); }
+  // A backup lacks later revocations and expulsions. So this revokes all tokens, and records the
+  // expulsion of an unknown host.
+  void distrust_tokens();
   // Zero if it is not known.
   core::NodeId forgotten_by(core::NodeId id) const;
-  // Covers the tokens and the keys and standings of all members, which hash() does not.
+  // Covers the tokens, the expulsions, and the keys and standings of all members, which hash() does
+  // not.
   std::uint32_t hash_of_keys() const;
 
   // The stored form, little-endian: a format byte (7), the number of
-  // members (2). Each member, in order of ids: id, since, lost (8 each), then the lengths (1, 2, 1)
-  // and bytes of name, address and key, the id of its inviter (8), the number of changes of its key
-  // (1), and for each one its key and when it was seen (8 each). Then the number of forgotten ids
-  // (2), and for each one id, since, until, lost (8 each), and why it was removed (1). Then
-  // the invitation (8), steps (4) and tenure (1) of each member, the number of removals (2), and
-  // the two ids of each. Last, the number of tokens (2), and for each its id (8), two keys (32
-  // each) and state (1).
+  // members (2). Each member, in order of ids: id, since, lost, former (8 each), then the lengths
+  // (1, 2, 1) and bytes of name, address and key, the id of its inviter (8), the number of changes
+  // of its key (1), and for each one its key and when it was seen (8 each). Then the number of
+  // forgotten ids (2), and for each one id, since, until, lost, former (8 each), and why it was
+  // removed (1). Then the invitation (8), steps (4) and tenure (1) of each member, the number of
+  // removals (2), and the two ids of each. Then the number of tokens (2), and for each its id (8),
+  // key (32), the length (1) and bytes of its answer key, and its state (1). Last, the number of
+  // expulsions (2), and the three numbers of each.
   core::Bytes encode() const;
   static core::Result<Roster> decode(core::BytesView bytes);
 
@@ -120,7 +127,9 @@ class Roster {
     core::IdMap<Contact> contacts;
     std::map<core::NodeId, core::NodeId> removals{};  // See Removal.
     TokenTable tokens{};
+    std::set<Expulsion> expulsions{};
 
+    void add_expulsions(const std::set<Expulsion>& more);
     void add_removals(const std::map<core::NodeId, core::NodeId>& more);
     friend bool operator==(const Shared&, const Shared&) = default;
   };
@@ -135,5 +144,11 @@ class Roster {
 // expelled their inviter or another user of their invitation, or does not hold their token valid.
 // Hosts that these members invited are included.
 std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware);
+
+// The expelled ids, and all earlier ids of their stores.
+std::set<core::NodeId> ids_of_expelled_hosts(const Roster& roster);
+// The members whose stores once had the id `former`, and were not expelled since. Copies of a store
+// count, too.
+std::vector<Contact> successors_of(core::NodeId former, const Roster& roster);
 
 }

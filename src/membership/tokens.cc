@@ -16,14 +16,14 @@ namespace {
 
 bool is_well_formed(const TokenEntry& token) {
   return token.id != 0 && token.key.size() == core::limits::key_hash_bytes &&
-         token.answer_key.size() == core::limits::key_hash_bytes &&
+         (token.answer_key.empty() || token.answer_key.size() == core::limits::key_hash_bytes) &&
          token.state <= TokenState::revoked;
 }
 
 }
 
 std::uint64_t hash_of(const TokenEntry& token) {
-  return core::mix(core::mix(token.id) + std::to_underlying(token.state));
+  return core::mix(core::mix(token.id + token.answer_key.size()) + std::to_underlying(token.state));
 }
 
 core::Result<TokenTable> TokenTable::from(std::span<const TokenEntry> entries) {
@@ -73,7 +73,8 @@ core::Result<void> TokenTable::add(const TokenEntry& token) {
                       "this cluster has had " + std::to_string(limits::tokens_max) +
                           " tokens, which is the limit: use starling invite instead");
   }
-  entries_.emplace(token.id, token);
+  auto& ours = entries_.try_emplace(token.id, token).first->second;
+  if (ours.answer_key.empty()) ours.answer_key = token.answer_key;
   return {};
 }
 
@@ -95,6 +96,7 @@ void TokenTable::merge(const TokenTable& other) {
   for (const auto& [id, theirs] : other.entries_) {
     auto& ours = entries_.try_emplace(id, theirs).first->second;
     ours.state = std::max(ours.state, theirs.state);
+    if (ours.answer_key.empty()) ours.answer_key = theirs.answer_key;
   }
   // A dropped token cannot return: the table stays full, and its largest id only decreases.
   while (entries_.size() > limits::tokens_max) entries_.erase(std::prev(entries_.end()));

@@ -21,7 +21,7 @@ enum class TokenState : std::uint8_t { valid, revoked };
 struct TokenEntry {
   std::uint64_t id = 0;
   core::Bytes key{};         // The hash of the token's public key.
-  core::Bytes answer_key{};  // Secret.
+  core::Bytes answer_key{};  // Secret. Empty while it is withheld: see "Expulsion" in README.md.
   TokenState state = TokenState::valid;
   friend bool operator==(const TokenEntry&, const TokenEntry&) = default;
 };

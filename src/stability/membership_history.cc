@@ -18,6 +18,7 @@ std::uint64_t hash_of(const MembershipInterval& interval) {
        {interval.id.value, interval.since.value, interval.until.value, interval.lost.value}) {
     hash = core::mix(hash ^ number);
   }
+  if (interval.former) hash = core::mix(hash ^ interval.former.value);
   return interval.is_member() ? hash : core::mix(hash ^ std::to_underlying(interval.reason));
 }
 

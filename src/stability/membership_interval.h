@@ -32,6 +32,7 @@ struct MembershipInterval {
   core::Hlc until = still;
   core::Hlc lost{};        // It has lost data stamped up to this reading; 0: none.
   RemovalReason reason{};  // Has no meaning for a member. The rules for records ignore it.
+  core::NodeId former{};   // The previous id of its store in this cluster; zero: none.
 
   constexpr bool is_member() const { return until == still; }
   constexpr bool is_expelled() const { return reason == RemovalReason::expelled; }
@@ -47,7 +48,8 @@ constexpr MembershipInterval common_to(const MembershipInterval& a, const Member
           .since = std::max(a.since, b.since),
           .until = std::min(a.until, b.until),
           .lost = std::max(a.lost, b.lost),
-          .reason = std::max(a.reason, b.reason)};
+          .reason = std::max(a.reason, b.reason),
+          .former = std::max(a.former, b.former)};
 }
 
 }

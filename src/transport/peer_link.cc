@@ -192,12 +192,10 @@ bool PeerLink::is_stuck_on_sign() {
 
 void PeerLink::on_bytes(core::BytesView bytes) {
   if (state_ == State::closed) return;
-  // A host could delay its introduction, unseen by operators, until its token has been revoked.
-  if (inviter_ && terms_.security.trust_of(peer_.node, tls().peer_key()) == PeerTrust::stranger &&
-      !is_vouched_for(PeerTrust::stranger)) {
+  if (has_lost_trust()) {
     ++counters_.strangers;
     buffer_.reset();
-    return fail("its voucher is no longer valid");
+    return fail("its key or its voucher is no longer valid");
   }
   heard_at_ = loop_.now().instant;
   signs_lasted_ = {};
@@ -473,6 +471,17 @@ bool PeerLink::is_welcome(bool may_be_asked) {
   return false;
 }
 
+// A host could delay its confirmation or its introduction, unseen by operators, until it has been
+// expelled or its token has been revoked. The node itself ends the links of members.
+bool PeerLink::has_lost_trust() {
+  const bool is_confirming = state_ == State::confirming && !keys_.empty();
+  if (!is_confirming && state_ != State::up) return false;
+  const auto trust = terms_.security.trust_of(peer_.node, tls().peer_key());
+  const bool needs_voucher =
+      is_confirming ? trust != PeerTrust::member : trust == PeerTrust::stranger;
+  return needs_voucher && !is_vouched_for(trust);
+}
+
 bool PeerLink::is_vouched_for(PeerTrust trust) {
   const auto& key = tls().peer_key();
   if (trust == PeerTrust::member) keys_ = {key};
@@ -481,7 +490,7 @@ bool PeerLink::is_vouched_for(PeerTrust trust) {
       peer_.node, key, peer_.voucher, trust != PeerTrust::stranger,
       [this](const identity::Signer& signer) {
         if (terms_.security.trust_of(signer.id, signer.key) != PeerTrust::member) return false;
-        if (terms_.security.is_revoked(signer.token)) return false;
+        if (terms_.security.is_revoked(signer.condition)) return false;
         if (signer.id != peer_.node) inviter_ = signer.id;
         return true;
       });

@@ -208,6 +208,7 @@ class PeerLink {
   // Sets keys_ if the peer is a member, or if its vouchers say so.
   bool is_vouched_for(node::PeerTrust trust);
   bool has_missed_keys() const;
+  bool has_lost_trust();
   // Whether the peer's key is that of the member that its hello names.
   bool is_member() const;
   void refuse(node::LinkRefusal reason);

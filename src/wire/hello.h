@@ -61,9 +61,10 @@ struct Welcome {
   core::Bytes voucher{};   // The inviting member's signature under the new member's key.
   core::Bytes decision{};  // The decision of the voters that the inviting member follows, if any.
   core::Bytes token_proof{};  // That the sender knows the token, too; also with a refusal.
-  // The whole answer to a probe: the sender's state, as app/ encodes it. With a voucher: the
-  // sender's signature with the token, if its settings contain that token.
+  // The whole answer to a probe: the sender's state, as app/ encodes it.
   core::Bytes report{};
+  // With a voucher: the sender's signature with the token, if its settings contain that token.
+  core::Bytes token_signature{};
 
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };

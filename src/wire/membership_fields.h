@@ -62,11 +62,18 @@ void fields(auto& pass, Is<membership::RosterEntry> auto& entry) {
   pass(FIELD(Invitation), entry.invitation);
   pass(FIELD(Steps), entry.standing.steps);
   pass(FIELD(Tenure), entry.standing.tenure, UpTo{membership::VoterStanding::Tenure::expired});
+  pass(FIELD(Former), entry.interval.former, or_none);
 }
 
 void fields(auto& pass, Is<membership::Removal> auto& removal) {
   pass(FIELD(Id), removal.id);
   pass(FIELD(By), removal.by);
+}
+
+void fields(auto& pass, Is<membership::Expulsion> auto& expulsion) {
+  pass(FIELD(Id), expulsion.id, or_none);
+  pass(FIELD(By), expulsion.by, or_none);
+  pass(FIELD(Mark), expulsion.mark);
 }
 
 void fields(auto& pass, Is<membership::TokenEntry> auto& token) {
@@ -87,6 +94,7 @@ void fields(auto& pass, Is<stability::MembershipInterval> auto& interval) {
   pass(FIELD(Until), interval.until);
   pass(FIELD(Lost), interval.lost);
   pass(FIELD(Reason), interval.reason, UpTo{stability::RemovalReason::expelled});
+  pass(FIELD(Former), interval.former, or_none);
 }
 
 void fields(auto& pass, Is<membership::Introduction> auto& ours) {
@@ -106,6 +114,8 @@ void fields(auto& pass, Is<membership::Introduction> auto& ours) {
                 AtMost{membership::limits::roster_removals_max, "removals"});
   pass.optional(FIELD(Tokens), ours.roster.tokens,
                 AtMost{membership::limits::tokens_max, "tokens"});
+  pass.optional(FIELD(Expulsions), ours.roster.expulsions,
+                AtMost{membership::limits::expulsions_max, "expulsions"});
 }
 
 }

@@ -212,6 +212,8 @@ void fields(auto& pass, Is<Welcome> auto& welcome) {
   pass.optional(FIELD(TokenProof), welcome.token_proof,
                 Blob{core::limits::key_hash_bytes, "proof"});
   pass.optional(FIELD(Report), welcome.report, Blob{core::limits::hello_bytes_max, "report"});
+  pass.optional(FIELD(TokenSignature), welcome.token_signature,
+                Blob{core::limits::hello_bytes_max, "signature"});
 }
 
 }

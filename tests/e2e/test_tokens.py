@@ -81,6 +81,18 @@ def lifecycle(a, b, c, d):
         contains(daemon("check-config", f"--peers-token={first[:31]}"), "32 to 1024 characters", "starling token create")
         contains(daemon("check-config", "--peers-token-file=/etc/passwd"), "chmod o=")
         contains(daemon("--print-config", f"--peers-token={first}"), 'token = "***"')
+    with checks.case("a token in the wrong place is not printed, and a file that exposes one causes a warning"):
+        for flag in ("token-file", "join", "seeds", "proxy", "tokn"):
+            assert "is valid" not in daemon("check-config", f"--peers-{flag}={first}")
+        daemon("check-config", first)
+        exposed = a.folder / "token.toml"
+        exposed.write_text(f"[peers]\ntoken = {first}")
+        daemon("check-config", f"--config={exposed}")
+        exposed.write_text(f'[peers]\ntoken = "{first}"')
+        exposed.chmod(0o644)
+        advice = daemon("check-config", f"--config={exposed}").partition("open to everybody: ")[2]
+        subprocess.run(advice.split(), check=True)
+        assert "warning" not in daemon("check-config", f"--config={exposed}")
     with checks.case("a host joins through a member that has no token in its settings"):
         a.start(peers__token_file=a.folder / "token", peers__founders=[a.name]).wait_ready()
         a.redis("SET", "price", "7")
@@ -131,7 +143,7 @@ def theft(a, b, c, d):
         expect_refused(start_empty(d, a, stolen), "is revoked")
     with checks.case("a token that has reached the thief before the members is not added by itself"):
         give(c, new_token(c))
-        await_log(c, "a host was expelled from this cluster, and may know the token")
+        await_log(c, "a former member may know the token")
         expect_refused(start_empty(d, c, token_of(c)), "has not been added")
     with checks.case("a host that joins through a member which has not heard is expelled when the members meet"):
         for node in (a, c):

@@ -1027,7 +1027,8 @@ void World::log_standing(std::size_t host, const ports::Batch& changes) const {
     const auto roster = membership::Roster::decode(meta == ports::Meta::roster ? bytes : "");
     if (!roster) continue;
     std::string members;
-    for (const auto& [id, since, until, lost, reason] : roster->membership_history().intervals()) {
+    for (const auto& [id, since, until, lost, reason, former] :
+         roster->membership_history().intervals()) {
       members += std::format(" {}:{}-{}", core::to_text(id).substr(0, 4), since.ms(),
                              until == stability::MembershipInterval::still
                                  ? std::string{}

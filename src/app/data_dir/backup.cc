@@ -168,13 +168,10 @@ core::Result<void> prepare(const fs::path& data_dir, bool holds_backup) {
   return make_durable(data_dir);
 }
 
-// A backup lacks later revocations and expulsions.
 core::Result<void> revoke_stored_tokens(ports::Store& store) {
   auto roster = read_roster(store);
   if (!roster) return std::unexpected(roster.error());
-  auto tokens = roster->tokens();
-  tokens.revoke_all({});
-  roster->set_tokens(std::move(tokens));
+  roster->distrust_tokens();
   ports::Batch batch;
   batch.meta.emplace_back(ports::Meta::roster, roster->encode());
   return write_durably(store, batch);

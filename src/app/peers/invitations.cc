@@ -33,7 +33,6 @@ struct Invitations::Job {
   identity::NodeKey key;
   Step step;
   Done done;
-  std::vector<std::pair<std::uint64_t, core::NodeId>> members{};  // With their invitations.
   std::set<core::NodeId> expelled{};
   std::vector<std::uint64_t> ended{};
   Outcome outcome{};
@@ -43,7 +42,6 @@ struct Invitations::Job {
     if (!stored) return std::unexpected(stored.error());
     Passes passes{key, stored->value_or(core::Bytes{})};
     const auto before = passes.encode();
-    for (const auto& [invitation, id] : members) passes.add_host(invitation, id);
     ended = passes.end_for(expelled);
     auto result = step(passes);
     const auto after = passes.encode();
@@ -123,9 +121,10 @@ void Invitations::revoke(std::uint64_t id, Done done) {
 
 void Invitations::admit(core::Bytes pass, core::Bytes joiner_key, Done done) {
   auto step = [pass = std::move(pass), joiner_key = std::move(joiner_key), key = ours_.key,
-               id = ours_.id, now = now_()](Passes& passes) -> Outcome {
+               id = ours_.id, next_expulsion = roster_.expulsions().size() + 1,
+               now = now_()](Passes& passes) -> Outcome {
     if (auto fine = passes.use(pass, joiner_key, now); !fine) return std::unexpected(fine.error());
-    return identity::make_voucher(key, id, joiner_key);
+    return identity::make_voucher(key, id, joiner_key, next_expulsion);
   };
   run(std::move(step), std::move(done));
 }
@@ -137,11 +136,7 @@ void Invitations::on_roster_changed() {
 
 void Invitations::run(Step step, Done done) {
   const auto job = std::make_shared<Job>(path_, ours_.key, std::move(step), std::move(done));
-  for (const auto& [id, member] : roster_.contacts())
-    job->members.emplace_back(member.invitation, id);
-  for (const auto& interval : roster_.membership_history().intervals()) {
-    if (interval.is_expelled()) job->expelled.insert(interval.id);
-  }
+  job->expelled = membership::ids_of_expelled_hosts(roster_);
   const auto finish = [this, job] {
     for (const auto id : job->ended) {
       on_notice_({core::Severity::info, "roster",

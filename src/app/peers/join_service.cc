@@ -171,6 +171,10 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
   }
   const auto theirs = membership::Roster::decode(joined.welcome.roster);
   if (!theirs) return std::unexpected(theirs.error());
+  if (theirs->contains(credentials.id)) {
+    parts_.peers.trust_inviter(joined);
+    return core::fail(core::Errc::refused, "it is still a member, and only needs a link");
+  }
   return membership::may_rejoin({credentials.id, holdings(), ours, *theirs, joined.inviter_key});
 }
 

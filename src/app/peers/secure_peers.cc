@@ -53,7 +53,7 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                       // The roster of a backup may list hosts that were expelled since.
                       // It also lists this host, so the node dials itself.
                       const bool is_barred = credentials_.restored_from && id != credentials_.id;
-                      return is_barred ? node::PeerTrust::stranger : node_->trust_of(id, key);
+                      return is_barred ? node::PeerTrust::stranger : trust_of(id, key);
                     },
                 .welcome =
                     [this](core::Bytes pass, core::Bytes joiner_key, auto answer) {
@@ -67,7 +67,12 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                              attempt_->enrolment->take(stream, first);
                     },
                 .answer_token = std::bind_front(&SecurePeers::answer_token, this),
-                .is_revoked = std::bind_front(&SecurePeers::is_revoked, this)} {}
+                .is_revoked =
+                    [this](std::uint64_t condition) {
+                      if (condition > identity::voucher_expulsions_max)
+                        return is_revoked(condition);
+                      return condition != 0 && condition <= node_->roster().expulsions().size();
+                    }} {}
 
 SecurePeers::~SecurePeers() = default;
 

@@ -92,8 +92,17 @@ class SecurePeers {
   // Whether the inviter is in this node's roster, or has signed with this node's token. Its answer
   // alone proves less: any host that has seen a roster with that token can make it.
   bool recognises_inviter(const Joined& joined) const;
-  // While a node waits for its cluster, it only answers probes.
-  void set_waiting(bool is_waiting) { is_waiting_ = is_waiting; }
+  // Lets a recognised inviter link without a voucher, until this node's roster changes. A node that
+  // was away for long may know neither the present members nor those that have vouched for them.
+  void trust_inviter(const Joined& joined);
+  enum class Belonging : std::uint8_t {
+    member,
+    forgotten,  // It may still invite, because an operator may decide that its side counts.
+    waiting,    // For its first cluster. It only answers probes.
+  };
+  void set_belonging(Belonging belonging) { belonging_ = belonging; }
+  // Fails if this node has no cluster to which an invitation or a token could lead.
+  core::Result<void> check_in_cluster() const;
   bool admits_by_token() const;
 
   // Makes another key for this node. The node stores what `done` receives, then asks for use_key().
@@ -114,6 +123,7 @@ class SecurePeers {
                std::move_only_function<void(wire::Welcome)> answer);
   wire::Welcome welcome_with(core::Bytes voucher) const;
   bool is_joining() const;
+  node::PeerTrust trust_of(core::NodeId id, core::BytesView key) const;
   void answer_token(const transport::TokenClaim& claim, transport::OnWelcome answer);
   bool is_revoked(std::uint64_t token) const;
   // Also for the node that asks: with a revoked token, an expelled host could pose as the cluster.
@@ -141,7 +151,13 @@ class SecurePeers {
   std::function<core::Bytes()> decision_ = [] { return core::Bytes{}; };
   std::optional<identity::JoinToken> token_;
   std::function<core::Bytes(core::NodeId)> report_ = [](core::NodeId) { return core::Bytes{}; };
-  bool is_waiting_ = false;
+  struct TrustedInviter {
+    core::Bytes key;
+    std::uint64_t token;
+    std::uint64_t roster_hash;
+  };
+  std::optional<TrustedInviter> trusted_inviter_;
+  Belonging belonging_ = Belonging::member;
   std::unique_ptr<Invitations> invitations_;
   std::unique_ptr<Attempt> attempt_;  // The running attempt to join another cluster.
   bool has_joined_ = false;           // The process is about to restart as a member of it.

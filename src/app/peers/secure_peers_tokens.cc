@@ -49,14 +49,26 @@ bool SecurePeers::recognises_inviter(const Joined& joined) const {
   STARLING_ASSERT(has_token());
   const auto statement = inviter_statement(joined.inviter_key, joined.key);
   return node_->trust_of({}, joined.inviter_key) == node::PeerTrust::member ||
-         identity::token_proved_by(joined.welcome.report, statement) == token_->key_hash();
+         identity::token_proved_by(joined.welcome.token_signature, statement) == token_->key_hash();
+}
+
+void SecurePeers::trust_inviter(const Joined& joined) {
+  trusted_inviter_ = TrustedInviter{joined.inviter_key, token_->id(), node_->roster().hash()};
+}
+
+node::PeerTrust SecurePeers::trust_of(core::NodeId id, core::BytesView key) const {
+  const auto trust = node_->trust_of(id, key);
+  const auto& inviter = trusted_inviter_;
+  const bool is_inviter = inviter && inviter->key == key && !is_revoked(inviter->token) &&
+                          inviter->roster_hash == node_->roster().hash();
+  return trust == node::PeerTrust::stranger && is_inviter ? node::PeerTrust::member : trust;
 }
 
 // A full table may have dropped the token, and would then never revoke it.
 bool SecurePeers::is_revoked(std::uint64_t token) const {
   const auto& tokens = node_->roster().tokens();
   if (tokens.find(token) != nullptr) return tokens.is(token, membership::TokenState::revoked);
-  return token != 0 && tokens.entries().size() >= membership::limits::tokens_max;
+  return tokens.entries().size() >= membership::limits::tokens_max;
 }
 
 core::Result<void> SecurePeers::check_not_revoked(std::uint64_t token) const {
@@ -67,14 +79,20 @@ core::Result<void> SecurePeers::check_not_revoked(std::uint64_t token) const {
           " is revoked: give this host a valid one (see starling token list on a member)");
 }
 
+core::Result<void> SecurePeers::check_in_cluster() const {
+  if (belonging_ != Belonging::waiting && !node_->has_left()) return {};
+  return core::fail(core::Errc::refused, "this node is in no cluster: run this on a member");
+}
+
 bool SecurePeers::admits_by_token() const {
-  return !is_waiting_ && !is_joining() && !credentials_.restored_from;
+  return check_in_cluster() && belonging_ == Belonging::member && !is_joining() &&
+         !credentials_.restored_from;
 }
 
 std::optional<membership::TokenEntry> SecurePeers::find_token(core::BytesView key) const {
-  const auto* const known = node_->roster().tokens().find(identity::id_of_key(key).value);
-  if (known != nullptr && known->key == key) return *known;
   if (token_ && token_->key_hash() == key) return roster_entry_of(*token_);
+  const auto* const known = node_->roster().tokens().find(identity::id_of_key(key).value);
+  if (known != nullptr && known->key == key && !known->answer_key.empty()) return *known;
   return std::nullopt;
 }
 
@@ -98,7 +116,7 @@ void SecurePeers::answer_token(const transport::TokenClaim& claim, transport::On
     transport::OnWelcome answer;
     core::Bytes proof;
     core::Result<core::Bytes> voucher{};
-    core::Bytes signature{};  // For recognises_inviter(); sent in place of a report.
+    core::Bytes signature{};  // For recognises_inviter().
 
     void end(wire::Welcome welcome) {
       welcome.token_proof = proof;
@@ -122,7 +140,7 @@ void SecurePeers::answer_token(const transport::TokenClaim& claim, transport::On
         const auto why = job->voucher ? refusal_of(claim, token) : job->voucher.error().detail;
         if (!why.empty()) return job->end({.refusal = why});
         auto welcome = welcome_with(*job->voucher);
-        welcome.report = std::move(job->signature);
+        welcome.token_signature = std::move(job->signature);
         job->end(std::move(welcome));
       });
   if (!is_taken) job->end({.refusal = "the member is busy, try again"});

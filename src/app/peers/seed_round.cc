@@ -22,6 +22,7 @@ enum ReportField : std::size_t {
   cluster_field,
   counts_asker_field,
   removal_field,  // The reason plus one; zero: none.
+  syncing_field,
   name_field,
 };
 
@@ -42,6 +43,7 @@ core::Bytes encode_report(const SeedReport& report) {
       core::little_endian(report.cluster.value),
       core::little_endian(report.counts_asker),
       core::little_endian(report.removal ? std::to_underlying(*report.removal) + 1U : 0U),
+      core::little_endian(report.is_syncing_founder),
       report.name};
   fields.insert(fields.end(), report.founders.begin(), report.founders.end());
   return node::encode_meta_list(fields);
@@ -62,7 +64,8 @@ core::Result<SeedReport> decode_report(core::BytesView bytes) {
                     .founders = {fields.begin() + name_field + 1, fields.end()},
                     .id = {number(id_field)},
                     .cluster = {number(cluster_field)},
-                    .counts_asker = number(counts_asker_field) != 0};
+                    .counts_asker = number(counts_asker_field) != 0,
+                    .is_syncing_founder = number(syncing_field) != 0};
   if (const auto removal = number(removal_field); removal != 0)
     report.removal = static_cast<stability::RemovalReason>(removal - 1);
   return report;

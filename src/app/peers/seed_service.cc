@@ -62,7 +62,8 @@ std::set<std::string> linked_addresses(const node::Status& status) {
 }
 
 SeedService::SeedService(Parts parts, core::Prng prng) : parts_{std::move(parts)}, prng_{prng} {
-  parts_.peers.set_waiting(parts_.settings.peers.has_token());
+  if (parts_.settings.peers.has_token())
+    parts_.peers.set_belonging(SecurePeers::Belonging::waiting);
   parts_.peers.offer_report(
       [this](core::NodeId asker) { return encode_report(report_for(asker)); });
 }
@@ -74,8 +75,15 @@ SeedService::Need SeedService::need_of(const node::Status& status) const {
     return Need::none;
   if (has_no_cluster(status, parts_.node.roster())) return Need::cluster;
   if (status.forgotten_by) return Need::readmission;
-  if (!is_in_contact(status)) return Need::contact;
+  if (!is_in_contact(status) || is_syncing_founder(status)) return Need::contact;
   return has_absentees(status) ? Need::absentees : Need::none;
+}
+
+bool SeedService::is_syncing_founder(const node::Status& status) const {
+  const auto& founders = parts_.settings.peers.founders;
+  const auto& roster = parts_.node.roster();
+  const auto ids = roster.size() + roster.forgotten_count();
+  return status.first_sync && founders.contains(status.name) && ids > 1 && ids <= founders.size();
 }
 
 SeedReport SeedService::report_for(core::NodeId asker) const {
@@ -96,13 +104,15 @@ SeedReport SeedService::report_for(core::NodeId asker) const {
           .id = status.id,
           .cluster = parts_.peers.cluster_of_data(),
           .counts_asker = roster.contains(asker),
-          .removal = roster.membership_history().removal_reason(asker)};
+          .removal = roster.membership_history().removal_reason(asker),
+          .is_syncing_founder = is_syncing_founder(status)};
 }
 
 void SeedService::on_status(const node::Status& status) {
   const auto need = need_of(status);
-  parts_.peers.set_waiting(need == Need::cluster || parts_.node.has_left() ||
-                           status.readiness == node::Readiness::forgotten);
+  using enum SecurePeers::Belonging;
+  const bool is_forgotten = status.readiness == node::Readiness::forgotten;
+  parts_.peers.set_belonging(need == Need::cluster ? waiting : is_forgotten ? forgotten : member);
   const bool may_find_members =
       need != Need::none && (!has_asked_ || parts_.joins.state() != JoinService::State::idle);
   if (may_find_members && status.readiness == node::Readiness::searching)
@@ -134,7 +144,8 @@ void SeedService::ask() {
     }
   }
   // A founder must not overlook a member. Any other node needs to find just one.
-  const bool asks_all = need_ == Need::cluster && peers.founders.contains(parts_.settings.name);
+  const bool asks_all = (need_ == Need::cluster || parts_.node.is_loading()) &&
+                        peers.founders.contains(parts_.settings.name);
   phase_ = Phase::asking;
   round_ = std::make_unique<SeedRound>(
       parts_.loop, parts_.peers,
@@ -157,9 +168,15 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   // Members may be off for weeks.
   if (need_ == Need::absentees)
     most = std::clamp(status.uptime / 10, seed_pause_unanswered, seed_pause_answered);
-  pause_ = std::min(2 * pause_, need_ == Need::cluster ? seed_pause_waiting : most);
+  const bool is_founding = need_ == Need::cluster || is_syncing_founder(status);
+  pause_ = std::min(2 * pause_, is_founding ? seed_pause_waiting : most);
   const bool can_act = status.is_running() && parts_.joins.state() == JoinService::State::idle;
   if (need_ == Need::none || !can_act) return rest(obstacle_);
+  if (membership::takes_over_founding(report_for({}), answers)) {
+    return found({core::Severity::warning, "founding",
+                  "the first founder has lost its disk before any other node was ready, so this "
+                  "node completes the founding. Writes that only that disk held are lost"});
+  }
   if (need_ == Need::absentees) return seek_absentees(answers, status);
   need_ == Need::cluster ? seek_cluster(answers) : seek_members(answers);
 }
@@ -170,7 +187,11 @@ void SeedService::seek_cluster(const SeedRound::Answers& answers) {
   const auto step = founding_.on_round(answers);
   if (founding_.state() == Founding::State::confirming) pause_ = seed_pause_min;
   if (const auto* const wait = std::get_if<Founding::Wait>(&step)) return rest(wait->reason);
-  if (std::holds_alternative<Founding::Found>(step)) return found();
+  if (std::holds_alternative<Founding::Found>(step)) {
+    return found(
+        {core::Severity::info, "founding",
+         "all founders are empty and no seed is a member: this node has founded a cluster"});
+  }
   const auto& address = std::get<Founding::Join>(step).address;
   parts_.joins.join_by_token(address, JoinService::Purpose::first_join,
                              [this, address](const std::string& why) {
@@ -178,12 +199,10 @@ void SeedService::seek_cluster(const SeedRound::Answers& answers) {
                              });
 }
 
-// The empty store already has a roster of one and a secret. It only has to stop waiting for data.
-void SeedService::found() {
-  const auto on_durable = [this](const node::LocalReply&) {
-    parts_.notice(
-        {core::Severity::info, "founding",
-         "all founders are empty and no seed is a member: this node has founded a cluster"});
+// The store already has a roster and a secret. It only has to stop waiting for data.
+void SeedService::found(core::Notice notice) {
+  const auto on_durable = [this, notice = std::move(notice)](const node::LocalReply&) {
+    parts_.notice(notice);
     on_status(parts_.node.status(parts_.loop.now()));
     rest({});
   };
@@ -197,6 +216,7 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
   const bool is_counted = std::ranges::any_of(answers, [](const auto& answer) {
     return answer.report.counts_asker && answer.report.stage != SeedReport::Stage::unready;
   });
+  const auto refusals = parts_.node.status(parts_.loop.now()).refused_peers;
   for (const auto& answer : answers) {
     const auto& [address, kind, report, error] = answer;
     if (kind == SeedAnswer::Kind::refused) {
@@ -208,6 +228,10 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
       obstacle = "the seed " + address + " belongs to another cluster";
       continue;
     }
+    // The first steps of a rejoin prove that it is a member: see SecurePeers::trust_inviter().
+    const bool is_stranger = !parts_.node.roster().membership_history().find(report.id) &&
+                             std::ranges::contains(refusals, address, &node::RefusedPeer::address);
+    if (is_stranger && report.counts_asker) return rejoin(answer);
     if ((report.removal || !is_counted) && report.stage != SeedReport::Stage::unready)
       return rejoin(answer);
     const auto* const contact = parts_.node.roster().find(report.id);

@@ -37,7 +37,6 @@ class SeedService {
   // The process is about to end: nothing new begins.
   void stop();
 
-  bool awaits_cluster() const { return need_ == Need::cluster; }
   // See node::Status::join_obstacle.
   const std::string& obstacle() const { return obstacle_; }
 
@@ -53,12 +52,13 @@ class SeedService {
 
   Need need_of(const node::Status& status) const;
   membership::SeedReport report_for(core::NodeId asker) const;
+  bool is_syncing_founder(const node::Status& status) const;
   void ask();
   void on_round(const SeedRound::Answers& answers);
   void seek_cluster(const SeedRound::Answers& answers);
   void seek_members(const SeedRound::Answers& answers);
   void seek_absentees(SeedRound::Answers answers, const node::Status& status);
-  void found();
+  void found(core::Notice notice);
   void rejoin(const membership::SeedAnswer& member);
   void dial(const std::string& address, std::string obstacle);
   void rest(std::string obstacle);

@@ -10,6 +10,10 @@ namespace starling::app {
 
 TokenService::TokenService(Parts parts)
     : parts_{std::move(parts)}, recorded_{parts_.roster.tokens()} {
+  read_now();
+}
+
+void TokenService::read_now() {
   const auto& path = parts_.settings.token_file;
   path.empty() ? on_read(parts_.settings.token) : on_read(config::read_token(path));
 }
@@ -43,15 +47,15 @@ void TokenService::on_read(const core::Result<std::string>& text) {
 
 void TokenService::offer_configured() {
   const auto& token = parts_.peers.token();
-  if (!token || is_offering_ || !parts_.peers.admits_by_token() ||
-      parts_.roster.tokens().is(token->id(), membership::TokenState::valid)) {
-    return;
-  }
+  if (!token || is_offering_ || !parts_.peers.admits_by_token()) return;
+  const auto& tokens = parts_.roster.tokens();
+  const bool is_valid = tokens.is(token->id(), membership::TokenState::valid);
+  if (is_valid && !tokens.find(token->id())->answer_key.empty()) return;
   node::LocalToken request{{}, node::LocalToken::Act::offer, roster_entry_of(*token)};
-  request.reply_to.answer = [this](const node::LocalReply& reply) {
+  request.reply_to.answer = [this, is_valid](const node::LocalReply& reply) {
     is_offering_ = false;
     const auto* const result = std::get_if<node::AdminResult>(&reply);
-    if (result == nullptr || result->is_done) return;
+    if (result == nullptr || result->is_done || is_valid) return;
     warn(offer_problem_,
          "no host can join with the token in this node's settings: " + result->text);
   };
@@ -82,14 +86,21 @@ void TokenService::carry_out(const node::ReplyTo& reply_to, const resp::TokenCom
     const auto configured = parts_.peers.token().transform(&identity::JoinToken::id);
     return reply_to.answer(node::AdminResult{true, views::tokens_json(parts_.roster, configured)});
   }
+  if (auto fine = parts_.peers.check_in_cluster(); !fine) return refuse(fine.error().detail);
   if (!parts_.peers.admits_by_token())
-    return refuse("this node has yet to join its cluster: run this on a member");
+    return refuse("this node has yet to rejoin its cluster: run this on a member");
   if (command.act == Act::revoke)
     return parts_.submit(
         node::LocalToken{reply_to, node::LocalToken::Act::revoke, {.id = command.id}});
   const auto token = identity::JoinToken::parse(command.token);
   if (!token) return refuse(token.error().detail);
-  parts_.submit(node::LocalToken{reply_to, node::LocalToken::Act::add, roster_entry_of(*token)});
+  // Automation installs and adds a token on every host, even on one that has missed an expulsion.
+  // So the answer key of a configured token is left to offer_configured().
+  read_now();
+  auto entry = roster_entry_of(*token);
+  if (parts_.peers.token().transform(&identity::JoinToken::id) == entry.id)
+    entry.answer_key.clear();
+  parts_.submit(node::LocalToken{reply_to, node::LocalToken::Act::add, std::move(entry)});
 }
 
 void TokenService::warn(std::string& last, const std::string& problem) {

@@ -40,6 +40,7 @@ class TokenService {
   void carry_out(const node::ReplyTo& reply_to, const resp::TokenCommand& command);
 
  private:
+  void read_now();  // Blocks.
   void read_again();
   void on_read(const core::Result<std::string>& text);
   void offer_configured();

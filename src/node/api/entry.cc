@@ -37,12 +37,14 @@ core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entr
   if (history.is_forgotten(entry.id)) {
     return core::fail(core::Errc::refused, "the cluster has forgotten this node's next id already");
   }
-  history.add({.id = entry.id, .since = {core::holds(Guard::entry_since) ? 1U : 0U}});
-  if (auto fine = roster.follow(history); !fine) return std::unexpected(fine.error());
-
   // A restored store has had an id in between, which the members have never seen.
   if (history.find(identity.id) || !history.find(identity.former_id))
     identity.former_id = identity.id;
+  history.add({.id = entry.id,
+               .since = {core::holds(Guard::entry_since) ? 1U : 0U},
+               .former = history.find(identity.former_id) ? identity.former_id : core::NodeId{}});
+  if (auto fine = roster.follow(history); !fine) return std::unexpected(fine.error());
+
   identity.phase = StoredIdentity::Phase::entered;
   identity.id = entry.id;
   identity.key = std::move(entry.key);

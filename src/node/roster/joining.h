@@ -155,6 +155,8 @@ class Joining {
   void on_committed();
   void note_loss();
   void expel_forgotten(core::NodeId id, const ReplyTo& reply_to);
+  // Whether every other member has shown a roster that equals ours. Asks those that have not.
+  bool confirm_roster();
   void drop_member(core::NodeId id, bool closes_link = true);
 
   bool misses_member() const;

@@ -114,6 +114,11 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
   if (auto fine = rosters_.newest().follow(std::move(history)); !fine) return fine;
 
   // Every check has passed. From here on nothing can fail.
+  if (reason == RemovalReason::expelled) {
+    const auto seed = core::mix(options_.run_seed ^ options_.id.value);
+    const auto mark = core::mix(seed) ^ core::mix(seed ^ clock_.hlc().value);
+    for (const auto id : ids) rosters_.newest().add_expulsion({id, options_.id, mark});
+  }
   for (const auto id : ids) {
     const auto* const member = before.find(id);
     if (member == nullptr) continue;
@@ -131,12 +136,23 @@ void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
   if (rosters_.newest().membership_history().find(id)->is_expelled())
     return reply(reply_to, true, core::to_text(id) + " was expelled already; nothing has changed");
   const auto revoked = revoked_tokens_text(rosters_.newest());
-  if (auto fine = remove_members({&id, 1}, RemovalReason::expelled); !fine)
+  std::vector ids{id};
+  std::string successors;
+  for (const auto& member : membership::successors_of(id, rosters_.newest())) {
+    // The others are clones, or an operator has invited them, as after a restore.
+    const bool goes =
+        member.id != options_.id && rosters_.newest().tokens().find(member.invitation) != nullptr;
+    if (goes) ids.push_back(member.id);
+    successors += goes ? ". It has rejoined with a token as " + membership::called(member) +
+                             ", which is expelled, too"
+                       : ". " + membership::called(member) + " has its store or a copy, and stays";
+  }
+  if (auto fine = remove_members(ids, RemovalReason::expelled); !fine)
     return reply(reply_to, false, fine.error().detail);
   const auto text =
-      core::to_text(id) +
-      " was forgotten already, and is expelled now. Its invitation ends when its inviter hears of "
-      "this. Hosts that have joined meanwhile stay: look for them in starling members" +
+      core::to_text(id) + " was forgotten already, and is expelled now" + successors +
+      ". Its invitation ends when its inviter hears of "
+      "this. Other hosts that have joined meanwhile stay: look for them in starling members" +
       revoked;
   out_.notice(core::Severity::info, "roster", text);
   reply(reply_to, true, text);
@@ -202,10 +218,7 @@ void Joining::on_forget(const LocalForget& request) {
 
 // The members of the backup may still run, and hold records that the backup lacks.
 void Joining::forget_all_others() {
-  // The backup also lacks later revocations and expulsions.
-  auto tokens = rosters_.newest().tokens();
-  tokens.revoke_all({});
-  rosters_.newest().set_tokens(std::move(tokens));
+  rosters_.newest().distrust_tokens();
   auto history = rosters_.newest().membership_history();
   for (const auto id : rosters_.newest().ids()) {
     if (id == options_.id) continue;

@@ -8,18 +8,19 @@
 namespace starling::node {
 namespace {
 
-core::Result<membership::TokenTable> tokens_after(const LocalToken& request,
+core::Result<membership::TokenTable> tokens_after(LocalToken request,
                                                   const membership::Roster& roster) {
   auto tokens = roster.tokens();
   const auto id = request.token.id;
-  const bool has_expelled = std::ranges::any_of(roster.membership_history().intervals(),
-                                                &stability::MembershipInterval::is_expelled);
+  const bool has_expelled = !roster.expulsions().empty();
   // The expelled host may have received the same settings before any member read them.
   if (request.act == LocalToken::Act::offer && has_expelled && tokens.find(id) == nullptr) {
     return core::fail(core::Errc::refused,
-                      "a host was expelled from this cluster, and may know the token " +
-                          core::to_hex(id) + ". If it cannot, run starling token add FILE");
+                      "this cluster has expelled a host or began from a backup, so a former member "
+                      "may know the token " +
+                          core::to_hex(id) + ". If none can, run starling token add FILE");
   }
+  if (request.act == LocalToken::Act::offer) request.token.answer_key.clear();
   const auto done =
       request.act == LocalToken::Act::revoke ? tokens.revoke(id) : tokens.add(request.token);
   if (!done) return std::unexpected(done.error());
@@ -28,20 +29,42 @@ core::Result<membership::TokenTable> tokens_after(const LocalToken& request,
 
 }
 
+bool Joining::confirm_roster() {
+  auto peers = rosters_.newest().ids();
+  std::erase(peers, options_.id);
+  if (!std::ranges::all_of(peers, [this](auto peer) { return links_.is_up(peer); })) return false;
+  const auto parts = rosters_.newest().parts();
+  std::erase_if(peers, [&](core::NodeId peer) {
+    const auto theirs = parts_of_peers_.find(peer);
+    return theirs != parts_of_peers_.end() && theirs->second == parts;
+  });
+  for (const auto peer : peers) on_other_roster(peer);
+  return peers.empty();
+}
+
 void Joining::on_token(const LocalToken& request) {
   if (storage_.is_renewing())
     return reply(request.reply_to, false, "this node is restarting, try again");
   auto tokens = tokens_after(request, rosters_.newest());
-  // At once: a refused offer is repeated, and must not cost a sync each time.
+  // At once: an offer is repeated, and must not cost a sync each time.
   if (!tokens)
     return out_.at_once(Reply{request.reply_to.answer, AdminResult{false, tokens.error().detail}});
-  rosters_.newest().set_tokens(*std::move(tokens));
+  const auto before = rosters_.newest().tokens();
+  if (*tokens != before) rosters_.newest().set_tokens(*tokens);
+  if (request.act == LocalToken::Act::offer) {
+    // A member's roster with this token was sent after any expulsion that the token must outlast.
+    if (confirm_roster() && tokens->add(request.token)) rosters_.newest().set_tokens(*tokens);
+    if (*tokens == before)
+      return out_.at_once(Reply{request.reply_to.answer, AdminResult{true, {}}});
+  }
   commit();
   reply(request.reply_to, true,
         "the token " + core::to_hex(request.token.id) +
             (request.act == LocalToken::Act::revoke
                  ? " is revoked on every member that learns of this; hosts that have used it stay "
                    "members"
+             : tokens->find(request.token.id)->answer_key.empty()
+                 ? " is valid: hosts can join through the members that have it in their settings"
                  : " is valid: hosts can join with it through any member"));
 }
 

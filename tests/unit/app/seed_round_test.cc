@@ -7,8 +7,8 @@ namespace starling::app::seed_round_test {
 using membership::SeedReport;
 
 TEST_CASE("the report of a seed survives encoding, and an invalid one is refused") {
-  SeedReport report{SeedReport::Stage::open,         7, "a", {"a", "b"}, {1}, {2}, true,
-                    stability::RemovalReason::absent};
+  SeedReport report{SeedReport::Stage::open,          7,   "a", {"a", "b"}, {1}, {2}, true,
+                    stability::RemovalReason::absent, true};
   const auto bytes = encode_report(report);
   CHECK(decode_report(bytes).value() == report);
   for (std::size_t size = 0; size < bytes.size(); ++size)

@@ -180,6 +180,9 @@ TEST_CASE("a valid token brings a voucher, which ends with the token") {
   CHECK(welcome.secret == member.credentials.secret);
   CHECK_FALSE(welcome.roster.contains(token_text));
   SUBCASE("while it is valid") { CHECK(member.links_with(welcome.voucher)); }
+  SUBCASE("without the id of its signer") {
+    CHECK_FALSE(member.links_with(welcome.voucher.replace(0, 8, 8, '\0')));
+  }
   SUBCASE("after its revocation") {
     REQUIRE(member.change(Act::revoke));
     CHECK_FALSE(member.links_with(welcome.voucher));
@@ -212,9 +215,22 @@ TEST_CASE("the voucher of an unknown token counts, unless a full table may have 
     node::Persisted persisted;
     persisted.roster = roster.encode();
     Host member{std::move(persisted)};
-    const auto voucher = identity::make_voucher(key, key.id(), key_of(host_key).hash(), full + 1);
+    const auto voucher = identity::make_voucher(key, key.id(), key_of(host_key).hash(), ~0ULL);
     CHECK(member.links_with(*voucher) == (count < full));
     CHECK_FALSE(member.peers->security().is_revoked(0));
+  }
+}
+
+TEST_CASE("the unused voucher of an invited host ends with the next expulsion") {
+  const auto key = key_of(0);
+  membership::Roster roster{membership::Contact{.id = key.id(), .key = key.hash()}};
+  roster.add_expulsion({{7}, key.id(), 1});
+  node::Persisted persisted;
+  persisted.roster = roster.encode();
+  for (const auto condition : {0U, 1U, 2U}) {
+    Host member{persisted};
+    const auto voucher = identity::make_voucher(key, key.id(), key_of(host_key).hash(), condition);
+    CHECK(member.links_with(*voucher) == (condition != 1));
   }
 }
 
@@ -264,7 +280,7 @@ TEST_CASE("a revoked token is refused by name, although the settings still have 
 TEST_CASE("a token that is only in the settings admits nobody, but a waiting node reports") {
   Host host;
   CHECK(reveals_nothing(host.answer_to(host_key, proof_of(host.token))));
-  host.peers->set_waiting(true);
+  host.peers->set_belonging(SecurePeers::Belonging::waiting);
   CHECK(reveals_nothing(host.answer_to(host_key, proof_of(host.token))));
   const auto answer = host.answer_to(host_key, proof_of(host.token), true);
   CHECK(answer == wire::Welcome{.token_proof = answer.token_proof, .report = "the report"});

@@ -172,13 +172,12 @@ TEST_CASE("a pass admits as many hosts as it says, until it expires") {
   CHECK_FALSE(Passes{key_b(), {}}.use(pass, first, {1000}));
 }
 
-TEST_CASE("a pass ends when one of its hosts is expelled, also under a later id") {
+TEST_CASE("a pass ends when one of its hosts is expelled") {
   Passes passes{key_a(), {}};
   const auto pass = passes.make(9, {1000});
   const auto other = passes.make(9, {1000});
   CHECK(passes.use(pass, sha256("1"), {5}));
-  passes.add_host(id_of_pass(pass), {7});
-  CHECK(passes.end_for({core::NodeId{7}}) == std::vector{id_of_pass(pass)});
+  CHECK(passes.end_for({id_of_key(sha256("1"))}) == std::vector{id_of_pass(pass)});
   Passes later{key_a(), passes.encode()};
   CHECK(later.use(pass, sha256("1"), {5}).error().detail.contains("expelled"));
   CHECK(later.use(other, sha256("2"), {5}));

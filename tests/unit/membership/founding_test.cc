@@ -110,7 +110,16 @@ class World {
       stage = stage_of_member(host.is_synced, host.disk.roster.size(),
                               flaw_ == Flaw::no_forming ? 0 : founders.size());
     }
-    return {stage, host.process->run, host.name, founders, {}, {host.disk.cluster}};
+    return {stage,
+            host.process->run,
+            host.name,
+            founders,
+            {},
+            {host.disk.cluster},
+            false,
+            {},
+            stage == Stage::unready && founders.contains(host.name) &&
+                host.disk.roster.size() <= founders.size()};
   }
 
   void step(Host& host) {
@@ -118,6 +127,7 @@ class World {
       host.process = Process{++runs_, {host.name, founders}};
     } else if (host.disk.cluster != 0) {
       sync(host, any_host());
+      if (!host.is_synced) ask(host, *host.process);
     } else if (host.process->unwritten.cluster != 0) {
       host.disk = host.process->unwritten;
       host.disk.roster.insert(host.process->run);
@@ -147,7 +157,7 @@ class World {
     }
   }
 
-  void ask(const Host& host, Process& process) {
+  void ask(Host& host, Process& process) {
     if (process.unasked.empty()) process.unasked = prng_.sample<std::size_t>({0, 1, 2}, 3);
     const auto& seed = hosts_[process.unasked.back()];
     process.unasked.pop_back();
@@ -157,7 +167,12 @@ class World {
       process.answers.push_back({seed.name, Kind::reported, report_of(seed)});
     }
     if (!process.unasked.empty()) return;
-    const auto next = process.founding.on_round(std::exchange(process.answers, {}));
+    const auto answers = std::exchange(process.answers, {});
+    if (host.disk.cluster != 0) {
+      host.is_synced = takes_over_founding(report_of(host), answers);
+      return;
+    }
+    const auto next = process.founding.on_round(answers);
     if (const auto* join = std::get_if<Founding::Join>(&next))
       process.inviter = static_cast<std::size_t>(join->address[0] - 'a');
     if (std::holds_alternative<Founding::Found>(next)) process.unwritten.cluster = process.run;
@@ -197,6 +212,37 @@ TEST_CASE("founding: a lost disk leads to a second cluster only if a rule is swi
   CHECK(first_split_after_lost_disk(World::Flaw::none) == 0);
   CHECK(first_split_after_lost_disk(World::Flaw::joiner_says_waiting) != 0);
   CHECK(first_split_after_lost_disk(World::Flaw::no_forming) != 0);
+}
+
+TEST_CASE("founding: it completes although a founder loses its disk") {
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    CAPTURE(seed);
+    World world{seed, 1};
+    REQUIRE(world.run());
+    REQUIRE(world.is_complete());
+  }
+}
+
+TEST_CASE("founding: one founder takes over, and only if no node can have more data") {
+  const auto syncing = [](const std::string& name) {
+    auto answer = from(name, Stage::unready);
+    answer.report.is_syncing_founder = true;
+    return answer;
+  };
+  const auto b = syncing("b").report;
+  CHECK(takes_over_founding(b, Answers{from("a"), syncing("c")}));
+  CHECK_FALSE(takes_over_founding(syncing("c").report, Answers{from("a"), syncing("b")}));
+  CHECK_FALSE(takes_over_founding(b, Answers{from("c")}));
+  CHECK_FALSE(takes_over_founding(b, Answers{from("a"), from("c", Stage::unready)}));
+  CHECK_FALSE(takes_over_founding(b, Answers{from("a"), from("c", Stage::busy)}));
+  CHECK_FALSE(takes_over_founding(b, Answers{from("a"), from("c"), {"d:1", Kind::refused}}));
+}
+
+TEST_CASE("founding: a refusal is not reported as silence") {
+  Founding founding{"d", founders};
+  founding.on_round(Answers{from("a", Stage::unready)});
+  const auto step = founding.on_round(Answers{{"a:1", Kind::refused, {}, "revoked"}});
+  CHECK(std::get<Founding::Wait>(step).reason == "a seed refuses this node (seed a:1: revoked)");
 }
 
 TEST_CASE("founding: only the first founder founds, and only with all others") {

@@ -78,7 +78,7 @@ TEST_CASE("the stored form decodes to the same roster") {
   const auto roster = Roster::from(contents).value();
   CHECK(Roster::decode(roster.encode()).value() == roster);
   CHECK(Roster::decode(Roster{}.encode()).value() == Roster{});
-  CHECK(Roster{}.encode() == std::string("\x07\0\0\0\0\0\0\0\0", 9));
+  CHECK(Roster{}.encode() == std::string("\x07\0\0\0\0\0\0\0\0\0\0", 11));
 }
 
 TEST_CASE("a malformed stored form is refused") {
@@ -163,6 +163,20 @@ TEST_CASE("a host that joined with the invitation of an expelled node counts as 
   CHECK(invitees_of_expelled(aware, unaware) == std::vector{core::NodeId{4}});
   CHECK(Roster::decode(aware.encode()).value() == aware);
   CHECK(unaware.with(aware).forgotten_by({2}) == core::NodeId{3});
+}
+
+TEST_CASE("the ids of one store are traced in both directions, even around a forged cycle") {
+  using enum stability::RemovalReason;
+  const auto gone = [](std::uint64_t id, std::uint64_t former, stability::RemovalReason reason) {
+    return stability::MembershipInterval{{id}, {}, {5}, {}, reason, {former}};
+  };
+  const auto roster = Roster::from({{{{.id = {5}, .former = {2}}}, {{.id = {6}, .former = {3}}}},
+                                    {gone(1, 2, absent), gone(2, 1, absent), gone(3, 2, expelled),
+                                     gone(4, 0, absent)}})
+                          .value();
+  CHECK(ids_of_expelled_hosts(roster) == std::set<core::NodeId>{{1}, {2}, {3}});
+  CHECK(successors_of({1}, roster) == std::vector{*roster.find({5})});
+  CHECK(Roster::decode(roster.encode()).value() == roster);
 }
 
 }

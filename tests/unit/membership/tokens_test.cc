@@ -36,6 +36,11 @@ Roster removing(Roster roster, core::NodeId id,
   return roster;
 }
 
+Roster marking(Roster roster, std::uint64_t mark, core::NodeId by = {1}) {
+  roster.add_expulsion({{3}, by, mark});
+  return roster;
+}
+
 // Three members, and the token 10.
 Roster cluster() { return adding(make_roster({{{1}}, {{2}}, {{3}}}), 10); }
 
@@ -51,7 +56,7 @@ TEST_CASE("tokens unite, and a revocation wins") {
 
 TEST_CASE("a change of a token is noticed, sent in its part, and stored") {
   const auto ours = cluster();
-  for (const auto& theirs : {adding(ours, 11), revoking(ours, 10)}) {
+  for (const auto& theirs : {adding(ours, 11), revoking(ours, 10), marking(ours, 77)}) {
     CHECK(theirs.hash() == ours.hash());
     CHECK(theirs.hash_of_keys() != ours.hash_of_keys());
     const auto parts = parts_that_differ(ours.parts(), theirs.parts());
@@ -74,6 +79,33 @@ TEST_CASE("a token survives an expulsion only if it was added with knowledge of 
   CHECK(valid_after_merge(aware, adding(cluster(), 12)) == Ids{11});
   CHECK(valid_after_merge(aware, adding(cluster(), 11)) == Ids{11});
   CHECK(valid_after_merge(aware, adding(removing(cluster(), {2}), 12)).empty());
+}
+
+TEST_CASE("to repeat an expulsion is not to have heard of it") {
+  const auto first = marking(removing(cluster(), {3}), 77);
+  const auto second = marking(removing(cluster(), {3}), 88);
+  CHECK(valid_after_merge(first, adding(first, 11)) == Ids{11});
+  CHECK(valid_after_merge(first, adding(second, 12)).empty());
+  CHECK(valid_after_merge(adding(first.with(second), 11), adding(second, 12)) == Ids{11});
+  CHECK(valid_after_merge(adding(first, 11), adding(second, 11)) == Ids{11});
+}
+
+TEST_CASE("a repeated expulsion protects new hosts only if a known member has repeated it") {
+  const auto aware = marking(removing(cluster(), {3}), 77);
+  const auto other =
+      removing(cluster().with(make_roster({{.id = {4}, .inviter = {2}, .invitation = 10}})), {3});
+  CHECK(invitees_of_expelled(aware, marking(other, 88, {4})) == std::vector{core::NodeId{4}});
+  CHECK(invitees_of_expelled(aware, marking(other, 88, {2})).empty());
+  CHECK(invitees_of_expelled(aware, marking(other, 88, {4}).with(aware)).empty());
+}
+
+TEST_CASE("an answer key that was withheld spreads later") {
+  auto withheld = cluster();
+  withheld.set_tokens(*TokenTable::from(std::vector{TokenEntry{10, token(10).key}}));
+  CHECK(Roster::decode(withheld.encode()).value() == withheld);
+  CHECK(withheld.hash_of_keys() != cluster().hash_of_keys());
+  CHECK(withheld.with(cluster()) == cluster());
+  CHECK(cluster().with(withheld) == cluster());
 }
 
 TEST_CASE("hosts that an unaware member has admitted share the fate of their token") {

@@ -40,6 +40,23 @@ TEST_CASE("a forgotten member leaves the roster and the status, and is not diall
   CHECK(stored->membership_history().is_forgotten({2}));
 }
 
+TEST_CASE(
+    "the answer key of a configured token is withheld while a member may know of an expulsion") {
+  FakePair pair;
+  pair.start();
+  pair.partition();
+  const core::Bytes key(32, 'k');
+  const auto key_after_offer = [&] {
+    pair.a.deliver(
+        LocalToken{pair.a.make_reply_to(++pair.a.tickets), LocalToken::Act::offer, {7, key, key}});
+    pair.a.pass(1s);
+    return pair.a.node.roster().tokens().entries().at(7).answer_key;
+  };
+  for (int second = 0; second < 60; ++second) REQUIRE(key_after_offer().empty());
+  REQUIRE(said(pair.a, "n2", false).contains("is forgotten"));
+  CHECK(key_after_offer() == key);
+}
+
 TEST_CASE("expelling a host that was already forgotten revokes all tokens once, and says so") {
   FakePair pair;
   pair.start();

@@ -1,0 +1,205 @@
+"""Tokens and expulsions while members are away or change their ids. Each case has a cluster of its own.
+
+Arguments: the names of the cases to run; none for all.
+"""
+import json
+import pathlib
+import secrets
+import shutil
+import sys
+import tempfile
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+
+from checks import Checks, contains, equal  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
+
+checks = Checks()
+OLD, NEW = secrets.token_hex(24), secrets.token_hex(24)
+
+
+def start(node, token, *seeds, founders=()):
+    return node.start(peers__token=token, peers__seeds=[seed.peer_address for seed in seeds], peers__founders=list(founders))
+
+
+def form(first, *others):
+    start(first, OLD, founders=[first.name]).wait_ready()
+    wait_until(lambda: states(first), 30, "the first token", 0.1)
+    for node in others:
+        start(node, OLD, first).wait_ready()
+    first.cluster.wait_linked([node.name for node in (first, *others)])
+
+
+def kill(*nodes):
+    for node in nodes:
+        node.kill()
+
+
+def wipe(node):
+    node.kill()
+    shutil.rmtree(node.folder)
+    return node
+
+
+def expel(node, whom):
+    return node.cli("forget", whom, "--expel", "--yes", check=True).stdout
+
+
+def add(node, token):
+    (node.folder / "token").write_text(token)
+    node.cli("token", "add", node.folder / "token", check=True)
+
+
+def states(node):
+    return [one["state"] for one in json.loads(node.cli("token", "list", "--json", check=True).stdout)["tokens"]]
+
+
+def await_log(node, text):
+    wait_until(lambda: text in node.log(), 30, f"{text!r} in the log of {node.name}", 0.1)
+
+
+def await_members(node, count):
+    wait_until(lambda: node.status()["roster_members"] == count, 30, f"{count} members on {node.name}", 0.1)
+
+
+def repeat_expulsion(a, b, stolen, thief):
+    form(a, b, stolen)
+    kill(b, stolen)
+    expel(a, stolen.name)
+    a.kill()
+    start(thief, OLD, b.start().wait_ready()).wait_ready(60)
+    expel(thief, stolen.name)
+    add(thief, NEW)
+    wait_until(lambda: sorted(states(b)) == ["revoked", "valid"], 30, "the thief's token on edge-b", 0.1)
+
+
+def expect_no_thief(a, b):
+    for node in (a.start().wait_ready(), b):
+        wait_until(lambda: states(node) == ["revoked"] * 2, 30, f"the revocation on {node.name}", 0.1)
+        await_members(node, 2)
+
+
+def thief_leaves(a, b, c, d):
+    """a thief who repeats the expulsion and leaves cannot leave a token behind"""
+    repeat_expulsion(a, b, c, d)
+    d.cli("leave", "--yes", check=True)
+    expect_no_thief(a, b)
+
+
+def thief_stays(a, b, c, d):
+    """a thief who repeats the expulsion and stays is expelled"""
+    repeat_expulsion(a, b, c, d)
+    expect_no_thief(a, b)
+
+
+def rejoined(a, b, *_):
+    """expelling an old id also expels the id under which its host has rejoined"""
+    form(a, b)
+    old = b.status()["id"]
+    b.cli("leave", "--yes", check=True)
+    await_members(a, 1)
+    b.stop()
+    b.start()
+    await_members(a, 2)
+    contains(expel(a, old), "rejoined with a token as edge-b")
+    equal(a.status()["roster_members"], 1)
+
+
+def copied(a, b, c, d):
+    """an invitation ends although its inviter has never seen the expelled id"""
+    line = a.start().wait_ready().invitation(9)
+    for node in (b, c):
+        node.start().wait_ready().cli("join", line, check=True)
+    a.cluster.wait_linked([a.name, b.name, c.name])
+    kill(a, c)
+    shutil.copytree(c.folder / "data", d.folder / "data")
+    d.start()
+    await_members(b, 4)
+    expel(b, d.name)
+    wipe(d)
+    await_log(a.start(), "has ended, because a host that used it was expelled")
+    contains(d.start().wait_ready().cli("join", line).stderr, "was expelled")
+
+
+def false_seed(a, b, c, d):
+    """a member that has missed an expulsion does not enable the expelled host to answer for a new token"""
+    form(a, b, c)
+    kill(b, c)
+    expel(a, c.name)
+    add(a, NEW)
+    a.kill()
+    c.start().wait_running()
+    add(start(b, NEW, a).wait_ready(), NEW)  # As the Ansible role does.
+    wait_until(lambda: len(states(c)) == 2, 30, "the new token on edge-c", 0.1)
+    await_log(start(d, NEW, c), "does not know the token")
+
+
+def restored(a, b, *_):
+    """a cluster that begins from a backup does not add the token of its settings, which may have been revoked since"""
+    form(a)
+    backup = a.cluster.folder / "backup"
+    a.cli("backup", backup, check=True)
+    a.kill()
+    shutil.rmtree(a.folder / "data")
+    a.cli("restore", backup, "--data-dir", a.folder / "data", check=True)
+    await_log(start(a, NEW), "run starling token add FILE")
+    equal(states(a), ["revoked"])
+    add(a, NEW)
+    start(b, NEW, a).wait_ready()
+
+
+def rotation(a, b, c, d):
+    """a token is rotated by restarts alone: one by one, and then all at once while a member is away"""
+    form(a, b)
+    start(c, NEW, a)
+    b.stop()
+    start(b, NEW, a)
+    c.wait_ready(60)  # Through a member that still has the old token.
+    kill(a, b, c)
+    third = secrets.token_hex(24)
+    for node in (d, a, b):
+        start(node, third, a)
+    d.wait_ready(60)
+
+
+def replaced(a, b, c, d):
+    """a member returns although all others were replaced twice while it was off"""
+    form(a, b)
+    before = b.status()["id"]
+    b.kill()
+    for old, new in (a, c), (c, d):
+        start(new, OLD, old).wait_ready(60)
+        old.cli("leave", "--yes", check=True)
+        old.kill()
+    d.redis("SET", "later", "1")
+    start(b, OLD, d).wait_ready()
+    wait_until(lambda: b.redis("GET", "later"), 60, "the key on edge-b", 0.1)
+    equal(b.status()["id"], before)
+
+
+def lost_founder(a, b, c, _):
+    """the founding completes although the first founder loses its disk before another node is ready"""
+    def begin(node):
+        return start(node, OLD, a, b, founders=[a.name, b.name])
+
+    begin(a)
+    begin(b)
+    wait_until(lambda: "was invited by the member" in b.log(), 30, "the join of edge-b", 0.005)
+    wipe(a)
+    for node in (begin(a), b, begin(c)):
+        node.wait_ready(60)
+    print("took over:", "completes the founding" in b.log())
+
+
+for case in (thief_leaves, thief_stays, rejoined, copied, false_seed, restored, rotation, replaced, lost_founder):
+    if sys.argv[1:] and case.__name__ not in sys.argv:
+        continue
+    with tempfile.TemporaryDirectory(prefix="starling-") as folder:
+        cluster = Cluster(pathlib.Path(folder, "c"), 4)
+        checks.nodes = cluster.nodes
+        try:
+            with checks.case(case.__doc__):
+                case(*cluster.nodes)
+        finally:
+            cluster.destroy()
+checks.end()
