@@ -114,12 +114,20 @@ void Stability::raise_frontiers(core::NodeId member, core::Cut cut,
 
 // One member may have admitted the writer with an earlier `since`, and taken the record then. The
 // members that hold the record now acknowledge it only when all others are known to hold it, too.
-bool Stability::lower_frontiers_if_uncovered(const core::Stamp& made) {
+bool Stability::lower_frontiers_if_late(const core::Stamp& made) {
   if (!core::holds(core::Guard::uncovered_lowers)) return false;
   if (!made.origin) return false;  // Each member computes the amendment of a max_ttl itself.
-  if (made.hlc == core::Hlc{} || membership_history_.covers(made.origin, made.hlc)) return false;
-  ++revision_;
+  if (made.hlc == core::Hlc{}) return false;
   const core::Cut below{core::cut_of(made.hlc).second - 1};
+  const bool is_passed = made.hlc <= horizon_;
+  if (membership_history_.covers(made.origin, made.hlc)) {
+    // Current members can differ for now. A node that follows one no longer equals the others.
+    if (!is_passed || !is_join_open() || highest_frontier_ <= below) return false;
+  } else if (is_passed && is_current()) {
+    // This node may have given the replaced value to a joiner that others had covered before.
+    spreads_until_ = core::Cut{own_cut_.second + core::limits::cuts_kept};
+  }
+  ++revision_;
   if (std::max(highest_frontier_, spread_) <= below) return false;
   spread_ = std::min(spread_, below);
   for (auto& member : members_) {
@@ -226,7 +234,8 @@ void Stability::review() {
     acknowledgement_ = least_frontier_.cut;
     if (find(self_) != nullptr) acknowledgement_ = std::min(acknowledgement_, own_cut_);
   }
-  spread_ = std::max(spread_, acknowledgement_);
+  if (spreads_until_ <= acknowledgement_) spreads_until_.reset();
+  if (!spreads_until_) spread_ = std::max(spread_, acknowledgement_);
   completeness_ = std::max(completeness_, core::end_of(acknowledgement_));
   if (members_.size() > 1) acknowledged_ = std::max(acknowledged_, core::end_of(acknowledgement_));
   held_ = std::max(held_, core::end_of(least_acknowledgement()));

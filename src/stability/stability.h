@@ -60,9 +60,10 @@ class Stability {
   }
   // This node has stored a record that was made with this stamp. If that lies before its writer
   // joined, the frontiers that outlived the join tell nothing about the record: they fall below it.
+  // While a join is open, so they do for any record below the horizon, also one that is set aside.
   // Returns true if one has fallen. A saved Progress must then be erased in the record's batch.
   bool on_stored(const core::Stamp& made) {
-    return made.hlc <= latest_since_ && lower_frontiers_if_uncovered(made);
+    return made.hlc <= latest_since_ && lower_frontiers_if_late(made);
   }
   // An acknowledgement of `member`. It is ignored unless it was given for the roster with this
   // hash.
@@ -117,12 +118,16 @@ class Stability {
   // Whether this node has yet to cover all members since it heard of the last join. Until then, a
   // member that had not heard of it may have moved the horizon past records of the joiner.
   bool is_join_open() const { return completeness_ <= latest_since_; }
-  // Whether a current node may lack this record from below the horizon, without having lost it.
+  // Whether a current node may lack this record from below the horizon, without having lost it: a
+  // joiner has brought the record, or this node has joined through a member that lacked it.
   bool may_arrive_late(const core::Stamp& made) const {
-    return is_join_open() && !membership_history_.covers(made.origin, made.hlc);
+    return is_join_open() &&
+           (made.hlc <= since() || !membership_history_.covers(made.origin, made.hlc));
   }
   // Dead records above this reading stay in the store: a member may still hold what they replace.
-  core::Hlc spread_up_to() const { return is_join_open() ? core::end_of(spread_) : completeness_; }
+  core::Hlc spread_up_to() const {
+    return is_join_open() || spreads_until_ ? core::end_of(spread_) : completeness_;
+  }
   // No member's horizon is above this reading, provided that all members use the same step.
   core::Hlc highest_possible_horizon() const {
     return std::max(horizon_, step_below(std::max(completeness_, acknowledged_)));
@@ -202,7 +207,7 @@ class Stability {
   const Member* find(core::NodeId id) const;
   core::Hlc held_with(core::NodeId id) const;
   core::Cut least_frontier_of_removed(const MembershipHistory& former) const;
-  bool lower_frontiers_if_uncovered(const core::Stamp& made);
+  bool lower_frontiers_if_late(const core::Stamp& made);
   void raise_frontiers(core::NodeId member, core::Cut cut, std::span<const core::Cut> frontier,
                        core::Cut rests_on);
   void raise_frontier(Member& member, core::Cut cut, core::Cut rests_on);
@@ -237,6 +242,8 @@ class Stability {
   core::Cut acknowledgement_;
   // The largest acknowledgement of this process, lowered by the records that joiners have brought.
   core::Cut spread_;
+  // Such a record has come from below the horizon. `spread_` stays until this cut is acknowledged.
+  std::optional<core::Cut> spreads_until_;
   core::Hlc held_;          // All members of this roster held everything up to here.
   core::Hlc latest_since_;  // The largest `since` of all intervals.
   std::map<core::NodeId, core::Hlc> held_with_forgotten_;  // Their last Member::held.

@@ -237,6 +237,7 @@ void Cluster::set_aside(Host& host, int version) {
   } else if (holds(Guard::never_drops)) {
     host.unmarked |= bit(version);
   }
+  host.stability.on_stored(made);
   host.held = 0;
 }
 

@@ -130,6 +130,8 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   if (storage_.is_disk_used_up() || !storage_.has_room_for({.tombstone = true}, bytes)) return;
   auto record = stored.record;
   if (!records_.remove(key, head, stored.value_bytes())) return;
+  if (storage_.stability.on_stored(head.made()))
+    records_.write_meta(ports::Meta::purge_progress, {});
   storage_.note_dropped(key);
   if (core::space_of(key) != core::documents) records_.recorder().begin_again();
   if (core::space_of(key) == core::documents) {
