@@ -388,7 +388,7 @@ void Handover::finish_shutdown(core::NodeId receiver) {
   };
   const bool has_members = parts_.joining.roster().size() > 1;
   if (has_members && storage_.records.rescued().unsent > 0) {
-    receiver = {};
+    // The store gets no mark, but the node may give up its vote, or nobody could remove it.
     log(core::Severity::warning,
         "this node stops with unsent writes on its rescue list, which no member can take over. "
         "Keep its data directory");
