@@ -23,8 +23,6 @@ constexpr core::Duration seed_pause_unanswered = 20s;
 constexpr core::Duration seed_pause_answered = 10min;
 // After a start, most members are still at their old addresses.
 constexpr core::Duration old_addresses_wait = 3s;
-// A member that a node never hears can seem alive for this long after the start.
-constexpr core::Duration assumed_alive_for = 2min;
 
 bool has_no_cluster(const node::Status& status, const membership::Roster& roster) {
   return status.first_sync && roster.size() + roster.forgotten_count() <= 1;
@@ -44,10 +42,11 @@ bool is_in_contact(const node::Status& status) {
 
 // A majority proves little: nodes that were removed while they were off can be a majority of their
 // old roster, and hubs with new addresses can each have a part of the spokes.
-bool has_absentees(const node::Status& status) {
-  return std::ranges::any_of(status.members, [&](const auto& member) {
+// A missing spoke does not count, because it cannot be dialled.
+std::ptrdiff_t count_absentees(const node::Status& status) {
+  return std::ranges::count_if(status.members, [](const auto& member) {
     return member.is_in_roster && member.state != membership::MemberState::alive &&
-           member.heard_ago.value_or(status.uptime) + assumed_alive_for > status.uptime;
+           member.role != membership::Role::spoke;
   });
 }
 
@@ -76,7 +75,7 @@ SeedService::Need SeedService::need_of(const node::Status& status) const {
   if (has_no_cluster(status, parts_.node.roster())) return Need::cluster;
   if (status.forgotten_by) return Need::readmission;
   if (!is_in_contact(status) || is_syncing_founder(status)) return Need::contact;
-  return has_absentees(status) ? Need::absentees : Need::none;
+  return absentees_ > 0 ? Need::absentees : Need::none;
 }
 
 bool SeedService::is_syncing_founder(const node::Status& status) const {
@@ -108,7 +107,17 @@ SeedReport SeedService::report_for(core::NodeId asker) const {
           .is_syncing_founder = is_syncing_founder(status)};
 }
 
+void SeedService::watch_absentees(const node::Status& status) {
+  const auto before = std::exchange(absentees_, count_absentees(status));
+  if (absentees_ <= before) return;
+  absence_began_ = status.uptime;
+  if (need_ != Need::absentees || pause_ <= seed_pause_unanswered) return;
+  pause_ = seed_pause_unanswered;
+  if (phase_ == Phase::resting) rest({});
+}
+
 void SeedService::on_status(const node::Status& status) {
+  watch_absentees(status);
   const auto need = need_of(status);
   using enum SecurePeers::Belonging;
   const bool is_forgotten = status.readiness == node::Readiness::forgotten;
@@ -167,7 +176,8 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   auto most = is_answered ? seed_pause_answered : seed_pause_unanswered;
   // Members may be off for weeks.
   if (need_ == Need::absentees)
-    most = std::clamp(status.uptime / 10, seed_pause_unanswered, seed_pause_answered);
+    most = std::clamp((status.uptime - absence_began_) / 10, seed_pause_unanswered,
+                      seed_pause_answered);
   const bool is_founding = need_ == Need::cluster || is_syncing_founder(status);
   pause_ = std::min(2 * pause_, is_founding ? seed_pause_waiting : most);
   const bool can_act = status.is_running() && parts_.joins.state() == JoinService::State::idle;

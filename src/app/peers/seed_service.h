@@ -46,13 +46,14 @@ class SeedService {
     none,
     cluster,     // The node has never had one.
     contact,     // It reaches no majority, or nobody. The members may have new addresses.
-    absentees,   // A member is missing since this node started, and may be in a separate group.
+    absentees,   // A member is missing, and may be in a separate group.
     readmission  // A member has forgotten it.
   };
 
   Need need_of(const node::Status& status) const;
   membership::SeedReport report_for(core::NodeId asker) const;
   bool is_syncing_founder(const node::Status& status) const;
+  void watch_absentees(const node::Status& status);
   void ask();
   void on_round(const SeedRound::Answers& answers);
   void seek_cluster(const SeedRound::Answers& answers);
@@ -71,6 +72,8 @@ class SeedService {
   bool has_asked_ = false;  // A first cycle is complete.
   std::string obstacle_;
   core::Duration pause_{};
+  std::ptrdiff_t absentees_ = 0;
+  core::Duration absence_began_{};  // The uptime at which that number last rose.
   std::unique_ptr<SeedRound> round_;  // While asking.
   net::Timer next_round_{parts_.loop, [this] { ask(); }};
 };
