@@ -189,19 +189,13 @@ void Handover::on_reply(core::NodeId peer, const HandoverReply& reply) {
   if (reply.result != HandoverResult::holds_all) return;
   if (reply.availability == Availability::stopping) on_shared_with(peer);
   if (reply.availability != Availability::ready) return;
-  if (state_ == State::stopping) return finish_shutdown(peer);
-  if (reaches_majority()) commit_leave(peer);
+  state_ == State::leaving ? commit_leave(peer) : finish_shutdown(peer);
 }
 
 std::string Handover::obstacle() const {
   if (shared_.is_frozen()) return "this node is frozen";
   if (!storage_.is_loaded()) return "this node is still reading its store";
   auto peers = candidates();
-  if (state_ == State::leaving && !peers.empty() && !reaches_majority()) {
-    return "this node reaches no majority, or no hub, so the hosts that it does reach may have "
-           "been forgotten; try again when more members are back, or after starling forget of "
-           "those that are gone for good";
-  }
   std::ranges::sort(peers);
   std::string text;
   for (const auto peer : peers)
@@ -254,31 +248,6 @@ std::string Handover::objection() const {
   if (roster.forgotten_count() >= membership::forgotten_max_for(stability::RemovalReason::left))
     return "the cluster has no room for another removed id; see starling doctor";
   return {};
-}
-
-// A host cannot know that it was forgotten behind a partition, but only a majority should do that.
-// Unlike a roll call, this needs no votes. Shops may be off at night, and are no cluster by
-// themselves.
-bool Handover::reaches_majority() const {
-  using membership::Role;
-  std::size_t present = 1;
-  std::size_t missing = 0;
-  bool are_all_spokes = parts_.members.self().role == Role::spoke;
-  for (const auto& [id, contact] : parts_.joining.roster().contacts()) {
-    if (id == shared_.options.id) continue;
-    const auto* const member = parts_.members.members().find(id);
-    const bool is_spoke = parts_.neighbours.role_of(id) == Role::spoke;
-    const bool has_shut_down =
-        contact.standing.is_handed_over() ||
-        (member != nullptr && member->state == membership::MemberState::left);
-    if (member != nullptr && !member->is_gone()) {
-      ++present;
-      are_all_spokes &= is_spoke;
-    } else if (!has_shut_down && !is_spoke) {
-      ++missing;
-    }
-  }
-  return are_all_spokes ? present == parts_.joining.roster().size() : present > missing;
 }
 
 void Handover::fail_leave(std::string why) {

@@ -98,7 +98,6 @@ class Handover {
   std::string objection() const;
   // Why no member has confirmed yet, as a clause.
   std::string obstacle() const;
-  bool reaches_majority() const;
   void commit_leave(core::NodeId receiver);
   void fail_leave(std::string why);
   void finish_leave();
