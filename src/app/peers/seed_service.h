@@ -73,7 +73,7 @@ class SeedService {
   std::string obstacle_;
   core::Duration pause_{};
   std::ptrdiff_t absentees_ = 0;
-  core::Duration absence_began_{};  // The uptime at which that number last rose.
+  core::Duration absence_began_{};    // The uptime at which that number last rose.
   std::unique_ptr<SeedRound> round_;  // While asking.
   net::Timer next_round_{parts_.loop, [this] { ask(); }};
 };
