@@ -64,6 +64,13 @@ def run(cluster):
             node.stop()
         replace_data(a, version)
 
+    def remove_others(version):
+        cluster.wait_linked()
+        wait_until(lambda: all(member["counts_for_majority"] for node in cluster.nodes for member in node.members().values()),
+                   60, "four voters", 0.2)
+        scale_down(version)
+        wait_until(lambda: a.status()["roster_members"] == 1, 90, a.log_tail, 0.2)
+
     with checks.case("members that return together are ready only with the new data"), writes_on(a):
         scale_down(b"2")
         check_return(others, b"2")
@@ -79,14 +86,10 @@ def run(cluster):
         for node in others:
             node.write_config(peers__forget_after="5s")
         check_return(others, b"3")
-        cluster.wait_linked()
-        scale_down(b"4")
-        wait_until(lambda: a.status()["roster_members"] == 1, 90, a.log_tail, 0.2)
+        remove_others(b"4")
         check_return(others, b"4")
     with checks.case("such a majority that starts first still finds the member, which has moved and has no seeds"):
-        cluster.wait_linked()
-        scale_down(b"5")
-        wait_until(lambda: a.status()["roster_members"] == 1, 90, a.log_tail, 0.2)
+        remove_others(b"5")
         a.stop()
         check_return(others, b"4")
         a.start(peers__listen=MOVED, peers__seeds=[MOVED]).wait_ready()
