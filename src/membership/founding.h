@@ -45,8 +45,8 @@ struct SeedReport {
   // What its roster says about the node that has asked.
   bool counts_asker = false;
   std::optional<stability::RemovalReason> removal{};
-  // A founder that has joined a cluster of only founders, and has never been ready.
-  bool is_syncing_founder = false;
+  // It has joined a cluster that may be new, and no ready member serves its first sync.
+  bool lacks_source = false;
 
   bool is_member() const { return stage >= Stage::unready; }
   friend bool operator==(const SeedReport&, const SeedReport&) = default;

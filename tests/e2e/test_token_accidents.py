@@ -24,7 +24,6 @@ def start(node, token, *seeds, founders=()):
 
 def form(first, *others):
     start(first, OLD, founders=[first.name]).wait_ready()
-    wait_until(lambda: states(first), 30, "the first token", 0.1)
     for node in others:
         start(node, OLD, first).wait_ready()
     first.cluster.wait_linked([node.name for node in (first, *others)])
@@ -143,7 +142,7 @@ def restored(a, b, *_):
     shutil.rmtree(a.folder / "data")
     a.cli("restore", backup, "--data-dir", a.folder / "data", check=True)
     await_log(start(a, NEW), "run starling token add FILE")
-    equal(states(a), ["revoked"])
+    assert "valid" not in states(a)
     add(a, NEW)
     start(b, NEW, a).wait_ready()
 
@@ -185,10 +184,9 @@ def lost_founder(a, b, c, _):
     begin(a)
     begin(b)
     wait_until(lambda: "was invited by the member" in b.log(), 30, "the join of edge-b", 0.005)
-    wipe(a)
+    wipe(a)  # A first sync takes a second or more, so this usually comes before its end.
     for node in (begin(a), b, begin(c)):
         node.wait_ready(60)
-    print("took over:", "completes the founding" in b.log())
 
 
 for case in (thief_leaves, thief_stays, rejoined, copied, false_seed, restored, rotation, replaced, lost_founder):

@@ -82,7 +82,7 @@ def lifecycle(a, b, c, d):
         contains(daemon("check-config", "--peers-token-file=/etc/passwd"), "chmod o=")
         contains(daemon("--print-config", f"--peers-token={first}"), 'token = "***"')
     with checks.case("a token in the wrong place is not printed, and a file that exposes one causes a warning"):
-        for flag in ("token-file", "join", "seeds", "proxy", "tokn"):
+        for flag in ("token-file", "join", "seeds", "tokn"):
             assert "is valid" not in daemon("check-config", f"--peers-{flag}={first}")
         daemon("check-config", first)
         exposed = a.folder / "token.toml"

@@ -22,7 +22,7 @@ enum ReportField : std::size_t {
   cluster_field,
   counts_asker_field,
   removal_field,  // The reason plus one; zero: none.
-  syncing_field,
+  lacks_source_field,
   name_field,
 };
 
@@ -43,7 +43,7 @@ core::Bytes encode_report(const SeedReport& report) {
       core::little_endian(report.cluster.value),
       core::little_endian(report.counts_asker),
       core::little_endian(report.removal ? std::to_underlying(*report.removal) + 1U : 0U),
-      core::little_endian(report.is_syncing_founder),
+      core::little_endian(report.lacks_source),
       report.name};
   fields.insert(fields.end(), report.founders.begin(), report.founders.end());
   return node::encode_meta_list(fields);
@@ -65,7 +65,7 @@ core::Result<SeedReport> decode_report(core::BytesView bytes) {
                     .id = {number(id_field)},
                     .cluster = {number(cluster_field)},
                     .counts_asker = number(counts_asker_field) != 0,
-                    .is_syncing_founder = number(syncing_field) != 0};
+                    .lacks_source = number(lacks_source_field) != 0};
   if (const auto removal = number(removal_field); removal != 0)
     report.removal = static_cast<stability::RemovalReason>(removal - 1);
   return report;

@@ -74,15 +74,14 @@ SeedService::Need SeedService::need_of(const node::Status& status) const {
     return Need::none;
   if (has_no_cluster(status, parts_.node.roster())) return Need::cluster;
   if (status.forgotten_by) return Need::readmission;
-  if (!is_in_contact(status) || is_syncing_founder(status)) return Need::contact;
+  if (!is_in_contact(status) || lacks_source(status)) return Need::contact;
   return absentees_ > 0 ? Need::absentees : Need::none;
 }
 
-bool SeedService::is_syncing_founder(const node::Status& status) const {
-  const auto& founders = parts_.settings.peers.founders;
+bool SeedService::lacks_source(const node::Status& status) const {
   const auto& roster = parts_.node.roster();
-  const auto ids = roster.size() + roster.forgotten_count();
-  return status.first_sync && founders.contains(status.name) && ids > 1 && ids <= founders.size();
+  return status.first_sync && !status.first_sync->expected && roster.size() > 1 &&
+         roster.forgotten_count() == 0;
 }
 
 SeedReport SeedService::report_for(core::NodeId asker) const {
@@ -104,7 +103,7 @@ SeedReport SeedService::report_for(core::NodeId asker) const {
           .cluster = parts_.peers.cluster_of_data(),
           .counts_asker = roster.contains(asker),
           .removal = roster.membership_history().removal_reason(asker),
-          .is_syncing_founder = is_syncing_founder(status)};
+          .lacks_source = lacks_source(status)};
 }
 
 void SeedService::watch_absentees(const node::Status& status) {
@@ -178,7 +177,7 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   if (need_ == Need::absentees)
     most = std::clamp((status.uptime - absence_began_) / 10, seed_pause_unanswered,
                       seed_pause_answered);
-  const bool is_founding = need_ == Need::cluster || is_syncing_founder(status);
+  const bool is_founding = need_ == Need::cluster || lacks_source(status);
   pause_ = std::min(2 * pause_, is_founding ? seed_pause_waiting : most);
   const bool can_act = status.is_running() && parts_.joins.state() == JoinService::State::idle;
   if (need_ == Need::none || !can_act) return rest(obstacle_);

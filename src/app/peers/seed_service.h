@@ -52,7 +52,7 @@ class SeedService {
 
   Need need_of(const node::Status& status) const;
   membership::SeedReport report_for(core::NodeId asker) const;
-  bool is_syncing_founder(const node::Status& status) const;
+  bool lacks_source(const node::Status& status) const;
   void watch_absentees(const node::Status& status);
   void ask();
   void on_round(const SeedRound::Answers& answers);

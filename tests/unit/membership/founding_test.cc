@@ -110,16 +110,8 @@ class World {
       stage = stage_of_member(host.is_synced, host.disk.roster.size(),
                               flaw_ == Flaw::no_forming ? 0 : founders.size());
     }
-    return {stage,
-            host.process->run,
-            host.name,
-            founders,
-            {},
-            {host.disk.cluster},
-            false,
-            {},
-            stage == Stage::unready && founders.contains(host.name) &&
-                host.disk.roster.size() <= founders.size()};
+    return {stage, host.process->run,      host.name, founders, {}, {host.disk.cluster}, false,
+            {},    stage == Stage::unready};
   }
 
   void step(Host& host) {
@@ -226,7 +218,7 @@ TEST_CASE("founding: it completes although a founder loses its disk") {
 TEST_CASE("founding: one founder takes over, and only if no node can have more data") {
   const auto syncing = [](const std::string& name) {
     auto answer = from(name, Stage::unready);
-    answer.report.is_syncing_founder = true;
+    answer.report.lacks_source = true;
     return answer;
   };
   const auto b = syncing("b").report;
