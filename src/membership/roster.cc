@@ -532,7 +532,10 @@ std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster
   std::multimap<core::NodeId, core::NodeId> unknown;  // By the node that may have let it in.
   for (const auto& [id, member] : unaware.contacts()) {
     if (aware.membership_history().find(id) != nullptr) continue;
-    if (unaware.tokens().find(member.invitation) != nullptr &&
+    // Nothing shows any longer how its inviter got in.
+    const bool is_untraceable = unaware.membership_history().is_forgotten(member.inviter) &&
+                                aware.membership_history().find(member.inviter) == nullptr;
+    if ((is_untraceable || unaware.tokens().find(member.invitation) != nullptr) &&
         !aware.tokens().is(member.invitation, TokenState::valid)) {
       unknown.emplace(inviters.front(), id);
       continue;

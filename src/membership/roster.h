@@ -142,7 +142,8 @@ class Roster {
 // can invite hosts, take a new id, or use its invitation or a token again. Returns, in order of
 // ids, the members of `unaware` that may have joined this way: `aware` does not know them, and has
 // expelled their inviter or another user of their invitation, or does not hold their token valid.
-// Hosts that these members invited are included.
+// Hosts that these members invited are included, and so are those whose inviter has come and gone
+// without `aware` knowing it.
 std::vector<core::NodeId> invitees_of_expelled(const Roster& aware, const Roster& unaware);
 
 // The expelled ids, and all earlier ids of their stores.

@@ -21,6 +21,17 @@ std::string network_of(const std::string& peer) {
   return {address.ip().begin(), address.ip().begin() + (address.is_ipv4() ? 16 : 8)};
 }
 
+using HandshakeSources = std::map<std::uint64_t, std::string>;
+
+std::size_t handshakes_of(const std::string& source, const HandshakeSources& running) {
+  return static_cast<std::size_t>(std::ranges::count(std::views::values(running), source));
+}
+
+std::uint64_t oldest_of_fullest(const HandshakeSources& running) {
+  const auto count_of = [&](const auto& one) { return handshakes_of(one.second, running); };
+  return std::ranges::max_element(running, {}, count_of)->first;
+}
+
 }
 
 SilentConnections::SilentConnections(net::EventLoop& loop, std::size_t count_max,
@@ -81,21 +92,38 @@ bool HandshakeLimiter::take_token(core::BytesView first, core::BytesView secret)
 
 bool HandshakeLimiter::begin(std::uint64_t connection, const std::string& peer, bool is_member,
                              core::Instant now) {
-  const auto running_for = [this](const std::string& source) {
-    return static_cast<std::size_t>(std::ranges::count(std::views::values(running_), source));
-  };
-  const auto host = is_member ? peer.substr(0, peer.rfind(':')) : std::string{};
-  if (running_for(host) >= limits::source_half_open_max) return false;
-  if (is_member && running_.size() - running_for({}) >= limits::links_half_open_max) return false;
-  if (!(is_member ? members_.take(host, now) : strangers_.take(network_of(peer), now)))
-    return false;
-  running_.emplace(connection, host);
+  if (is_member) {
+    const auto host = peer.substr(0, peer.rfind(':'));
+    if (handshakes_of(host, member_hosts_) >= limits::source_half_open_max) return false;
+    if (member_hosts_.size() >= limits::links_half_open_max) return false;
+    if (!members_.take(host, now)) return false;
+    member_hosts_.emplace(connection, host);
+    return true;
+  }
+  const auto network = network_of(peer);
+  auto& running = stranger_networks_;
+  if (running.size() >= limits::source_half_open_max) {
+    // Hosts that join together must not displace each other.
+    const auto most = handshakes_of(running.at(oldest_of_fullest(running)), running);
+    if (most <= handshakes_of(network, running) + 1) return false;
+  }
+  if (!strangers_.take(network, now)) return false;
+  running.emplace(connection, network);
   return true;
 }
 
+std::optional<std::uint64_t> HandshakeLimiter::displaced() const {
+  if (stranger_networks_.size() <= limits::source_half_open_max) return std::nullopt;
+  return oldest_of_fullest(stranger_networks_);
+}
+
+void HandshakeLimiter::end(std::uint64_t connection) {
+  member_hosts_.erase(connection);
+  stranger_networks_.erase(connection);
+}
+
 bool HandshakeLimiter::is_of_member(std::uint64_t connection) const {
-  const auto found = running_.find(connection);
-  return found != running_.end() && !found->second.empty();
+  return member_hosts_.contains(connection);
 }
 
 bool HandshakeLimiter::Rates::take(const std::string& host, core::Instant now) {

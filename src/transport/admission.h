@@ -10,6 +10,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -61,7 +62,10 @@ class HandshakeLimiter {
   bool take_token(core::BytesView first, core::BytesView secret);
   // Whether the connection with this number may begin its handshake. `peer`: "host:port".
   bool begin(std::uint64_t connection, const std::string& peer, bool is_member, core::Instant now);
-  void end(std::uint64_t connection) { running_.erase(connection); }
+  // After begin(): the handshake that must end to make room, if any. It is the oldest one of the
+  // network of strangers that has the most.
+  std::optional<std::uint64_t> displaced() const;
+  void end(std::uint64_t connection);
   // Whether the handshake runs on the budget of members.
   bool is_of_member(std::uint64_t connection) const;
 
@@ -76,7 +80,9 @@ class HandshakeLimiter {
 
   Rates members_;
   Rates strangers_;
-  std::map<std::uint64_t, std::string> running_;  // The host of each connection; empty: a stranger.
+  // The running handshakes, by connection and so the oldest first.
+  std::map<std::uint64_t, std::string> member_hosts_;
+  std::map<std::uint64_t, std::string> stranger_networks_;
   std::set<std::uint64_t> nonces_;
   std::deque<std::uint64_t> nonces_by_age_;
 };

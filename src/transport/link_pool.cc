@@ -266,8 +266,16 @@ struct LinkPool::Inside final : LinkOwner {
                !handshakes.begin(connections + 1, stream->peer(), is_member, loop.now().instant)) {
       ++counters.half_open_refused;
     } else {
+      if (const auto number = handshakes.displaced()) displace(*number);
       greet(PeerLink::Side::accepted, std::move(stream));
     }
+  }
+
+  void displace(std::uint64_t number) {
+    const auto found = std::ranges::find(greeting, number, &PeerLink::number);
+    STARLING_ASSERT(found != greeting.end());
+    ++counters.half_open_refused;
+    bury(take(**found));
   }
 
   // With the colon before the port.

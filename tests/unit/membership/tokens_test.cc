@@ -99,6 +99,16 @@ TEST_CASE("a repeated expulsion protects new hosts only if a known member has re
   CHECK(invitees_of_expelled(aware, marking(other, 88, {4}).with(aware)).empty());
 }
 
+TEST_CASE("a thief cannot hide a host behind an inviter that has left") {
+  const auto joiners = make_roster({{.id = {4}, .inviter = {2}, .invitation = 10},
+                                    {.id = {5}, .inviter = {4}, .invitation = 99},
+                                    {.id = {6}, .inviter = {4}, .invitation = 11}});
+  const auto unaware = removing(cluster().with(joiners), {4}, stability::RemovalReason::left);
+  const auto aware = adding(removing(cluster(), {3}), 11);
+  CHECK(invitees_of_expelled(aware, unaware) == std::vector{core::NodeId{5}});
+  CHECK(invitees_of_expelled(cluster(), unaware).empty());
+}
+
 TEST_CASE("an answer key that was withheld spreads later") {
   auto withheld = cluster();
   withheld.set_tokens(*TokenTable::from(std::vector{TokenEntry{10, token(10).key}}));

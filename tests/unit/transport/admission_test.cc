@@ -21,6 +21,18 @@ TEST_CASE("a dial token counts once, and only in its cluster") {
   CHECK_FALSE(limiter.take_token(first, "secret"));
 }
 
+TEST_CASE("a stranger displaces a handshake only of a network that has several") {
+  constexpr auto full = limits::source_half_open_max;
+  for (const auto networks : {2UZ, full}) {
+    HandshakeLimiter limiter{{}};
+    for (std::uint64_t i = 0; i < full; ++i)
+      REQUIRE(limiter.begin(i, "10.9.0." + std::to_string(i % networks) + ":1", false, {}));
+    CHECK_FALSE(limiter.begin(full, "10.9.0.1:1", false, {}));
+    CHECK(limiter.begin(full, "10.1.0.1:1", false, {}) == (networks == 2));
+    CHECK(limiter.displaced().value_or(full) == (networks == 2 ? 0 : full));
+  }
+}
+
 TEST_CASE("an IPv6 network counts as one stranger") {
   HandshakeLimiter limiter{{}};
   for (std::uint64_t i = 0; i < 30; ++i) {
