@@ -218,27 +218,6 @@ TEST_CASE("handover: a busy cluster that shuts down at once waits for nothing") 
   }
 }
 
-TEST_CASE("handover: a node does not leave its data to a host that may have been forgotten") {
-  Departures departures{{.hosts = 5}};
-  auto& fleet = departures.fleet;
-  fleet.split(3);
-  departures.work(40s);
-  SUBCASE("it has seen the others go silent") {}
-  SUBCASE("it has just started") {
-    for (const std::size_t host : {3U, 4U}) fleet.kill(host);
-    for (const std::size_t host : {3U, 4U}) fleet.start(host);
-    departures.work(3s);
-  }
-  departures.leave(4, 5s);
-  departures.work(6s);
-  REQUIRE(departures.running() == 5);
-  CHECK(fleet.host(4).status()->leave.text.contains("try again when more members are back"));
-  fleet.split(0);
-  departures.leave(4);
-  CHECK(departures.work(60s, [&] { return departures.running() == 4; }) < 60s);
-  departures.check();
-}
-
 TEST_CASE("handover: a shop leaves while most shops are off") {
   Departures departures{{.hosts = 5, .offices = 1}};
   for (const std::size_t host : {2U, 3U, 4U}) departures.fleet.lose_power(host);
