@@ -97,7 +97,9 @@ Outcome<Exit> run(const Leave& command, Context context) {
   }
   if (!output.is_json()) output.line(text);
   if (state == "removed") {
-    output.next("stop starlingd; its data directory is no longer needed");
+    output.next(
+        "stop starlingd; you can delete its data directory, but keep that of the host that took "
+        "over, which may have the only copy");
     return Exit::yes;
   }
   if (is_true(*report, "accepts_writes")) output.note("the node accepts writes");
