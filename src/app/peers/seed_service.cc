@@ -50,8 +50,7 @@ std::ptrdiff_t count_absentees(const node::Status& status) {
   });
 }
 
-std::set<std::string> linked_addresses(const node::Status& status) {
-  std::set<std::string> addresses;
+std::set<std::string> with_linked(std::set<std::string> addresses, const node::Status& status) {
   for (const auto& member : status.members) {
     if (member.is_self || member.is_linked) addresses.insert(member.address);
   }
@@ -110,6 +109,7 @@ void SeedService::watch_absentees(const node::Status& status) {
   const auto before = std::exchange(absentees_, count_absentees(status));
   if (absentees_ <= before) return;
   absence_began_ = status.uptime;
+  own_hubs_.clear();
   if (need_ != Need::absentees || pause_ <= seed_pause_unanswered) return;
   pause_ = seed_pause_unanswered;
   if (phase_ == Phase::resting) rest({});
@@ -160,7 +160,7 @@ void SeedService::ask() {
       SeedRound::Options{
           std::move(seeds), asks_all ? limits::seed_addresses_max : limits::seed_probes_max,
           parts_.hello(), peers.proxy ? &*peers.proxy : nullptr,
-          need_ == Need::absentees ? linked_addresses(status) : std::set<std::string>{}},
+          need_ == Need::absentees ? with_linked(own_hubs_, status) : std::set<std::string>{}},
       core::Prng{prng_.next()}, [this](const auto& answers) { on_round(answers); });
 }
 
@@ -253,11 +253,18 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
 
 // A member that seems alive belongs to this node's group, so another link to it would not help.
 void SeedService::seek_absentees(SeedRound::Answers answers, const node::Status& status) {
+  const bool is_spoke = std::ranges::any_of(status.members, [](const auto& member) {
+    return member.is_self && member.role == membership::Role::spoke;
+  });
+  if (!is_spoke || own_hubs_.size() >= limits::seed_addresses_max) own_hubs_.clear();
   std::erase_if(answers, [&](const SeedAnswer& answer) {
     const auto member =
         std::ranges::find(status.members, answer.report.id, &node::MemberStatus::id);
-    return answer.report.counts_asker && member != status.members.end() &&
-           member->state == membership::MemberState::alive;
+    const bool is_of_group = answer.report.counts_asker && member != status.members.end() &&
+                             member->state == membership::MemberState::alive;
+    if (is_of_group && is_spoke && member->role == membership::Role::hub)
+      own_hubs_.insert(answer.address);
+    return is_of_group;
   });
   seek_members(answers);
 }

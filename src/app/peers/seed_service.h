@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "app/peers/join_service.h"
@@ -72,6 +73,9 @@ class SeedService {
   bool has_asked_ = false;  // A first cycle is complete.
   std::string obstacle_;
   core::Duration pause_{};
+  // On a spoke: the seeds that have answered as hubs of its own group since the last absence began.
+  // A hub behind a router announces another address, and handshakes are costly on a metered link.
+  std::set<std::string> own_hubs_;
   std::ptrdiff_t absentees_ = 0;
   core::Duration absence_began_{};    // The uptime at which that number last rose.
   std::unique_ptr<SeedRound> round_;  // While asking.
