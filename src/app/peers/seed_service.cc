@@ -28,6 +28,12 @@ bool has_no_cluster(const node::Status& status, const membership::Roster& roster
   return status.first_sync && roster.size() + roster.forgotten_count() <= 1;
 }
 
+bool acts_as_spoke(const node::Status& status) {
+  return std::ranges::any_of(status.members, [](const auto& member) {
+    return member.is_self && member.role == membership::Role::spoke;
+  });
+}
+
 // A restarted node assumes at first that its members are alive, so a link must confirm that.
 bool is_in_contact(const node::Status& status) {
   // Its links may all lead to nodes that have been away, too.
@@ -36,6 +42,12 @@ bool is_in_contact(const node::Status& status) {
     return member.is_in_roster && member.state == membership::MemberState::alive;
   });
   const auto is_linked = [](const auto& member) { return !member.is_self && member.is_linked; };
+  const auto is_linked_hub = [&](const auto& member) {
+    return is_linked(member) && member.role == membership::Role::hub &&
+           member.state == membership::MemberState::alive;
+  };
+  // Most shops may be off at night. The others must not pay for handshakes until the morning.
+  if (acts_as_spoke(status) && std::ranges::any_of(status.members, is_linked_hub)) return true;
   return std::cmp_greater(2 * alive, status.roster_members) &&
          std::ranges::any_of(status.members, is_linked);
 }
@@ -253,9 +265,7 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
 
 // A member that seems alive belongs to this node's group, so another link to it would not help.
 void SeedService::seek_absentees(SeedRound::Answers answers, const node::Status& status) {
-  const bool is_spoke = std::ranges::any_of(status.members, [](const auto& member) {
-    return member.is_self && member.role == membership::Role::spoke;
-  });
+  const bool is_spoke = acts_as_spoke(status);
   if (!is_spoke || own_hubs_.size() >= limits::seed_addresses_max) own_hubs_.clear();
   std::erase_if(answers, [&](const SeedAnswer& answer) {
     const auto member =

@@ -305,7 +305,6 @@ struct Status {
   }
   // A clause for operators; empty if the node is ready.
   std::string why_not_ready() const;
-  // "5000 of about 20000 records (25 %)", and what hinders the sync. Requires `first_sync`.
   bool is_removed() const {
     return readiness == Readiness::left || readiness == Readiness::forgotten;
   }
