@@ -226,6 +226,8 @@ std::vector<core::Bytes> keys_vouched_for(core::NodeId peer, const core::Bytes& 
   std::vector<core::Bytes> keys{key};
   while (const auto signer = signer_of(vouchers, keys.back())) {
     const bool has_changed_key = signer->id == peer;
+    // Otherwise any host could pose as its inviter with a new key, even after its removal.
+    if (has_changed_key && signer->condition != 0) break;
     const bool is_invited = !has_changed_key && !is_known && id_of_key(keys.back()) == peer;
     if (has_changed_key) keys.push_back(signer->key);
     if ((has_changed_key || is_invited) && is_member(*signer)) {

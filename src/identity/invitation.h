@@ -83,10 +83,12 @@ inline constexpr std::size_t voucher_bytes = 8 + 8 + public_key_bytes + signatur
 // A host could keep its voucher for later. So each voucher has a condition, which says when it
 // ends:
 //
-//   0                     only with its signer; for a node's own next key or id
+//   0                     only with its signer; for its own next key, and nothing else
 //   1 to this limit       when a roster has that many expulsions; for an invited host
 //   any other number      when the join token with that id is revoked
 inline constexpr std::uint64_t voucher_expulsions_max = 0xFFFF;
+// For a store's next id. No roster has that many expulsions.
+inline constexpr std::uint64_t voucher_for_new_id = voucher_expulsions_max;
 
 // `signer` vouches for the key with this hash. Signs: call it on a worker.
 core::Result<core::Bytes> make_voucher(const NodeKey& key, core::NodeId signer,

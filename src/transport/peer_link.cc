@@ -477,6 +477,8 @@ bool PeerLink::has_lost_trust() {
   const bool is_confirming = state_ == State::confirming && !keys_.empty();
   if (!is_confirming && state_ != State::up) return false;
   const auto trust = terms_.security.trust_of(peer_.node, tls().peer_key());
+  // The node does not end the silent link of an id that was never in its roster.
+  if (trust == PeerTrust::forgotten && silence_ != Silence::none) return true;
   const bool needs_voucher =
       is_confirming ? trust != PeerTrust::member : trust == PeerTrust::stranger;
   return needs_voucher && !is_vouched_for(trust);

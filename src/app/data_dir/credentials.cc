@@ -103,7 +103,8 @@ core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
   // Without room there, the node starts alone and needs an invitation.
   if (roster->size() < core::limits::roster_members_max) entry.roster = *roster;
   if (old) {
-    auto made = identity::make_voucher(*old, stored.id, fresh->hash());
+    auto made =
+        identity::make_voucher(*old, stored.id, fresh->hash(), identity::voucher_for_new_id);
     if (!made) return std::unexpected(made.error());
     entry.voucher = *std::move(made);
   }

@@ -9,6 +9,7 @@ namespace starling::app {
 namespace {
 
 constexpr std::size_t jobs_max = 512;
+static_assert(membership::limits::expulsions_max + 1 < identity::voucher_for_new_id);
 
 // Zero for a token.
 std::uint64_t invitation_id_of(const transport::JoinCredential& credential) {

@@ -74,6 +74,7 @@ TEST_CASE("if the node asks for a new id, its old key vouches for the new one") 
   const auto signer = identity::signer_of(fresh.vouchers, fresh.key.hash());
   REQUIRE(signer);
   CHECK(signer->key == old.key.hash());
+  CHECK(signer->condition == identity::voucher_for_new_id);
 }
 
 TEST_CASE("the key of a failed join does not outlive a restart") {

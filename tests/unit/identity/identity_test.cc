@@ -195,6 +195,17 @@ TEST_CASE("a voucher names its signer and is valid for one key") {
   CHECK_FALSE(signer_of("", key_b().hash()));
 }
 
+TEST_CASE("the voucher of an admitted host does not pass for a new key of its inviter") {
+  const auto is_member = [](const Signer& signer) { return signer.key == key_a().hash(); };
+  const auto host = key_b().hash();
+  for (const std::uint64_t condition : {0U, 1U, 0xFFFFU, 0x10000U}) {
+    const auto voucher = make_voucher(key_a(), key_a().id(), host, condition).value();
+    CHECK_FALSE(keys_vouched_for(key_b().id(), host, voucher, false, is_member).empty());
+    const auto as_inviter = keys_vouched_for(key_a().id(), host, voucher, true, is_member);
+    CHECK(as_inviter.empty() == (condition != 0));
+  }
+}
+
 TEST_CASE("an application checks the certificate of a node, and shows none") {
   const auto certificate = make_certificate("edge a", {"edge-a", "10.0.0.1", "::1", "no host"});
   REQUIRE(certificate);

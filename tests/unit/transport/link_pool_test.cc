@@ -526,6 +526,19 @@ TEST_CASE("an idle link stays up through empty frames, a silent link is down unt
   CHECK(b.story == "up 1 ");
 }
 
+TEST_CASE("a silent link does not wake up if its peer was forgotten meanwhile") {
+  net::EventLoop loop;
+  auto options = options_for(1);
+  options.times.silence_max = 60ms;
+  Node a{loop, options};
+  Talker silent{loop, 9, a.text(), hello_of(9)};
+  REQUIRE(run_until(loop, [&] { return a.story.contains("down 9"); }));
+  a.security.trust_of = [](core::NodeId, core::BytesView) { return node::PeerTrust::forgotten; };
+  CHECK(silent.stream->write(make_frame("")));
+  REQUIRE(run_until(loop, [&] { return silent.is_closed; }));
+  CHECK(a.story == "up 9 down 9 ");
+}
+
 TEST_CASE("a failed dial test ends, although its address is kept for a linked peer") {
   net::EventLoop loop;
   Node a{loop, 1};
