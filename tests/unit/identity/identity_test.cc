@@ -1,6 +1,7 @@
 #include <doctest/doctest.h>
 
 #include <string>
+#include <vector>
 
 #include "identity/datagram_cipher.h"
 #include "identity/invitation.h"
@@ -195,14 +196,55 @@ TEST_CASE("a voucher names its signer and is valid for one key") {
   CHECK_FALSE(signer_of("", key_b().hash()));
 }
 
-TEST_CASE("the voucher of an admitted host does not pass for a new key of its inviter") {
-  const auto is_member = [](const Signer& signer) { return signer.key == key_a().hash(); };
-  const auto host = key_b().hash();
-  for (const std::uint64_t condition : {0U, 1U, 0xFFFFU, 0x10000U}) {
-    const auto voucher = make_voucher(key_a(), key_a().id(), host, condition).value();
-    CHECK_FALSE(keys_vouched_for(key_b().id(), host, voucher, false, is_member).empty());
-    const auto as_inviter = keys_vouched_for(key_a().id(), host, voucher, true, is_member);
-    CHECK(as_inviter.empty() == (condition != 0));
+// The table in src/identity/README.md, for every chain of one or two vouchers.
+TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else") {
+  const auto& root = key_a();   // Signs for `first`,
+  const auto& first = key_b();  // which may sign for `second`.
+  const auto second = sha256("second");
+  const std::vector<core::NodeId> ids{root.id(), first.id(), id_of_key(second), core::NodeId{}};
+  const std::vector<std::uint64_t> conditions{0, 1, voucher_for_new_id, voucher_for_new_id + 1};
+
+  struct Chain {
+    core::Bytes vouchers;
+    core::Bytes key;
+    bool admits;       // As the new id of `first`.
+    bool changes_key;  // Of `root`.
+  };
+  std::vector<Chain> chains;
+  for (const auto condition : conditions) {
+    for (const auto named : ids) {  // The signer's id is not signed, so a host can choose it.
+      const auto voucher = make_voucher(root, named, first.hash(), condition).value();
+      const bool is_genuine = named == root.id();
+      chains.push_back({voucher, first.hash(), is_genuine, is_genuine && condition == 0});
+      chains.push_back({voucher, second, false, false});
+      if (!is_genuine) continue;
+      for (const auto next : conditions) {
+        for (const auto id : ids) {
+          chains.push_back({make_voucher(first, id, second, next).value() + voucher, second,
+                            next == 0 && id == first.id(),
+                            next == 0 && id == root.id() && condition == 0});
+        }
+      }
+    }
+  }
+
+  // As in a roster, the id zero matches any member.
+  const auto is_root = [&](const Signer& signer) {
+    return signer.key == root.hash() && (!signer.id || signer.id == root.id());
+  };
+  const auto is_nobody = [](const Signer&) { return false; };
+  for (std::size_t row = 0; row < chains.size(); ++row) {
+    const auto& chain = chains[row];
+    CAPTURE(row);
+    for (const auto id : ids) {
+      CHECK(keys_vouched_for(id, chain.key, chain.vouchers, false, is_nobody).empty());
+      for (const bool is_known : {false, true}) {
+        const bool is_proved = (chain.admits && id == first.id() && !is_known) ||
+                               (chain.changes_key && id == root.id());
+        const auto keys = keys_vouched_for(id, chain.key, chain.vouchers, is_known, is_root);
+        CHECK(keys.empty() != is_proved);
+      }
+    }
   }
 }
 
