@@ -115,8 +115,14 @@ bool JoinService::is_return() const {
 }
 
 void JoinService::on_membership(const core::Result<bool>& is_member) {
-  if (is_member)
-    return *is_member ? finish(true, "this node is a member of that cluster already") : enrol();
+  const std::string text = "this node is a member of that cluster already";
+  if (is_member) return *is_member ? finish(true, text) : enrol();
+  // A script may repeat its join while the inviter is down. A linked member is as good a witness.
+  const auto status = parts_.node.status(parts_.loop.now());
+  const auto is_linked = [](const auto& member) { return !member.is_self && member.is_linked; };
+  if (!request_.options.keeps_data && std::ranges::any_of(status.members, is_linked) &&
+      std::ranges::none_of(status.refused_peers, &node::RefusedPeer::was_dialled))
+    return finish(true, text);
   finish(false, "this node cannot ask whether it is still a member: " + is_member.error().detail);
 }
 
