@@ -51,6 +51,8 @@ void check_first_sync_on_busy_line(std::size_t members, std::uint64_t max_ttl_se
   fleet.lose_power(shop);
   fleet.start(shop);
   fleet.run_for(2s);
+  CHECK_FALSE(fleet.host(shop).node().is_loading());
+  fleet.run_for(5s);  // It looks for a member that could send it more.
   CHECK(fleet.host(shop).status()->why_not_ready() == "");
   CHECK(fleet.host(shop).status()->keys[0] == keys);
 }

@@ -232,6 +232,7 @@ TEST_CASE("if a node with a new id does not keep its roster, a promise is broken
 
 // An expelled host takes a new id at a member that has not heard of the expulsion. It is kept apart
 // from its copy, so it can read only the writes of members.
+// In many seeds the operator repeats the expulsion there, and lets the new id stay: see README.md.
 Plan with_unheard_expulsion(std::uint64_t seed) {
   auto plan = quiet_but(seed, {{FaultKind::isolation, 6s, 16s, {0}},
                                {FaultKind::expel, 8s, 21s, {2}},
@@ -240,7 +241,7 @@ Plan with_unheard_expulsion(std::uint64_t seed) {
   return plan;
 }
 TEST_CASE("if an expelled host may stay under a new id, a promise is broken") {
-  CHECK(found_without(core::Guard::expelled_invitees, with_unheard_expulsion, 4) != "");
+  CHECK(found_without(core::Guard::expelled_invitees, with_unheard_expulsion, 10) != "");
 }
 
 // The two copies never meet, so only other members can notice them. Without the guard, one of them

@@ -369,9 +369,12 @@ void Handover::finish_shutdown(core::NodeId receiver) {
         "this node stops with writes that no other host has confirmed (" + obstacle() +
             "). Keep its data directory: the writes are sent after its next start");
   } else if (has_members && has_unsent_inheritance()) {
-    log(core::Severity::warning, "this node has taken over the data of " + inheritance_->name +
-                                     ", and stops with what may be the only copy (" + obstacle() +
-                                     "). Keep its data directory");
+    // A member that was only shut down still has its disk, as on any evening.
+    const bool has_left = !parts_.joining.roster().contains(inheritance_->from);
+    log(has_left ? core::Severity::warning : core::Severity::info,
+        "this node has taken over the data of " + inheritance_->name +
+            ", and stops with what may be the only copy (" + obstacle() +
+            "). Keep its data directory");
   } else if (has_members) {
     log(core::Severity::info, "no member has taken over this node's data (" + obstacle() +
                                   "), but its own writes have reached another host");
