@@ -448,6 +448,9 @@ std::optional<core::Bytes> Holdings::first_lacking(core::NodeId id, const Versio
   for (const auto& [key, version] : held) {
     // The record has arrived, and was corrupted afterwards.
     if (nodes_.contains(id) && nodes_.at(id).rotten.contains(key)) continue;
+    // Its collection was deleted, and `member` has not heard of that yet.
+    if (nodes_.contains(id) && is_dead(nodes_.at(id).newest, nodes_.at(id).horizon, key, version))
+      continue;
     const auto now = source.newest.find(key);
     const bool is_gone = now == source.newest.end() || now->second.rank < version.rank ||
                          has_purged(member, key, version.rank) ||
