@@ -213,6 +213,7 @@ def stolen(a, b, c):
         c.stop()
         c.start().wait_ready()
         cluster.wait_linked()  # So the others have seen the new key.
+        old_id = c.status()["id"]
         c.stop()
         a.redis("SET", "written:later", "1")
         data.rename(real)
@@ -221,7 +222,8 @@ def stolen(a, b, c):
 
         def is_refused():
             with contextlib.suppress(OSError):  # It restarts under a new id, for which the old key does not vouch.
-                return len(c.status()["refused_peers"]) >= 2
+                status = c.status()
+                return status["id"] != old_id and len(status["refused_peers"]) >= 2
 
         wait_until(is_refused, 30, "the refusals")
         equal(c.redis("GET", "written:later"), None)

@@ -51,7 +51,7 @@ TEST_CASE(
   FakeHost again{1, {}, persisted};
   again.start();
   CHECK(again.node.status(again.now).roster_hash == a.roster_hash);
-  CHECK(again.node.status(again.now).is_ready());
+  CHECK(again.node.status(again.now).readiness == Readiness::searching);
 }
 
 TEST_CASE("a roster is sent only when it survives power loss") {
