@@ -120,7 +120,8 @@ Effects Node::end_turn(core::Now now) {
   tracker_.end_turn();
   exchange_.send_horizon();
   joining_.end_turn();
-  if (const auto source = readiness_.end_turn()) sessions_.ask_if_current(source);
+  if (const auto source = readiness_.end_turn(sessions_.open() > 0))
+    sessions_.ask_if_current(source);
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
     out_.at_once(std::move(changed));
   }
@@ -378,6 +379,9 @@ core::Result<void> Node::on_body(core::NodeId peer, gossip::HeartbeatRequest&&) 
 }
 
 core::Result<void> Node::on_body(core::NodeId peer, reconcile::Message&& message) {
+  const auto* const reply = std::get_if<reconcile::ProbeReply>(&message);
+  if (reply != nullptr && reply->verdict == reconcile::Verdict::busy)
+    readiness_.on_repair_deferred();
   return sessions_.on_message(peer, std::move(message));
 }
 

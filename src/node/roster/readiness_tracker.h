@@ -38,6 +38,8 @@ class ReadinessTracker {
   void on_link_up(core::NodeId peer);
   // The driver is still looking for members, so this node must not conclude that it is offline.
   void await_members();
+  // A member has put off a repair with this node, because it is busy with others.
+  void on_repair_deferred();
   // This node has taken over the bounds of a source: see replication/bound_exchange.h.
   void on_bounds_taken() { has_bounds_ = true; }
   // The conflict rules in force reflect this many changes of the fleet's documents.
@@ -47,7 +49,8 @@ class ReadinessTracker {
   // Ends the first sync when this turn's batch is durable. Returns false if none was running.
   bool end_first_sync();
   // Returns a member from which this node should try to inherit currency now; zero: none.
-  [[nodiscard]] core::NodeId end_turn();
+  // `is_repairing`: a session is open, in either role.
+  [[nodiscard]] core::NodeId end_turn(bool is_repairing);
 
   Readiness readiness() const;
   // Whether clients must be refused access to the data. This can also be true while `starting`.
@@ -78,8 +81,10 @@ class ReadinessTracker {
   // The times are uptimes.
   struct CatchUp {
     core::Duration expected_at{};  // When there last was something to wait for.
-    core::Duration progressed_at{};
-    std::uint64_t repaired = 0;  // Records, by `progressed_at`.
+    // The time without an open session, since repair last brought records or was deferred.
+    core::Duration stalled_for{};
+    std::optional<core::Duration> idle_at{};  // The last turn, if it left no session open.
+    std::uint64_t repaired = 0;               // Records, by the last turn.
   };
 
   // The moment at which all records had arrived.
@@ -102,7 +107,7 @@ class ReadinessTracker {
   core::NodeId check_caught_up();
   bool has_settled(const CaughtUp& caught_up) const;
 
-  void continue_catch_up();
+  void continue_catch_up(bool is_repairing);
   bool expects_records() const;
   void end_catch_up(core::Severity severity, const std::string& why);
 
