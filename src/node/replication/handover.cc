@@ -66,10 +66,6 @@ std::optional<Refusal> Handover::refusal() const {
 
 void Handover::end_turn() {
   close_links_of_removed();
-  // The last handover did not include these records, and their sender may have been forgotten.
-  if (state_ == State::serving &&
-      shared_.counters.rumours_taken + shared_.counters.exchanged_in > 0)
-    writer_.set_handed_over_to({});
   const auto now = clock_.instant();
   switch (state_) {
     case State::serving:

@@ -129,11 +129,15 @@ bool have_equal_payloads(const core::ElementKey& key, const core::Record& a,
          types::split_value(key, a.value).payload == types::split_value(key, b.value).payload;
 }
 
-// Call it for each record that enters the batch. If the saved frontiers were corrected only later,
-// a crash could leave the record together with frontiers that do not account for it.
-void lower_frontiers_for(Storage& storage, const core::Stamp& made) {
+// Call it for each record that enters the batch. If the saved frontiers and the mark of a handover
+// were corrected only later, a crash could leave them together with a record that they ignore.
+void account_for_stored(Storage& storage, LocalWriter& writer, const core::Stamp& made) {
   if (storage.stability.on_stored(made))
     storage.records.write_meta(ports::Meta::purge_progress, {});
+  // The record's sender may have been forgotten. But rumours still reach a node that has just
+  // handed over, and must not void that.
+  if (writer.departure() != Refusal::left && writer.departure() != Refusal::not_running)
+    writer.set_handed_over_to({});
 }
 
 void report_rollback(Storage& storage, const core::ElementKey& share) {
@@ -387,7 +391,7 @@ bool Merger::take_share(Work& work, ports::KeyedRecord&& incoming) {
     ++work.merged.refused;
     return false;
   }
-  lower_frontiers_for(storage_, record.head.made());
+  account_for_stored(storage_, writer_, record.head.made());
   ++work.merged.taken;
   if (storage_.records.pinned(key).presence == ports::Presence::found) {
     storage_.records.write_joined(key, std::move(record));
@@ -508,7 +512,7 @@ void Merger::merge_in(Work& work, const core::Bytes& key, core::Record&& record)
   const auto made = record.head.made();
   const auto outcome = storage_.records.merge_in(key, std::move(record));
   if (outcome == MergeOutcome::taken) {
-    lower_frontiers_for(storage_, made);
+    account_for_stored(storage_, writer_, made);
     ++work.merged.taken;
   }
   if (outcome != MergeOutcome::conflict) return;
@@ -532,7 +536,7 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
   record.is_bare = false;
   const auto made = record.head.made();
   if (has_value && records.merge_in(place, std::move(record)) == MergeOutcome::taken)
-    lower_frontiers_for(storage_, made);
+    account_for_stored(storage_, writer_, made);
   records.unpin(*pin);
 }
 
