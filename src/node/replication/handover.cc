@@ -365,12 +365,15 @@ void Handover::finish_shutdown(core::NodeId receiver) {
         "this node stops with writes that no other host has confirmed (" + obstacle() +
             "). Keep its data directory: the writes are sent after its next start");
   } else if (has_members && has_unsent_inheritance()) {
-    // A member that was only shut down still has its disk, as on any evening.
-    const bool has_left = !parts_.joining.roster().contains(inheritance_->from);
-    log(has_left ? core::Severity::warning : core::Severity::info,
-        "this node has taken over the data of " + inheritance_->name +
-            ", and stops with what may be the only copy (" + obstacle() +
-            "). Keep its data directory");
+    const auto taken = "this node has taken over the data of " + inheritance_->name;
+    if (parts_.joining.roster().contains(inheritance_->from)) {
+      // A member that was only shut down still has its disk, as on any evening.
+      log(core::Severity::info, taken + ", and has not passed it on (" + obstacle() +
+                                    "). Keep the data directory of one of the two");
+    } else {
+      log(core::Severity::warning, taken + ", and stops with what may be the only copy (" +
+                                       obstacle() + "). Keep its data directory");
+    }
   } else if (has_members) {
     log(core::Severity::info, "no member has taken over this node's data (" + obstacle() +
                                   "), but its own writes have reached another host");

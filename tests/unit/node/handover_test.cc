@@ -132,7 +132,7 @@ TEST_CASE_FIXTURE(Members, "leave: the receiver is responsible for the writes th
   send_away(a);
   SUBCASE("when it shuts down") {
     shut_down(b);
-    CHECK(b.has_noticed("has taken over the data of n1"));
+    CHECK(b.has_noticed("has taken over the data of n1, and stops with what may be the only"));
   }
   SUBCASE("when it leaves") {
     leave(b);
@@ -177,6 +177,7 @@ TEST_CASE_FIXTURE(Members, "shutdown: idle nodes stop one after another without 
     CHECK(may_stop(*host));
     CHECK(!host->node.handed_over_to() == (host == &c));
     CHECK(host->has_noticed("has taken over the data of n2") == (host == &c));
+    CHECK_FALSE(host->has_noticed("only copy"));
     CHECK_FALSE(has_warned(*host));
     send_away(*host);
   }
