@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "identity/voucher.h"
 #include "net/host_addresses.h"
 #include "net/listener.h"
 #include "transport/link_pool.h"
@@ -27,10 +28,10 @@ node::NodeOptions Configuration::node_options(const Credentials& credentials) co
   options.id = id;
   options.invitation = invitation;
   options.key = key.hash();
-  // After a change of key, the first signer is this node itself.
-  const auto signer = identity::signer_of(vouchers, key.hash());
-  if (signer && signer->id != id) options.inviter = signer->id;
-  if (signer && signer->token != 0) options.invitation = signer->token;
+  if (const auto voucher = identity::first_voucher(vouchers, key.hash())) {
+    if (voucher->kind != identity::VoucherKind::key_change) options.inviter = voucher->signer;
+    if (voucher->kind == identity::VoucherKind::token) options.invitation = voucher->token;
+  }
   options.cluster_secret = secret;
   options.cut_sums_bytes_max = std::min(options.cut_sums_bytes_max, memory_.settling);
   options.recent_records_bytes = memory_.records;

@@ -19,7 +19,6 @@ constexpr std::size_t terms_bytes = 8 + 6 + 2;
 constexpr std::size_t code_bytes = 16;
 constexpr std::size_t pass_bytes = terms_bytes + code_bytes;
 constexpr std::size_t line_bytes_max = 1024;
-constexpr auto voucher_use = "starling/voucher/v1";
 constexpr std::string_view letters =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -190,54 +189,6 @@ std::vector<std::uint64_t> Passes::end_for(const std::set<core::NodeId>& expelle
 
 void Passes::remove_expired(core::WallTime now) {
   std::erase_if(entries_, [now](const auto& entry) { return entry.second.until < now; });
-}
-
-// ---- vouchers: the signer's id, the condition, the signer's public key, the signature -----------
-
-core::Result<core::Bytes> make_voucher(const NodeKey& key, core::NodeId signer,
-                                       core::BytesView joiner_key, std::uint64_t condition) {
-  const auto signature = key.sign(core::little_endian(condition).append(joiner_key), voucher_use);
-  if (!signature) return signature;
-  return core::little_endian(signer.value) + core::little_endian(condition) + key.public_key() +
-         *signature;
-}
-
-core::Result<Signer> signer_of(core::BytesView vouchers, core::BytesView joiner_key) {
-  if (vouchers.empty() || vouchers.size() % voucher_bytes != 0) {
-    return fail(Errc::malformed, "no member vouches for this node");
-  }
-  const auto voucher = vouchers.substr(0, voucher_bytes);
-  const auto condition = voucher.substr(8, 8);
-  const auto public_key = voucher.substr(16, public_key_bytes);
-  if (!is_signed_by(public_key, core::Bytes{condition}.append(joiner_key), voucher_use,
-                    voucher.substr(16 + public_key_bytes))) {
-    return fail(Errc::refused, "its voucher is for another key");
-  }
-  // The id is not signed. The caller compares it with the key, but zero would match any member.
-  const core::NodeId id{core::from_little_endian(voucher.substr(0, 8))};
-  if (!id) return fail(Errc::malformed, "its voucher names no signer");
-  const auto number = core::from_little_endian(condition);
-  return Signer{id, hash_of_key(public_key), number, number > voucher_expulsions_max ? number : 0};
-}
-
-std::vector<core::Bytes> keys_vouched_for(core::NodeId peer, const core::Bytes& key,
-                                          core::BytesView vouchers, bool is_known,
-                                          const std::function<bool(const Signer&)>& is_member) {
-  std::vector<core::Bytes> keys{key};
-  while (const auto signer = signer_of(vouchers, keys.back())) {
-    const bool has_changed_key = signer->id == peer;
-    // Otherwise any host could pose as its inviter with a new key, even after its removal.
-    if (has_changed_key && signer->condition != 0) break;
-    const bool is_invited = !has_changed_key && !is_known && id_of_key(keys.back()) == peer;
-    if (has_changed_key) keys.push_back(signer->key);
-    if ((has_changed_key || is_invited) && is_member(*signer)) {
-      std::ranges::reverse(keys);
-      return keys;
-    }
-    if (!has_changed_key) break;
-    vouchers.remove_prefix(voucher_bytes);
-  }
-  return {};
 }
 
 }

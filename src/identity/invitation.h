@@ -1,10 +1,9 @@
 #pragma once
 // How a host becomes a member. `starling invite` on a member prints an invitation; the new host
 // connects to that member, checks its key against the invitation, and shows the pass. In return it
-// gets a voucher: the member's signature under the new host's key, which all other members accept.
+// gets a voucher (identity/voucher.h), which all other members accept.
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -77,41 +76,5 @@ class Passes {
 };
 
 inline constexpr std::uint16_t passes_uses_max = 4096;
-
-inline constexpr std::size_t voucher_bytes = 8 + 8 + public_key_bytes + signature_bytes;
-
-// A host could keep its voucher for later. So each voucher has a condition, which says when it
-// ends:
-//
-//   0                     only with its signer; for its own next key, and nothing else
-//   1 to this limit       when a roster has that many expulsions; for an invited host
-//   any other number      when the join token with that id is revoked
-inline constexpr std::uint64_t voucher_expulsions_max = 0xFFFF;
-// For a store's next id. No roster has that many expulsions.
-inline constexpr std::uint64_t voucher_for_new_id = voucher_expulsions_max;
-
-// `signer` vouches for the key with this hash. Signs: call it on a worker.
-core::Result<core::Bytes> make_voucher(const NodeKey& key, core::NodeId signer,
-                                       core::BytesView joiner_key, std::uint64_t condition = 0);
-
-struct Signer {
-  core::NodeId id;
-  core::Bytes key;  // The hash of the key that signed.
-  std::uint64_t condition = 0;
-  std::uint64_t token = 0;  // The id in `condition`; 0: none.
-};
-// The signer of the first voucher. An error means that no member vouches for the key. The caller
-// checks that the signer is a member with this key.
-core::Result<Signer> signer_of(core::BytesView vouchers, core::BytesView joiner_key);
-
-// Verifies a chain of vouchers. Goes back from the present key of `peer` to a key that the roster
-// knows, or to its first key, for which a member has vouched. The peer may have changed its key
-// several times since this node last heard of it. `is_member`: whether the roster has the signer
-// with this key. `is_known`: the roster has another key of `peer`. Then the peer itself must have
-// signed its newer keys, because an invitation vouches for the first key for ever. Returns the keys
-// in order, `key` last; empty if no member vouches for `key`.
-std::vector<core::Bytes> keys_vouched_for(core::NodeId peer, const core::Bytes& key,
-                                          core::BytesView vouchers, bool is_known,
-                                          const std::function<bool(const Signer&)>& is_member);
 
 }

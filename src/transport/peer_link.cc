@@ -7,7 +7,7 @@
 #include "core/assert.h"
 #include "core/little_endian.h"
 #include "identity/dial_token.h"
-#include "identity/invitation.h"
+#include "identity/voucher.h"
 #include "transport/limits.h"
 
 namespace starling::transport {
@@ -488,27 +488,32 @@ bool PeerLink::is_vouched_for(PeerTrust trust) {
   const auto& key = tls().peer_key();
   if (trust == PeerTrust::member) keys_ = {key};
   if (trust == PeerTrust::member || trust == PeerTrust::forgotten) return false;
-  keys_ = identity::keys_vouched_for(
-      peer_.node, key, peer_.voucher, trust != PeerTrust::stranger,
-      [this](const identity::Signer& signer) {
-        if (terms_.security.trust_of(signer.id, signer.key) != PeerTrust::member) return false;
-        if (terms_.security.is_revoked(signer.condition)) return false;
-        if (signer.id != peer_.node) inviter_ = signer.id;
-        return true;
-      });
+  const auto facts_of = [&security = terms_.security](const identity::Voucher& voucher) {
+    return identity::VoucherFacts{
+        .is_signer_member =
+            security.trust_of(voucher.signer, voucher.signer_key) == PeerTrust::member,
+        .expulsions = security.expulsions(),
+        .is_token_revoked = security.is_revoked(voucher.token)};
+  };
+  const identity::Bearer bearer{.id = peer_.node, .is_listed = trust != PeerTrust::stranger};
+  auto proved = identity::follow_vouchers(peer_.voucher, key, bearer, facts_of);
+  keys_ = std::move(proved.keys);
+  if (proved.inviter) inviter_ = proved.inviter;
   return !keys_.empty();
 }
 
 // Whether the peer shows changes of its key, and none begins with a key that this node knows.
 bool PeerLink::has_missed_keys() const {
   bool has_changes = false;
-  const auto is_replaced = [&](const identity::Signer& signer) {
-    has_changes |= signer.id == peer_.node;
-    return terms_.security.trust_of(peer_.node, signer.key) == PeerTrust::other_key;
+  const auto by_replaced_keys = [&](const identity::Voucher& voucher) {
+    has_changes |=
+        voucher.kind == identity::VoucherKind::key_change && voucher.signer == peer_.node;
+    const auto trust = terms_.security.trust_of(peer_.node, voucher.signer_key);
+    return identity::VoucherFacts{.is_signer_member = trust == PeerTrust::other_key};
   };
-  const auto branch =
-      identity::keys_vouched_for(peer_.node, tls().peer_key(), peer_.voucher, true, is_replaced);
-  return has_changes && branch.empty();
+  const auto branch = identity::follow_vouchers(
+      peer_.voucher, tls().peer_key(), {.id = peer_.node, .is_listed = true}, by_replaced_keys);
+  return has_changes && branch.keys.empty();
 }
 
 bool PeerLink::is_member() const {

@@ -45,8 +45,9 @@ struct Security {
   // Answers once, now or later.
   std::function<void(const TokenClaim& claim, OnWelcome answer)> answer_token =
       [](const TokenClaim&, OnWelcome answer) { answer({.refusal = "unknown token"}); };
-  // Whether a voucher with this condition has ended (identity/invitation.h).
-  std::function<bool(std::uint64_t condition)> is_revoked = [](std::uint64_t) { return false; };
+  // For identity::VoucherFacts.
+  std::function<bool(std::uint64_t token)> is_revoked = [](std::uint64_t) { return false; };
+  std::function<std::size_t()> expulsions = [] { return std::size_t{0}; };
 };
 
 }

@@ -10,6 +10,7 @@
 #include "fuzz/field_editor.h"
 #include "fuzz/fuzzers.h"
 #include "identity/invitation.h"
+#include "identity/voucher.h"
 #include "net/connecting.h"
 #include "net/listener.h"
 #include "transport/beacons.h"
@@ -223,9 +224,11 @@ class Attack {
   const identity::NodeKey stranger_ = fixed_key('c');
   const std::unique_ptr<identity::Tls> own_tls_ = identity::Tls::make(own_).value();
   const std::unique_ptr<identity::Tls> stranger_tls_ = identity::Tls::make(stranger_).value();
-  const core::Bytes stolen_voucher_ = make_voucher(member_, member_.id(), own_.hash()).value();
+  const core::Bytes stolen_voucher_ =
+      make_voucher(member_, {identity::VoucherKind::invitation, member_.id(), own_.hash()}).value();
   const core::Bytes homemade_voucher_ =
-      make_voucher(stranger_, member_.id(), stranger_.hash()).value();
+      make_voucher(stranger_, {identity::VoucherKind::invitation, member_.id(), stranger_.hash()})
+          .value();
   const identity::JoinToken token_ =
       identity::JoinToken::parse("0123456789abcdef0123456789abcdef").value();
   const core::Bytes stolen_proof_ = token_.prove("another session").value();

@@ -13,7 +13,7 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "core/key.h"
-#include "identity/invitation.h"
+#include "identity/voucher.h"
 #include "store/fetch_many.h"
 #include "support/invariants.h"
 #include "wire/codec.h"
@@ -109,8 +109,9 @@ void Host::start() {
   keys_.recall(store);
   node_options.key = keys_.present().key.hash();
   node_options.cluster_secret = keys_.present().secret;
-  const auto signer = identity::signer_of(keys_.present().vouchers, node_options.key);
-  if (signer && signer->id != keys_.present().id) node_options.inviter = signer->id;
+  const auto voucher = identity::first_voucher(keys_.present().vouchers, node_options.key);
+  if (voucher && voucher->kind != identity::VoucherKind::key_change)
+    node_options.inviter = voucher->signer;
   digest_key_ = merkle::DigestKey{node_options.cluster_secret};
   auto identity = app::recall_identity(store).value();
   id_ = identity.id;
@@ -270,11 +271,13 @@ std::vector<core::Bytes> Host::accepted_keys(const Host& peer) const {
   const auto trust = node.trust_of(peer.id(), theirs.key.hash());
   if (trust == node::PeerTrust::member) return {theirs.key.hash()};
   if (trust == node::PeerTrust::forgotten) return {};
-  return identity::keys_vouched_for(
-      peer.id(), theirs.key.hash(), theirs.vouchers, trust != node::PeerTrust::stranger,
-      [&](const identity::Signer& signer) {
-        return node.trust_of(signer.id, signer.key) == node::PeerTrust::member;
-      });
+  const auto facts_of = [&](const identity::Voucher& voucher) {
+    return identity::VoucherFacts{.is_signer_member =
+                                      node.trust_of(voucher.signer, voucher.signer_key) ==
+                                      node::PeerTrust::member};
+  };
+  const identity::Bearer bearer{.id = peer.id(), .is_listed = trust != node::PeerTrust::stranger};
+  return identity::follow_vouchers(theirs.vouchers, theirs.key.hash(), bearer, facts_of).keys;
 }
 
 void Host::change_key(node::ClientId client, std::uint64_t ticket) {

@@ -5,6 +5,7 @@
 #include <iterator>
 
 #include "identity/invitation.h"
+#include "identity/voucher.h"
 
 namespace starling::sim {
 namespace {
@@ -88,9 +89,8 @@ HostKeys::Joined HostKeys::join(const HostKeys& member, const core::Bytes& roste
   identity::Passes passes{inviter.key, {}};
   passes.use(passes.make(1, core::WallTime{now.ms + an_hour_ms}), key, now).value();
   app::keep_next_secret(folder_.file(""), inviter.secret).value();
-  return {
-      key,
-      {.roster = roster, .voucher = identity::make_voucher(inviter.key, inviter.id, key).value()}};
+  const identity::VoucherTerms terms{identity::VoucherKind::invitation, inviter.id, key};
+  return {key, {.roster = roster, .voucher = identity::make_voucher(inviter.key, terms).value()}};
 }
 
 const app::Credentials& HostKeys::begin_change() {

@@ -15,6 +15,7 @@
 #include "app/limits.h"
 #include "config/text_file.h"
 #include "core/little_endian.h"
+#include "identity/voucher.h"
 #include "membership/roster.h"
 #include "node/api/options.h"
 #include "resp/limits.h"
@@ -104,7 +105,7 @@ core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
   if (roster->size() < core::limits::roster_members_max) entry.roster = *roster;
   if (old) {
     auto made =
-        identity::make_voucher(*old, stored.id, fresh->hash(), identity::voucher_for_new_id);
+        identity::make_voucher(*old, {identity::VoucherKind::new_id, stored.id, fresh->hash()});
     if (!made) return std::unexpected(made.error());
     entry.voucher = *std::move(made);
   }
@@ -260,7 +261,8 @@ core::Result<Credentials> prepare_rotation(const std::string& data_dir,
                                            const Credentials& present) {
   const auto fresh = key_to_change_to(data_dir);
   if (!fresh) return std::unexpected(fresh.error());
-  auto vouchers = identity::make_voucher(present.key, present.id, fresh->hash());
+  auto vouchers = identity::make_voucher(
+      present.key, {identity::VoucherKind::key_change, present.id, fresh->hash()});
   if (!vouchers) return std::unexpected(vouchers.error());
   constexpr auto bytes_max = limits::vouchers_max * identity::voucher_bytes;
   *vouchers += present.vouchers;

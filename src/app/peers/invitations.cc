@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "identity/voucher.h"
 #include "merkle/hash.h"
 #include "views/findings.h"
 #include "views/membership_json.h"
@@ -121,10 +122,11 @@ void Invitations::revoke(std::uint64_t id, Done done) {
 
 void Invitations::admit(core::Bytes pass, core::Bytes joiner_key, Done done) {
   auto step = [pass = std::move(pass), joiner_key = std::move(joiner_key), key = ours_.key,
-               id = ours_.id, next_expulsion = roster_.expulsions().size() + 1,
+               id = ours_.id, expulsions = roster_.expulsions().size(),
                now = now_()](Passes& passes) -> Outcome {
     if (auto fine = passes.use(pass, joiner_key, now); !fine) return std::unexpected(fine.error());
-    return identity::make_voucher(key, id, joiner_key, next_expulsion);
+    return identity::make_voucher(key,
+                                  {identity::VoucherKind::invitation, id, joiner_key, expulsions});
   };
   run(std::move(step), std::move(done));
 }

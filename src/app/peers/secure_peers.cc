@@ -9,7 +9,6 @@ namespace starling::app {
 namespace {
 
 constexpr std::size_t jobs_max = 512;
-static_assert(membership::limits::expulsions_max + 1 < identity::voucher_for_new_id);
 
 // Zero for a token.
 std::uint64_t invitation_id_of(const transport::JoinCredential& credential) {
@@ -68,12 +67,8 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                              attempt_->enrolment->take(stream, first);
                     },
                 .answer_token = std::bind_front(&SecurePeers::answer_token, this),
-                .is_revoked =
-                    [this](std::uint64_t condition) {
-                      if (condition > identity::voucher_expulsions_max)
-                        return is_revoked(condition);
-                      return condition != 0 && condition <= node_->roster().expulsions().size();
-                    }} {}
+                .is_revoked = std::bind_front(&SecurePeers::is_revoked, this),
+                .expulsions = [this] { return node_->roster().expulsions().size(); }} {}
 
 SecurePeers::~SecurePeers() = default;
 

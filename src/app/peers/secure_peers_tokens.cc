@@ -4,6 +4,7 @@
 
 #include "app/peers/secure_peers.h"
 #include "core/assert.h"
+#include "identity/voucher.h"
 
 namespace starling::app {
 namespace {
@@ -131,7 +132,8 @@ void SecurePeers::answer_token(const transport::TokenClaim& claim, transport::On
   const bool is_taken = workers_.submit(
       [job, key = credentials_.key, id = credentials_.id, host = claim.key, token = token->id,
        configured = token_] {
-        job->voucher = identity::make_voucher(key, id, host, token);
+        job->voucher = identity::make_voucher(
+            key, {.kind = identity::VoucherKind::token, .signer = id, .key = host, .token = token});
         if (configured && configured->id() == token)
           job->signature = configured->prove(inviter_statement(key.hash(), host)).value_or("");
       },

@@ -9,6 +9,7 @@
 
 #include "app/data_dir/identity.h"
 #include "core/little_endian.h"
+#include "identity/voucher.h"
 #include "support/memory_store.h"
 
 namespace starling::app::credentials_test {
@@ -71,10 +72,10 @@ TEST_CASE("if the node asks for a new id, its old key vouches for the new one") 
   CHECK(fresh.key.id() != old.key.id());
   CHECK(fresh.secret == old.secret);
   CHECK(home.stored().id.value == fresh.key.id().value);
-  const auto signer = identity::signer_of(fresh.vouchers, fresh.key.hash());
-  REQUIRE(signer);
-  CHECK(signer->key == old.key.hash());
-  CHECK(signer->condition == identity::voucher_for_new_id);
+  const auto voucher = identity::first_voucher(fresh.vouchers, fresh.key.hash());
+  REQUIRE(voucher);
+  CHECK(voucher->signer_key == old.key.hash());
+  CHECK(voucher->kind == identity::VoucherKind::new_id);
 }
 
 TEST_CASE("the key of a failed join does not outlive a restart") {
@@ -142,9 +143,10 @@ TEST_CASE("a node changes its key and keeps its id, and each key vouches for the
     stored.key = next.key.hash();
     stored.voucher = next.vouchers;
     REQUIRE(write_identity(home.store, stored));
-    const auto signer = identity::signer_of(next.vouchers, next.key.hash());
-    CHECK(signer->key == present.key.hash());
-    CHECK(signer->id == first.id);
+    const auto voucher = identity::first_voucher(next.vouchers, next.key.hash());
+    CHECK(voucher->signer_key == present.key.hash());
+    CHECK(voucher->signer == first.id);
+    CHECK(voucher->kind == identity::VoucherKind::key_change);
     present = home.recall();  // As after a crash.
     CHECK(present.key.hash() == next.key.hash());
     CHECK(present.id == first.id);

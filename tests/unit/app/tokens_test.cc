@@ -8,6 +8,7 @@
 
 #include "app/peers/secure_peers.h"
 #include "app/runtime/driver.h"
+#include "identity/voucher.h"
 #include "net/listener.h"
 #include "support/memory_store.h"
 #include "support/temporary_directory.h"
@@ -19,6 +20,7 @@ namespace starling::app::tokens_test {
 namespace {
 
 using identity::JoinToken;
+using identity::VoucherKind;
 using net::testing::run_until;
 using transport::testing::key_of;
 using transport::testing::Talker;
@@ -214,10 +216,12 @@ TEST_CASE("the voucher of an unknown token counts, unless a full table may have 
     roster.set_tokens(tokens);
     node::Persisted persisted;
     persisted.roster = roster.encode();
-    Host member{std::move(persisted)};
-    const auto voucher = identity::make_voucher(key, key.id(), key_of(host_key).hash(), ~0ULL);
-    CHECK(member.links_with(*voucher) == (count < full));
-    CHECK_FALSE(member.peers->security().is_revoked(0));
+    for (const auto kind : {VoucherKind::token, VoucherKind::invitation}) {
+      Host member{persisted};
+      const auto voucher = identity::make_voucher(
+          key, {.kind = kind, .signer = key.id(), .key = key_of(host_key).hash(), .token = ~0ULL});
+      CHECK(member.links_with(*voucher) == (count < full || kind != VoucherKind::token));
+    }
   }
 }
 
@@ -227,10 +231,11 @@ TEST_CASE("the unused voucher of an invited host ends with the next expulsion") 
   roster.add_expulsion({{7}, key.id(), 1});
   node::Persisted persisted;
   persisted.roster = roster.encode();
-  for (const auto condition : {0U, 1U, 2U}) {
+  for (const auto expulsions : {0U, 1U, 2U}) {
     Host member{persisted};
-    const auto voucher = identity::make_voucher(key, key.id(), key_of(host_key).hash(), condition);
-    CHECK(member.links_with(*voucher) == (condition != 1));
+    const auto voucher = identity::make_voucher(
+        key, {VoucherKind::invitation, key.id(), key_of(host_key).hash(), expulsions});
+    CHECK(member.links_with(*voucher) == (expulsions > 0));
   }
 }
 

@@ -8,6 +8,7 @@
 #include "identity/node_key.h"
 #include "identity/signed_text.h"
 #include "identity/tls.h"
+#include "identity/voucher.h"
 
 namespace starling::identity::identity_test {
 namespace {
@@ -185,15 +186,65 @@ TEST_CASE("a pass ends when one of its hosts is expelled") {
   CHECK(Passes{key_b(), passes.encode()}.entries().empty());
 }
 
-TEST_CASE("a voucher names its signer and is valid for one key") {
-  const auto voucher = make_voucher(key_a(), key_a().id(), key_b().hash()).value();
-  const auto signer = signer_of(voucher, key_b().hash());
-  REQUIRE(signer);
-  CHECK(signer->id == key_a().id());
-  CHECK(signer->key == key_a().hash());
-  CHECK_FALSE(signer_of(voucher, key_a().hash()));
-  CHECK_FALSE(signer_of(voucher.substr(1), key_b().hash()));
-  CHECK_FALSE(signer_of("", key_b().hash()));
+TEST_CASE("a voucher is valid for one key, and none of its terms can be changed") {
+  const auto key = key_b().hash();
+  const auto bytes = make_voucher(key_a(), {VoucherKind::token, key_a().id(), key, 5, 7}).value();
+  const auto voucher = first_voucher(bytes, key);
+  REQUIRE(voucher);
+  CHECK(voucher->kind == VoucherKind::token);
+  CHECK(voucher->signer == key_a().id());
+  CHECK(voucher->signer_key == key_a().hash());
+  CHECK(voucher->expulsions == 5);
+  CHECK(voucher->token == 7);
+  CHECK_FALSE(first_voucher(bytes, key_a().hash()));
+  CHECK_FALSE(first_voucher(bytes.substr(1), key));
+  CHECK_FALSE(first_voucher("", key));
+  for (std::size_t at = 0; at < voucher_bytes - public_key_bytes - signature_bytes; ++at) {
+    auto changed = bytes;
+    changed[at] ^= 1;
+    CHECK_FALSE(first_voucher(changed, key));
+  }
+}
+
+TEST_CASE("the verdict on each kind of voucher") {
+  using enum VoucherVerdict;
+  const auto key = sha256("key");
+  const core::NodeId host = id_of_key(key), member{1}, third{2};
+  const VoucherFacts usual{.is_signer_member = true, .expulsions = 3};
+  struct Row {
+    std::string name;
+    core::NodeId signer;
+    Bearer bearer;
+    VoucherFacts facts;
+    std::vector<VoucherVerdict> verdicts{};
+  };
+  // The verdicts are for key_change, new_id, invitation and token. A missing one is `refused`.
+  const std::vector<Row> rows{
+      {"a new host", member, {host}, usual, {refused, admits, admits, admits}},
+      {"an older roster", member, {host}, {true, 2}, {refused, admits, admits, admits}},
+      {"a later expulsion", member, {host}, {true, 4}, {refused, admits, refused, admits}},
+      {"a revoked token", member, {host}, {true, 3, true}, {refused, admits, admits, refused}},
+      {"the signer's id", member, {member, true}, usual, {changes_key}},
+      {"the signer's id, much later", member, {member, true}, {true, 4, true}, {changes_key}},
+      {"a missed key", member, {member, true}, {}, {needs_earlier}},
+      {"a missed admission", member, {member}, {}, {needs_earlier}},
+      {"its own inviter", host, {host}, usual, {changes_key}},
+      {"a signer that is no member", member, {host}, {}},
+      {"a replaced first key", member, {host, true}, usual},
+      {"a chosen id", member, {third}, usual},
+      {"a third member's id", member, {third, true}, usual},
+      {"no signer", {}, {host}, usual},
+      {"no signer and no id", {}, {}, usual},
+  };
+  for (const auto& row : rows) {
+    for (std::size_t kind = 0; kind <= 4; ++kind) {  // 4 is an unknown kind.
+      CAPTURE(row.name);
+      CAPTURE(kind);
+      const VoucherTerms terms{static_cast<VoucherKind>(kind), row.signer, key, 3, 7};
+      CHECK(judge(terms, row.bearer, row.facts) ==
+            (kind < row.verdicts.size() ? row.verdicts[kind] : refused));
+    }
+  }
 }
 
 // The table in src/identity/README.md, for every chain of one or two vouchers.
@@ -202,7 +253,8 @@ TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else"
   const auto& first = key_b();  // which may sign for `second`.
   const auto second = sha256("second");
   const std::vector<core::NodeId> ids{root.id(), first.id(), id_of_key(second), core::NodeId{}};
-  const std::vector<std::uint64_t> conditions{0, 1, voucher_for_new_id, voucher_for_new_id + 1};
+  using enum VoucherKind;
+  const auto kinds = {key_change, new_id, invitation, token};
 
   struct Chain {
     core::Bytes vouchers;
@@ -211,38 +263,41 @@ TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else"
     bool changes_key;  // Of `root`.
   };
   std::vector<Chain> chains;
-  for (const auto condition : conditions) {
-    for (const auto named : ids) {  // The signer's id is not signed, so a host can choose it.
-      const auto voucher = make_voucher(root, named, first.hash(), condition).value();
+  for (const auto kind : kinds) {
+    for (const auto named : ids) {  // A signer can claim any id.
+      const auto voucher = make_voucher(root, {kind, named, first.hash()}).value();
       const bool is_genuine = named == root.id();
-      chains.push_back({voucher, first.hash(), is_genuine, is_genuine && condition == 0});
+      chains.push_back({voucher, first.hash(), is_genuine && kind != key_change,
+                        is_genuine && kind == key_change});
       chains.push_back({voucher, second, false, false});
       if (!is_genuine) continue;
-      for (const auto next : conditions) {
+      for (const auto next : kinds) {
         for (const auto id : ids) {
-          chains.push_back({make_voucher(first, id, second, next).value() + voucher, second,
-                            next == 0 && id == first.id(),
-                            next == 0 && id == root.id() && condition == 0});
+          chains.push_back({make_voucher(first, {next, id, second}).value() + voucher, second,
+                            next == key_change && id == first.id() && kind != key_change,
+                            next == key_change && id == root.id() && kind == key_change});
         }
       }
     }
   }
 
   // As in a roster, the id zero matches any member.
-  const auto is_root = [&](const Signer& signer) {
-    return signer.key == root.hash() && (!signer.id || signer.id == root.id());
+  const auto is_root = [&](const Voucher& voucher) {
+    return VoucherFacts{voucher.signer_key == root.hash() &&
+                        (!voucher.signer || voucher.signer == root.id())};
   };
-  const auto is_nobody = [](const Signer&) { return false; };
+  const auto is_nobody = [](const Voucher&) { return VoucherFacts{}; };
   for (std::size_t row = 0; row < chains.size(); ++row) {
     const auto& chain = chains[row];
     CAPTURE(row);
     for (const auto id : ids) {
-      CHECK(keys_vouched_for(id, chain.key, chain.vouchers, false, is_nobody).empty());
+      CHECK(follow_vouchers(chain.vouchers, chain.key, {id}, is_nobody).keys.empty());
       for (const bool is_known : {false, true}) {
         const bool is_proved = (chain.admits && id == first.id() && !is_known) ||
                                (chain.changes_key && id == root.id());
-        const auto keys = keys_vouched_for(id, chain.key, chain.vouchers, is_known, is_root);
-        CHECK(keys.empty() != is_proved);
+        const auto proved = follow_vouchers(chain.vouchers, chain.key, {id, is_known}, is_root);
+        CHECK(proved.keys.empty() != is_proved);
+        CHECK(proved.inviter == (is_proved && chain.admits ? root.id() : core::NodeId{}));
       }
     }
   }

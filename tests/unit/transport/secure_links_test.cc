@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "identity/voucher.h"
 #include "net/connecting.h"
 #include "transport/enrolment.h"
 #include "transport/limits.h"
@@ -25,6 +26,15 @@ using testing::Talker;
 using namespace std::chrono_literals;
 
 constexpr core::ClusterId ours{77};
+
+core::Bytes invited_by(const identity::NodeKey& inviter, const core::Bytes& key) {
+  return make_voucher(inviter, {identity::VoucherKind::invitation, inviter.id(), key}).value();
+}
+
+core::Bytes key_change(core::NodeId id, std::size_t from, std::size_t to) {
+  return make_voucher(key_of(from), {identity::VoucherKind::key_change, id, key_of(to).hash()})
+      .value();
+}
 
 // A node with the key of this index. It accepts those of `members`.
 struct Node {
@@ -75,7 +85,7 @@ struct Node {
                        answer({.refusal = {},
                                .secret = "secret",
                                .roster = joiner,
-                               .voucher = make_voucher(key, key.id(), joiner).value()});
+                               .voucher = invited_by(key, joiner)});
                      }},
         pool{loop, options(id, run), security, core::Prng{index},
              [this](node::Event event) { on_event(std::move(event)); }},
@@ -387,7 +397,7 @@ TEST_CASE("a voucher of a member opens the link; one of a forgotten member does 
   net::EventLoop loop;
   Node a{loop, 0};
   Node inviter{loop, 2};
-  const auto voucher = make_voucher(key_of(2), key_of(2).id(), key_of(1).hash()).value();
+  const auto voucher = invited_by(key_of(2), key_of(1).hash());
   Node b{loop, 1, voucher};
   b.accept(a);
   a.accept(inviter);
@@ -404,9 +414,8 @@ TEST_CASE("the node that dials accepts or refuses the vouchers that it has asked
   net::EventLoop loop;
   // The node 0 has the key 3 now. The node 1 has an old disk: it knows the key 0, and others know a
   // newer key of it.
-  Node a{loop, 3, make_voucher(key_of(0), key_of(0).id(), key_of(3).hash()).value(),
-         key_of(0).id().value};
-  Node old{loop, 1, make_voucher(key_of(2), key_of(2).id(), key_of(1).hash()).value()};
+  Node a{loop, 3, key_change(key_of(0).id(), 0, 3), key_of(0).id().value};
+  Node old{loop, 1, invited_by(key_of(2), key_of(1).hash())};
   old.members[key_of(0).id()] = key_of(0).hash();
   SUBCASE("refuses them") {
     a.members[old.key.id()] = key_of(4).hash();
@@ -428,8 +437,7 @@ TEST_CASE("the node that dials accepts or refuses the vouchers that it has asked
 TEST_CASE("a member that has changed its key twice is accepted by its id, and nobody else is") {
   net::EventLoop loop;
   const auto id = key_of(3).id();
-  const auto vouchers = make_voucher(key_of(4), id, key_of(1).hash()).value() +
-                        make_voucher(key_of(3), id, key_of(4).hash()).value();
+  const auto vouchers = key_change(id, 4, 1) + key_change(id, 3, 4);
   Node a{loop, 0};
   a.members[id] = key_of(3).hash();
   SUBCASE("under its own id") {
@@ -450,7 +458,7 @@ TEST_CASE("a member that has changed its key twice is accepted by its id, and no
 TEST_CASE("an old key opens no link, although an invitation vouches for it") {
   net::EventLoop loop;
   const auto id = key_of(1).id();
-  const auto invited = make_voucher(key_of(2), key_of(2).id(), key_of(1).hash()).value();
+  const auto invited = invited_by(key_of(2), key_of(1).hash());
   Node a{loop, 0};
   a.members[key_of(2).id()] = key_of(2).hash();
   Node copy{loop, 1, invited};
@@ -459,7 +467,7 @@ TEST_CASE("an old key opens no link, although an invitation vouches for it") {
   REQUIRE(run_until(loop, [&] { return a.is_linked(); }));
 
   SUBCASE("the real node takes the place of the copy") {
-    Node real{loop, 3, make_voucher(key_of(1), id, key_of(3).hash()).value() + invited, id.value};
+    Node real{loop, 3, key_change(id, 1, 3) + invited, id.value};
     real.accept(a);
     a.members[id] = key_of(1).hash();
     real.pool.dial(a.address);
@@ -567,7 +575,7 @@ TEST_CASE("an invitation is shown to the member that made it, and to no other") 
   REQUIRE(*outcome);
   CHECK((*outcome)->secret == "secret");
   CHECK((*outcome)->roster == key_of(1).hash());
-  CHECK(identity::signer_of((*outcome)->voucher, key_of(1).hash())->id == a.key.id());
+  CHECK(identity::first_voucher((*outcome)->voucher, key_of(1).hash())->signer == a.key.id());
 
   a.pass = "another pass";
   enrol(invitation);

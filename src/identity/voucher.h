@@ -1,0 +1,75 @@
+#pragma once
+// A voucher is a member's signature under a key that other members do not know yet. judge() alone
+// decides what a voucher proves. README.md has its rules as a table.
+
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "core/bytes.h"
+#include "core/ids.h"
+#include "core/result.h"
+#include "identity/node_key.h"
+
+namespace starling::identity {
+
+enum class VoucherKind : std::uint8_t {
+  key_change,  // The signer keeps its id, and takes the key.
+  new_id,      // The signer's store was copied or rolled back, and takes the id of the key.
+  invitation,  // The host with the key has shown an invitation.
+  token,       // The host with the key has proved a join token.
+};
+
+// All of this is signed. It also determines the subject: the signer for a change of key, and
+// otherwise the id that follows from `key`.
+struct VoucherTerms {
+  VoucherKind kind;
+  core::NodeId signer;
+  core::Bytes key;               // The hash of the subject's key.
+  std::uint64_t expulsions = 0;  // For an invitation: how many the signer's roster had.
+  std::uint64_t token = 0;       // For a token: its id.
+};
+
+struct Voucher : VoucherTerms {
+  core::Bytes signer_key;  // The hash of the key that signed.
+};
+
+// Signer, token, expulsions and kind; the signer's public key; the signature.
+inline constexpr std::size_t voucher_bytes = 8 + 8 + 8 + 1 + public_key_bytes + signature_bytes;
+
+// Signs: call it on a worker.
+core::Result<core::Bytes> make_voucher(const NodeKey& signer_key, const VoucherTerms& terms);
+// Fails unless the chain begins with a voucher for `key`. Checks only the signature.
+core::Result<Voucher> first_voucher(core::BytesView chain, core::BytesView key);
+
+// The node that shows a voucher.
+struct Bearer {
+  core::NodeId id;
+  bool is_listed = false;  // The roster has this id, with another key.
+};
+
+// What the judging node's roster says about a voucher.
+struct VoucherFacts {
+  bool is_signer_member = false;  // With the key that signed.
+  std::uint64_t expulsions = 0;
+  bool is_token_revoked = false;
+};
+
+enum class VoucherVerdict : std::uint8_t {
+  refused,
+  admits,         // The bearer is a new member, and this is its first key.
+  changes_key,    // The bearer is a member, and this is its next key.
+  needs_earlier,  // A change of key, which counts if another voucher proves the key that signed.
+};
+VoucherVerdict judge(const VoucherTerms& voucher, Bearer bearer, const VoucherFacts& facts);
+
+struct ProvedKeys {
+  std::vector<core::Bytes> keys{};  // Oldest first. Empty: the chain proves nothing.
+  core::NodeId inviter{};           // Zero if the roster has the oldest key.
+};
+// Follows a chain back from the bearer's present `key` to a key that the roster has, or to its
+// admission. The bearer may have changed its key several times since this node last heard of it.
+ProvedKeys follow_vouchers(core::BytesView chain, const core::Bytes& key, Bearer bearer,
+                           const std::function<VoucherFacts(const Voucher&)>& facts_of);
+
+}
