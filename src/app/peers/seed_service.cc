@@ -34,6 +34,15 @@ bool acts_as_spoke(const node::Status& status) {
   });
 }
 
+std::set<std::string> with_linked(std::set<std::string> addresses, const node::Status& status) {
+  for (const auto& member : status.members) {
+    if (member.is_self || member.is_linked) addresses.insert(member.address);
+  }
+  return addresses;
+}
+
+}
+
 // A restarted node assumes at first that its members are alive, so a link must confirm that.
 bool is_in_contact(const node::Status& status) {
   // Its links may all lead to nodes that have been away, too.
@@ -60,15 +69,6 @@ std::ptrdiff_t count_absentees(const node::Status& status) {
     return member.is_in_roster && member.state != membership::MemberState::alive &&
            member.role != membership::Role::spoke;
   });
-}
-
-std::set<std::string> with_linked(std::set<std::string> addresses, const node::Status& status) {
-  for (const auto& member : status.members) {
-    if (member.is_self || member.is_linked) addresses.insert(member.address);
-  }
-  return addresses;
-}
-
 }
 
 SeedService::SeedService(Parts parts, core::Prng prng) : parts_{std::move(parts)}, prng_{prng} {

@@ -17,6 +17,10 @@
 
 namespace starling::app {
 
+// A member asks its seeds while it is out of contact, or has absentees.
+bool is_in_contact(const node::Status& status);
+std::ptrdiff_t count_absentees(const node::Status& status);
+
 class SeedService {
  public:
   // All outlive the service.
