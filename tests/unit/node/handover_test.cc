@@ -170,6 +170,21 @@ TEST_CASE_FIXTURE(Members, "shutdown: warns of unsent writes on the rescue list"
   CHECK(host.has_noticed("unsent writes on its rescue list"));
 }
 
+TEST_CASE_FIXTURE(Members, "shutdown: a rescue list does not make a node keep its vote") {
+  auto options = FakeHost::options_of(4);
+  options.forget_after = 1h;
+  auto persisted = FakeHost::entered(4, {1, 2, 3});
+  persisted.rescued_records.unsent = 1;
+  FakeHost host{options, persisted};
+  add(host);
+  pass(30s);
+  REQUIRE(a.node.roster().contains({4}));
+  shut_down(host);
+  pass(1s);
+  CHECK(a.node.roster().find({4})->standing.is_handed_over());
+  CHECK_FALSE(host.node.handed_over_to());  // Its disk is still needed.
+}
+
 TEST_CASE_FIXTURE(Members, "shutdown: idle nodes stop one after another without any delay") {
   for (auto* const host : {&a, &b, &c}) {
     shut_down(*host);

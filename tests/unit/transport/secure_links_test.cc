@@ -315,18 +315,26 @@ TEST_CASE("each connection can show one pass") {
   CHECK(a.pool.counters().passes_refused == 1);
 }
 
-TEST_CASE("strangers leave room for the handshakes of members") {
+TEST_CASE("parked handshakes leave room for members, and for strangers of other networks") {
   net::EventLoop loop;
   Node a{loop, 0};
   Node b{loop, 1};
   a.accept(b);
   b.accept(a);
-  a.security.secret = b.security.secret = "secret";  // Only its token shows that b is a member.
-  b.security.key = b.key.hash();
+  std::size_t parked = 200, networks = 20, displaced = 0;
+  SUBCASE("only its dial token shows that b is a member") {
+    a.security.secret = b.security.secret = "secret";
+    b.security.key = b.key.hash();
+  }
+  SUBCASE("b has no dial token, like a host that joins") {
+    parked = transport::limits::source_half_open_max + 2;  // Within the rate of strangers.
+    networks = 2;
+    displaced = 1;
+  }
   std::vector<std::unique_ptr<net::ByteStream>> silent;
   std::vector<std::unique_ptr<net::Connecting>> connecting;
-  for (int i = 0; i < 200; ++i) {
-    const auto from = "127.0.0." + std::to_string(2 + i % 20) + ":0";
+  for (std::size_t i = 0; i < parked; ++i) {
+    const auto from = "127.0.0." + std::to_string(2 + i % networks) + ":0";
     connecting.push_back(std::make_unique<net::Connecting>(
         loop, net::SocketAddress::parse(a.address).value(),
         net::ConnectOptions{.timeout = 5s,
@@ -338,10 +346,10 @@ TEST_CASE("strangers leave room for the handshakes of members") {
         }));
   }
   const auto places = transport::limits::source_half_open_max;
-  REQUIRE(run_until(loop, [&] { return a.pool.counters().half_open_refused == 200 - places; }));
+  REQUIRE(run_until(loop, [&] { return a.pool.counters().half_open_refused == parked - places; }));
   b.pool.dial(a.address);
   REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
-  CHECK(a.pool.counters().half_open_refused == 200 - places);
+  CHECK(a.pool.counters().half_open_refused == parked - places + displaced);
 }
 
 TEST_CASE("two processes with copies of one directory are both told by a member") {
