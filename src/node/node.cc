@@ -244,7 +244,8 @@ void Node::on(AddressChanged&& event) {
 }
 
 void Node::on(DialAnswered&& event) {
-  if (!event.address.empty()) neighbours_.on_dialled(event.peer);
+  event.address.empty() ? roll_calls_.on_dialled_by(event.peer)
+                        : neighbours_.on_dialled(event.peer);
   dial_tests_.on_dial_answered(event);
   joining_.on_dial_answered(event);
 }
@@ -266,6 +267,7 @@ void Node::on(LinkUp&& event) {
   exchange_.on_link_up(event.peer);
   paths_.on_link_up(event.peer);
   joining_.on_link_up(event);
+  dial_tests_.on_link_up(event.peer);  // After the introduction, which has this node's address.
   readiness_.on_link_up(event.peer);
 }
 

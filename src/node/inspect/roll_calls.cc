@@ -82,6 +82,10 @@ void RollCalls::on_changed(const membership::Changed& change) {
   if (is_on() && seems_present(change.id)) absences_.on_seen(change.id);
 }
 
+void RollCalls::on_dialled_by(core::NodeId peer) {
+  if (is_on()) absences_.on_linked(peer, true);
+}
+
 void RollCalls::measure_absences(core::Duration elapsed) {
   // Absences from an earlier time with the setting on must not count when it is turned on again.
   const auto watched = is_on() ? joining_.roster().ids() : std::vector<core::NodeId>{};
@@ -117,7 +121,7 @@ std::vector<core::NodeId> RollCalls::overdue_without_quorum() const {
   if (membership::has_quorum(roll)) return {};
   std::vector<core::NodeId> overdue;
   for (const auto& entry : roll) {
-    if (is_overdue(entry.id)) overdue.push_back(entry.id);
+    if (is_overdue(entry.id) && !entry.standing.is_handed_over()) overdue.push_back(entry.id);
   }
   return overdue;
 }
@@ -188,7 +192,8 @@ void RollCalls::conclude(const SurveyReply& answers) {
   is_calling_ = false;
   // The answers are valid only for the roster of the question.
   if (version_of(joining_.newest_roster()) != roster_version_) return;
-  if (shared_.replica.storage.is_renewing() || farewell_) return;
+  // A node that is handing over must not remove its receiver.
+  if (shared_.replica.storage.is_renewing() || shared_.replica.writer.departure()) return;
   auto roll = expected_roll();
   const bool suspects = is_on() && instant() >= roster_changed_at_ + roster_spread_time &&
                         !neighbours_.isolated_since();

@@ -34,6 +34,7 @@ class RollCalls {
   // first sync must not remove the members that have the data.
   void poll(Readiness readiness, membership::Effects& effects);
   void on_changed(const membership::Changed& change);
+  void on_dialled_by(core::NodeId peer);
   // Returns the members whose removal this node vetoes; none if the caller has other standings.
   std::optional<gossip::MemberSet> answer(const Survey& call);
   // This node is shutting down, and `receiver` holds all its data, unless it is zero. Marks that in
@@ -42,7 +43,7 @@ class RollCalls {
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
 
-  // The members that are overdue, if this node sees no quorum that could remove them.
+  // If this node sees no quorum: the overdue members that prevent it, having not handed over.
   std::vector<core::NodeId> overdue_without_quorum() const;
   // The members that have been away for too long, but could dial neither this node nor a hub.
   std::vector<core::NodeId> overdue_without_hub() const;

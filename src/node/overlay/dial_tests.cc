@@ -54,7 +54,14 @@ void DialTests::on_message(core::NodeId peer, DialTest test) {
     std::erase_if(addresses, [](const auto& one) { return !membership::has_host(one); });
     for (const auto& address : addresses) shared_.links.look_at(address);
     attempts_.emplace(peer, Attempt{std::move(addresses), instant() + limits::neighbour_timeout});
+    dial(peer, attempts_.at(peer));
   }
+}
+
+// In a small cluster, `forget_after` never removes a peer that stops before it has passed its test.
+void DialTests::on_link_up(core::NodeId peer) {
+  if (shared_.options.forget_after == core::Duration{} || neighbours_.is_large()) return;
+  if (neighbours_.seems_meshed() && needs_test(peer)) send(peer, {});
 }
 
 void DialTests::on_link_down(core::NodeId peer) {
@@ -105,14 +112,18 @@ bool DialTests::continue_attempts() {
       send(peer, {.is_answer = true});
       has_failed = true;
     } else if (instant() >= attempt.dial_at) {
-      attempt.dial_at = instant() + between_test_dials;
-      for (const auto& address : attempt.addresses) shared_.out.at_once(Dial{address, {}, true});
-      // An idle peer may have nothing else to say.
-      router_.send(peer, {}, {.membership = {membership::Ping{0, peer}, {}}}, true);
+      dial(peer, attempt);
     }
   }
   for (const auto peer : ended) end_attempt(peer);
   return has_failed;
+}
+
+void DialTests::dial(core::NodeId peer, Attempt& attempt) {
+  attempt.dial_at = instant() + between_test_dials;
+  for (const auto& address : attempt.addresses) shared_.out.at_once(Dial{address, {}, true});
+  // An idle peer may have nothing else to say.
+  router_.send(peer, {}, {.membership = {membership::Ping{0, peer}, {}}}, true);
 }
 
 void DialTests::end_attempt(core::NodeId peer) {

@@ -33,6 +33,7 @@ class DialTests {
 
   void on_dial_answered(const DialAnswered& answer);
   void on_message(core::NodeId peer, DialTest test);
+  void on_link_up(core::NodeId peer);
   void on_link_down(core::NodeId peer);
   void on_address_changed();
 
@@ -55,6 +56,7 @@ class DialTests {
   core::Instant instant() const { return shared_.clock.instant(); }
   // Returns whether a test has failed.
   bool continue_attempts();
+  void dial(core::NodeId peer, Attempt& attempt);
   void end_attempt(core::NodeId peer);
   void ask();
   bool needs_test(core::NodeId peer) const;
