@@ -40,7 +40,8 @@ VoterStanding standing_in(Roll roll, core::NodeId id) {
 
 bool has_quorum(Roll roll) {
   const auto count = count_roll(roll);
-  if (count.missing == 0) return true;  // This is how a cluster gets its first voters.
+  // Every chain of handovers ends here. This is also how a cluster gets its first voters.
+  if (count.rivals == 0) return true;
   if (count.voters != count.rivals) return count.voters > count.rivals;
   // The other side has at most a tie, too. Only one side can have most of all members.
   return count.established > count.missing;
@@ -48,7 +49,8 @@ bool has_quorum(Roll roll) {
 
 RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room) {
   RosterChanges changes;
-  if (standing_in(roll, caller).is_expired() || !has_quorum(roll)) return changes;
+  const auto own = standing_in(roll, caller);
+  if (own.is_expired() || own.is_handed_over() || !has_quorum(roll)) return changes;
   for (const auto& [id, standing, presence] : roll) {
     // Even if it is back: an earlier quorum may have removed it.
     if (standing.is_expired()) changes.removals.push_back(id);
@@ -70,7 +72,7 @@ RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room) {
 bool can_spare_vote(Roll roll, core::NodeId self) {
   if (!standing_in(roll, self).is_voter()) return true;
   const auto count = count_roll(roll);
-  return count.voters > std::max<std::size_t>(count.rivals, 1);
+  return count.rivals == 0 || count.voters > count.rivals;
 }
 
 }

@@ -32,7 +32,8 @@ struct RollEntry {
 };
 using Roll = std::span<const RollEntry>;
 
-// Whether the voters that are present outnumber all members that could be voting elsewhere.
+// Whether all missing members have handed over, or the voters that are present outnumber those
+// that have not.
 bool has_quorum(Roll roll);
 
 struct RosterChanges {
@@ -45,8 +46,8 @@ struct RosterChanges {
 // forgotten ids has `room` for this many more.
 RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room);
 
-// Whether `self`, which has handed over at shutdown, should give up its vote. That is always safe,
-// but it needs a quorum to get the vote back. So it keeps a vote that the others cannot spare.
+// Whether `self`, which has handed over at shutdown, should give up its vote. That is safe, but it
+// needs a quorum to get the vote back. So it keeps a vote that is needed against missing members.
 bool can_spare_vote(Roll roll, core::NodeId self);
 
 }

@@ -66,8 +66,6 @@ def run(cluster):
 
     def remove_others(version):
         cluster.wait_linked()
-        wait_until(lambda: all(member["counts_for_majority"] for node in cluster.nodes for member in node.members().values()),
-                   60, "four voters", 0.2)
         scale_down(version)
         wait_until(lambda: a.status()["roster_members"] == 1, 90, a.log_tail, 0.2)
 

@@ -32,7 +32,9 @@ enum class Flaw {
   restarted_votes,
   removes_at_once,
   any_roster_answers,
-  pardons
+  pardons,
+  stopping_receives,
+  marked_receives
 };
 
 struct ToyRoster {
@@ -69,21 +71,34 @@ class Hosts {
       roster.standings[size()] = {1, VoterStanding::Tenure::established};
     hosts_.push_back({roster});
   }
+  // One step of a shutdown. The host answers roll calls until the last one.
+  void continue_shutdown(std::size_t id, std::size_t receiver) {
+    auto& state = hosts_[id].state;
+    if (state == State::serving) {
+      if (confirm(id, receiver)) state = State::confirmed;
+    } else if (state == State::confirmed) {
+      own(id) = own(id).in(VoterStanding::Phase::handed_over);
+      state = State::marked;
+    } else if (state == State::marked) {
+      send_roster(id, receiver);
+      state = State::stopped;
+    }
+  }
   void hand_over(std::size_t id, std::size_t receiver) {
-    if (!is_up(id)) return;
-    own(id) = own(id).in(VoterStanding::Phase::handed_over);
-    send_roster(id, receiver);
-    hosts_[id].state = State::stopped;
+    for (int step = 0; step < 3; ++step) continue_shutdown(id, receiver);
   }
   void leave(std::size_t id, std::size_t receiver) {
-    if (id == receiver || !may_link(id, receiver)) return;
+    if (hosts_[id].state != State::serving || !confirm(id, receiver)) return;
     hosts_[id].roster.left.set(id);
     hosts_[receiver].roster.unite(hosts_[id].roster);
     hosts_[id].state = State::left;
   }
+  // The first moment of a restart: the host still has its mark.
+  void boot(std::size_t id) {
+    if (hosts_[id].state != State::left) hosts_[id] = {hosts_[id].roster};
+  }
   void restart(std::size_t id) {
-    if (hosts_[id].state == State::left) return;
-    hosts_[id] = {hosts_[id].roster};
+    boot(id);
     using enum VoterStanding::Phase;
     if (own(id).is_handed_over())
       own(id) = own(id).in(flaw_ == Flaw::restarted_votes ? voter : candidate);
@@ -99,7 +114,7 @@ class Hosts {
   }
   void conclude(std::size_t caller, Ids overdue) {
     auto& host = hosts_[caller];
-    if (!is_up(caller) || std::exchange(host.asked_with, {}) != host.roster) return;
+    if (host.state != State::serving || std::exchange(host.asked_with, {}) != host.roster) return;
     host.answered.set(caller);
     std::vector<membership::RollEntry> roll;
     for (std::size_t id = 0; id < size(); ++id) {
@@ -161,17 +176,24 @@ class Hosts {
   }
 
  private:
-  enum class State { up, stopped, left };
+  enum class State { serving, confirmed, marked, stopped, left };
   struct Host {
     ToyRoster roster;
-    State state = State::up;
+    State state = State::serving;
     std::optional<ToyRoster> asked_with{};
     Ids answered{};
   };
 
-  bool is_up(std::size_t id) const { return hosts_[id].state == State::up; }
+  bool is_up(std::size_t id) const { return hosts_[id].state < State::stopped; }
   bool may_link(std::size_t a, std::size_t b) const {
     return is_up(a) && is_up(b) && !hosts_[a].roster.removed[b] && !hosts_[b].roster.removed[a];
+  }
+  bool confirm(std::size_t id, std::size_t receiver) {
+    if (id == receiver || !may_link(id, receiver)) return false;
+    send_roster(id, receiver);
+    send_roster(receiver, id);
+    return (hosts_[receiver].state == State::serving || flaw_ == Flaw::stopping_receives) &&
+           (!own(receiver).is_handed_over() || flaw_ == Flaw::marked_receives);
   }
   VoterStanding& own(std::size_t id) { return hosts_[id].roster.standings[id]; }
   void for_each(Ids ids, auto act) {
@@ -194,12 +216,12 @@ Outcome play(std::uint64_t seed, Flaw flaw) {
   Hosts hosts{1 + prng.below(7), flaw};
   if (prng.chance(3, 4)) hosts.meet(everybody, 0, {});
   Ids partition = prng.next();
-  for (int step = 0; step < 80; ++step) {
+  for (int step = 0; step < 100; ++step) {
     const auto one = prng.below(hosts.size());
     const auto other = prng.below(hosts.size());
     const auto side = partition[one] ? partition : ~partition;
     const Ids overdue = prng.chance(1, 2) ? everybody : Ids{prng.next() & prng.next()};
-    switch (prng.below(16)) {
+    switch (prng.below(20)) {
       case 0:
         partition = prng.next();
         break;
@@ -229,6 +251,14 @@ Outcome play(std::uint64_t seed, Flaw flaw) {
         break;
       case 11:
         if (seed % 4 == 0) hosts.leave(one, other);
+        break;
+      case 12:
+      case 13:
+      case 14:
+        hosts.continue_shutdown(one, other);
+        break;
+      case 15:
+        hosts.boot(one);
         break;
       default:
         hosts.meet(side, one, overdue);
@@ -264,8 +294,8 @@ TEST_CASE("forget_after: a million histories" * doctest::test_suite("long")) {
 
 TEST_CASE("forget_after: each part of the rule is needed") {
   using enum Flaw;
-  for (const auto flaw :
-       {joiner_votes, restarted_votes, removes_at_once, any_roster_answers, pardons}) {
+  for (const auto flaw : {joiner_votes, restarted_votes, removes_at_once, any_roster_answers,
+                          pardons, stopping_receives, marked_receives}) {
     constexpr std::uint64_t seeds_max = 100'000;
     std::uint64_t seed = 0;
     while (seed < seeds_max && play(seed, flaw).is_safe) ++seed;
@@ -300,6 +330,30 @@ TEST_CASE("forget_after: two of eight forget five that handed over and one that 
   }
   hosts.settle(0b11);
   CHECK(hosts.members_at(0) == 0b11);
+}
+
+TEST_CASE("forget_after: a cluster shrinks before it has any voter") {
+  Hosts hosts{3};
+  for (const std::size_t id : {1U, 2U}) hosts.hand_over(id, 0);
+  hosts.settle(0b001);
+  CHECK(hosts.members_at(0) == 0b001);
+}
+
+TEST_CASE("forget_after: after a shutdown one by one, only the side of the last host forgets") {
+  auto hosts = voters(5);
+  for (std::size_t id = 0; id < 4; ++id) hosts.hand_over(id, 4);
+  for (std::size_t id = 0; id < 5; ++id) hosts.restart(id);
+  hosts.settle(0b00111);
+  CHECK_FALSE(hosts.has_removed());
+  SUBCASE("which may be running alone") {
+    hosts.settle(0b10000);
+    CHECK(hosts.members_at(4) == 0b10000);
+  }
+  SUBCASE("or the side to which it hands over, without a roll call in between") {
+    hosts.hand_over(4, 0);
+    hosts.settle(0b00111);
+    CHECK(hosts.members_at(0) == 0b00111);
+  }
 }
 
 TEST_CASE("forget_after: a member that crashes during the restart of another is forgotten") {

@@ -124,6 +124,17 @@ TEST_CASE("forget_after: a cluster scales from 3 to 8 to 2 to 5") {
   scene.check_reunion();
 }
 
+TEST_CASE("forget_after: a cluster restarts, and at once shrinks to the host that stopped first") {
+  Scene scene{{.hosts = 4}};
+  auto& fleet = scene.fleet;
+  for (const auto host : scene.running()) scene.shut_down({host});
+  for (std::size_t host = 0; host < 4; ++host) fleet.start(host);
+  fleet.run_for(1500ms);
+  REQUIRE_FALSE(fleet.host(0).status()->members.front().counts_for_majority);
+  scene.shut_down({1, 2, 3});
+  CHECK(scene.forgets(0, 3, 2 * limit));
+}
+
 TEST_CASE("forget_after: an absence adds up over restarts, but not while the others are off") {
   Scene scene{{.hosts = 3}};
   auto& fleet = scene.fleet;

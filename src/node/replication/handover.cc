@@ -394,8 +394,12 @@ void Handover::on_request(core::NodeId peer, const HandoverRequest& request) {
   if (is_equal && request.purpose == HandoverPurpose::stop &&
       writer_.has_stored_up_to(writer_.last_stamp()))
     on_shared_with(peer);
+  // Just after a start. The peer's roster would show both nodes as handed over.
+  const auto* const self = parts_.joining.roster().find(shared_.options.id);
+  const bool has_stale_mark =
+      state_ == State::serving && self != nullptr && self->standing.is_handed_over();
   // The peer may be the only member that knows of an expulsion, or of the result of a roll call.
-  const bool holds_all = request.roster_hash == roster_version() &&
+  const bool holds_all = !has_stale_mark && request.roster_hash == roster_version() &&
                          (is_equal || holds_writes(peer, request.newest_writes) ||
                           stability.frontier_of(peer) >= request.cut);
   if (holds_all && state_ == State::serving) inherit_from(peer);

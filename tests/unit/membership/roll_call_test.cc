@@ -29,11 +29,18 @@ TEST_CASE("no member expires for which the list of forgotten ids has no room") {
   CHECK(changes_after(roll, {1}, 0).is_empty());
 }
 
+TEST_CASE("a member that has handed over does not remove its receiver") {
+  const std::vector<RollEntry> roll{{{1}, stopped, present},
+                                    {{2}, {1, VoterStanding::Tenure::expired}, present}};
+  CHECK(changes_after(roll, {1}, 1).is_empty());
+}
+
 TEST_CASE("a member that shuts down keeps a vote that the others cannot spare") {
   std::vector<RollEntry> roll{{{1}, voter, present}, {{2}, {}, present}};
+  CHECK(can_spare_vote(roll, {1}));
+  roll.push_back({{3}, voter, away});
   CHECK_FALSE(can_spare_vote(roll, {1}));
   roll[1].standing = voter;
-  roll.push_back({{3}, voter, away});
   CHECK(can_spare_vote(roll, {1}));
   roll.push_back({{4}, voter, away});
   CHECK_FALSE(can_spare_vote(roll, {1}));
