@@ -60,6 +60,19 @@ core::Bytes export_secret(SSL* ssl, const char* use, std::size_t size) {
   return secret;
 }
 
+// The two ends of a connection name its secret differently, and each accepts only the other's name.
+// Otherwise a node whose dial is routed back to it would resume with itself, and take itself for the
+// peer (the "Selfie" attack, RFC 9257).
+core::Bytes id_at_other_end(core::Bytes id) {
+  if (!id.empty()) id.back() = static_cast<char>(id.back() ^ 1);
+  return id;
+}
+
+core::Bytes resumption_id(SSL* ssl) {
+  const auto id = export_secret(ssl, "resumption id", resumption_id_bytes);
+  return SSL_is_server(ssl) == 1 ? id_at_other_end(id) : id;
+}
+
 bool configure(SSL_CTX* context, const NodeKey& key) {
   constexpr std::array<unsigned char, 1> raw_keys{TLSEXT_cert_type_rpk};
   const auto* const suites = has_aes_instructions()
@@ -118,7 +131,7 @@ class Resumption {
  public:
   // After a handshake. The new secret replaces nothing: the peer may not know it yet.
   void keep(SSL* ssl, const std::string& address) {
-    const auto id = export_secret(ssl, "resumption id", resumption_id_bytes);
+    const auto id = resumption_id(ssl);
     const auto secret = export_secret(ssl, "resumption", resumption_secret_bytes);
     SessionPointer session{SSL_SESSION_dup(SSL_get0_session(ssl)), SSL_SESSION_free};
     const auto* const key = reinterpret_cast<const unsigned char*>(secret.data());
@@ -133,7 +146,7 @@ class Resumption {
     if (!address.empty()) point(address, id);
   }
   void resume_at(const std::string& address, SSL* ssl) {
-    const auto id = export_secret(ssl, "resumption id", resumption_id_bytes);
+    const auto id = resumption_id(ssl);
     const std::lock_guard lock{mutex_};
     point(address, id);
   }
@@ -214,7 +227,7 @@ int Resumption::find(SSL* ssl, const unsigned char* id, std::size_t id_bytes,
                      SSL_SESSION** session) {
   auto& self = *static_cast<TlsSession::Inside*>(SSL_get_app_data(ssl))->resumption;
   const std::lock_guard lock{self.mutex_};
-  *session = self.copy_of({reinterpret_cast<const char*>(id), id_bytes});
+  *session = self.copy_of(id_at_other_end({reinterpret_cast<const char*>(id), id_bytes}));
   return 1;
 }
 

@@ -119,6 +119,23 @@ TEST_CASE("two nodes prove their keys to each other, and a second connection res
   }
 }
 
+TEST_CASE("either end can resume with the other, but not with itself") {
+  const auto a = Tls::make(key_a()).value();
+  const auto b = Tls::make(key_b()).value();
+  const auto dialled = a->connect("b:1");
+  const auto accepted = b->accept();
+  REQUIRE(shake_hands(*dialled, *accepted) == "");
+  for (auto* const from : {a.get(), b.get()}) {
+    for (auto* const to : {a.get(), b.get()}) {
+      (from == a.get() ? dialled : accepted)->resume_at("balancer:1");
+      const auto client = from->connect("balancer:1");
+      REQUIRE(shake_hands(*client, *to->accept()) == "");
+      CHECK(client->was_resumed() == (from != to));
+      CHECK(client->peer_key() == (to == a.get() ? key_a() : key_b()).hash());
+    }
+  }
+}
+
 TEST_CASE("bytes that are no TLS end the handshake with an error") {
   const auto server = Tls::make(key_a()).value()->accept();
   server->receive(std::string(100, 'x'));
