@@ -42,8 +42,9 @@ def part(cluster):
 def rejoin(cluster):
     office, shop = cluster.nodes
     cluster.heal()
-    shop.cli("join", "--keep-data", "--yes", office.invitation(), check=True)
+    joined = shop.cli("join", "--keep-data", "--yes", office.invitation(), check=True)
     cluster.wait_equal()
+    return joined.stdout
 
 
 def check_merged(cluster):
@@ -116,7 +117,7 @@ def beyond_window(cluster):
         for batch in batches:
             office.redis("DEL", *batch)
         wait_until(lambda: office.status()["tombstones"] == 0, 150, "the purge", 0.5)
-        rejoin(cluster)
+        contains(rejoin(cluster), f"{JOBS + 3:,} old records", "starling rescue list --all")
         equal(shop.redis("EXISTS", "sale", "offer", jobs[0]), 0)
         equal(listed(shop), unsent)
         equal(listed(shop, "--all"), sorted(unsent + jobs + ["cart", "offer", "queue"]))

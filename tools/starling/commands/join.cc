@@ -250,6 +250,7 @@ Outcome<Exit> run(const Join& command, Context context) {
   });
   const bool has_data = after.has_value();
   const auto rescued = has_data ? number_field(*after, "rescued_records") : 0;
+  const auto unmarked = has_data ? number_field(*after, "rescued_unmarked") : 0;
   // The node has restarted, so it has counted only these.
   const auto lost =
       has_data ? number_field(after->value("counters", Json::object()), "conflicts") : 0;
@@ -260,6 +261,7 @@ Outcome<Exit> run(const Join& command, Context context) {
     Json result{{"type", "join"}, {"id", (*status)["id"]}, {"others", others}};
     result["equal"] = has_data;
     result["set_aside"] = rescued;
+    if (unmarked > 0) result["set_aside_unmarked"] = unmarked;
     result["changed"] = !was_member;
     if (!decision.empty()) result["decision"] = decision;
     if (!warning.empty()) result["warning"] = warning;
@@ -276,6 +278,10 @@ Outcome<Exit> run(const Join& command, Context context) {
     context.output.line(plural(rescued, "key", "keys") +
                         " of this node were set aside, because the other members may have deleted "
                         "them; to take them into the cluster: starling rescue apply --all");
+  }
+  if (unmarked > 0) {
+    context.output.line("the rescue list has " + plural(unmarked, "old record", "old records") +
+                        " that the members have probably deleted: starling rescue list --all");
   }
   if (lost > 0) {
     context.output.line(plural(lost, "write or delete has", "writes or deletes have") +
