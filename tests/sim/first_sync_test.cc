@@ -1,8 +1,10 @@
-// The first sync of a shop ends under hard conditions, and not before the data is there.
+// The first sync of a shop, and the catch-up after a start, end under hard conditions, and not
+// before the data is there.
 
 #include <doctest/doctest.h>
 
 #include <chrono>
+#include <variant>
 
 #include "sim/fleet.h"
 
@@ -76,6 +78,57 @@ TEST_CASE("a first sync that lacks disk space says so, and ends when there is ro
   CHECK(shop.status()->why_not_ready().contains("disk"));
   shop.set_room({});
   CHECK(fleet.run_until([&] { return shop.status()->is_ready(); }, 3min));
+}
+
+// Host 1 starts, and has missed a value that only a repair can bring.
+struct Return {
+  Return() {
+    fleet.found(2);
+    fleet.run_for(10s);
+    fleet.kill(1);
+    fleet.write_large(0, 0, 80 * Network::narrow_bytes_per_second);
+    fleet.run_for(1s);
+    fleet.kill(0);
+    fleet.start(0);
+    fleet.run_for(10s);
+    fleet.start(1);
+  }
+
+  void refuse_repairs(reconcile::Verdict verdict) {
+    fleet.alter_frame = [verdict](std::size_t, node::Frame& frame) {
+      auto* const message = std::get_if<reconcile::Message>(&frame.body);
+      if (auto* const probe = std::get_if<reconcile::Probe>(message)) ++probe->digest_version;
+      if (auto* const reply = std::get_if<reconcile::ProbeReply>(message)) reply->verdict = verdict;
+    };
+  }
+  bool is_ready_within(core::Duration timeout) {
+    return fleet.run_until([&] { return fleet.host(1).status()->is_ready(); }, timeout).has_value();
+  }
+  bool has_value() { return fleet.host(1).status()->keys[0] == 1; }
+
+  Fleet fleet{{.hosts = 2}};
+};
+
+TEST_CASE_FIXTURE(Return, "a catch-up waits for a repair that takes over a minute") {
+  SUBCASE("the member is busy") { refuse_repairs(reconcile::Verdict::busy); }
+  SUBCASE("the first record is slow to arrive") { fleet.network().narrow(1); }
+  CHECK_FALSE(is_ready_within(75s));
+  fleet.alter_frame = {};
+  CHECK(is_ready_within(1min));
+  CHECK(has_value());
+}
+
+TEST_CASE_FIXTURE(Return, "a catch-up ends although no repair ever runs") {
+  SUBCASE("the member refuses") {
+    refuse_repairs(reconcile::Verdict::foreign);
+    CHECK_FALSE(is_ready_within(55s));
+  }
+  SUBCASE("the member stays busy") {
+    refuse_repairs(reconcile::Verdict::busy);
+    CHECK_FALSE(is_ready_within(15min - 5s));
+  }
+  CHECK(is_ready_within(15s));
+  CHECK_FALSE(has_value());
 }
 
 }
