@@ -61,8 +61,8 @@ core::Bytes export_secret(SSL* ssl, const char* use, std::size_t size) {
 }
 
 // The two ends of a connection name its secret differently, and each accepts only the other's name.
-// Otherwise a node whose dial is routed back to it would resume with itself, and take itself for the
-// peer (the "Selfie" attack, RFC 9257).
+// Otherwise a node whose dial is routed back to it would resume with itself, and take itself for
+// the peer (the "Selfie" attack, RFC 9257).
 core::Bytes id_at_other_end(core::Bytes id) {
   if (!id.empty()) id.back() = static_cast<char>(id.back() ^ 1);
   return id;
