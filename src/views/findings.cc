@@ -216,7 +216,7 @@ void removals(const Status& status, Findings& findings) {
          "forget_after cannot remove " + overdue + ": this node reaches " +
              (has_quorum
                   ? "no member that they could dial to return"
-                  : "no majority, and they have not handed over, so they may be running elsewhere"),
+                  : "no majority, and has seen no handover, so they may be running elsewhere"),
          "start those hosts, or connect them again; only for a host that you know "
          "to be destroyed or retired: starling forget NODE"});
   }
