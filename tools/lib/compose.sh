@@ -58,6 +58,18 @@ need_runtime_image() {
   make_image
 }
 
+# tests/kubernetes runs outside the toolchain. It calls the step below, once it knows that it needs the image.
+test_kubernetes() {
+  python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2> /dev/null ||
+    { echo "skipped: this test needs Python 3.11 or later on this machine" && exit 77; }
+  http_proxy=${http_proxy:-$(apt_proxy)} exec python3 "$top/tests/kubernetes/run.py" --build "$@"
+}
+
+step_runtime_image() {
+  choose_way
+  need_runtime_image
+}
+
 verb_image() {
   need_local_engine
   inside step release_rocksdb

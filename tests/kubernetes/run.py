@@ -1,0 +1,166 @@
+#!/usr/bin/env python3
+"""Runs the Helm chart through scenarios on a real Kubernetes.
+
+Without --context, it starts a local cluster and removes it afterwards. A local cluster that is already up is used, and stays up.
+Exit codes: 0 passed, 1 failed, 2 wrong usage, 77 nothing could run here.
+"""
+import argparse
+import collections
+import importlib
+import os
+import pathlib
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import time
+import traceback
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.dont_write_bytecode = True
+sys.path[1:1] = [str(HERE.parents[1] / folder) for folder in ("tools/harness", "tests/e2e", "tests/chaos")]
+
+from cluster import HOST_PROXY, TOP, HarnessError  # noqa: E402
+from kube import LOCAL_CLUSTER, SCENARIOS, Namespace, Skipped, run  # noqa: E402
+
+EXIT_SKIPPED = 77
+DEV_IMAGE = "starling:dev"
+# The local cluster pulls nothing, so this image stands in for the application of the examples.
+CLIENT_IMAGE, CLIENT_NAME = "starling/client:1", "docker.io/library/redis:8"
+CLIENT_RECIPE = """\
+ARG BASE
+FROM $BASE
+ARG APT_OPTIONS
+USER root
+RUN apt-get $APT_OPTIONS -q update && apt-get $APT_OPTIONS -qy install --no-install-recommends redis-tools && rm -r /var/lib/apt/lists/*
+ENTRYPOINT []
+"""
+
+
+def read_options():
+    parser = argparse.ArgumentParser(prog="tools/dev test kubernetes", description=__doc__, allow_abbrev=False)
+    parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", help="by default, all")
+    parser.add_argument("--list", action="store_true", help="print the scenarios")
+    parser.add_argument("--context", metavar="NAME", help="use this context of your kubeconfig; needs --image")
+    parser.add_argument("--image", metavar="NAME:TAG", help="test this image instead of building one")
+    parser.add_argument("--small", action="store_true", help="use less data and fewer repetitions")
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="for scenarios with random faults")
+    parser.add_argument("--keep", action="store_true", help="keep the namespaces and the local cluster")
+    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)  # In the network of the local cluster.
+    parser.add_argument("--build", action="store_true", help=argparse.SUPPRESS)  # Passed by tools/dev.
+    options = parser.parse_intermixed_args()
+    if unknown := set(options.scenarios) - set(SCENARIOS):
+        parser.error(f"there is no scenario {', '.join(sorted(unknown))}; see --list")
+    if options.context is not None and not (options.context and options.image):
+        parser.error("--context needs a name, and --image with an image that the cluster has or can pull")
+    if options.image and ":" not in options.image.rpartition("/")[2]:
+        parser.error("--image needs a tag")
+    options.folder = TOP / "build/log/kubernetes"
+    return options
+
+
+def sentence_of(name):
+    return SCENARIOS[name].__doc__.splitlines()[0]
+
+
+def run_scenario(name, options):
+    began = time.monotonic()
+    space = Namespace(options, name)
+    try:
+        with space:
+            SCENARIOS[name](space)
+    except Skipped as why:
+        print(f"skip  {name}: {why}")
+        result = "skipped"
+    except Exception:
+        print(f"FAIL  {name}: {sentence_of(name)}  (--seed {options.seed})\n{traceback.format_exc()}")
+        return "failed"
+    else:
+        print(f"ok    {name}: {sentence_of(name)}  ({time.monotonic() - began:.0f} s)")
+        result = "passed"
+    if not options.keep:
+        shutil.rmtree(space.folder)
+    return result
+
+
+def run_scenarios(options):
+    options.image = options.image or DEV_IMAGE
+    results = collections.Counter(run_scenario(name, options) for name in options.scenarios or SCENARIOS)
+    print(", ".join(f"{results[result]} {result}" for result in ("passed", "failed", "skipped")))
+    return 1 if results["failed"] else 0 if results["passed"] else EXIT_SKIPPED
+
+
+def call(*words):
+    """Shows the output and returns the exit code. After an interruption, it lets the program clean up."""
+    process = subprocess.Popen(words, start_new_session=True)
+    try:
+        return process.wait()
+    except KeyboardInterrupt:
+        os.killpg(process.pid, signal.SIGTERM)
+        process.wait()
+        raise
+
+
+def load_images(image):
+    print(f"loading {image} into the local cluster")
+    if run("docker", "image", "inspect", CLIENT_IMAGE, check=False).returncode:
+        run("docker", "build", "-t", CLIENT_IMAGE, "--build-arg", f"BASE={image}", "--build-arg", "http_proxy",
+            "--build-arg", f"APT_OPTIONS={os.environ.get('STARLING_APT_OPTIONS', '')}", "-", input=CLIENT_RECIPE)
+    run(LOCAL_CLUSTER, "load", image)
+    run(LOCAL_CLUSTER, "load", CLIENT_IMAGE, CLIENT_NAME)
+
+
+def run_on_local_cluster(options):
+    if (check := run(LOCAL_CLUSTER, "check", check=False)).returncode:
+        print(f"skipped: {check.stdout.strip()}; name another cluster with --context")
+        return EXIT_SKIPPED
+    if options.build and not options.image:
+        if code := call(TOP / "tools/dev", "step", "runtime_image"):
+            return code
+        options.image = DEV_IMAGE
+    was_up = run(LOCAL_CLUSTER, "enter", "true", check=False).returncode == 0
+    try:
+        if not was_up:
+            print("starting a local cluster")
+            if code := call(LOCAL_CLUSTER, "up"):
+                return code
+        if options.image or not was_up:
+            load_images(options.image or DEV_IMAGE)
+        return call(LOCAL_CLUSTER, "enter", sys.executable, __file__, "--inside", *sys.argv[1:])
+    finally:
+        if not (was_up or options.keep):
+            run(LOCAL_CLUSTER, "down")
+
+
+def run_on_context(options):
+    for program in ("kubectl", "helm"):
+        if not shutil.which(program):
+            raise HarnessError(f"--context needs the program {program}")
+    run("kubectl", "--context", options.context, "version", "--request-timeout=20s")
+    return run_scenarios(options)
+
+
+def main():
+    sys.stdout.reconfigure(line_buffering=True)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    os.environ.update(HOST_PROXY)  # For downloads, and for a cluster behind a proxy.
+    for path in sorted(HERE.glob("test_*.py")):
+        importlib.import_module(path.stem)
+    options = read_options()
+    if options.list:
+        for name in SCENARIOS:
+            print(f"{name:24} {sentence_of(name)}")
+        return 0
+    if options.inside:
+        return run_scenarios(options)
+    return run_on_context(options) if options.context else run_on_local_cluster(options)
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except HarnessError as error:
+        sys.exit(str(error))
+    except KeyboardInterrupt:
+        sys.exit(130)
