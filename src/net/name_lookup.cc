@@ -42,7 +42,9 @@ struct NameLookup::Inside {
     }
     if (!found.empty()) return found;
     const std::string why = status == 0 ? "no usable address" : uv_strerror(status);
-    return core::fail(core::Errc::unavailable, "cannot resolve '" + host + "': " + why);
+    const bool is_unknown = status == UV_EAI_NONAME || status == UV_EAI_NODATA;
+    return core::fail(is_unknown ? core::Errc::refused : core::Errc::unavailable,
+                      "cannot resolve '" + host + "': " + why);
   }
 };
 

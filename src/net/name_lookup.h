@@ -14,7 +14,8 @@ namespace starling::net {
 
 class NameLookup {
  public:
-  // In the system's order of preference, never empty, without duplicates.
+  // In the system's order of preference, never empty, without duplicates. Errc::refused: the name
+  // has no address. Errc::unavailable: any other failure, as when no name server answers.
   using Resolved = core::Result<std::vector<SocketAddress>>;
 
   NameLookup(EventLoop& loop, const HostPort& asked,

@@ -108,15 +108,20 @@ def life_of_a_cluster(cluster):
         a.wait_ready().redis("SET", "first", "1")
         wait_for_value([b, c], "first")
         equal(c.status()["roster_members"], 3)
-    with checks.case("all nodes get new addresses, and find each other through DNS"):
+    with checks.case("all nodes get new addresses, are not ready while DNS is stale, and then find each other"):
         for node in cluster.nodes:
             node.kill()
             node.host = f"127.0.0.{201 + node.index}"
             node.peer_address = f"{node.host}:{PEER_PORT}"
             node.write_config()
+        for node in cluster.nodes:
+            node.start()
+        # Without DNS, a node would conclude after 9 s that it is offline.
+        wait_until(lambda: c.wait_running().status()["uptime_ms"] > 11_000, 60, c.log_tail, 0.5)
+        equal([node.name for node in cluster.nodes if node.is_ready()], [])
         publish_seeds(cluster)
         for node in cluster.nodes:
-            node.start().wait_ready()
+            node.wait_ready()
         a.redis("SET", "moved", "1")
         wait_for_value([b, c], "moved")
     with checks.case("all founders lose their disks, and join the remaining member instead of founding"):

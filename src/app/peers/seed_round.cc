@@ -90,10 +90,17 @@ SeedRound::SeedRound(net::EventLoop& loop, SecurePeers& peers, Options options, 
   next_step_.arm(loop_.now().instant);
 }
 
+bool SeedRound::suspects_stale_dns() const {
+  return has_dns_answer_ && std::ranges::any_of(answers_, [](const auto& answer) {
+           return answer.kind != SeedAnswer::Kind::reported;
+         });
+}
+
 void SeedRound::on_resolved(const std::string& seed, const net::NameLookup::Resolved& resolved) {
   // A proxy may know a name that this host cannot resolve, and may allow only names.
   const bool has_proxy = options_.proxy != nullptr && options_.proxy->applies_to(seed);
   if (has_proxy) resolved_.insert(seed);
+  if (resolved || resolved.error().code == core::Errc::refused) has_dns_answer_ = true;
   if (resolved) {
     for (const auto& address : *resolved) resolved_.insert(address.to_text());
   } else {

@@ -33,6 +33,9 @@ class SeedRound {
   SeedRound(net::EventLoop& loop, SecurePeers& peers, Options options, core::Prng prng,
             std::function<void(const Answers&)> done);
 
+  // Whether DNS has answered, but a seed has not. The answer may then have come from a stale cache.
+  bool suspects_stale_dns() const;
+
  private:
   void on_resolved(const std::string& seed, const net::NameLookup::Resolved& resolved);
   void on_answer(const std::string& address, const core::Result<core::Bytes>& answer);
@@ -48,6 +51,7 @@ class SeedRound {
   std::vector<std::string> unasked_;
   std::map<std::string, std::unique_ptr<transport::Enrolment>> probes_;
   Answers answers_;
+  bool has_dns_answer_ = false;
   net::Timer next_step_{loop_, [this] { advance(); }};
 };
 

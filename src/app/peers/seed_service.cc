@@ -23,6 +23,11 @@ constexpr core::Duration seed_pause_unanswered = 20s;
 constexpr core::Duration seed_pause_answered = 10min;
 // After a start, most members are still at their old addresses.
 constexpr core::Duration old_addresses_wait = 3s;
+// DNS for service discovery is commonly cached for 30 s. A round that ends this long after the
+// start has begun later than that. Together with one more round, it stays below the minute after
+// which the catch-up gives up.
+constexpr core::Duration stale_dns_wait = 40s;
+constexpr core::Duration seed_pause_stale_dns = 2s;
 
 bool has_no_cluster(const node::Status& status, const membership::Roster& roster) {
   return status.first_sync && roster.size() + roster.forgotten_count() <= 1;
@@ -134,7 +139,8 @@ void SeedService::on_status(const node::Status& status) {
   const bool is_forgotten = status.readiness == node::Readiness::forgotten;
   parts_.peers.set_belonging(need == Need::cluster ? waiting : is_forgotten ? forgotten : member);
   const bool may_find_members =
-      need != Need::none && (!has_asked_ || parts_.joins.state() != JoinService::State::idle);
+      need != Need::none &&
+      (!has_asked_ || awaits_dns_ || parts_.joins.state() != JoinService::State::idle);
   if (may_find_members && status.readiness == node::Readiness::searching)
     parts_.driver.deliver(node::LocalAdmin{{}, node::LocalAdmin::Act::await_members});
   if (std::exchange(need_, need) == need) return;
@@ -177,10 +183,12 @@ void SeedService::ask() {
 }
 
 void SeedService::on_round(const SeedRound::Answers& answers) {
-  round_.reset();
   phase_ = Phase::acting;
   const auto status = parts_.node.status(parts_.loop.now());
   on_status(status);
+  awaits_dns_ = status.readiness == node::Readiness::searching && status.uptime < stale_dns_wait &&
+                round_->suspects_stale_dns();
+  round_.reset();
   const bool is_answered = std::ranges::any_of(answers, [](const auto& answer) {
     return answer.kind == SeedAnswer::Kind::reported || answer.kind == SeedAnswer::Kind::refused;
   });
@@ -189,6 +197,7 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   if (need_ == Need::absentees)
     most = std::clamp((status.uptime - absence_began_) / 10, seed_pause_unanswered,
                       seed_pause_answered);
+  if (awaits_dns_) most = seed_pause_stale_dns;
   const bool is_founding = need_ == Need::cluster || lacks_source(status);
   pause_ = std::min(2 * pause_, is_founding ? seed_pause_waiting : most);
   const bool can_act = status.is_running() && parts_.joins.state() == JoinService::State::idle;

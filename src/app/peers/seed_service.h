@@ -74,7 +74,8 @@ class SeedService {
   membership::Founding founding_{parts_.settings.name, parts_.settings.peers.founders};
   Phase phase_ = Phase::resting;
   Need need_ = Need::none;
-  bool has_asked_ = false;  // A first cycle is complete.
+  bool has_asked_ = false;   // A first cycle is complete.
+  bool awaits_dns_ = false;  // Soon after the start, the last round may have used stale addresses.
   std::string obstacle_;
   core::Duration pause_{};
   // On a spoke: the seeds that have answered as hubs of its own group since the last absence began.
