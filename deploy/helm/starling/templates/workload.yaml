@@ -1,0 +1,109 @@
+{{- if not .Values.restore }}
+{{- $isDaemonSet := eq .Values.kind "DaemonSet" }}
+{{- $application := .Values.application.containers }}
+{{- $otherKind := $isDaemonSet | ternary "StatefulSet" "DaemonSet" }}
+{{- if lookup "apps/v1" $otherKind .Release.Namespace .Release.Name }}
+{{- fail (printf "this release is a %s, and a %s would not find its data: set kind=%s" $otherKind .Values.kind $otherKind) }}
+{{- end -}}
+apiVersion: apps/v1
+kind: {{ .Values.kind }}
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "starling.labels" . | nindent 4 }}
+spec:
+  {{- if not $isDaemonSet }}
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ .Release.Name }}-peers
+  podManagementPolicy: Parallel  # A pod may need the others to become ready.
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {{- include "starling.claim" . | nindent 8 }}
+  {{- end }}
+  selector:
+    matchLabels: {{- include "starling.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "starling.selector" . | nindent 8 }}
+      annotations:
+        checksum/settings: {{ include "starling.toml" . | sha256sum }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      {{- include "starling.podDefaults" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      {{- with .Values.affinity }}
+      affinity: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- if not $isDaemonSet }}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "starling.selector" . | nindent 14 }}
+      {{- end }}
+
+      {{- if or $isDaemonSet $application }}
+      initContainers:
+      {{- end }}
+        {{- if $isDaemonSet }}
+        # A new directory on a host belongs to root, and fsGroup does not apply to it.
+        - name: owner
+          image: {{ .Values.helperImage }}
+          command: [chown, "10001:10001", /var/lib/starling]
+          resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {memory: 64Mi}}
+          securityContext:
+            runAsNonRoot: false
+            runAsUser: 0
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [CHOWN]}
+          volumeMounts: [{name: data, mountPath: /var/lib/starling}]
+        {{- end }}
+        {{- if $application }}{{ include "starling.container" . | nindent 8 }}{{ end }}
+      containers:
+        {{- $restricted := omit (include "starling.confined" . | fromYaml) "readOnlyRootFilesystem" }}
+        {{- range $application }}
+        {{- mergeOverwrite (dict "securityContext" (deepCopy $restricted)) . | list | toYaml | nindent 8 }}
+        {{- else }}
+        {{- include "starling.container" . | nindent 8 }}
+        {{- end }}
+      volumes:
+        {{- if $isDaemonSet }}
+        - name: data
+          hostPath:
+            path: {{ .Values.storage.hostPath | default (printf "/var/lib/starling-%s/%s" .Release.Namespace .Release.Name) }}
+            type: DirectoryOrCreate
+        {{- end }}
+        - name: starling-config  # Kubernetes updates these files, so a new token needs no restart.
+          projected:
+            defaultMode: 0440
+            sources:
+              - configMap: {name: {{ .Release.Name }}}
+              - secret: {name: {{ .Values.token.existingSecret | default (print .Release.Name "-token") }}, items: [{key: token, path: token}]}
+              {{- with .Values.clients }}
+              {{- if .usersSecret }}
+              - secret: {name: {{ .usersSecret }}, items: [{key: users.acl, path: users.acl}]}
+              {{- else if not $application }}
+              - secret: {name: {{ .passwordSecret | default (print $.Release.Name "-password") }}, items: [{key: password, path: password}]}
+              {{- end }}
+              {{- if and .tls (not $application) }}
+              - secret: {name: {{ .tlsSecret | default (print $.Release.Name "-tls") }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
+              {{- end }}
+              {{- end }}
+        - {name: starling-socket, emptyDir: {}}  # Clients of the socket are operators: do not share it.
+        - {name: starling-tmp, emptyDir: {}}
+        {{- with .Values.application.volumes }}{{ toYaml . | nindent 8 }}{{ end }}
+{{- if not $isDaemonSet }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "starling.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {{- include "starling.selector" . | nindent 6 }}
+{{- end }}
+{{- end }}
