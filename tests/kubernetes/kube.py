@@ -9,6 +9,7 @@ import re
 import secrets
 import select
 import shlex
+import shutil
 import subprocess
 import threading
 import urllib.request
@@ -92,6 +93,7 @@ class Namespace:
         self.on_own_hosts = {"nodeSelector": {OWNER_LABEL: self.name}, "tolerations": [{"key": OWNER_LABEL, "value": self.name}]}
         self.cleanup = contextlib.ExitStack()
         self._pods, self._hosts = {}, []
+        self._has_failed = False
 
     def __enter__(self):
         self.folder.mkdir(mode=0o700, parents=True)
@@ -111,6 +113,7 @@ class Namespace:
             stack.callback(self._remove)
             stack.callback(self.cleanup.__exit__, kind, error, trace)
             if isinstance(error, Exception) and not isinstance(error, Skipped):
+                self._has_failed = True
                 self._diagnose()
 
     def _write_kubeconfig(self):
@@ -131,6 +134,8 @@ class Namespace:
             for host in list(self._hosts):
                 host.remove()
         (self.folder / "kubeconfig").unlink()
+        if not (self._has_failed or self.options.keep):
+            shutil.rmtree(self.folder)
 
     def _diagnose(self):
         def save(name, *words):
@@ -166,6 +171,9 @@ class Namespace:
 
     def apply(self, *objects):
         self.kubectl("apply", "-f", "-", input=json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
+
+    def patch(self, name, changes):
+        self.kubectl("patch", name, "--patch", json.dumps(changes))
 
     def enforce(self, standard):
         self.kubectl("label", "--overwrite", "namespace", self.name, f"pod-security.kubernetes.io/enforce={standard}")
@@ -275,7 +283,7 @@ class Release:
     def wait_equal(self, timeout=120):
         """Waits until all pods have the same root, at cuts that cover every write so far."""
         pods = self.pods()
-        newest_write = max(int(pod.status()["hlc"].partition("+")[0]) for pod in pods) // 1000
+        newest_write = max(pod.time_ms() for pod in pods) // 1000
         roots = {}
 
         def are_equal():
@@ -339,6 +347,9 @@ class Pod:
 
     def status(self):
         return json.loads(self.http("/api/v1/status"))
+
+    def time_ms(self):
+        return int(self.status()["hlc"].partition("+")[0])
 
     def metrics(self):
         """{'name{labels}': number}"""

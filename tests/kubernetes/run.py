@@ -66,22 +66,17 @@ def sentence_of(name):
 
 def run_scenario(name, options):
     began = time.monotonic()
-    space = Namespace(options, name)
     try:
-        with space:
+        with Namespace(options, name) as space:
             SCENARIOS[name](space)
     except Skipped as why:
         print(f"skip  {name}: {why}")
-        result = "skipped"
+        return "skipped"
     except Exception:
         print(f"FAIL  {name}: {sentence_of(name)}  (--seed {options.seed})\n{traceback.format_exc()}")
         return "failed"
-    else:
-        print(f"ok    {name}: {sentence_of(name)}  ({time.monotonic() - began:.0f} s)")
-        result = "passed"
-    if not options.keep:
-        shutil.rmtree(space.folder)
-    return result
+    print(f"ok    {name}: {sentence_of(name)}  ({time.monotonic() - began:.0f} s)")
+    return "passed"
 
 
 def run_scenarios(options):

@@ -26,6 +26,7 @@ apps       chaos      10  six applications with TTLs, through partitions and kil
 month      chaos      15  three months of an office and its shops, with nightly power cuts and old dates
 tsan       chaos      10  daemons under TSan, with faults and typed load
 walk       chaos      30  random faults on 12 nodes, in compose
+kubernetes chaos      35  the Helm chart on a local Kubernetes; skipped if this machine cannot run one
 clients    daemons    10  libraries, job queues and servers that use Redis; the schemas of Kubernetes
 valkey     daemons     5  the test suite of Valkey
 crash      daemons    10  200 kills under load
@@ -83,6 +84,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     month) for run in 0 1 2; do echo "tools/dev chaos month --seed $((seed + run))"; done ;;
     apps | walk) echo "tools/dev chaos $1 --seed $seed --minutes $2" ;;
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;
+    kubernetes) echo "tools/dev test kubernetes --seed $seed${minutes:+ --small}${STARLING_KUBERNETES_OPTIONS:+ $STARLING_KUBERNETES_OPTIONS}" ;;
     valkey) echo "tools/dev test valkey" ;;
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
     counters) echo "tools/dev test e2e counters --restarts 1000" ;;
@@ -188,7 +190,7 @@ soak_lane() {
 # soak_part PART SECONDS: runs its steps, and writes its row of the table. With --minutes, it begins no further step
 # after these seconds. A step that has begun runs to its end.
 soak_part() {
-  began=$(date +%s) ran=0 failed=0
+  began=$(date +%s) ran=0 failed=0 result=passed
   soak_steps "$1" "$(awk "BEGIN { printf \"%.2f\", $2 / 60 }")" > "$results/$1.steps" < /dev/null
   count=$(wc -l < "$results/$1.steps")
   [ "$count" != 0 ] || return 0
@@ -196,7 +198,9 @@ soak_part() {
     ran=$((ran + 1))
     log=$results/$1-$ran.log
     say "$1, $ran of $count: $step"
-    if sh -c "$step" > "$log" 2>&1 < /dev/null; then
+    sh -c "$step" > "$log" 2>&1 < /dev/null && code=0 || code=$?
+    [ "$1:$code" != kubernetes:77 ] || code=0 result=skipped # This machine cannot run a cluster.
+    if [ "$code" = 0 ]; then
       [ "$failed" != 0 ] || last_line=$(summary_of "$log")
     else
       failed=$((failed + 1)) last_line=$(summary_of "$log")
@@ -205,7 +209,7 @@ soak_part() {
     [ -z "$minutes" ] || [ $(($(date +%s) - began)) -lt "$2" ] || break
   done < "$results/$1.steps"
   took=$(($(date +%s) - began))
-  if [ "$failed" = 0 ]; then result=passed; else result="$failed FAILED"; fi
+  [ "$failed" = 0 ] || result="$failed FAILED"
   soak_row "$1" "$result" "$ran of $count" "$(printf %d:%02d $((took / 60)) $((took % 60)))" "$last_line" > "$results/$1.row"
 }
 

@@ -47,6 +47,7 @@ TEXT
 verb_down() {
   down_quietly
   ! engine_answers || remove_labelled "starling.field=$top" # Left over from "dev chaos" runs that were killed.
+  [ ! -e "$top/build/kubernetes/state" ] || STARLING_KUBERNETES='' "$top/tests/kubernetes/local-cluster" down
   say "the cluster is removed; images and build products stay"
 }
 
@@ -189,7 +190,7 @@ verb_clean() {
 
 remove_images() {
   # The base comes last: the others were built on it.
-  for id in $(unnamed_images; for name in starling starling/toolchain starling/builder starling/host starling/base; do
+  for id in $(unnamed_images; for name in starling/client starling starling/toolchain starling/builder starling/host starling/base; do
     docker image ls -q "$name"
   done); do
     docker image rm -f "$id" > /dev/null 2>&1 || true # One image may have several names.

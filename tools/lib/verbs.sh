@@ -23,6 +23,9 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   test manifests            check deploy/kubernetes against the schemas of Kubernetes, from PyPI
   test clients              run libraries, job queues and servers that use Redis, from PyPI and Debian
   test valkey [UNIT...]     run tests of Valkey, such as pubsub, against a node and against redis-server
+  test kubernetes [SCENARIO...]
+                            run the Helm chart on a local Kubernetes, or on yours with --context NAME
+                            --image NAME:TAG (--list, --small, --keep)
   test release [PART...]    try the files of "release" on fresh hosts: install, image, arm64, fleet
   build [TARGET...]         build all programs, or some targets
   shell [-- COMMAND...]     build, then run a shell or a command with starlingd and starling on PATH

@@ -1,0 +1,124 @@
+"""Volumes that outlive their member, fill up, or hold the only copy of a write."""
+import os
+import subprocess
+import time
+
+from checks import contains, equal
+from kube import CONTAINER, scenario, wait_for
+from resp import ReplyError
+from witness import Witness, wait_for_members
+
+HANDED_OVER = "holds all data of this node"
+
+
+def scale_away(release, ordinal):
+    """Removes the last pod, and returns its whole log."""
+    command = ["kubectl", "logs", "--follow", release[ordinal].name, "-c", CONTAINER]
+    follower = subprocess.Popen(command, env=release.space.env, stdout=subprocess.PIPE, text=True)
+    release.space.cleanup.callback(follower.kill)
+    first_line = follower.stdout.readline()
+    release.scale(ordinal)
+    return first_line + follower.stdout.read()
+
+
+def forget(release, pod):
+    wait_for(lambda: release[0].cli("forget", pod.name, "--yes"), 120, f"{pod.name} is forgotten")
+
+
+@scenario
+def forgotten_pod(space):
+    """A pod that was scaled away and forgotten returns with its volume. Once it is ready, it is a member and up to date."""
+    shop = space.install("shop")
+    witness, old_id = Witness(shop), shop[2].status()["id"]
+    contains(scale_away(shop, 2), HANDED_OVER)
+    forget(shop, shop[2])
+    wait_for_members(shop, 2)
+    witness.check()  # This deletes keys that are on the volume.
+
+    shop.scale(3)
+    equal(witness.count_wrong(shop[2]), 0, "stale keys on the ready pod")
+    assert shop[2].status()["id"] != old_id, "the pod is ready under its forgotten id"
+    witness.check()
+    wait_for_members(shop, 3)
+
+
+def make_small_volume(host, claim):
+    space = host.space
+    name, path = f"{space.name}-{claim}", f"/var/lib/{claim}"
+    host.run("sh", "-ec", 'truncate -s 128M "$0.img"; mkfs.ext4 -q "$0.img"; mkdir "$0"; mount -o loop "$0.img" "$0"', path)
+    on_host = {"key": "kubernetes.io/hostname", "operator": "In", "values": [host.name]}
+    space.apply({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": {
+        "capacity": {"storage": "1Ti"}, "accessModes": ["ReadWriteOnce"], "local": {"path": path},
+        "claimRef": {"namespace": space.name, "name": claim},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_host]}]}}}})
+    space.cleanup.callback(space.kubectl, "delete", "pv", name, "--wait=false")
+
+
+def check_stays_ready(release):
+    """Watches for longer than a failing readiness probe takes to have an effect."""
+    probe = release[0].get()["spec"]["containers"][0]["readinessProbe"]
+    pods, deadline = release.pods(), time.monotonic() + probe["periodSeconds"] * (probe["failureThreshold"] + 2)
+    while time.monotonic() < deadline:
+        equal([pod.name for pod in pods if not pod.is_ready()], [], "pods that are not ready")
+        time.sleep(1)
+
+
+@scenario
+def full_volumes(space):
+    """All volumes fill up. The pods stay ready and serve reads, and deletes free the space."""
+    host = space.add_host()
+    for ordinal in range(2):
+        make_small_volume(host, f"data-shop-{ordinal}")
+    shop = space.install("shop", {"replicas": 2} | space.on_own_hosts)
+    witness, pods, photos = Witness(shop), shop.pods(), []
+
+    def is_full(pod):
+        try:
+            for _ in range(10):
+                photos.append(f"photo:{len(photos)}")
+                pod.redis("SET", photos[-1], os.urandom(500_000))
+        except ReplyError as refusal:
+            contains(str(refusal), "full, writes are refused")
+        return pod.metrics()["starling_disk_full"] == 1
+
+    def fill_and_watch():
+        wait_for(lambda: all([is_full(pod) for pod in pods]), 180, "both volumes are full")
+        check_stays_ready(shop)
+        return all(pod.metrics()["starling_disk_full"] for pod in pods)  # A compaction may have freed space meanwhile.
+
+    wait_for(fill_and_watch, 300, "both volumes stay full")
+    equal([witness.count_wrong(pod) for pod in pods], [0, 0], "wrong reads")
+    shop[1].delete()
+    shop.wait_ready(2)
+    for pod in pods:
+        pod.redis("DEL", *photos)
+    wait_for(lambda: all(pod.redis("SET", pod.name, 1) for pod in pods), 180, "writes are accepted again")
+    witness.check()
+
+
+@scenario
+def last_writes(space):
+    """A pod behind 1 Mbit/s is scaled away. It hands over a small backlog, and warns of a large one, which its volume keeps."""
+    space.need_local("it slows down a link")
+    shop = space.install("shop", {"replicas": 2})
+    Witness(shop)
+
+    def write_and_scale_away(prefix, kilobytes):
+        shop[1].in_network(*"tc qdisc add dev eth0 root tbf rate 1mbit burst 16k latency 100ms".split())
+        shop[1].fill(prefix, kilobytes, 1000)
+        return scale_away(shop, 1)
+
+    def count_arrived(prefix):
+        return len(shop[0].redis("KEYS", f"{prefix}*"))
+
+    log = write_and_scale_away("order:", 3000)
+    assert count_arrived("order:") < 3000, "the link was not slow"
+    assert HANDED_OVER not in log, log
+    warnings = "\n".join(line for line in log.splitlines() if "level=warning" in line)
+    contains(warnings, "this node stops with writes that no other host has confirmed")
+    shop.scale(2)
+    shop.wait_equal()
+    equal(count_arrived("order:"), 3000, "orders after the pod has returned")
+
+    contains(write_and_scale_away("receipt:", 250), HANDED_OVER)
+    equal(count_arrived("receipt:"), 250, "receipts")
