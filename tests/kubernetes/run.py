@@ -26,16 +26,6 @@ from kube import LOCAL_CLUSTER, SCENARIOS, Namespace, Skipped, run  # noqa: E402
 
 EXIT_SKIPPED = 77
 DEV_IMAGE = "starling:dev"
-# The local cluster pulls nothing, so this image stands in for the application of the examples.
-CLIENT_IMAGE, CLIENT_NAME = "starling/client:1", "docker.io/library/redis:8"
-CLIENT_RECIPE = """\
-ARG BASE
-FROM $BASE
-ARG APT_OPTIONS
-USER root
-RUN apt-get $APT_OPTIONS -q update && apt-get $APT_OPTIONS -qy install --no-install-recommends redis-tools && rm -r /var/lib/apt/lists/*
-ENTRYPOINT []
-"""
 
 
 def read_options():
@@ -99,11 +89,9 @@ def call(*words):
 
 def load_images(image):
     print(f"loading {image} into the local cluster")
-    if run("docker", "image", "inspect", CLIENT_IMAGE, check=False).returncode:
-        run("docker", "build", "-t", CLIENT_IMAGE, "--build-arg", f"BASE={image}", "--build-arg", "http_proxy",
-            "--build-arg", f"APT_OPTIONS={os.environ.get('STARLING_APT_OPTIONS', '')}", "-", input=CLIENT_RECIPE)
+    run(TOP / "tools/dev", "step", "client_image")
     run(LOCAL_CLUSTER, "load", image)
-    run(LOCAL_CLUSTER, "load", CLIENT_IMAGE, CLIENT_NAME)
+    run(LOCAL_CLUSTER, "load", "starling/client:1", "docker.io/library/redis:8")
 
 
 def run_on_local_cluster(options):

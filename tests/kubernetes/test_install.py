@@ -50,13 +50,14 @@ def daemonset(space):
 def founding_host_gone(space):
     """After the host that founded a DaemonSet is gone for good, purges resume and new hosts join."""
     space.enforce("privileged")
-    founder = min((space.add_host() for _ in range(3)), key=lambda host: host.name)
+    hosts = {host.name: host for host in (space.add_host() for _ in range(3))}
     settings = {"keep_deletes": "5s", "peers": {"forget_after": "30s"}}
-    shop = space.install("shop", {"kind": "DaemonSet", "settings": settings} | space.on_own_hosts)
+    shop = space.install("shop", {"kind": "DaemonSet", "founders": list(hosts), "settings": settings} | space.on_own_hosts)
     witness = Witness(shop)
+    shop.upgrade({"founders": []})
     shop.wait_equal()
 
-    founder.remove()
+    hosts[min(hosts)].remove()
     shop.wait_ready(2)
     witness.check()
     survivors = shop.pods()

@@ -58,16 +58,34 @@ need_runtime_image() {
   make_image
 }
 
-# tests/kubernetes runs outside the toolchain. It calls the step below, once it knows that it needs the image.
+# tests/kubernetes runs outside the toolchain. It calls the steps below, once it knows that it needs images.
 test_kubernetes() {
   python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2> /dev/null ||
     { echo "skipped: this test needs Python 3.11 or later on this machine" && exit 77; }
-  http_proxy=${http_proxy:-$(apt_proxy)} exec python3 "$top/tests/kubernetes/run.py" --build "$@"
+  exec python3 "$top/tests/kubernetes/run.py" --build "$@"
 }
 
 step_runtime_image() {
   choose_way
   need_runtime_image
+}
+
+# A Debian with redis-cli, which stands in for the application of the examples.
+step_client_image() {
+  ! has_image starling/client:1 || return 0
+  base=$(base_image)
+  context=$top/build/image-client
+  mkdir -p "$context"
+  cp "$top/deploy/toolchain/install" "$context"
+  printf '%s\n' "FROM $base" 'ARG MIRROR' 'ARG APT_OPTIONS' 'COPY install /' \
+    'RUN echo redis-tools | sh /install /dev/stdin' > "$context/Dockerfile"
+  slowly "making an image with redis-cli" "$top/build/log/client-image.log" build_image starling/client:1 "$context"
+}
+
+build_image() { # build_image NAME CONTEXT: with the package sources of this host, on $base.
+  docker build -t "$1" --build-arg BASE="$base" \
+    --build-arg MIRROR="${MIRROR:-$(debian_mirror)}" --build-arg APT_OPTIONS="$(apt_options)" \
+    --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" "$2"
 }
 
 verb_image() {
@@ -82,9 +100,7 @@ verb_image() {
 make_image() {
   base=$(base_image) || return 1
   slowly "making the runtime image on $base" "$top/build/log/runtime-image.log" \
-    docker build -t starling:dev --build-arg BASE="$base" \
-    --build-arg MIRROR="${MIRROR:-$(debian_mirror)}" --build-arg APT_OPTIONS="$(apt_options)" \
-    --build-arg http_proxy="${http_proxy:-$(apt_proxy)}" "$top/build/image" || return
+    build_image starling:dev "$top/build/image" || return
   for litter in $(unnamed_images); do
     docker image rm "$litter" > /dev/null 2>&1 || true # A container may still use it.
   done
