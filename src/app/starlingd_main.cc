@@ -65,11 +65,15 @@ int exit_code_of(const starling::core::Error& error) {
 }
 
 // starlingd restore DIR [--data-dir D, or any other setting]: restores a backup into an empty data
-// directory.
+// directory. The DIR "-" is a tar archive on stdin.
 int restore(int argc, char** argv) {
   namespace config = starling::config;
   namespace app = starling::app;
-  if (argc < 3 || argv[2][0] == '-') {
+  const bool is_archive = argc >= 3 && std::string_view{argv[2]} == "-";
+  if (is_archive && isatty(STDIN_FILENO) != 0) {
+    return complain("restore does not read an archive from a terminal", exit_bad_configuration);
+  }
+  if (argc < 3 || (argv[2][0] == '-' && !is_archive)) {
     return complain("no backup given; usage: starlingd restore DIR [--data-dir D] [--config FILE]",
                     exit_bad_configuration);
   }
@@ -84,10 +88,13 @@ int restore(int argc, char** argv) {
     if (!start_options) return complain(start_options.error().detail, exit_bad_configuration);
     data_dir = start_options->settings.data_dir;
   }
-  const auto restored = app::restore(argv[2], data_dir);
+  const auto restored =
+      is_archive ? app::restore_archive(STDIN_FILENO, data_dir) : app::restore(argv[2], data_dir);
   if (!restored) return complain(restored.error().detail, exit_code_of(restored.error()));
-  if (restored->checksum.empty()) std::puts("the backup has no checksum, so it was not verified");
-  std::printf(
+  if (restored->checksum == app::no_checksum)
+    std::fputs("the backup has no checksum, so it was not verified\n", stderr);
+  std::fprintf(
+      stderr,
       "restored the data of %s (%s) into %s\nthe node will join under a new id. If it had other "
       "members, type starling invite on one of them, and starling join --keep-data INVITATION "
       "here; only if all are lost: starling adopt\n"

@@ -105,8 +105,8 @@ def copies(node, stranger, server, url, folder):
         os.truncate(max(torn.rglob("*.log"), key=os.path.getsize), 1)
         restore = ("restore", torn, "--data-dir", folder / "restored")
         for words in ("diff", torn), restore:
-            contains(node.cli(*words).stderr, "damaged", 'remove the line "checksum"')
-        (torn / "manifest").write_text(re.sub("checksum .*\n", "", (torn / "manifest").read_text()))
+            contains(node.cli(*words).stderr, "damaged", '"checksum none"')
+        (torn / "manifest").write_text(re.sub("checksum .*", "checksum none", (torn / "manifest").read_text()))
         node.cli(*restore, check=True)
     with checks.case("a damaged file or backup gives an error, never a result"):
         file.write_bytes(file.read_bytes().replace(b"xxa", b"xxc"))

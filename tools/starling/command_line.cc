@@ -1165,17 +1165,27 @@ class CommandLine {
     meet->add_option("ADDRESS", meet_.address, "Peer address of the other node: HOST:PORT")
         ->required();
     meet->add_flag("--yes")->group("");  // Scripts for older releases pass it.
-    command("backup", backup_, "Copy the store of the running node into a new directory",
-            "  starling backup /var/backups/starling/monday\n")
-        ->add_option("DIR", backup_.folder,
-                     "New directory. If --addr names another host, the daemon creates it there")
+    command("backup", backup_,
+            "Copy the store of the running node into a new directory or a tar archive",
+            "  starling backup /var/backups/starling/monday\n"
+            "  starling backup - > monday.tar\n"
+            "  kubectl exec POD -- starling backup - > monday.tar\n"
+            "With -, a tar archive goes to standard output. That needs the node's unix socket.\n")
+        ->add_option(
+            "DIR", backup_.folder,
+            "New directory, or -. If --addr names another host, the daemon creates it there")
         ->required();
     auto* const restore = command(
         "restore", restore_,
         "Fill an empty data directory from a backup, while the daemon is stopped",
         "  starling restore /var/backups/starling/monday --data-dir /var/lib/starling\n"
+        "  starling restore - --data-dir /var/lib/starling < monday.tar\n"
+        "A truncated or damaged backup is refused. If a restore is interrupted, run it again.\n"
         "The restored node gets a new id, because the node that was backed up may still run.\n");
-    restore->add_option("DIR", restore_.folder, "Directory that starling backup created")
+    restore
+        ->add_option(
+            "DIR", restore_.folder,
+            "Directory that starling backup created, or - for a tar archive on standard input")
         ->required();
     restore->add_option("--data-dir", restore_.data_dir, "Data directory to fill; must be empty")
         ->type_name("DIR");

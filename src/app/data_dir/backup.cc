@@ -1,12 +1,17 @@
 #include "app/data_dir/backup.h"
 
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <map>
 #include <set>
 #include <sstream>
@@ -15,8 +20,10 @@
 
 #include "app/data_dir/credentials.h"
 #include "app/data_dir/identity.h"
+#include "app/data_dir/tar_reader.h"
 #include "core/little_endian.h"
 #include "merkle/hash.h"
+#include "net/descriptor.h"
 #include "store/durable_files.h"
 
 namespace starling::app {
@@ -34,12 +41,45 @@ constexpr auto for_client_name = "backup-for-client";
 constexpr auto current_name = "CURRENT";  // Each store of RocksDB has this file.
 constexpr std::size_t manifest_bytes_max = 4096;
 constexpr std::size_t checksum_block_bytes = 64 * 1024;  // Part of the format.
+constexpr auto lost_and_found_name = "lost+found";       // The data directory may be a mount point.
+// Dirty pages count towards the memory limit of a container.
+constexpr std::size_t unsynced_restore_bytes_max = 4 * 1024 * 1024;
 
 std::unexpected<core::Error> failure(const std::string& what, const std::error_code& error) {
   return core::fail(core::Errc::io, what + ": " + error.message());
 }
 
 std::error_code last_error() { return {errno, std::generic_category()}; }
+
+bool has_name_like(const fs::path& path, std::initializer_list<const char*> patterns) {
+  return std::ranges::any_of(patterns, [&](const char* pattern) {
+    return ::fnmatch(pattern, path.filename().c_str(), FNM_EXTMATCH) == 0;
+  });
+}
+
+// File managers and network drives add hidden files.
+bool is_hidden_file(const fs::path& path) { return has_name_like(path, {".*"}); }
+
+bool is_checkpoint_file(const fs::path& path) {
+  return has_name_like(path,
+                       {current_name, "@(MANIFEST|OPTIONS)-[0-9]*", "[0-9]*.@(sst|blob|log)"});
+}
+
+bool is_made_by_restore(const fs::path& path) {
+  return is_checkpoint_file(path) ||
+         has_name_like(path, {mark_name, "IDENTITY", "LOCK", "LOG", "LOG.old.*", "*.dbtmp",
+                              "[0-9]*.trash", "ballast", "restored-from*"});
+}
+
+core::Result<std::vector<fs::path>> contents_of(const fs::path& data_dir) {
+  std::error_code error;
+  std::vector<fs::path> paths;
+  for (const auto& entry : fs::directory_iterator{data_dir, error}) {
+    if (entry.path().filename() != lost_and_found_name) paths.push_back(entry.path().filename());
+  }
+  if (error) return failure(data_dir, error);
+  return paths;
+}
 
 core::Result<void> copy_files(const fs::path& from, const fs::path& to) {
   std::error_code error;
@@ -48,6 +88,7 @@ core::Result<void> copy_files(const fs::path& from, const fs::path& to) {
     // Root would hand the target of a link to the daemon's user.
     if (entry.is_symlink())
       return core::fail(core::Errc::malformed, "the backup has a symbolic link: use a plain copy");
+    if (!is_checkpoint_file(entry.path())) continue;
     const auto target = to / entry.path().filename();
     if (!fs::copy_file(entry.path(), target, fs::copy_options::overwrite_existing, error)) {
       return failure(target, error);
@@ -66,6 +107,7 @@ core::Result<void> give_to_owner(const fs::path& data_dir) {
   if (::stat(data_dir.c_str(), &owner) != 0) return failure(data_dir, last_error());
   std::error_code error;
   for (const auto& entry : fs::recursive_directory_iterator{data_dir, error}) {
+    if (*entry.path().lexically_relative(data_dir).begin() == lost_and_found_name) continue;
     if (::lchown(entry.path().c_str(), owner.st_uid, owner.st_gid) != 0) {
       return failure(entry.path(), last_error());
     }
@@ -75,13 +117,13 @@ core::Result<void> give_to_owner(const fs::path& data_dir) {
 }
 
 // RocksDB takes a damaged log for one that a crash has cut off, and silently drops the rest of it.
-core::Result<std::string> checksum_of(const fs::path& folder) {
+// `manifest` is its text with an empty checksum.
+core::Result<std::string> checksum_of(const std::string& manifest, const fs::path& folder) {
   std::error_code error;
-  std::set<fs::path> files;
+  std::set<std::string> names;
   for (const auto& entry : fs::directory_iterator{folder, error}) {
-    // File managers and network drives add hidden files and folders.
-    if (entry.is_regular_file() && !entry.path().filename().string().starts_with('.'))
-      files.insert(entry.path());
+    if (entry.is_regular_file() && is_checkpoint_file(entry.path()))
+      names.insert(entry.path().filename());
   }
   if (error) return failure(folder, error);
   std::uint64_t sum = 0;
@@ -90,8 +132,10 @@ core::Result<std::string> checksum_of(const fs::path& folder) {
                              core::little_endian(merkle::value_hash(bytes)));
   };
   std::string block(checksum_block_bytes, '\0');
-  for (const auto& path : files) {
-    add(path.filename().string());
+  add(manifest);
+  for (const auto& name : names) {
+    const auto path = folder / name;
+    add(name);
     std::ifstream file{path, std::ios::binary};
     while (file) {
       file.read(block.data(), static_cast<std::streamsize>(block.size()));
@@ -102,22 +146,80 @@ core::Result<std::string> checksum_of(const fs::path& folder) {
   return core::to_hex(sum);
 }
 
-// Also verifies the checksum.
+// Parses the manifest, and checks it and the files in `store` against its checksum.
+core::Result<Manifest> verify_backup(std::string text, const fs::path& store) {
+  auto manifest = parse_manifest(text);
+  if (!manifest) return manifest;
+  if (std::error_code error; !fs::exists(store / current_name, error))
+    return core::fail(core::Errc::corrupt, "its store is missing");
+  if (manifest->checksum == no_checksum) return manifest;
+  const std::string label = "\nchecksum ";
+  if (const auto at = text.find(label); at != text.npos)
+    text.erase(at + label.size(), manifest->checksum.size());
+  const auto found = checksum_of(text, store);
+  if (!found) return std::unexpected(found.error());
+  if (*found == manifest->checksum) return manifest;
+  return core::fail(core::Errc::corrupt,
+                    "it is damaged: one of its files was changed, added or lost. Use another "
+                    "backup. If there is none, change the second line of its manifest to "
+                    "\"checksum none\": writes and deletes may then be missing");
+}
+
+// Also verifies the backup.
 core::Result<Manifest> read_manifest(const fs::path& path) {
   std::ifstream file{path / manifest_name, std::ios::binary};
   std::string text(manifest_bytes_max, '\0');
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<std::size_t>(file.gcount()));
-  auto manifest = parse_manifest(text);
-  if (!manifest || manifest->checksum.empty()) return manifest;
-  const auto found = checksum_of(path / store_name);
-  if (!found) return std::unexpected(found.error());
-  if (*found == manifest->checksum) return manifest;
-  return core::fail(
-      core::Errc::corrupt,
-      "it is damaged: a file in store/ was changed, added or lost. Use another backup. If there is "
-      "none, remove the line \"checksum\" from its manifest: writes and deletes may then be "
-      "missing");
+  return verify_backup(text, path / store_name);
+}
+
+core::Result<void> extract_file(TarReader& archive, const fs::path& target) {
+  const net::Descriptor file{::open(target.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640)};
+  if (!file && errno == EEXIST)
+    return core::fail(core::Errc::malformed, "it has " + target.filename().string() + " twice");
+  if (!file) return failure(target, last_error());
+  for (std::size_t unsynced = 0;;) {
+    const auto part = archive.read();
+    if (!part) return std::unexpected(part.error());
+    for (std::string_view rest = *part; !rest.empty();) {
+      const auto size = ::write(file.number(), rest.data(), rest.size());
+      if (size < 0) return failure(target, last_error());
+      rest.remove_prefix(static_cast<std::size_t>(size));
+    }
+    unsynced += part->size();
+    if (part->empty() || unsynced >= unsynced_restore_bytes_max) {
+      if (::fdatasync(file.number()) != 0) return failure(target, last_error());
+      ::posix_fadvise(file.number(), 0, 0, POSIX_FADV_DONTNEED);
+      unsynced = 0;
+    }
+    if (part->empty()) return {};
+  }
+}
+
+// Puts the files of the store into `data_dir`, and verifies them there.
+core::Result<Manifest> extract_backup(TarReader& archive, const fs::path& data_dir) {
+  std::optional<std::string> manifest;
+  std::optional<fs::path> root;  // The directory of the backup within the archive.
+  while (true) {
+    const auto file = archive.next();
+    if (!file) return std::unexpected(file.error());
+    if (!*file) return verify_backup(manifest.value_or(""), data_dir);
+    const auto& [path, bytes] = **file;
+    if (is_hidden_file(path)) continue;
+    const auto name = path.filename();
+    if (!root) root = (name == manifest_name ? path : path.parent_path()).parent_path();
+    if (path == *root / manifest_name && !manifest && bytes <= manifest_bytes_max) {
+      const auto text = archive.read();
+      if (!text) return std::unexpected(text.error());
+      manifest = *text;
+    } else if (path == *root / store_name / name && is_checkpoint_file(name)) {
+      if (auto done = extract_file(archive, data_dir / name); !done)
+        return std::unexpected(done.error());
+    } else {
+      return core::fail(core::Errc::malformed, path.string() + " does not belong to the backup");
+    }
+  }
 }
 
 bool is_backup(const fs::path& folder) {
@@ -145,21 +247,47 @@ void remove_old_logs(const fs::path& data_dir) {
   for (const auto& log : logs) fs::remove(log, error);
 }
 
-// Creates `data_dir` if necessary and puts the marker file into it. Fails if it is not empty,
-// unless `holds_backup`.
-core::Result<void> prepare(const fs::path& data_dir, bool holds_backup) {
+// Creates `data_dir` if necessary, and keeps other restores out while the result lives.
+core::Result<net::Descriptor> lock_for_restore(const fs::path& data_dir) {
   std::error_code error;
-  fs::create_directories(data_dir, error);
-  if (error) return failure(data_dir, error);
-  fs::permissions(data_dir, fs::perms::owner_all, error);
-  if (error) return failure(data_dir, error);
-  const bool is_empty = fs::is_empty(data_dir, error);
-  if (error) return failure(data_dir, error);
-  if (!is_empty && !holds_backup) {
+  if (fs::create_directories(data_dir, error); error) return failure(data_dir, error);
+  net::Descriptor lock{::open(data_dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+  if (!lock) return failure(data_dir, last_error());
+  // Waits for 3 s: a restore that was just killed keeps its lock until its last sync has ended.
+  for (int attempt = 0; attempt < 60; ++attempt, ::usleep(50'000)) {
+    // Some network file systems cannot lock a directory.
+    if (::flock(lock.number(), LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return lock;
+  }
+  return core::fail(core::Errc::locked,
+                    "another restore into " + data_dir.string() + " is running");
+}
+
+// Removes the files of an incomplete restore, except for its marker. Fails without a change if
+// `data_dir` contains anything else.
+core::Result<void> clear_for_restore(const fs::path& data_dir) {
+  const auto names = contents_of(data_dir);
+  if (!names) return std::unexpected(names.error());
+  std::error_code error;
+  const bool is_incomplete = fs::exists(data_dir / mark_name, error);
+  for (const auto& name : *names) {
+    if (is_incomplete && is_made_by_restore(name)) continue;
     return core::fail(
         core::Errc::bad_setting,
         data_dir.string() + " is not empty: restore needs an empty or a new directory");
   }
+  for (const auto& name : *names) {
+    if (name != mark_name) fs::remove(data_dir / name, error);
+    if (error) return failure(data_dir / name, error);
+  }
+  return make_durable(data_dir);
+}
+
+core::Result<void> begin_restore(const fs::path& data_dir) {
+  // A volume may belong to root, and be writable for our group.
+  if (::chmod(data_dir.c_str(), S_IRWXU) != 0 && errno != EPERM)
+    return failure(data_dir, last_error());
+  if (std::error_code error; fs::is_symlink(data_dir / mark_name, error))
+    return core::fail(core::Errc::bad_setting, data_dir.string() + " has a symbolic link");
   if (auto written =
           write_file(data_dir / mark_name, "the restore into this directory is not complete\n");
       !written) {
@@ -184,6 +312,46 @@ core::Result<void> await_members(ports::Store& store, const std::string& data_di
   if (!was_alone) return std::unexpected(was_alone.error());
   if (*was_alone) return revoke_stored_tokens(store);
   return set_restored_from(data_dir, manifest.cluster);
+}
+
+core::Result<void> renew_restored_store(const std::string& data_dir, const Manifest& manifest) {
+  auto store = store::RocksStore::open({.path = data_dir});
+  if (!store) return std::unexpected(store.error());
+  if (auto renewed = renew_identity(**store); !renewed) return renewed;
+  ports::Batch thaw;
+  thaw.meta.emplace_back(ports::Meta::frozen, core::Bytes(1, '\0'));
+  if (auto written = write_durably(**store, thaw); !written) return written;
+  return await_members(**store, data_dir, manifest);
+}
+
+core::Result<void> end_restore(const fs::path& data_dir) {
+  if (auto owned = give_to_owner(data_dir); !owned) return owned;
+  if (auto durable = make_durable(data_dir); !durable) return durable;
+  if (::unlink((data_dir / mark_name).c_str()) != 0) return failure(data_dir, last_error());
+  return make_durable(data_dir);
+}
+
+// Puts the verified files of a backup's store into the data directory.
+using BackupSource = std::function<core::Result<Manifest>()>;
+
+core::Result<Manifest> fill_from(const BackupSource& source, const std::string& data_dir) {
+  if (auto begun = begin_restore(data_dir); !begun) return std::unexpected(begun.error());
+  auto manifest = source();
+  if (!manifest) return manifest;
+  if (auto renewed = renew_restored_store(data_dir, *manifest); !renewed)
+    return std::unexpected(renewed.error());
+  if (auto ended = end_restore(data_dir); !ended) return std::unexpected(ended.error());
+  return manifest;
+}
+
+core::Result<Manifest> fill_or_leave_empty(const BackupSource& source,
+                                           const std::string& data_dir) {
+  const auto lock = lock_for_restore(data_dir);
+  if (!lock) return std::unexpected(lock.error());
+  if (auto empty = clear_for_restore(data_dir); !empty) return std::unexpected(empty.error());
+  auto manifest = fill_from(source, data_dir);
+  if (!manifest && clear_for_restore(data_dir)) static_cast<void>(end_restore(data_dir));
+  return manifest;
 }
 
 }
@@ -243,7 +411,8 @@ core::Result<void> back_up(const store::RocksStore& store, const std::string& fo
   fs::permissions(path, fs::perms::owner_all, error);
   if (error) return failure(folder, error);
   if (auto made = store.checkpoint((path / store_name).string()); !made) return made;
-  const auto checksum = checksum_of(path / store_name);
+  manifest.checksum.clear();
+  const auto checksum = checksum_of(to_text(manifest), path / store_name);
   if (!checksum) return std::unexpected(checksum.error());
   manifest.checksum = *checksum;
   if (auto written = write_file(path / manifest_name, to_text(manifest)); !written) return written;
@@ -281,45 +450,33 @@ core::Result<Manifest> restore(const std::string& folder, const std::string& dat
     return core::fail(manifest.error().code,
                       folder + " cannot be restored: " + manifest.error().detail);
   }
-  if (!is_backup(path))
-    return core::fail(core::Errc::corrupt, folder + " cannot be restored: its store is missing");
   const bool is_in_place = folder == data_dir && !has_whole_store(data_dir);
-  if (auto prepared = prepare(data_dir, is_in_place); !prepared) {
-    return std::unexpected(prepared.error());
-  }
-  if (is_in_place) remove_old_logs(data_dir);
-  if (auto copied = copy_files(path / store_name, data_dir); !copied) {
-    return std::unexpected(copied.error());
-  }
-  {
-    auto store = store::RocksStore::open({.path = data_dir});
-    if (!store) return std::unexpected(store.error());
-    if (auto renewed = renew_identity(**store); !renewed) {
-      return std::unexpected(renewed.error());
-    }
-    ports::Batch thaw;
-    thaw.meta.emplace_back(ports::Meta::frozen, core::Bytes(1, '\0'));
-    if (auto written = write_durably(**store, thaw); !written)
-      return std::unexpected(written.error());
-    if (auto noted = await_members(**store, data_dir, *manifest); !noted) {
-      return std::unexpected(noted.error());
-    }
-  }
-  std::error_code error;
-  fs::remove(fs::path{data_dir} / mark_name, error);
-  if (error) return failure(data_dir, error);
-  if (auto owned = give_to_owner(data_dir); !owned) return std::unexpected(owned.error());
-  if (auto durable = make_durable(data_dir); !durable) return std::unexpected(durable.error());
-  return *std::move(manifest);
+  const auto copy = [&]() -> core::Result<Manifest> {
+    if (is_in_place) remove_old_logs(data_dir);
+    if (auto copied = copy_files(path / store_name, data_dir); !copied)
+      return std::unexpected(copied.error());
+    return manifest;
+  };
+  return is_in_place ? fill_from(copy, data_dir) : fill_or_leave_empty(copy, data_dir);
+}
+
+core::Result<Manifest> restore_archive(int descriptor, const std::string& data_dir) {
+  const auto extract = [&] {
+    TarReader archive{descriptor};
+    auto manifest = extract_backup(archive, data_dir);
+    if (!manifest) manifest.error().detail.insert(0, "the archive cannot be restored: ");
+    return manifest;
+  };
+  return fill_or_leave_empty(extract, data_dir);
 }
 
 core::Result<void> link_backup(const std::string& folder, const std::string& data_dir) {
   if (::access(folder.c_str(), R_OK | X_OK) != 0) return failure(folder, last_error());
   if (auto manifest = read_manifest(folder); !manifest) return std::unexpected(manifest.error());
-  if (!is_backup(folder)) return core::fail(core::Errc::corrupt, "its store is missing");
   std::error_code error;
   for (const auto& entry : fs::directory_iterator{fs::absolute(folder) / store_name, error}) {
     const auto& path = entry.path();
+    if (!is_checkpoint_file(path)) continue;
     const auto target = data_dir / path.filename();
     if (path.extension() == ".sst" || path.extension() == ".blob") {
       fs::create_symlink(path, target, error);
@@ -342,7 +499,7 @@ core::Result<void> check_whole(const std::string& data_dir) {
   }
   if (!is_half_restored) return {};
   return core::fail(core::Errc::bad_setting,
-                    data_dir + " is half restored: delete it and run starlingd restore DIR again");
+                    data_dir + " is half restored: run starling restore again");
 }
 
 }

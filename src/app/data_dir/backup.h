@@ -2,7 +2,7 @@
 // Backup and restore. A backup is a directory with a checkpoint of the store and a manifest that
 // says which node it comes from.
 //
-//   DIR/manifest      lines "word value": format 2, checksum, cluster, node, name, cut, time,
+//   DIR/manifest      lines "word value": format, checksum, cluster, node, name, cut, time,
 //                     version
 //   DIR/store/        a checkpoint of RocksDB; immutable files may be hard links
 //
@@ -23,6 +23,9 @@
 
 namespace starling::app {
 
+// An operator writes this in place of the checksum to use a damaged backup.
+inline constexpr auto no_checksum = "none";
+
 struct Manifest {
   core::ClusterId cluster;  // 0: the node was configured without peers.
   core::NodeId node;
@@ -30,7 +33,7 @@ struct Manifest {
   core::Cut cut;  // The newest applied cut: the backup holds all writes stamped up to it.
   core::WallTime time;
   std::string version;  // The daemon's version.
-  // Of the names and contents of the store's files; back_up() sets it. Empty: not verified.
+  // Covers the other lines, and the names and contents of the store's files. back_up() sets it.
   std::string checksum{};
 };
 
@@ -54,7 +57,10 @@ void remove_backup_for_client(const std::string& data_dir);
 // Blocks. Copies the backup into `data_dir`, which must be empty or not exist, or be the folder of
 // the backup itself. At its next start the node takes a new id. All files get the owner of
 // `data_dir`. Returns the manifest of the backup. A damaged one is refused before the first write.
+// The files of an interrupted restore are removed first, and those of a failed one afterwards.
 core::Result<Manifest> restore(const std::string& folder, const std::string& data_dir);
+// The same for a tar archive of a backup, which is verified after it has been written.
+core::Result<Manifest> restore_archive(int descriptor, const std::string& data_dir);
 
 // Blocks. Makes a store with the backup's data in the empty directory `data_dir`, for a node that
 // only reads. Table files are not copied but linked, so the backup must stay. It is not changed.

@@ -70,6 +70,27 @@ TEST_CASE("a restored store holds the records of the backup and gets a new node 
         ports::Presence::found);
 }
 
+TEST_CASE("a backup is refused if any byte of its manifest is changed or cut off") {
+  const testing::TemporaryDirectory home;
+  auto store = store::RocksStore::open({.path = home.file("live")});
+  REQUIRE(store.has_value());
+  REQUIRE(back_up(**store, home.file("backup"), manifest).has_value());
+  std::string whole;
+  std::getline(std::ifstream{home.file("backup/manifest")}, whole, '\0');
+  fs::create_directory(home.file("new"));
+  const auto is_accepted = [&](const std::string& text) {
+    std::ofstream{home.file("backup/manifest")} << text;
+    return link_backup(home.file("backup"), home.file("new")).has_value();
+  };
+  for (std::size_t at = 0; at < whole.size(); ++at) {
+    auto changed = whole;
+    changed[at] ^= 1;
+    CHECK_FALSE(is_accepted(changed));
+    CHECK_FALSE(is_accepted(whole.substr(0, at)));
+  }
+  CHECK(is_accepted(whole));
+}
+
 // Whether anything has opened the directory itself since the watch began.
 class OpenWatch {
  public:
@@ -140,16 +161,20 @@ TEST_CASE("a data directory that is a backup is restored in place, once") {
         ports::Presence::absent);
 }
 
-TEST_CASE("a directory with an incomplete restore is refused") {
+TEST_CASE("a failed restore leaves nothing, and the directory of an interrupted one is refused") {
   const testing::TemporaryDirectory home;
   const auto backup = fs::path{home.file("backup")};
   fs::create_directories(backup);  // Without the store.
-  std::ofstream{backup / "manifest"} << to_text(manifest);
+  auto unverified = manifest;
+  unverified.checksum = no_checksum;
+  std::ofstream{backup / "manifest"} << to_text(unverified);
   const auto target = home.file("new");
   fs::create_directory(backup / "store");
   CHECK(restore(backup.string(), target).error().code == core::Errc::corrupt);
   std::ofstream{backup / "store" / "CURRENT"} << "damaged";
   CHECK_FALSE(restore(backup.string(), target).has_value());
+  CHECK(fs::is_empty(target));
+  std::ofstream{fs::path{target} / "RESTORING"} << "x";
   CHECK(check_whole(target).error().code == core::Errc::bad_setting);
 }
 

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <pwd.h>
 #include <spawn.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,18 +17,20 @@
 namespace starling::cli {
 namespace {
 
-// Uses no shell, because the container image has none. `output` replaces stdout and stderr.
-std::optional<pid_t> start_program(const std::vector<std::string>& words,
-                                   std::optional<int> output) {
+std::vector<char*> argv_of(const std::vector<std::string>& words) {
   std::vector<char*> arguments;
   for (const auto& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
   arguments.push_back(nullptr);
+  return arguments;
+}
+
+// Uses no shell, because the container image has none. `output` replaces stdout and stderr.
+std::optional<pid_t> start_program(const std::vector<std::string>& words, int output) {
+  const auto arguments = argv_of(words);
   posix_spawn_file_actions_t actions;
   posix_spawn_file_actions_init(&actions);
-  if (output) {
-    posix_spawn_file_actions_adddup2(&actions, *output, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, *output, STDERR_FILENO);
-  }
+  posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+  posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
   pid_t child = 0;
   const int error =
       posix_spawnp(&child, arguments[0], &actions, nullptr, arguments.data(), environ);
@@ -67,7 +70,13 @@ Ran run_program(const std::vector<std::string>& words) {
 }
 
 std::optional<int> exit_code_of(const std::vector<std::string>& words) {
-  return start_program(words, std::nullopt).and_then(await_exit_code);
+  const auto arguments = argv_of(words);
+  const auto parent = getpid();
+  const auto child = fork();
+  if (child != 0) return child < 0 ? std::nullopt : await_exit_code(child);
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (getppid() == parent) execvp(arguments[0], arguments.data());
+  _exit(127);
 }
 
 BackupDaemon::~BackupDaemon() {

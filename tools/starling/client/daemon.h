@@ -20,7 +20,8 @@ struct Ran {
   std::string output;  // Both stdout and stderr.
 };
 Ran run_program(const std::vector<std::string>& words);
-// Runs a program without capturing its output. None: it could not run, or was killed.
+// Runs a program without capturing its output. It is killed if this process dies.
+// 127: there is no such program. None: it could not start, or was killed.
 std::optional<int> exit_code_of(const std::vector<std::string>& words);
 
 // A daemon of its own that serves the keys of a backup on a unix socket, for as long as this object

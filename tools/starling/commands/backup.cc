@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
 
 #include "tools/starling/client/daemon.h"
 #include "tools/starling/commands/invocation.h"
+#include "tools/starling/copy/backup_archive.h"
 #include "tools/starling/format/files.h"
 #include "tools/starling/format/text.h"
 
@@ -28,39 +30,67 @@ void remove_as(const struct stat& daemon, const std::string& folder) {
   if (seteuid(user) != 0 || setegid(group) != 0) std::abort();
 }
 
-}
-
 // The daemon may write to its own directories only, and may see another /tmp. So it makes the
-// backup there, and this program copies it with the rights of its user. On another host, the daemon
-// writes to the directory itself.
-Outcome<Exit> run(const Backup& command, Context context) {
-  namespace fs = std::filesystem;
-  const auto next = "starling restore DIR --data-dir D   (on the host that needs the data)";
-  std::error_code error;
-  const auto folder = fs::absolute(command.folder, error).lexically_normal();
-  if (error) return trouble(escaped(command.folder) + ": " + error.message());
-  auto access = context.access;
-  access.timeout = std::max(access.timeout, backup_timeout);
-  const auto& socket = access.address.socket;
-  if (socket.empty()) {
-    return carry_out({access, context.output}, {"STARLING", "BACKUP", folder.string()}, "backup",
-                     next);
-  }
+// backup there, and `take` reads it with the rights of this program's user. Then it is removed.
+Outcome<void> take_backup(const Backup& command, const Access& access,
+                          const std::function<Outcome<void>(const std::string&)>& take) {
   struct stat daemon{};
-  const bool has_socket = lstat(socket.c_str(), &daemon) == 0;
+  const bool has_socket = lstat(access.address.socket.c_str(), &daemon) == 0;
   if (geteuid() != 0 && has_socket && !S_ISLNK(daemon.st_mode) && daemon.st_uid != geteuid()) {
     return trouble("only root and the user that runs starlingd may read its data",
                    "sudo starling backup " + shell_word(command.folder));
   }
-  if (fs::exists(folder, error)) return trouble(escaped(folder.string()) + " exists already");
   const auto made = ask(access, {"STARLING", "BACKUP"});
   if (!made) return std::unexpected(made.error());
-  const auto copied = copy_directory(made->text, folder, "manifest");
-  if (!copied && !fs::exists(fs::path{made->text} / "manifest", error)) {
-    return trouble("another backup or a restart of the node has ended this one",
-                   "the same command again");
+  const auto taken = take(made->text);
+  if (std::error_code error; !taken && !std::filesystem::exists(made->text + "/manifest", error)) {
+    return trouble(
+        "another backup or a restart of the node has ended this one, or its data "
+        "directory is not mounted here",
+        "the same command again, where starlingd runs");
   }
   if (has_socket) remove_as(daemon, made->text);
+  return taken;
+}
+
+Outcome<Exit> stream_backup(const Backup& command, const Access& access, const Output& output) {
+  if (isatty(STDOUT_FILENO) != 0) {
+    return trouble("backup does not write an archive to a terminal",
+                   "starling backup - > FILE.tar   (ssh, docker and kubectl: without -t)");
+  }
+  if (access.address.socket.empty()) {
+    return trouble("a backup to standard output needs the node's unix socket",
+                   "starling --addr SOCKET backup -   (where starlingd runs)");
+  }
+  BackupArchive archive;
+  const auto opened =
+      take_backup(command, access, [&](const std::string& made) { return archive.open(made); });
+  if (!opened) return std::unexpected(opened.error());
+  const auto bytes = archive.write();
+  if (!bytes) return std::unexpected(bytes.error());
+  output.note("backed up " + std::to_string(*bytes) + " bytes");
+  return Exit::yes;
+}
+
+}
+
+Outcome<Exit> run(const Backup& command, Context context) {
+  namespace fs = std::filesystem;
+  auto access = context.access;
+  access.timeout = std::max(access.timeout, backup_timeout);
+  if (command.folder == "-") return stream_backup(command, access, context.output);
+  const auto next = "starling restore DIR --data-dir D   (on the host that needs the data)";
+  std::error_code error;
+  const auto folder = fs::absolute(command.folder, error).lexically_normal();
+  if (error) return trouble(escaped(command.folder) + ": " + error.message());
+  if (access.address.socket.empty()) {  // On another host, the daemon writes the directory itself.
+    return carry_out({access, context.output}, {"STARLING", "BACKUP", folder.string()}, "backup",
+                     next);
+  }
+  if (fs::exists(folder, error)) return trouble(escaped(folder.string()) + " exists already");
+  const auto copied = take_backup(command, access, [&](const std::string& made) {
+    return copy_directory(made, folder, "manifest");
+  });
   if (!copied) return std::unexpected(copied.error());
   return show_done(context, "backed up into " + folder.string(), "backup", folder.string(), next);
 }
@@ -70,14 +100,22 @@ Outcome<Exit> run(const Restore& command, Context context) {
   if (command.folder.contains("://")) {
     return trouble("restore takes a directory, no URL", "starling import redis://HOST:PORT");
   }
+  const bool is_archive = command.folder == "-";
+  if (std::error_code error;
+      !is_archive && std::filesystem::is_regular_file(command.folder, error)) {
+    return trouble("restore reads an archive from standard input",
+                   "starling restore - --data-dir D < " + shell_word(command.folder));
+  }
   std::vector<std::string> words{daemon_program(), "restore", command.folder};
   if (!command.data_dir.empty()) words.insert(words.end(), {"--data-dir", command.data_dir});
   if (!command.config.empty()) words.insert(words.end(), {"--config", command.config});
   context.output.flush();
   if (exit_code_of(words) != 0) {
-    return trouble(
-        "nothing was restored",
-        "starling restore DIR --data-dir D, with a whole backup DIR and an empty directory D");
+    return trouble("nothing was restored", is_archive
+                                               ? "starling restore - --data-dir D < FILE.tar   "
+                                                 "(docker and kubectl: with -i, without -t)"
+                                               : "starling restore DIR --data-dir D, with a whole "
+                                                 "backup DIR and an empty directory D");
   }
   return Exit::yes;
 }
