@@ -82,6 +82,9 @@ core::Result<void> DataDirectory::prepare_identity() {
     if (*is_waiting) return core::Result<void>{};
     const auto stored = read_identity(*store_);
     if (stored && stored->id) {
+      // So does a store that has left, which accepts no writes until then.
+      if (read_number(*store_, ports::Meta::left_as).value_or(0) == stored->id.value)
+        return core::Result<void>{};
       notice({core::Severity::warning, "identity",
               evidence + ", so this node takes a new id. If the original no longer runs: " +
                   "starling forget " + core::to_text(stored->id)});

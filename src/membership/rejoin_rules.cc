@@ -8,13 +8,13 @@ namespace {
 // A node of which the cluster has never heard depends on the voucher of its inviter, or of its own
 // former id. So it shares the fate of the first id in that chain that the cluster knows.
 // Revoking a token ends its vouchers, which is an operator's decision.
-std::optional<stability::RemovalReason> inherited_removal(const Rejoin& rejoin) {
-  const auto& history = rejoin.theirs.membership_history();
-  auto id = rejoin.self;
-  for (auto steps = rejoin.ours.size(); steps > 0 && history.find(id) == nullptr; --steps) {
-    const auto* const contact = rejoin.ours.find(id);
+std::optional<stability::RemovalReason> inherited_removal(const Roster& cluster, core::NodeId id,
+                                                          const Roster& its_own) {
+  const auto& history = cluster.membership_history();
+  for (auto steps = its_own.size(); steps > 0 && history.find(id) == nullptr; --steps) {
+    const auto* const contact = its_own.find(id);
     if (contact == nullptr) break;
-    if (rejoin.theirs.tokens().is(contact->invitation, TokenState::revoked))
+    if (cluster.tokens().is(contact->invitation, TokenState::revoked))
       return stability::RemovalReason::forgotten;
     id = contact->inviter;
   }
@@ -30,13 +30,21 @@ bool is_receiver_outside(const Rejoin& rejoin) {
   return !reason || *reason >= stability::RemovalReason::forgotten;
 }
 
-bool is_inviter_trusted(const Rejoin& rejoin) {
+// Zero if its own roster lacks its key.
+core::NodeId inviter_of(const Rejoin& rejoin) {
   for (const auto& [id, contact] : rejoin.theirs.contacts()) {
-    if (contact.key != rejoin.inviter_key) continue;
-    const auto reason = rejoin.ours.membership_history().removal_reason(id);
-    return !reason || *reason == stability::RemovalReason::absent;
+    if (contact.key == rejoin.inviter_key) return id;
   }
-  return false;
+  return {};
+}
+
+bool is_by_operator(std::optional<stability::RemovalReason> removal) {
+  return removal && *removal != stability::RemovalReason::absent;
+}
+
+bool is_inviter_trusted(const Rejoin& rejoin) {
+  const auto id = inviter_of(rejoin);
+  return id && !is_by_operator(rejoin.ours.membership_history().removal_reason(id));
 }
 
 }
@@ -49,10 +57,15 @@ core::Result<void> may_rejoin(stability::RemovalReason reason, Holdings holdings
                     "an operator has removed it, and it holds data that it has not handed over");
 }
 
+bool may_link_to_inviter(const Rejoin& rejoin) {
+  const auto id = inviter_of(rejoin);
+  return id && !is_by_operator(inherited_removal(rejoin.ours, id, rejoin.theirs));
+}
+
 core::Result<void> may_rejoin(const Rejoin& rejoin) {
   if (!is_inviter_trusted(rejoin))
     return core::fail(core::Errc::refused, "it has removed the member that would admit it");
-  const auto reason = inherited_removal(rejoin);
+  const auto reason = inherited_removal(rejoin.theirs, rejoin.self, rejoin.ours);
   if (!reason) return core::fail(core::Errc::refused, "the member does not list it as removed");
   if (*reason == stability::RemovalReason::forgotten && is_receiver_outside(rejoin)) {
     return core::fail(

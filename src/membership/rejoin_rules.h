@@ -22,5 +22,8 @@ struct Rejoin {
   core::BytesView inviter_key;  // The hash of that member's key.
 };
 core::Result<void> may_rejoin(const Rejoin& rejoin);
+// For a node that the inviter still counts: whether it may accept the inviter without a voucher.
+// It must not if the inviter is a copy or an invitee of a host that an operator has removed.
+bool may_link_to_inviter(const Rejoin& rejoin);
 
 }

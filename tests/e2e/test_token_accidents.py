@@ -120,6 +120,18 @@ def copied(a, b, c, d):
     contains(d.start().wait_ready().cli("join", line).stderr, "was expelled")
 
 
+def moved(a, b, c, _):
+    """a copy of a node that has left refuses writes until it has rejoined"""
+    form(a, b)
+    b.cli("leave", "--yes", check=True)
+    kill(a, b)
+    shutil.copytree(b.folder / "data", c.folder / "data")
+    contains(start(c, OLD, a).wait_running().cli("set", "probe", "1").stderr, "has left the cluster")
+    a.start()
+    c.wait_ready(60)
+    await_members(a, 2)
+
+
 def false_seed(a, b, c, d):
     """a member that has missed an expulsion does not enable the expelled host to answer for a new token"""
     form(a, b, c)
@@ -189,7 +201,7 @@ def lost_founder(a, b, c, _):
         node.wait_ready(60)
 
 
-for case in (thief_leaves, thief_stays, rejoined, copied, false_seed, restored, rotation, replaced, lost_founder):
+for case in (thief_leaves, thief_stays, rejoined, copied, moved, false_seed, restored, rotation, replaced, lost_founder):
     if sys.argv[1:] and case.__name__ not in sys.argv:
         continue
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:

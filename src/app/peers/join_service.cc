@@ -177,11 +177,12 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
   }
   const auto theirs = membership::Roster::decode(joined.welcome.roster);
   if (!theirs) return std::unexpected(theirs.error());
-  if (theirs->contains(credentials.id)) {
-    parts_.peers.trust_inviter(joined);
-    return core::fail(core::Errc::refused, "it is still a member, and only needs a link");
-  }
-  return membership::may_rejoin({credentials.id, holdings(), ours, *theirs, joined.inviter_key});
+  const membership::Rejoin rejoin{credentials.id, holdings(), ours, *theirs, joined.inviter_key};
+  if (!theirs->contains(credentials.id)) return membership::may_rejoin(rejoin);
+  if (!membership::may_link_to_inviter(rejoin))
+    return core::fail(core::Errc::refused, "only a removed host vouches for " + joined.address);
+  parts_.peers.trust_inviter(joined);
+  return core::fail(core::Errc::refused, "it is still a member, and only needs a link");
 }
 
 core::Result<void> JoinService::check_invited(const wire::Welcome& welcome) const {

@@ -247,6 +247,8 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
     return answer.report.counts_asker && answer.report.stage != SeedReport::Stage::unready;
   });
   const auto refusals = parts_.node.status(parts_.loop.now()).refused_peers;
+  // A stranger that is refused each time must not keep this node from dialling its members.
+  const bool skips_strangers = std::exchange(has_tried_stranger_, false);
   for (const auto& answer : answers) {
     const auto& [address, kind, report, error] = answer;
     if (kind == SeedAnswer::Kind::refused) {
@@ -261,7 +263,11 @@ void SeedService::seek_members(const SeedRound::Answers& answers) {
     // The first steps of a rejoin prove that it is a member: see SecurePeers::trust_inviter().
     const bool is_stranger = !parts_.node.roster().membership_history().find(report.id) &&
                              std::ranges::contains(refusals, address, &node::RefusedPeer::address);
-    if (is_stranger && report.counts_asker) return rejoin(answer);
+    if (is_stranger && report.counts_asker) {
+      if (skips_strangers) continue;
+      has_tried_stranger_ = true;
+      return rejoin(answer);
+    }
     if ((report.removal || !is_counted) && report.stage != SeedReport::Stage::unready)
       return rejoin(answer);
     const auto* const contact = parts_.node.roster().find(report.id);

@@ -76,6 +76,7 @@ class SeedService {
   Need need_ = Need::none;
   bool has_asked_ = false;   // A first cycle is complete.
   bool awaits_dns_ = false;  // Soon after the start, the last round may have used stale addresses.
+  bool has_tried_stranger_ = false;  // In the last round.
   std::string obstacle_;
   core::Duration pause_{};
   // On a spoke: the seeds that have answered as hubs of its own group since the last absence began.

@@ -61,6 +61,19 @@ TEST_CASE("after forget, a handover counts only if its receiver was not forgotte
   }
 }
 
+TEST_CASE("a member does not link to a copy of a host that its operator has removed") {
+  const Contact copy{.id = {4}, .key = core::Bytes(32, 'c'), .inviter = shop.id};
+  const auto both = plus(Roster{office}, shop);
+  for (const auto& theirs : {plus(both, copy), minus(plus(both, copy), shop, forgotten)}) {
+    CHECK(may_link_to_inviter({office.id, own_changes, both, theirs, copy.key}));
+    for (const auto reason : {absent, left, forgotten, expelled}) {
+      const auto ours = minus(both, shop, reason);
+      CHECK(may_link_to_inviter({office.id, own_changes, ours, theirs, copy.key}) ==
+            (reason == absent));
+    }
+  }
+}
+
 TEST_CASE("a node does not rejoin through a host that its operator has removed") {
   const auto both = plus(Roster{office}, shop);
   const auto theirs = minus(both, shop, absent);
