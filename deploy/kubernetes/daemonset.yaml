@@ -1,75 +1,165 @@
-# One Starling node on each host that has the label starling=yes. The applications of a host share it.
-# README.md says how the first host starts a cluster, how more hosts join it, and how applications reach their node.
+# Generated from the Helm chart by tools/manual/manifests.py (d105b0997e18a777). README.md says how to use it.
+---
+# Source: starling/templates/config.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: starling
+  labels:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "starling"
+data:
+  starling.toml: |
+    data_dir = "/var/lib/starling/data"
+    memory = "96MiB"
+    [admin]
+    listen = "0.0.0.0:7380"
+    [peers]
+    forget_after = "3d"
+    token_file = "/etc/starling/token"
+    [resp]
+    acl_file = "/etc/starling/users.acl"
+    listen = ["0.0.0.0:7379"]
+    password_file = "/etc/starling/password"
+    tls = true
+    tls_certificate = "/etc/starling/tls.crt"
+    tls_key = "/etc/starling/tls.key"
+  users.acl: |
+    user default on ~* &* +@all -@admin +config|get +client|list
+
+---
+# Source: starling/templates/services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: starling-peers
+  labels:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "starling"
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true  # Nodes must find each other before they are ready.
+  selector:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "starling"
+    app.kubernetes.io/component: node
+  ports: [{name: peers, port: 7381}]
+---
+# Source: starling/templates/services.yaml
+apiVersion: v1
+kind: Service
+metadata:
+  name: starling
+  labels:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "starling"
+spec:
+  # A client must stay with one node to read its own writes.
+  internalTrafficPolicy: Local
+  selector:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "starling"
+    app.kubernetes.io/component: node
+  ports: [{name: redis, port: 7379}]
+
+---
+# Source: starling/templates/workload.yaml
 apiVersion: apps/v1
 kind: DaemonSet
-metadata: {name: starling}
+metadata:
+  name: starling
+  labels:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "starling"
 spec:
-  selector: {matchLabels: {app: starling}}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: starling
+      app.kubernetes.io/instance: "starling"
+      app.kubernetes.io/component: node
   template:
-    metadata: {labels: {app: starling}}
+    metadata:
+      labels:
+        app.kubernetes.io/name: starling
+        app.kubernetes.io/instance: "starling"
+        app.kubernetes.io/component: node
+      annotations:
+        checksum/settings: 25e4941426c23d989729ff5edd1913d35d6fc69d46e50d2e3f2641d3f5e53ba7
     spec:
-      nodeSelector: {starling: "yes"}
-      hostNetwork: true                   # Addresses of hosts stay, those of Pods do not.
-      terminationGracePeriodSeconds: 20   # The node needs up to 18.
       automountServiceAccountToken: false
-      enableServiceLinks: false           # Else a Service "starling-peers" would look like a setting.
+      enableServiceLinks: false  # Variables such as STARLING_PEERS_PORT would look like settings.
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
         runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-
+      terminationGracePeriodSeconds: 60
       initContainers:
-        # New directories on a host belong to root. This container gives them to the node, and can do nothing else.
+        # A new directory on a host belongs to root, and fsGroup does not apply to it.
         - name: owner
-          image: starling:dev
-          command: [sh, -c, 'chown 10001:10001 /var/lib/starling /run/starling && chmod 700 /var/lib/starling']
-          resources: &small
-            requests: {cpu: 50m, memory: 128Mi}
-            limits: {memory: 192Mi}       # Twice STARLING_MEMORY.
+          image: busybox:1.37
+          command: [chown, "10001:10001", /var/lib/starling]
+          resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {memory: 64Mi}}
           securityContext:
             runAsNonRoot: false
             runAsUser: 0
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL], add: [CHOWN, FOWNER]}
-          volumeMounts: &directories
-            - {name: data, mountPath: /var/lib/starling}
-            - {name: socket, mountPath: /run/starling}
-
+            capabilities: {drop: [ALL], add: [CHOWN]}
+          volumeMounts: [{name: data, mountPath: /var/lib/starling}]
       containers:
         - name: starling
           image: starling:dev
+          imagePullPolicy: IfNotPresent
+          args: [--config, /etc/starling/starling.toml]
           env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
             - {name: STARLING_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-            - {name: STARLING_MEMORY, value: 96MiB}
-            # Probes and Prometheus use the address of the host. Everyone who reaches it can read status and metrics.
-            - {name: STARLING_ADMIN_LISTEN, value: "0.0.0.0:7380"}
-            - {name: STARLING_ADMIN_HOSTS, value: $(HOST_IP)}
-            - {name: STARLING_PEERS_ADVERTISE, value: "$(HOST_IP):7381"}
-            # Used once, while the node is not a member yet.
-            - {name: STARLING_PEERS_JOIN, valueFrom: {secretKeyRef: {name: starling, key: join, optional: true}}}
+            - {name: STARLING_PEERS_ADVERTISE, value: "$(POD_IP):7381"}
+            - {name: STARLING_PEERS_SEEDS, value: "starling-peers.$(POD_NAMESPACE).svc.cluster.local:7381"}
+            - name: STARLING_ADMIN_HOSTS
+              value: "$(POD_IP),$(KUBERNETES_SERVICE_HOST),kubernetes.default.svc,$(POD_NAME).starling-peers,$(POD_NAME).starling-peers.$(POD_NAMESPACE),$(POD_NAME).starling-peers.$(POD_NAMESPACE).svc,$(POD_NAME).starling-peers.$(POD_NAMESPACE).svc.cluster.local"
+            - name: STARLING_PEERS_FOUNDERS
+              valueFrom: {configMapKeyRef: {name: starling, key: founders, optional: true}}
           ports:
+            - {name: redis, containerPort: 7379}
             - {name: starling, containerPort: 7380}
             - {name: peers, containerPort: 7381}
             - {name: peers-udp, containerPort: 7381, protocol: UDP}
-          # A node that joins waits for the member that invited it. Its first sync delays only the readiness probe.
-          startupProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 1, failureThreshold: 600}
-          readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 5, timeoutSeconds: 3}
-          livenessProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 10, timeoutSeconds: 5}
-          resources: *small
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          # A node passes /livez during its first sync, however long that takes.
+          startupProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 3600}
+          readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 2, timeoutSeconds: 3}
+          livenessProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+          resources:
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - {name: data, mountPath: /var/lib/starling}
-            - {name: socket, mountPath: /run/starling}
-            - {name: scratch, mountPath: /tmp}
-
+            - {name: starling-config, mountPath: /etc/starling, readOnly: true}
+            - {name: starling-socket, mountPath: /run/starling}
+            - {name: starling-tmp, mountPath: /tmp}
       volumes:
-        # The data and the identity of the node.
-        - {name: data, hostPath: {path: /var/lib/starling, type: DirectoryOrCreate}}
-        - {name: socket, hostPath: {path: /run/starling, type: DirectoryOrCreate}}
-        - {name: scratch, emptyDir: {medium: Memory}}
+        - name: data
+          hostPath:
+            path: /var/lib/starling-kubernetes
+            type: DirectoryOrCreate
+        - name: starling-config  # Kubernetes updates these files, so a new token needs no restart.
+          projected:
+            defaultMode: 0440
+            sources:
+              - configMap: {name: starling}
+              - secret: {name: starling-token, items: [{key: token, path: token}]}
+              - secret: {name: starling-password, items: [{key: password, path: password}]}
+              - secret: {name: starling-tls, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
+        - {name: starling-socket, emptyDir: {}}  # Clients of the socket are operators: do not share it.
+        - {name: starling-tmp, emptyDir: {}}

@@ -1,84 +1,173 @@
-# An application with a Starling node of its own in each Pod. All Pods hold the same data.
-# README.md says how the first Pod starts a cluster, and how more Pods join it.
+# Generated from the Helm chart by tools/manual/manifests.py (cd956d3d11cb3b17). README.md says how to use it.
+---
+# Source: starling/templates/workload.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: shop
+  labels:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "shop"
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: starling
+      app.kubernetes.io/instance: "shop"
+      app.kubernetes.io/component: node
+
+---
+# Source: starling/templates/config.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: shop
+  labels:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "shop"
+data:
+  starling.toml: |
+    data_dir = "/var/lib/starling/data"
+    memory = "96MiB"
+    [admin]
+    listen = "0.0.0.0:7380"
+    [peers]
+    forget_after = "3d"
+    token_file = "/etc/starling/token"
+    [resp]
+    acl_file = "/etc/starling/users.acl"
+  users.acl: |
+    user default on nopass ~* &* +@all -@admin +config|get +client|list
+
+---
+# Source: starling/templates/services.yaml
 apiVersion: v1
 kind: Service
-metadata: {name: shop}
+metadata:
+  name: shop-peers
+  labels:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "shop"
 spec:
-  clusterIP: None                  # Gives each Pod a name that stays: shop-0.shop, shop-1.shop, …
-  publishNotReadyAddresses: true   # Nodes have to find each other before they are ready.
-  selector: {app: shop}
+  clusterIP: None
+  publishNotReadyAddresses: true  # Nodes must find each other before they are ready.
+  selector:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "shop"
+    app.kubernetes.io/component: node
   ports: [{name: peers, port: 7381}]
+
 ---
+# Source: starling/templates/workload.yaml
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: shop}
+metadata:
+  name: shop
+  labels:
+    app.kubernetes.io/name: starling
+    app.kubernetes.io/instance: "shop"
 spec:
-  # The number of Pods is not set here: `kubectl scale` changes it, and `kubectl apply` leaves it alone.
-  serviceName: shop
-  selector: {matchLabels: {app: shop}}
-  template:
-    metadata: {labels: {app: shop}}
-    spec:
-      terminationGracePeriodSeconds: 20   # For the application and then the node, which needs up to 18.
-      automountServiceAccountToken: false
-      enableServiceLinks: false           # Else a Service "starling-peers" would look like a setting.
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001                    # Gives the volumes, and the application, the group of the socket.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-
-      initContainers:
-        - name: starling
-          image: starling:dev
-          restartPolicy: Always           # A sidecar: it starts before the application and stops after it.
-          env:
-            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-            - {name: STARLING_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: STARLING_MEMORY, value: 96MiB}
-            # Probes and Prometheus use the address of the Pod, `kubectl port-forward` uses loopback.
-            - {name: STARLING_ADMIN_LISTEN, value: "0.0.0.0:7380"}
-            - {name: STARLING_ADMIN_HOSTS, value: $(POD_IP)}
-            - {name: STARLING_PEERS_ADVERTISE, value: "$(STARLING_NAME).shop:7381"}
-            # Used once, while the node is not a member yet.
-            - {name: STARLING_PEERS_JOIN, valueFrom: {secretKeyRef: {name: starling, key: join, optional: true}}}
-          ports:
-            - {name: starling, containerPort: 7380}
-            - {name: peers, containerPort: 7381}
-            - {name: peers-udp, containerPort: 7381, protocol: UDP}
-          # The application starts when this succeeds. It never gives up, because a first sync can take hours.
-          startupProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 1, failureThreshold: 2147483647}
-          readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 5, timeoutSeconds: 3}
-          livenessProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 10, timeoutSeconds: 5}
-          resources:
-            requests: {cpu: 50m, memory: 128Mi}
-            limits: {memory: 192Mi}       # Twice STARLING_MEMORY.
-          securityContext: &locked
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/starling}
-            - {name: socket, mountPath: /run/starling}
-            - {name: scratch, mountPath: /tmp}
-
-      containers:
-        # Replace this by your application. It reaches the node at 127.0.0.1:7379, or by the socket, which is faster.
-        - name: application
-          image: redis:8
-          command: [sh, -c, 'trap exit TERM; while redis-cli -p 7379 set "greeting:$HOSTNAME" hello; do sleep 10 & wait; done']
-          securityContext: *locked
-          volumeMounts:
-            - {name: socket, mountPath: /run/starling}   # redis-cli -s /run/starling/resp.sock
-
-      volumes:
-        - {name: socket, emptyDir: {medium: Memory}}
-        - {name: scratch, emptyDir: {medium: Memory}}
-  # The volume holds the data and the identity of the node. It stays when the Pod is deleted.
+  replicas: 3
+  serviceName: shop-peers
+  podManagementPolicy: Parallel  # A pod may need the others to become ready.
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 1Gi}}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: starling
+      app.kubernetes.io/instance: "shop"
+      app.kubernetes.io/component: node
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: starling
+        app.kubernetes.io/instance: "shop"
+        app.kubernetes.io/component: node
+      annotations:
+        checksum/settings: 47f7dd3386b7084a1061579a3c4aae094d6473e634114eb915b0500c64800e46
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false  # Variables such as STARLING_PEERS_PORT would look like settings.
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      terminationGracePeriodSeconds: 60
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: starling
+              app.kubernetes.io/instance: "shop"
+              app.kubernetes.io/component: node
+      initContainers:
+        - name: starling
+          image: starling:dev
+          imagePullPolicy: IfNotPresent
+          args: [--config, /etc/starling/starling.toml]
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            - {name: STARLING_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: STARLING_PEERS_ADVERTISE, value: "$(POD_NAME).shop-peers.$(POD_NAMESPACE).svc.cluster.local:7381"}
+            - {name: STARLING_PEERS_SEEDS, value: "shop-peers.$(POD_NAMESPACE).svc.cluster.local:7381"}
+            - name: STARLING_ADMIN_HOSTS
+              value: "$(POD_IP),$(KUBERNETES_SERVICE_HOST),kubernetes.default.svc,$(POD_NAME).shop-peers,$(POD_NAME).shop-peers.$(POD_NAMESPACE),$(POD_NAME).shop-peers.$(POD_NAMESPACE).svc,$(POD_NAME).shop-peers.$(POD_NAMESPACE).svc.cluster.local"
+            - name: STARLING_PEERS_FOUNDERS
+              valueFrom: {configMapKeyRef: {name: shop, key: founders, optional: true}}
+          ports:
+            - {name: starling, containerPort: 7380}
+            - {name: peers, containerPort: 7381}
+            - {name: peers-udp, containerPort: 7381, protocol: UDP}
+          restartPolicy: Always  # A sidecar starts before the application, and stops after it.
+          # The application starts when this probe succeeds. It never gives up, because a first sync can take hours.
+          startupProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 2147483647}
+          readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 2, timeoutSeconds: 3}
+          livenessProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+          resources:
+            limits:
+              memory: 256Mi
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/starling}
+            - {name: starling-config, mountPath: /etc/starling, readOnly: true}
+            - {name: starling-socket, mountPath: /run/starling}
+            - {name: starling-tmp, mountPath: /tmp}
+      containers:
+        - command:
+          - sh
+          - -c
+          - trap exit TERM; while true; do redis-cli -p 7379 set "greeting:$HOSTNAME" hello;
+            sleep 10 & wait; done
+          image: redis:8
+          name: application
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+      volumes:
+        - name: starling-config  # Kubernetes updates these files, so a new token needs no restart.
+          projected:
+            defaultMode: 0440
+            sources:
+              - configMap: {name: shop}
+              - secret: {name: shop-token, items: [{key: token, path: token}]}
+        - {name: starling-socket, emptyDir: {}}  # Clients of the socket are operators: do not share it.
+        - {name: starling-tmp, emptyDir: {}}

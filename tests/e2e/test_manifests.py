@@ -1,10 +1,11 @@
-"""The files in deploy/kubernetes: no container has more rights than it needs, and the daemon accepts its settings and
-answers the probes.
+"""The files in deploy/kubernetes: they match the Helm chart, no container has more rights than it needs, and the daemon
+accepts its settings and answers the probes. tests/kubernetes runs them on a real Kubernetes.
 
 Packages: python3-yaml
 """
 import os
 import pathlib
+import secrets
 import subprocess
 import sys
 import tempfile
@@ -13,14 +14,15 @@ import urllib.request
 import yaml
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-sys.path.append(str(TOP / "tools/harness"))
+sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/manual")]
 
-from checks import Checks, equal  # noqa: E402
+import manifests  # noqa: E402
+from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
 ADDRESS = "127.0.0.9"  # Stands for the address of the Pod or the host.
 ROOT = {"owner"}  # Containers that may run as root.
-TIMEOUT = 20  # terminationGracePeriodSeconds
+TIMEOUT = 20  # The seconds that a node may take to stop.
 checks = Checks()
 
 
@@ -43,13 +45,14 @@ def rights(pod):
 
 
 def environment(container):
-    """The variables as Kubernetes sets them for the first node, which has no invitation."""
-    fields = {"status.podIP": ADDRESS, "status.hostIP": ADDRESS, "metadata.name": "shop-0", "spec.nodeName": "edge-a"}
-    variables = {}
+    """The variables as Kubernetes sets them for the first pod."""
+    fields = {"status.podIP": ADDRESS, "status.hostIP": ADDRESS, "metadata.name": "shop-0", "spec.nodeName": "edge-a",
+              "metadata.namespace": "default"}
+    variables = {"KUBERNETES_SERVICE_HOST": "127.0.0.10"}
     for variable in container["env"]:
         source = variable.get("valueFrom", {})
-        if "secretKeyRef" in source:
-            equal(source["secretKeyRef"]["optional"], True, variable["name"])
+        if "configMapKeyRef" in source:
+            equal(source["configMapKeyRef"]["optional"], True, variable["name"])
             continue
         value = variable.get("value") or fields[source["fieldRef"]["fieldPath"]]
         for name, known in variables.items():
@@ -59,13 +62,24 @@ def environment(container):
     return variables
 
 
+def mount(config, folder):
+    """Writes the files of the ConfigMap and of the Secrets."""
+    for name, text in (config | {"token": secrets.token_hex(), "password": secrets.token_hex()}).items():
+        (folder / name).touch(0o640)
+        (folder / name).write_text(text.replace("/etc/starling", str(folder)))
+    subprocess.run("openssl req -x509 -newkey ed25519 -nodes -keyout tls.key -out tls.crt -subj /CN=starling".split(),
+                   cwd=folder, check=True, capture_output=True)
+
+
 def probes(container, folder):
-    """Starts the daemon with these settings, and asks what the probes ask."""
+    """Starts the daemon as the only founder, and asks what the probes ask."""
     ports = {port["name"]: port["containerPort"] for port in container["ports"]}
     settings = environment(container) | {
         "STARLING_DATA_DIR": str(folder / "data"), "STARLING_RESP_SOCKET": str(folder / "resp.sock")}
+    settings |= {"STARLING_PEERS_FOUNDERS": settings["STARLING_NAME"], "STARLING_PEERS_SEEDS": f"{ADDRESS}:7381"}
+    arguments = [word.replace("/etc/starling", str(folder)) for word in container["args"]]
     with open(folder / "log", "w+") as log:
-        process = subprocess.Popen([Cluster(folder).binary("starlingd")], env=os.environ | settings,
+        process = subprocess.Popen([Cluster(folder).binary("starlingd"), *arguments], env=os.environ | settings,
                                    stdout=log, stderr=log)
         try:
             for probe in ("startupProbe", "readinessProbe", "livenessProbe"):
@@ -85,6 +99,12 @@ def probes(container, folder):
             equal(process.wait(TIMEOUT), 0, "exit code")
 
 
+with checks.case("the generated files and the chart's version are current"):
+    equal(manifests.stale_files(), [], "run tools/manual/manifests.py")
+    chart = yaml.safe_load((manifests.CHART / "Chart.yaml").read_text())
+    equal(chart["version"], chart["appVersion"])
+    contains((TOP / "CMakeLists.txt").read_text(), f"VERSION {chart['version']})")
+
 objects = {path.name: list(yaml.safe_load_all(path.read_text()))
            for path in sorted((TOP / "deploy/kubernetes").glob("*.yaml"))}
 for name, parts in objects.items():
@@ -92,8 +112,10 @@ for name, parts in objects.items():
     with checks.case(f"{name}: all containers are confined"):
         rights(pod)
     with checks.case(f"{name}: the daemon accepts its settings and answers the probes"):
-        equal(pod["terminationGracePeriodSeconds"], TIMEOUT)
+        assert pod["terminationGracePeriodSeconds"] >= TIMEOUT
+        config, = (part["data"] for part in parts if part["kind"] == "ConfigMap")
         node, = (container for container in containers(pod) if container["name"] == "starling")
         with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
+            mount(config, pathlib.Path(scratch))
             probes(node, pathlib.Path(scratch))
 checks.end()

@@ -21,7 +21,7 @@ string(REPLACE "](deploy/" "](" security "${security}") # The manual is installe
 file(WRITE ${CMAKE_BINARY_DIR}/SECURITY.md "${security}")
 install(FILES LICENSE CHANGELOG.md ${CMAKE_BINARY_DIR}/SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 # The manual and the files to which it links, laid out as in deploy/, so that its links work.
-install(DIRECTORY deploy/manual deploy/ansible deploy/compose deploy/kubernetes deploy/monitoring deploy/specs
+install(DIRECTORY deploy/manual deploy/ansible deploy/compose deploy/helm deploy/kubernetes deploy/monitoring deploy/specs
   DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES deploy/starling.toml deploy/cloud-init.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES deploy/systemd/apply-settings.service DESTINATION ${CMAKE_INSTALL_DOCDIR}/systemd)

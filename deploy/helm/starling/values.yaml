@@ -20,7 +20,7 @@ storage:
   hostPath: ""         # Of a DaemonSet. By default, /var/lib/starling-NAMESPACE/RELEASE.
 
 # The nodes that may found the cluster. With "auto", the first install chooses them, and withdraws them
-# when the cluster exists. Otherwise list the names of pods (for a DaemonSet, of hosts), and later set [].
+# when the cluster exists. Otherwise list the first three pods (for a DaemonSet, hosts), and later set [].
 founders: auto
 
 # Starts no node, but only a pod through which you restore a backup into the first volume.

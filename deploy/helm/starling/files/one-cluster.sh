@@ -1,5 +1,5 @@
 # Waits until at least $NODES pods behind the name $PEERS are ready, and all ready pods list each other as live members.
-# Pods that are not ready fail the check, unless $OTHERS is "ignored". The script gives up after $TIMEOUT seconds.
+# Pods that are not ready fail the check, unless $STAGE is "founding". The script gives up after $TIMEOUT seconds.
 # The check compares ids, because a pod that has lost its volume keeps its name.
 trap 'exit 1' TERM
 get() { timeout 3 wget -q -Y off -O - "http://$1:7380/$2" 2> /dev/null; }
@@ -12,7 +12,7 @@ check() {
       ready="$ready $pod" members="$members $id" count=$((count + 1))
     else
       echo "$pod is not ready: $(get "$pod" api/v1/status | grep -o '"why_not_ready":"[^"]*' | cut -d '"' -f 4)"
-      [ "$OTHERS" = ignored ] || return 1
+      [ "$STAGE" = founding ] || return 1
     fi
   done
   [ "$count" -ge "$NODES" ] || { echo "$count of $NODES nodes are ready"; return 1; }
@@ -28,6 +28,10 @@ check() {
   echo "one cluster of $count:$members"
 }
 
+if [ "$STAGE" = running ] && [ -n "$FOUNDERS" ]; then
+  echo "the install has not finished, so $FOUNDERS may still found a cluster: run helm upgrade"
+  exit 1
+fi
 end=$(($(date +%s) + TIMEOUT))
 until check; do
   [ "$(date +%s)" -lt "$end" ] || exit 1

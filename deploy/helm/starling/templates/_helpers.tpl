@@ -13,9 +13,9 @@ image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppV
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
-{{/* The DNS name that stands for all pods. */}}
+{{/* The DNS name that stands for all pods, for use in `env`. */}}
 {{- define "starling.peers" -}}
-{{ .Release.Name }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ .Release.Name }}-peers.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{/* Empty if `lookup` cannot see Kubernetes, as under `helm template`. Otherwise even an empty list has a kind. */}}
@@ -72,7 +72,11 @@ containers:
     image: {{ .Values.helperImage }}
     command: [sh, -c, {{ .Files.Get "files/one-cluster.sh" | quote }}]
     env:
+      - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
       - {name: PEERS, value: {{ include "starling.peers" . }}}
+      {{- if kindIs "string" .Values.founders }}
+      - {name: FOUNDERS, valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-founding, key: founders, optional: true}}}
+      {{- end }}
       {{- range $name, $value := $variables }}
       - {name: {{ $name }}, value: {{ quote $value }}}
       {{- end }}

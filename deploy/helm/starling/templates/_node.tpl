@@ -2,9 +2,10 @@
 {{- define "starling.container" -}}
 {{- $address := eq .Values.kind "DaemonSet" | ternary "$(POD_IP)" (print "$(POD_NAME)." (include "starling.peers" .)) | printf "%s:7381" }}
 {{- with .Values.peers.hostPort }}{{ $address = print "$(HOST_IP):" . }}{{ end }}
+{{- $seeds := print (include "starling.peers" .) ":7381" | prepend (dig "peers" "seeds" list .Values.settings) }}
 {{- $hosts := concat (list "$(POD_IP)" "$(KUBERNETES_SERVICE_HOST)" "kubernetes.default.svc") .Values.monitoring.hosts }}
 {{- $name := "$(POD_NAME)" }}
-{{- range list (print .Release.Name "-peers") .Release.Namespace "svc" .Values.clusterDomain }}
+{{- range list (print .Release.Name "-peers") "$(POD_NAMESPACE)" "svc" .Values.clusterDomain }}
 {{- $name = print $name "." . }}
 {{- $hosts = append $hosts $name }}
 {{- end -}}
@@ -13,10 +14,12 @@
   args: [--config, /etc/starling/starling.toml]
   env:
     - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+    - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
     - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
     - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
     - {name: STARLING_NAME, valueFrom: {fieldRef: {fieldPath: {{ eq .Values.kind "DaemonSet" | ternary "spec.nodeName" "metadata.name" }}}}}
     - {name: STARLING_PEERS_ADVERTISE, value: {{ .Values.peers.advertise | default $address | quote }}}
+    - {name: STARLING_PEERS_SEEDS, value: {{ join "," $seeds | quote }}}
     - name: STARLING_ADMIN_HOSTS
       value: {{ join "," $hosts | quote }}
     - name: STARLING_PEERS_FOUNDERS
@@ -82,7 +85,6 @@ resp:
 {{/* starling.toml. Helm's toToml would write the whole numbers of a values file as 1000.0. */}}
 {{- define "starling.toml" -}}
 {{- $settings := mergeOverwrite (include "starling.defaultSettings" . | fromYaml) (deepCopy .Values.settings) }}
-{{- $_ := print (include "starling.peers" .) ":7381" | prepend ($settings.peers.seeds | default list) | set $settings.peers "seeds" }}
 {{- range $key, $value := $settings }}
 {{- if not (kindIs "map" $value) }}
 {{ $key }} = {{ toJson $value }}

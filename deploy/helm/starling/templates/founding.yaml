@@ -28,16 +28,24 @@ the founders back, and it outlives an uninstall as the volumes do.
   {{- chunk 3 $names | first | join "," }}
 {{- end }}
 
-{{- if kindIs "string" .Values.founders }}
+{{- if kindIs "slice" .Values.founders }}
+{{- if and .Values.founders (eq .Values.kind "StatefulSet") }}
+  {{- $first := include "starling.chooseFounders" . }}
+  {{- if ne (sortAlpha .Values.founders | join ",") $first }}
+    {{- fail (printf "founders must be %s for a new cluster, and [] for an existing one" $first) }}
+  {{- end }}
+{{- end }}
+
+{{- else }}
 {{- if not (include "starling.online" .) }}
-  {{- fail "without access to Kubernetes, the chart cannot tell whether the cluster exists: set founders to the names of the first pods (for a DaemonSet, hosts), and to [] once they are ready" }}
+  {{- fail "without access to Kubernetes, the chart cannot tell whether the cluster exists: set founders to the names of the first three pods (for a DaemonSet, hosts), and to [] once they are ready" }}
 {{- end }}
 {{- $name := print .Release.Name "-founding" }}
 {{- $record := lookup "v1" "ConfigMap" .Release.Namespace $name }}
-{{- $isUnfinished := dig "data" "founders" "" $record }}
+{{- $pending := dig "data" "founders" "" $record }}
 {{- $isInstall := and .Release.IsInstall (not .Values.restore) }}
 
-{{- if and $isInstall (eq .Values.kind "StatefulSet") (not $isUnfinished) }}
+{{- if and $isInstall (eq .Values.kind "StatefulSet") (not $pending) }}
   {{- $hasVolumes := false }}
   {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
     {{- $hasVolumes = or $hasVolumes (regexMatch (printf "^data-%s-[0-9]+$" $.Release.Name) .metadata.name) }}
@@ -50,7 +58,7 @@ the founders back, and it outlives an uninstall as the volumes do.
 {{- end }}
 
 {{- $founders := "" }}
-{{- if and $isInstall (or $isUnfinished (not $record)) }}
+{{- if and $isInstall (or $pending (not $record)) }}
 {{- $founders = include "starling.chooseFounders" . }}
 ---
 apiVersion: v1
@@ -62,7 +70,10 @@ metadata:
 data:
   founders: {{ quote $founders }}
 {{- else if not .Values.restore }}
-{{- $founders = $isUnfinished }}
+{{- $founders = $pending }}
+{{- if and $founders (eq .Values.kind "StatefulSet") (lt (int .Values.replicas) (splitList "," $founders | len)) }}
+  {{- fail (printf "the install has not finished, and needs the pods %s: keep them, or uninstall and install again" $founders) }}
+{{- end }}
 {{- end }}
 
 {{- if $founders }}
@@ -81,10 +92,10 @@ spec:
       labels: {{- include "starling.labels" . | nindent 8 }}
     spec:
       {{- $nodes := splitList "," $founders | len }}
-      {{- include "starling.checkPod" (list . (dict "NODES" $nodes "OTHERS" "ignored" "TIMEOUT" 600)) | nindent 6 }}
+      {{- include "starling.checkPod" (list . (dict "NODES" $nodes "STAGE" "founding" "TIMEOUT" 600)) | nindent 6 }}
 {{- end }}
 
-{{- if or $isUnfinished (not $record) }}
+{{- if or $pending (not $record) }}
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -6,4 +6,4 @@ metadata:
   annotations: {helm.sh/hook: test}
 spec:
   {{- $nodes := eq .Values.kind "DaemonSet" | ternary 1 .Values.replicas }}
-  {{- include "starling.checkPod" (list . (dict "NODES" $nodes "OTHERS" "required" "TIMEOUT" 60)) | nindent 2 }}
+  {{- include "starling.checkPod" (list . (dict "NODES" $nodes "STAGE" "running" "TIMEOUT" 60)) | nindent 2 }}

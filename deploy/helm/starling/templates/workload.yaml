@@ -1,6 +1,9 @@
 {{- if not .Values.restore }}
 {{- $isDaemonSet := eq .Values.kind "DaemonSet" }}
 {{- $application := .Values.application.containers }}
+{{- range .Values.application.volumes }}
+{{- if eq .name "data" }}{{ fail "the volume data holds the node's store and keys: give the application's volume another name" }}{{ end }}
+{{- end }}
 {{- $otherKind := $isDaemonSet | ternary "StatefulSet" "DaemonSet" }}
 {{- if lookup "apps/v1" $otherKind .Release.Namespace .Release.Name }}
 {{- fail (printf "this release is a %s, and a %s would not find its data: set kind=%s" $otherKind .Values.kind $otherKind) }}
