@@ -1,0 +1,124 @@
+"""What the chart decides by itself: when nodes may found a cluster, which values it refuses, and how it is monitored."""
+import json
+import urllib.parse
+
+from checks import contains, equal
+from cluster import HarnessError
+from kube import CHART, scenario, wait_for
+
+OFFLINE = {"founders": [], "token": {"existingSecret": "t"}, "clients": {"passwordSecret": "p", "tlsSecret": "c"}}
+
+
+def error_of(function, *arguments, **options):
+    try:
+        function(*arguments, **options)
+    except HarnessError as error:
+        return str(error)
+    raise AssertionError(f"no error for {arguments}")
+
+
+def render(space, values):
+    return space.helm("template", "shop", CHART, "--values", "-", input=json.dumps(OFFLINE | values)).stdout
+
+
+def failed_test_log(space):
+    error_of(space.helm, "test", "shop")
+    return space.kubectl("logs", "shop-test").stdout
+
+
+@scenario
+def refused_values(space):
+    """The chart refuses values with which it would have to guess, and otherwise renders the same text each time."""
+    space.helm("lint", "--strict", CHART)
+    equal(render(space, {}), render(space, {}))
+    contains(render(space, {"settings": {"resp": {"script_steps": 10_000_000}}}), "script_steps = 10000000\n")
+    contains(render(space, {"memory": "1GiB"}), "memory: 2112Mi")
+    for values, reason in (
+            ({"founders": "auto"}, "cannot tell whether the cluster exists"),
+            ({"founders": ["shop-0"]}, "must be shop-0,shop-1,shop-2"),
+            ({"token": {}}, "token.existingSecret"),
+            ({"replica": 3}, "replica"),
+            ({"memory": "96Mi"}, "memory"),
+            ({"settings": {"memory": "1GiB"}}, "set the value memory"),
+            ({"settings": {"peers": {"founders": ["shop-0"]}}}, "set the value founders"),
+            ({"application": {"volumes": [{"name": "data"}]}}, "another name"),
+            ({"kind": "DaemonSet", "restore": True}, "needs a new release")):
+        contains(error_of(render, space, values), reason)
+    contains(error_of(space.install, "shop", {"kind": "DaemonSet", "nodeSelector": {"no": "host"}}), "cannot choose founders")
+
+
+@scenario
+def reinstall(space):
+    """Failed installs can be repeated or completed, and an install with kept volumes continues their cluster."""
+    shop = space.release("shop")
+    error_of(space.install, "shop", {"image": {"tag": "missing", "pullPolicy": "Never"}}, "--timeout=3s", wait=False)
+    contains(error_of(shop.upgrade, {"replicas": 2}), "has not finished")
+    shop.uninstall()
+    error_of(space.install, "shop", {"replicas": 2}, "--timeout=1s", wait=False)
+    shop.wait_ready(2)
+    contains(failed_test_log(space), "has not finished")
+    shop.upgrade({"replicas": 2})
+    space.helm("test", "shop")
+    contains(error_of(shop.upgrade, {"restore": True}), "needs a new release")
+    contains(error_of(shop.upgrade, {"kind": "DaemonSet"}), "would not find its data")
+
+    shop[0].cli("set", "kept", "yes")
+    before = shop.cluster_id(), space.get("secret", "shop-token")["data"]
+    shop.uninstall()
+    space.install("shop")
+    equal((shop.cluster_id(), space.get("secret", "shop-token")["data"]), before)
+    shop.wait_equal()
+    equal(shop[2].cli("get", "kept").stdout.strip(), "yes")
+
+    shop.uninstall()
+    space.kubectl("delete", "pvc", "--all")
+    contains(error_of(space.install, "shop"), "its volumes are gone")
+
+
+@scenario
+def only_founder_lost(space):
+    """The only founder loses its volume while no other pod runs. It waits, even after a rollback."""
+    shop = space.install("shop", {"replicas": 1})
+    space.helm("rollback", "shop", 1)
+    shop[0].cli("set", "kept", "yes")
+    cluster = shop.cluster_id()
+    shop.scale(3)
+    shop.scale(0)
+    space.kubectl("delete", "pvc", "data-shop-0")
+    shop.scale(1, wait=False)
+    wait_for(lambda: "is not a founder" in shop[0].log(), 120, "the empty pod waits")
+    shop.scale(3)
+    equal(shop.cluster_id(), cluster)
+    equal(shop[0].cli("get", "kept").stdout.strip(), "yes")
+
+
+@scenario
+def split_is_found(space):
+    """`helm test` fails if ready pods belong to different clusters."""
+    space.install("shop", {"replicas": 1})
+    space.install("other", {"replicas": 1})
+    space.kubectl("patch", "service", "shop-peers", "-p", '{"spec": {"selector": {"app.kubernetes.io/instance": null}}}')
+    wait_for(lambda: space.helm("test", "shop", check=False).returncode, 180, "the test fails once DNS lists both pods")
+    contains(space.kubectl("logs", "shop-test").stdout, "as a live member")
+
+
+@scenario
+def metrics(space):
+    """/metrics answers by a pod's address, by its DNS names, and through the API server, but not by a foreign name."""
+    server = space.kubectl("config", "view", "-o", "jsonpath={.clusters[0].cluster.server}").stdout
+    scraper = {"name": "scraper", "image": "busybox:1.37", "command": ["sh", "-c", "trap exit TERM; sleep 9999 & wait"]}
+    [pod] = space.install("shop", {"replicas": 1, "application": {"containers": [scraper]},
+                                   "monitoring": {"hosts": [urllib.parse.urlsplit(server).hostname]}})
+
+    def scrape(host, *options):
+        return pod.exec("wget", "-qO-", *options, f"http://{host}:7380/metrics", container="scraper").stdout
+
+    address, name = pod.get()["status"]["podIP"], f"shop-0.shop-peers.{space.name}"
+    for host in (address, "shop-0.shop-peers", name, f"{name}.svc", f"{name}.svc.cluster.local"):
+        contains(wait_for(lambda host=host: scrape(host), 60, host), "starling_ready 1")
+    contains(error_of(scrape, address, "--header", "Host: foreign.example"), "403")
+    contains(space.kubectl("get", "--raw", f"/api/v1/namespaces/{space.name}/pods/shop-0:7380/proxy/metrics").stdout, "starling_ready 1")
+
+    rendered = render(space, {"monitoring": {"podMonitor": True, "alerts": True}})
+    contains(rendered, "kind: PodMonitor")
+    contains(rendered, "{{ $labels.instance }} does not answer")
