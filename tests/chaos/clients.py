@@ -10,7 +10,7 @@ import time
 from field import TIMEOUT  # First: it knows the way to the rest.
 
 from history import NEVER, Operation
-from resp import Connection, ReplyError
+from resp import ReplyError
 
 LEVELS = ("fast", "durable")
 BURST = 6  # Calls in a row, as for one request to an application. They share syncs and packets.
@@ -20,10 +20,10 @@ READ_AT_ONCE = 100  # Keys in one pipeline.
 
 
 class Client(threading.Thread):
-    def __init__(self, group, endpoint, node, level, rate):
+    def __init__(self, group, node, level, rate):
         super().__init__(daemon=True, name=f"{node}-{level}")
         self.group, self.recorder = group, group.recorder
-        self.endpoint, self.node, self.level, self.rate = endpoint, node, level, rate
+        self.node, self.level, self.rate = node, level, rate
         self.dice = random.Random(f"{self.recorder.history.seed} {self.name}")
         self.connection, self.used_at = None, 0.0
         self.calls = 0
@@ -86,7 +86,7 @@ class Client(threading.Thread):
     # ---- the connection -----------------------------------------------------------------------
     def _connect(self):
         if self.connection is None:
-            self.connection = Connection(self.endpoint, TIMEOUT)
+            self.connection = self.group.field.connect(self.node, TIMEOUT)
             self.connection.command("STARLING", "ACK", self.level)
 
     def _exchange(self, commands, refusal):
@@ -128,7 +128,7 @@ class Clients:
         """`mix`: {workload: weight}. `rate`: calls per second of all clients together."""
         self.recorder, self.field, self.mix = recorder, field, mix
         self.indexes, self.stopping, self.may_write = itertools.count(1), threading.Event(), True
-        self.clients = [Client(self, field.endpoint(node), node, level, rate / len(field.nodes) / len(LEVELS))
+        self.clients = [Client(self, node, level, rate / len(field.nodes) / len(LEVELS))
                         for node in field.nodes for level in LEVELS]
         for client in self.clients:
             client.start()
@@ -148,7 +148,7 @@ class Clients:
     def read_all(self, node):
         """{key: what a read finds} for all keys. OSError or ReplyError if the node does not serve."""
         state = {}
-        with Connection(self.field.endpoint(node), TIMEOUT) as connection:
+        with self.field.connect(node, TIMEOUT) as connection:
             for workload in self.mix:
                 for first in range(0, len(workload.keys), READ_AT_ONCE):
                     queries = {key: workload.query(key) for key in workload.keys[first:first + READ_AT_ONCE]}

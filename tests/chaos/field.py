@@ -75,6 +75,10 @@ class Field(abc.ABC):
         """(host, port) of the Redis protocol, reachable from the test program. Never changes."""
 
     @abc.abstractmethod
+    def connect(self, node, timeout):
+        """A resp.Connection to the node. OSError if the node is down."""
+
+    @abc.abstractmethod
     def address(self, node):
         """"HOST:PORT" at which peers reach the node, as `starling join` wants it."""
 

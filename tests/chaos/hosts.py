@@ -202,6 +202,9 @@ class HostsField(Field):
     def endpoint(self, node):
         return self._host(node).address, RESP_PORT
 
+    def connect(self, node, timeout):
+        return Connection(self.endpoint(node), timeout)
+
     def address(self, node):
         return f"{self._host(node).address}:{PEER_PORT}"
 
@@ -240,7 +243,7 @@ class HostsField(Field):
 
     def ask(self, node, *words):
         try:
-            with Connection(self.endpoint(node), TIMEOUT) as connection:
+            with self.connect(node, TIMEOUT) as connection:
                 return connection.command("STARLING", *words)
         except (OSError, ReplyError) as error:
             raise FieldError(f"STARLING {words[0]} on {node}: {error}") from error

@@ -20,7 +20,7 @@ import workloads
 from clients import Clients
 from field import TIMEOUT, FieldError, open_field
 from nemesis import Nemesis
-from resp import Connection, ReplyError
+from resp import ReplyError
 from watch import Watcher
 
 CALM = 1.0  # Seconds of load between convergence and the next fault.
@@ -35,21 +35,22 @@ class NotAvailable(Exception):
 
 
 class Run:
-    def __init__(self, plan, options):
+    def __init__(self, plan, options, nemesis_class=Nemesis):
         """`options`: seed, nodes, rate, minutes or None, field, bin_folder, second_build, folder, sanitized, quiet."""
-        self.plan, self.options = plan, options
+        self.plan, self.options, self.nemesis_class = plan, options, nemesis_class
         self.dice = random.Random(options.seed)
         self.folder = pathlib.Path(options.folder)
         self.clients = self.watcher = self.nemesis = self.recorder = self.field = None
         self.next_told, self.next_look, self.operations_told = 0.0, 0.0, (0.0, 0)
         self.dead = set()
 
-    def go(self):
-        """The report. NotAvailable, or FieldError where the nodes cannot even be started."""
+    def go(self, field=None):
+        """The report. NotAvailable, or FieldError where the nodes cannot even be started.
+        `field` replaces the one that the options name."""
         clocks = "clock" in self.plan.kinds
         if clocks and self.options.sanitized:
             raise NotAvailable("a sanitizer does not work with a preloaded clock")
-        with open_field(self.options.field, self.folder / "field", self.options.bin_folder) as self.field:
+        with field or open_field(self.options.field, self.folder / "field", self.options.bin_folder) as self.field:
             try:
                 self.field.start(self.options.nodes, {"*": {"keep_deletes": "0s", **dict(self.plan.settings)}}, clocks=clocks,
                                  disk_mib=self.plan.disk_mib)
@@ -98,7 +99,7 @@ class Run:
         self.recorder = histories.Recorder(histories.History(
             options.seed, self.plan.name, nodes, 0.5 + self.plan.clock_step,
             is_timed=self.plan.is_timed and not options.sanitized, is_sanitized=options.sanitized))
-        self.nemesis = Nemesis(self.field, self.recorder, self.dice, (options.bin_folder, options.second_build))
+        self.nemesis = self.nemesis_class(self.field, self.recorder, self.dice, (options.bin_folder, options.second_build))
         if reasons := [f"{kind}: {why}" for kind in self.plan.kinds if (why := self.nemesis.why_not(kind))]:
             raise NotAvailable("; ".join(reasons))
         self.watcher = Watcher(self.recorder, self.field, nodes)
@@ -139,14 +140,14 @@ class Run:
     def _meter(self, phase, seconds):
         for _ in range(1 + math.ceil(seconds / METER_EVERY)):
             for node in self.field.nodes:
-                with contextlib.suppress(OSError, ReplyError), Connection(self.field.endpoint(node), TIMEOUT) as connection:
+                with contextlib.suppress(OSError, ReplyError), self.field.connect(node, TIMEOUT) as connection:
                     costs = ageing.read_meter(connection)
                     self.recorder.event("meter", nodes=[node], text=phase, records=[self.clients.calls_to(node), *costs])
             self._for(METER_EVERY)
 
     def _drain(self, records):
         """Deletes the keys that have no TTL. Then the nodes must return to the number of records with which they began."""
-        with contextlib.suppress(OSError, ReplyError), Connection(self.field.endpoint(self.field.nodes[0]), TIMEOUT) as connection:
+        with contextlib.suppress(OSError, ReplyError), self.field.connect(self.field.nodes[0], TIMEOUT) as connection:
             connection.command("DEL", *applications.lasting_keys(self.clients.mix))
 
         def not_empty():

@@ -8,7 +8,7 @@ import threading
 import time
 
 from history import Sample
-from resp import Connection, ReplyError
+from resp import ReplyError
 
 PERIOD = 0.5  # Seconds; short enough to see each cut, one a second, at least once.
 TIMEOUT = 1.5  # Seconds for an answer.
@@ -25,7 +25,7 @@ class Watcher:
         self._last = {node: Sample(0.0, node, False) for node in nodes}
         self._lock = threading.Lock()
         self._stopping = threading.Event()
-        self._threads = [threading.Thread(target=self._watch, args=(node, field.endpoint(node)), daemon=True) for node in nodes]
+        self._threads = [threading.Thread(target=self._watch, args=(node,), daemon=True) for node in nodes]
         for thread in self._threads:
             thread.start()
 
@@ -56,12 +56,12 @@ class Watcher:
                     for node, sample in self._last.items()}
 
     # ---- the threads --------------------------------------------------------------------------
-    def _watch(self, node, endpoint):
+    def _watch(self, node):
         connection, due = None, time.monotonic()
         while not self._stopping.wait(max(0.0, due - time.monotonic())):
             planned, due = due, max(due + PERIOD, time.monotonic())
             try:
-                connection = connection or Connection(endpoint, TIMEOUT)
+                connection = connection or self.field.connect(node, TIMEOUT)
                 status = json.loads(connection.command("STARLING", "STATUS"))
             except (OSError, ReplyError, ValueError):
                 if connection:
