@@ -23,7 +23,8 @@ class PodWatch:
         self._addresses = {}
         self._log_readers = {}  # By container id.
         self._password = base64.b64decode(self.space.get("secret", f"{release.name}-password")["data"]["password"])
-        path = f"/api/v1/namespaces/{self.space.name}/pods?watch=1&labelSelector={release.selector},app.kubernetes.io/component=node"
+        selector = f"{release.selector},app.kubernetes.io/component=node"
+        path = f"/api/v1/namespaces/{self.space.name}/pods?watch=1&resourceVersion=0&labelSelector={selector}"
         self._events = subprocess.Popen(["kubectl", "get", "--raw", path], env=self.space.env, stdout=subprocess.PIPE)
         self._thread = threading.Thread(target=self._follow)
         self._thread.start()

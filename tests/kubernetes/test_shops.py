@@ -65,6 +65,9 @@ class Shop:
         with Connection(f"/proc/{self.pid}/root/tmp/socket") as connection:
             return connection.command(*words)
 
+    def cli(self, *words):
+        return run("docker", "exec", self.container, "starling", "--addr", "/tmp/socket", *words)
+
     def status(self):
         return json.loads(self.redis("STARLING", "STATUS"))
 
@@ -114,6 +117,8 @@ def outlive_all_pods(space, office, shop):
     office.wait_ready(3)
     keys += exchange_writes(office, shop, "after all pods were replaced")
     equal(shop.status()["id"], first_id)
+    shop.cli("check", "--all", "--within", "2m")
+    office[0].cli("check", "--all", "--within", "2m")
 
     with shop.offline():  # Afterwards the shop knows none of the members.
         shop.redis("SET", "while offline", "1")
