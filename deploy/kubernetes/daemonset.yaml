@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (d105b0997e18a777). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (571e456f1f5cc8af). README.md says how to use it.
 ---
 # Source: starling/templates/config.yaml
 apiVersion: v1
@@ -16,6 +16,7 @@ data:
     listen = "0.0.0.0:7380"
     [peers]
     forget_after = "3d"
+    role = "hub"
     token_file = "/etc/starling/token"
     [resp]
     acl_file = "/etc/starling/users.acl"
@@ -84,7 +85,7 @@ spec:
         app.kubernetes.io/instance: "starling"
         app.kubernetes.io/component: node
       annotations:
-        checksum/settings: 25e4941426c23d989729ff5edd1913d35d6fc69d46e50d2e3f2641d3f5e53ba7
+        checksum/settings: 3afe551ef9b66a71b767b5694f05ad9327b957dfd45bd4946b19992c8cbf1918
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false  # Variables such as STARLING_PEERS_PORT would look like settings.

@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (cd956d3d11cb3b17). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (6244a139423ae61e). README.md says how to use it.
 ---
 # Source: starling/templates/workload.yaml
 apiVersion: policy/v1
@@ -34,6 +34,7 @@ data:
     listen = "0.0.0.0:7380"
     [peers]
     forget_after = "3d"
+    role = "hub"
     token_file = "/etc/starling/token"
     [resp]
     acl_file = "/etc/starling/users.acl"
@@ -88,7 +89,7 @@ spec:
         app.kubernetes.io/instance: "shop"
         app.kubernetes.io/component: node
       annotations:
-        checksum/settings: 47f7dd3386b7084a1061579a3c4aae094d6473e634114eb915b0500c64800e46
+        checksum/settings: 6052136c7dff81760689be4df458398f54db3b0d8d734eabe3dc08b2606bc2a9
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false  # Variables such as STARLING_PEERS_PORT would look like settings.

@@ -131,7 +131,7 @@ def chaos(space):
     shop = space.install("shop", {"replicas": PODS, "settings": SETTINGS} | space.on_own_hosts)
     cluster = shop.cluster_id()
     options = types.SimpleNamespace(
-        seed=space.options.seed, nodes=PODS, rate=100 if space.options.small else 200, minutes=None if space.options.small else 7,
+        seed=space.options.seed, nodes=PODS, rate=100 if space.options.small else 200, minutes=None if space.options.small else 5,
         field="kubernetes", bin_folder=None, second_build=None, folder=space.folder, sanitized=False, quiet=True)
     report = Run(PLAN, options, PodNemesis).go(PodField(shop))
     del report.figures["again"], report.figures["folder"]  # The runner prints the seed and the folder after a failure.

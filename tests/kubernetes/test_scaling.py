@@ -137,12 +137,13 @@ def scaling(space):
 
     def scale(count):
         with timed(f"scaling to {count} pods"):
-            shop.scale(count)
+            shop.scale(count, wait=False)
+            shop.wait_ready(count, timeout=900)  # Five first syncs may share two cores.
             applications.wait_writing(count)
         applications.wait_replicated(shop)
 
     change_items(range(items), b"1")
-    shop.wait_equal()
+    shop.wait_equal(timeout=300)
     applications = Applications(watch, [shop[ordinal].name for ordinal in range(8)], catalogue)
     space.cleanup.callback(applications.stop)
     applications.wait_writing(3)

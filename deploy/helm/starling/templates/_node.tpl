@@ -59,8 +59,8 @@ admin:
   listen: 0.0.0.0:7380
 peers:
   token_file: /etc/starling/token
+  role: hub  # Otherwise a new pod that cannot be dialled at once acts for hours as if it were behind NAT.
   {{- if or .Values.peers.hostPort .Values.peers.service.type .Values.peers.advertise }}
-  role: hub
   forget_after: 30d  # Hosts outside may be offline for weeks.
   {{- else }}
   forget_after: 3d
