@@ -2,6 +2,7 @@
 
 Everything goes through kubectl and helm, so it works on any cluster. The exceptions raise Skipped there.
 """
+import base64
 import contextlib
 import json
 import os
@@ -295,8 +296,8 @@ class Release:
         wait_for(are_equal, timeout, lambda: f"one root: {roots}")
 
     def cluster_id(self):
-        """A checksum of the cluster's secret, which all pods must share."""
-        ids = {pod.name: pod.exec("cksum", f"{DATA_DIR}/cluster.secret").stdout.split()[0] for pod in self.pods()}
+        """All pods must have the same id. Only invitations show it, in their first letters."""
+        ids = {pod.name: pod.cli("invite", "--valid", "1s").stdout[:12] for pod in self.pods()}
         assert len(set(ids.values())) == 1, f"the pods are not one cluster: {ids}"
         return ids.popitem()[1]
 
@@ -406,10 +407,12 @@ class Pod:
     def _log_in(self, connection):
         if self._password and connection.pipeline([("AUTH", self._password)]) == ["OK"]:
             return
-        done = self.exec("cat", "/etc/starling/password", check=False)
-        if done.returncode:
-            raise ConnectionError(f"cannot read the password of {self.name}: {done.stderr}")
-        self._password = done.stdout.strip()
+        if not (pod := self.get()):
+            raise ConnectionError(f"{self.name} is gone")
+        [secret] = (source["secret"]["name"] for volume in pod["spec"]["volumes"]
+                    for source in volume.get("projected", {}).get("sources", [])
+                    if any(item["path"] == "password" for item in source.get("secret", {}).get("items", [])))
+        self._password = base64.b64decode(self.space.get("secret", secret)["data"]["password"]).strip()
         connection.command("AUTH", self._password)
 
     def redis(self, *words):

@@ -6,6 +6,7 @@ Exit codes: 0 passed, 1 failed, 2 wrong usage, 77 nothing could run here.
 """
 import argparse
 import collections
+import concurrent.futures
 import importlib
 import os
 import pathlib
@@ -14,6 +15,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
 import time
 import traceback
 
@@ -36,8 +38,9 @@ def read_options():
     parser.add_argument("--image", metavar="NAME:TAG", help="test this image instead of building one")
     parser.add_argument("--small", action="store_true", help="use less data and fewer repetitions")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="for scenarios with random faults")
+    parser.add_argument("--jobs", type=int, default=1, metavar="N", help="run the scenarios of N files side by side")
     parser.add_argument("--keep", action="store_true", help="keep the namespaces and the local cluster")
-    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)  # In the network of the local cluster.
+    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)  # The cluster is up and reachable.
     parser.add_argument("--build", action="store_true", help=argparse.SUPPRESS)  # Passed by tools/dev.
     options = parser.parse_intermixed_args()
     if unknown := set(options.scenarios) - set(SCENARIOS):
@@ -69,9 +72,33 @@ def run_scenario(name, options):
     return "passed"
 
 
+def run_side_by_side(names, options):
+    """Each scenario gets its own process. Those of one file run in turn, so they may use the same ports and addresses."""
+    command = [sys.executable, __file__, "--inside", f"--image={options.image}", f"--seed={options.seed}"]
+    command += [f"--{flag}" for flag in ("small", "keep") if getattr(options, flag)]
+    command += [f"--context={options.context}"] if options.context else []
+    is_over = threading.Event()
+
+    def run_in_process(name):
+        done = subprocess.run([*command, name], stdout=subprocess.PIPE, text=True)
+        print("".join(done.stdout.splitlines(keepends=True)[:-1]), end="")  # The last line is its summary.
+        return {0: "passed", EXIT_SKIPPED: "skipped"}.get(done.returncode, "failed")
+
+    def run_file(module):
+        return [run_in_process(name) for name in names if SCENARIOS[name].__module__ == module and not is_over.is_set()]
+
+    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
+        try:
+            return sum(pool.map(run_file, dict.fromkeys(SCENARIOS[name].__module__ for name in names)), [])
+        finally:
+            is_over.set()
+
+
 def run_scenarios(options):
     options.image = options.image or DEV_IMAGE
-    results = collections.Counter(run_scenario(name, options) for name in options.scenarios or SCENARIOS)
+    names = options.scenarios or list(SCENARIOS)
+    results = collections.Counter(
+        run_side_by_side(names, options) if options.jobs > 1 else [run_scenario(name, options) for name in names])
     print(", ".join(f"{results[result]} {result}" for result in ("passed", "failed", "skipped")))
     return 1 if results["failed"] else 0 if results["passed"] else EXIT_SKIPPED
 

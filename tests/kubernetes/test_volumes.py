@@ -42,6 +42,31 @@ def forgotten_pod(space):
     wait_for_members(shop, 3)
 
 
+@scenario
+def forgotten_with_writes(space):
+    """A pod that was forgotten with unsent writes is not ready when it returns, until the operator invites it."""
+    space.need_local("it cuts a link")
+    shop = space.install("shop", {"replicas": 2})
+    witness = Witness(shop)
+    shop[1].in_network("ip", "link", "set", "eth0", "down")
+    shop[1].redis("SET", "unsent", 1)
+    shop.scale(1)
+    forget(shop, shop[1])
+    witness.check()
+
+    def is_refused():
+        assert not shop[1].is_ready(), "the forgotten pod is ready"
+        return "cannot join by itself" in shop[1].log()
+
+    shop.scale(2, wait=False)
+    wait_for(is_refused, 180, "shop-1 says why it waits")
+    check_readiness_stays(shop, [True, False])
+    shop[1].cli("join", shop[0].cli("invite").stdout.strip())
+    shop.wait_ready(2)
+    witness.check()
+    wait_for(lambda: shop[0].redis("GET", "unsent"), 60, "the unsent write arrives")
+
+
 def make_small_volume(host, claim):
     space = host.space
     name, path = f"{space.name}-{claim}", f"/var/lib/{claim}"
@@ -54,12 +79,12 @@ def make_small_volume(host, claim):
     space.cleanup.callback(space.kubectl, "delete", "pv", name, "--wait=false")
 
 
-def check_stays_ready(release):
-    """Watches for longer than a failing readiness probe takes to have an effect."""
+def check_readiness_stays(release, expected):
+    """Watches for longer than the readiness probe takes to have an effect."""
     probe = release[0].get()["spec"]["containers"][0]["readinessProbe"]
     pods, deadline = release.pods(), time.monotonic() + probe["periodSeconds"] * (probe["failureThreshold"] + 2)
     while time.monotonic() < deadline:
-        equal([pod.name for pod in pods if not pod.is_ready()], [], "pods that are not ready")
+        equal([pod.is_ready() for pod in pods], expected, "readiness")
         time.sleep(1)
 
 
@@ -83,7 +108,7 @@ def full_volumes(space):
 
     def fill_and_watch():
         wait_for(lambda: all([is_full(pod) for pod in pods]), 180, "both volumes are full")
-        check_stays_ready(shop)
+        check_readiness_stays(shop, [True, True])
         return all(pod.metrics()["starling_disk_full"] for pod in pods)  # A compaction may have freed space meanwhile.
 
     wait_for(fill_and_watch, 300, "both volumes stay full")

@@ -43,3 +43,7 @@ def wait_for_members(release, count):
         return {pod.name: pod.status()["roster_members"] for pod in pods}
 
     wait_for(lambda: set(counts().values()) == {count}, 180, lambda: f"{count} members on each pod: {counts()}")
+
+
+def node_ids(release):
+    return [pod.status()["id"] for pod in release]
