@@ -3,7 +3,7 @@ import time
 
 from checks import contains, equal
 from kube import CONTAINER, Namespace, container_statuses, scenario, wait_for
-from witness import Witness, node_ids
+from witness import Witness, check_readiness_stays, node_ids
 
 
 def check_installed(release, count):
@@ -42,9 +42,10 @@ def daemonset(space):
 def waiting_pod_stops(space):
     """A node that waits for its cluster stops cleanly, long before the grace period ends."""
     values = {"replicas": 1, "founders": [], "terminationGracePeriodSeconds": 120}
-    pod = space.install("shop", values, wait=False)[0]
+    shop = space.install("shop", values, wait=False)
+    pod = shop[0]
     wait_for(lambda: "this node is not a founder" in pod.log(), 180, "shop-0 waits for a member")
-    assert not pod.is_ready()
+    check_readiness_stays(shop, [False])
 
     def termination():
         return next(one for one in container_statuses(pod.get()) if one["name"] == CONTAINER)["state"].get("terminated")

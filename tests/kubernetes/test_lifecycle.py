@@ -1,7 +1,7 @@
 """A release remains the same cluster when its pods, volumes and hosts are replaced."""
 from checks import equal
 from kube import scenario, wait_for
-from witness import Witness, node_ids, wait_for_members
+from witness import Witness, check_readiness_stays, node_ids, wait_for_members
 
 
 def pod_ids(release):
@@ -46,7 +46,7 @@ def first_volume_lost(space):
     shop.wait_ready(1)
     shop[0].delete_with_volume()
     wait_for(lambda: "this node is not a founder" in shop[0].log(), 180, "shop-0 waits for a member")
-    assert not shop[0].is_ready()
+    check_readiness_stays(shop, [False])
     shop.upgrade({"replicas": 4})
     witness.check()
 

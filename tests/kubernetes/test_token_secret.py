@@ -6,7 +6,7 @@ import time
 from checks import equal
 from kube import CONTAINER, scenario, wait_for
 from shifted_clock import DAY_NS, Clock
-from witness import Witness, wait_for_members
+from witness import Witness, check_readiness_stays, wait_for_members
 
 
 def tokens(pod):
@@ -54,7 +54,7 @@ def new_token(space):
 
     shop.upgrade({"replicas": 3}, wait=False)
     wait_for(lambda: "is revoked" in shop[2].log(), 180, "shop-2 is refused")
-    assert not shop[2].is_ready()
+    check_readiness_stays(shop, [True, True, False])
     space.patch("secret/shop-token", {"stringData": {"token": token}})
     space.kubectl("annotate", "pod", shop[2].name, "starling.test/token=new")  # Otherwise the kubelet takes a minute to notice.
     shop.wait_ready(3)

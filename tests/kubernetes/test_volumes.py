@@ -1,12 +1,11 @@
 """Volumes that outlive their member, fill up, or hold the only copy of a write."""
 import os
 import subprocess
-import time
 
 from checks import contains, equal
 from kube import CONTAINER, scenario, wait_for
 from resp import ReplyError
-from witness import Witness, wait_for_members
+from witness import Witness, check_readiness_stays, wait_for_members
 
 HANDED_OVER = "holds all data of this node"
 
@@ -61,7 +60,7 @@ def forgotten_with_writes(space):
     shop.scale(2, wait=False)
     wait_for(is_refused, 180, "shop-1 says why it waits")
     check_readiness_stays(shop, [True, False])
-    shop[1].cli("join", shop[0].cli("invite").stdout.strip())
+    shop[1].cli("join", "--keep-data", shop[0].cli("invite").stdout.strip())
     shop.wait_ready(2)
     witness.check()
     wait_for(lambda: shop[0].redis("GET", "unsent"), 60, "the unsent write arrives")
@@ -77,15 +76,6 @@ def make_small_volume(host, claim):
         "claimRef": {"namespace": space.name, "name": claim},
         "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [on_host]}]}}}})
     space.cleanup.callback(space.kubectl, "delete", "pv", name, "--wait=false")
-
-
-def check_readiness_stays(release, expected):
-    """Watches for longer than the readiness probe takes to have an effect."""
-    probe = release[0].get()["spec"]["containers"][0]["readinessProbe"]
-    pods, deadline = release.pods(), time.monotonic() + probe["periodSeconds"] * (probe["failureThreshold"] + 2)
-    while time.monotonic() < deadline:
-        equal([pod.is_ready() for pod in pods], expected, "readiness")
-        time.sleep(1)
 
 
 @scenario

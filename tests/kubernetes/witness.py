@@ -1,5 +1,6 @@
 """Decides whether the pods of a release are still the same cluster, with all its data."""
 import secrets
+import time
 
 from checks import equal
 from kube import wait_for
@@ -43,6 +44,15 @@ def wait_for_members(release, count):
         return {pod.name: pod.status()["roster_members"] for pod in pods}
 
     wait_for(lambda: set(counts().values()) == {count}, 180, lambda: f"{count} members on each pod: {counts()}")
+
+
+def check_readiness_stays(release, expected):
+    """Watches for longer than the readiness probe takes to have an effect."""
+    probe = release[0].get()["spec"]["containers"][0]["readinessProbe"]
+    pods, deadline = release.pods(), time.monotonic() + probe["periodSeconds"] * (probe["failureThreshold"] + 2)
+    while time.monotonic() < deadline:
+        equal([pod.is_ready() for pod in pods], expected, "readiness")
+        time.sleep(1)
 
 
 def node_ids(release):

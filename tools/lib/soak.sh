@@ -26,7 +26,7 @@ apps       chaos      10  six applications with TTLs, through partitions and kil
 month      chaos      15  three months of an office and its shops, with nightly power cuts and old dates
 tsan       chaos      10  daemons under TSan, with faults and typed load
 walk       chaos      30  random faults on 12 nodes, in compose
-kubernetes chaos      35  the Helm chart on a local Kubernetes; skipped if this machine cannot run one
+kubernetes chaos      70  the Helm chart on a local Kubernetes; skipped if this machine cannot run one
 clients    daemons    10  libraries, job queues and servers that use Redis; the schemas of Kubernetes
 valkey     daemons     5  the test suite of Valkey
 crash      daemons    10  200 kills under load
