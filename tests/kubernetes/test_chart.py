@@ -5,6 +5,7 @@ import urllib.parse
 from checks import contains, equal
 from cluster import HarnessError
 from kube import CHART, scenario, wait_for
+from resp import Connection
 
 OFFLINE = {"founders": [], "token": {"existingSecret": "t"}, "clients": {"passwordSecret": "p", "tlsSecret": "c"}}
 
@@ -122,3 +123,15 @@ def metrics(space):
     rendered = render(space, {"monitoring": {"podMonitor": True, "alerts": True}})
     contains(rendered, "kind: PodMonitor")
     contains(rendered, "{{ $labels.instance }} does not answer")
+
+
+@scenario
+def own_users(space):
+    """A file of users replaces the default user and its password."""
+    space.kubectl("create", "secret", "generic", "users", "--from-literal=users.acl=user till on >secret ~cart:* +@all -@admin")
+    [pod] = space.install("shop", {"replicas": 1, "clients": {"usersSecret": "users"}})
+    equal(space.get("secret", "shop-password", "--ignore-not-found"), None)
+    with Connection(pod.port(), 30) as connection:
+        for command, reply in (("GET cart:1", "NOAUTH"), ("AUTH till secret", "OK"), ("SET cart:1 x", "OK"),
+                               ("SET price:1 x", "NOPERM"), ("STARLING INVITE", "NOPERM")):
+            contains(str(connection.pipeline([command.split()])[0]), reply)
