@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (e18152b40baedeb2). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (571e456f1f5cc8af). README.md says how to use it.
 ---
 # Source: starling/templates/config.yaml
 apiVersion: v1
@@ -134,8 +134,7 @@ spec:
             - {name: peers-udp, containerPort: 7381, protocol: UDP}
           # A node passes /livez during its first sync, however long that takes.
           startupProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 3600}
-          # One success is not enough: a node that was forgotten passes until a member has told it.
-          readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 2, timeoutSeconds: 3, successThreshold: 2}
+          readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 2, timeoutSeconds: 3}
           livenessProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
           resources:
             limits:

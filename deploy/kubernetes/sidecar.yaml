@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (72607fde5b820e04). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (6244a139423ae61e). README.md says how to use it.
 ---
 # Source: starling/templates/workload.yaml
 apiVersion: policy/v1
@@ -134,8 +134,7 @@ spec:
           restartPolicy: Always  # A sidecar starts before the application, and stops after it.
           # The application starts when this probe succeeds. It never gives up, because a first sync can take hours.
           startupProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 2147483647}
-          # One success is not enough: a node that was forgotten passes until a member has told it.
-          readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 2, timeoutSeconds: 3, successThreshold: 2}
+          readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 2, timeoutSeconds: 3}
           livenessProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
           resources:
             limits:

@@ -39,8 +39,7 @@
   # A node passes /livez during its first sync, however long that takes.
   startupProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 1, timeoutSeconds: 3, failureThreshold: 3600}
   {{- end }}
-  # One success is not enough: a node that was forgotten passes until a member has told it.
-  readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 2, timeoutSeconds: 3, successThreshold: 2}
+  readinessProbe: {httpGet: {path: /readyz, port: starling}, periodSeconds: 2, timeoutSeconds: 3}
   livenessProbe: {httpGet: {path: /livez, port: starling}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
   resources: {{- include "starling.resources" . | nindent 4 }}
   securityContext: {{ include "starling.confined" . }}
