@@ -1,6 +1,7 @@
-# Generated from the Helm chart by tools/manual/manifests.py (571e456f1f5cc8af). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (225343012fc86fb1). README.md says how to use it.
 ---
 # Source: starling/templates/config.yaml
+# Founders that are listed by hand. They are not in the pod template, so their removal restarts no pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -8,25 +9,6 @@ metadata:
   labels:
     app.kubernetes.io/name: starling
     app.kubernetes.io/instance: "starling"
-data:
-  starling.toml: |
-    data_dir = "/var/lib/starling/data"
-    memory = "96MiB"
-    [admin]
-    listen = "0.0.0.0:7380"
-    [peers]
-    forget_after = "3d"
-    role = "hub"
-    token_file = "/etc/starling/token"
-    [resp]
-    acl_file = "/etc/starling/users.acl"
-    listen = ["0.0.0.0:7379"]
-    password_file = "/etc/starling/password"
-    tls = true
-    tls_certificate = "/etc/starling/tls.crt"
-    tls_key = "/etc/starling/tls.key"
-  users.acl: |
-    user default on ~* &* +@all -@admin +config|get +client|list
 
 ---
 # Source: starling/templates/services.yaml
@@ -85,7 +67,26 @@ spec:
         app.kubernetes.io/instance: "starling"
         app.kubernetes.io/component: node
       annotations:
-        checksum/settings: 3afe551ef9b66a71b767b5694f05ad9327b957dfd45bd4946b19992c8cbf1918
+        # Each pod has its own copy of the settings. In a ConfigMap, a mistake would reach all pods at once.
+        starling/settings: |
+          data_dir = "/var/lib/starling/data"
+          memory = "96MiB"
+          [admin]
+          listen = "0.0.0.0:7380"
+          [peers]
+          forget_after = "3d"
+          role = "hub"
+          token_file = "/etc/starling/token"
+          [resp]
+          acl_file = "/etc/starling/users.acl"
+          listen = ["0.0.0.0:7379"]
+          password_file = "/etc/starling/password"
+          tls = true
+          tls_certificate = "/etc/starling/tls.crt"
+          tls_key = "/etc/starling/tls.key"
+        starling/users: |
+          user default on ~* &* +@all -@admin +config|get +client|list
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: starling-socket,starling-tmp
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false  # Variables such as STARLING_PEERS_PORT would look like settings.
@@ -158,7 +159,10 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              - configMap: {name: starling}
+              - downwardAPI:
+                  items:
+                    - {path: starling.toml, fieldRef: {fieldPath: "metadata.annotations['starling/settings']"}}
+                    - {path: users.acl, fieldRef: {fieldPath: "metadata.annotations['starling/users']"}}
               - secret: {name: starling-token, items: [{key: token, path: token}]}
               - secret: {name: starling-password, items: [{key: password, path: password}]}
               - secret: {name: starling-tls, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}

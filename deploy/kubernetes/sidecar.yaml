@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (6244a139423ae61e). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (a83aea20d8b2859a). README.md says how to use it.
 ---
 # Source: starling/templates/workload.yaml
 apiVersion: policy/v1
@@ -19,6 +19,7 @@ spec:
 
 ---
 # Source: starling/templates/config.yaml
+# Founders that are listed by hand. They are not in the pod template, so their removal restarts no pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -26,20 +27,6 @@ metadata:
   labels:
     app.kubernetes.io/name: starling
     app.kubernetes.io/instance: "shop"
-data:
-  starling.toml: |
-    data_dir = "/var/lib/starling/data"
-    memory = "96MiB"
-    [admin]
-    listen = "0.0.0.0:7380"
-    [peers]
-    forget_after = "3d"
-    role = "hub"
-    token_file = "/etc/starling/token"
-    [resp]
-    acl_file = "/etc/starling/users.acl"
-  users.acl: |
-    user default on nopass ~* &* +@all -@admin +config|get +client|list
 
 ---
 # Source: starling/templates/services.yaml
@@ -89,7 +76,21 @@ spec:
         app.kubernetes.io/instance: "shop"
         app.kubernetes.io/component: node
       annotations:
-        checksum/settings: 6052136c7dff81760689be4df458398f54db3b0d8d734eabe3dc08b2606bc2a9
+        # Each pod has its own copy of the settings. In a ConfigMap, a mistake would reach all pods at once.
+        starling/settings: |
+          data_dir = "/var/lib/starling/data"
+          memory = "96MiB"
+          [admin]
+          listen = "0.0.0.0:7380"
+          [peers]
+          forget_after = "3d"
+          role = "hub"
+          token_file = "/etc/starling/token"
+          [resp]
+          acl_file = "/etc/starling/users.acl"
+        starling/users: |
+          user default on nopass ~* &* +@all -@admin +config|get +client|list
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: starling-socket,starling-tmp
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false  # Variables such as STARLING_PEERS_PORT would look like settings.
@@ -168,7 +169,10 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              - configMap: {name: shop}
+              - downwardAPI:
+                  items:
+                    - {path: starling.toml, fieldRef: {fieldPath: "metadata.annotations['starling/settings']"}}
+                    - {path: users.acl, fieldRef: {fieldPath: "metadata.annotations['starling/users']"}}
               - secret: {name: shop-token, items: [{key: token, path: token}]}
         - {name: starling-socket, emptyDir: {}}  # Clients of the socket are operators: do not share it.
         - {name: starling-tmp, emptyDir: {}}

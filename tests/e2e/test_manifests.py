@@ -63,7 +63,7 @@ def environment(container):
 
 
 def mount(config, folder):
-    """Writes the files of the ConfigMap and of the Secrets."""
+    """Writes the files of the annotations and of the Secrets."""
     for name, text in (config | {"token": secrets.token_hex(), "password": secrets.token_hex()}).items():
         (folder / name).touch(0o640)
         (folder / name).write_text(text.replace("/etc/starling", str(folder)))
@@ -113,7 +113,8 @@ for name, parts in objects.items():
         rights(pod)
     with checks.case(f"{name}: the daemon accepts its settings and answers the probes"):
         assert pod["terminationGracePeriodSeconds"] >= TIMEOUT
-        config, = (part["data"] for part in parts if part["kind"] == "ConfigMap")
+        annotations = parts[-1]["spec"]["template"]["metadata"]["annotations"]
+        config = {"starling.toml": annotations["starling/settings"], "users.acl": annotations["starling/users"]}
         node, = (container for container in containers(pod) if container["name"] == "starling")
         with tempfile.TemporaryDirectory(prefix="starling-") as scratch:
             mount(config, pathlib.Path(scratch))

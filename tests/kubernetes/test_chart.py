@@ -34,6 +34,9 @@ def refused_values(space):
     equal(render(space, {}), render(space, {}))
     contains(render(space, {"settings": {"resp": {"script_steps": 10_000_000}}}), "script_steps = 10000000\n")
     contains(render(space, {"memory": "1GiB"}), "memory: 2112Mi")
+    equal(render(space, {"settings": {"peers": None, "resp": {"ack": None}}}), render(space, {}), "null removes a setting")
+    for name in ("1st", "a.b", "a" * 53):
+        contains(error_of(space.helm, "template", name, CHART, "--values", "-", input=json.dumps(OFFLINE)), "name of the release")
     for values, reason in (
             ({"founders": "auto"}, "cannot tell whether the cluster exists"),
             ({"founders": ["shop-0"]}, "must be shop-0,shop-1,shop-2"),
@@ -91,6 +94,21 @@ def only_founder_lost(space):
     shop.scale(3)
     equal(shop.cluster_id(), cluster)
     equal(shop[0].cli("get", "kept").stdout.strip(), "yes")
+
+
+@scenario
+def wrong_setting(space):
+    """A mistyped setting stops only one pod, even if another one crashes, and stays removed in later upgrades."""
+    space.need_local("it kills a daemon")
+    shop = space.install("shop", {"replicas": 2})
+    shop.upgrade({"settings": {"resp": {"akc": "durable"}}}, wait=False)
+    wait_for(lambda: "no such setting" in shop[1].log(), 120, "the new pod names the mistake")
+    shop[0].kill()
+    wait_for(lambda: shop[0].restarts() and shop[0].is_ready(), 120, "the old pod starts with its own settings")
+    for value in ("settings.resp.akc=null", "replicas=2"):
+        space.helm("upgrade", "shop", CHART, "--reset-then-reuse-values", "--set", value)
+    shop.wait_ready(2)
+    equal(len(space.get("controllerrevisions")["items"]), 2, "versions of the pod template")
 
 
 @scenario

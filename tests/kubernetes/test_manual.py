@@ -86,6 +86,9 @@ def manual(space):
     page.run("Uninstall")
     equal(space.get("all,pvc,secret,configmap", "-l", release.selector)["items"], [])
     page.run("Restore")
+    without_archive = page.blocks["Restore"][0].replace("backup.tar", "/dev/null")  # As if pasted: the shell has no -e.
+    contains(space.run("bash", "-c", without_archive, cwd=space.folder, check=False).stderr, "nothing was restored")
+    equal(space.get("statefulsets")["items"], [], "a failed restore starts no node")
     page.run("Restore")
     check_greeting(space.release("restored"), 3)
     equal(page.unused(), dict.fromkeys(OTHER_LAYOUTS, 1), "blocks that are left for the other scenarios")
@@ -132,7 +135,7 @@ def manual_gitops(space):
     """Rendered manifests form one cluster, and the removal of the founders restarts no pod."""
     Page(space, MANUAL).run(GITOPS)
     space.release("shop").cluster_id()
-    equal(space.get("configmap", "shop")["data"].get("founders"), None)
+    equal(space.get("configmap", "shop").get("data"), None)
     equal(len(space.get("controllerrevisions")["items"]), 1, "versions of the pod template")
 
 
@@ -147,5 +150,5 @@ def plain_manifests(space):
     for name in ("shop", "starling"):
         space.release(name).wait_ready(3)
         space.release(name).cluster_id()
-        equal(space.get("configmap", name)["data"].get("founders"), None)
+        equal(space.get("configmap", name).get("data"), None)
     equal(page.unused(), {})

@@ -2,7 +2,7 @@
 {{- define "starling.container" -}}
 {{- $address := eq .Values.kind "DaemonSet" | ternary "$(POD_IP)" (print "$(POD_NAME)." (include "starling.peers" .)) | printf "%s:7381" }}
 {{- with .Values.peers.hostPort }}{{ $address = print "$(HOST_IP):" . }}{{ end }}
-{{- $seeds := print (include "starling.peers" .) ":7381" | prepend (dig "peers" "seeds" list .Values.settings) }}
+{{- $seeds := print (include "starling.peers" .) ":7381" | prepend (include "starling.withoutNulls" .Values.settings | fromJson | dig "peers" "seeds" list) }}
 {{- $hosts := concat (list "$(POD_IP)" "$(KUBERNETES_SERVICE_HOST)" "kubernetes.default.svc") .Values.monitoring.hosts }}
 {{- $name := "$(POD_NAME)" }}
 {{- range list (print .Release.Name "-peers") "$(POD_NAMESPACE)" "svc" .Values.clusterDomain }}
@@ -82,9 +82,20 @@ resp:
   {{- end }}
 {{- end }}
 
+{{/* A map as JSON, without its nulls. `--set KEY=null` removes a value, but later upgrades pass the null to the chart. */}}
+{{- define "starling.withoutNulls" -}}
+{{- $kept := dict }}
+{{- range $key, $value := . }}
+{{- if kindIs "map" $value }}{{ $_ := include "starling.withoutNulls" $value | fromJson | set $kept $key }}
+{{- else if not (kindIs "invalid" $value) }}{{ $_ := set $kept $key $value }}
+{{- end }}
+{{- end }}
+{{- toJson $kept }}
+{{- end }}
+
 {{/* starling.toml. Helm's toToml would write the whole numbers of a values file as 1000.0. */}}
 {{- define "starling.toml" -}}
-{{- $settings := mergeOverwrite (include "starling.defaultSettings" . | fromYaml) (deepCopy .Values.settings) }}
+{{- $settings := mergeOverwrite (include "starling.defaultSettings" . | fromYaml) (include "starling.withoutNulls" .Values.settings | fromJson) }}
 {{- range $key, $value := $settings }}
 {{- if not (kindIs "map" $value) }}
 {{ $key }} = {{ toJson $value }}

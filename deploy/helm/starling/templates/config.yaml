@@ -1,19 +1,19 @@
+{{- /* A Service's name begins with a letter. A StatefulSet adds 11 characters to its name, in a label of at most 63. */}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,51}$" .Release.Name) }}
+{{- fail "the name of the release must begin with a letter, contain no dot, and have at most 52 characters" }}
+{{- end }}
 {{- range $setting, $value := dict "memory" "memory" "peers.founders" "founders" "peers.advertise" "peers.advertise" "peers.token" "token.existingSecret" "admin.hosts" "monitoring.hosts" }}
 {{- $found := $.Values.settings }}
 {{- range splitList "." $setting }}{{ $found = get ($found | default dict) . }}{{ end }}
 {{- if $found }}{{ fail (printf "the chart manages settings.%s: set the value %s instead" $setting $value) }}{{ end }}
 {{- end -}}
+# Founders that are listed by hand. They are not in the pod template, so their removal restarts no pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "starling.labels" . | nindent 4 }}
+{{- if and .Values.founders (kindIs "slice" .Values.founders) }}
 data:
-  {{- if and .Values.founders (kindIs "slice" .Values.founders) }}
   founders: {{ join "," .Values.founders | quote }}  # Remove the founders once the cluster exists.
-  {{- end }}
-  starling.toml: | {{- include "starling.toml" . | trim | nindent 4 }}
-  {{- if not .Values.clients.usersSecret }}
-  users.acl: |
-    user default on {{ if .Values.application.containers }}nopass {{ end }}~* &* +@all -@admin +config|get +client|list
-  {{- end }}
+{{- end }}

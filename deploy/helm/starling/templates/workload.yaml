@@ -28,8 +28,15 @@ spec:
     metadata:
       labels: {{- include "starling.selector" . | nindent 8 }}
       annotations:
-        checksum/settings: {{ include "starling.toml" . | sha256sum }}
-        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+        # Each pod has its own copy of the settings. In a ConfigMap, a mistake would reach all pods at once.
+        starling/settings: | {{- include "starling.toml" . | trim | nindent 10 }}
+        {{- if not .Values.clients.usersSecret }}
+        starling/users: |
+          user default on {{ if $application }}nopass {{ end }}~* &* +@all -@admin +config|get +client|list
+        {{- end }}
+        {{- /* By default, the Cluster Autoscaler never removes a host on which a pod has an emptyDir. */}}
+        {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "starling-socket,starling-tmp" }}
+        {{- mergeOverwrite $evictable (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       {{- include "starling.podDefaults" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
@@ -81,7 +88,12 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              - configMap: {name: {{ .Release.Name }}}
+              - downwardAPI:
+                  items:
+                    - {path: starling.toml, fieldRef: {fieldPath: "metadata.annotations['starling/settings']"}}
+                    {{- if not .Values.clients.usersSecret }}
+                    - {path: users.acl, fieldRef: {fieldPath: "metadata.annotations['starling/users']"}}
+                    {{- end }}
               - secret: {name: {{ .Values.token.existingSecret | default (print .Release.Name "-token") }}, items: [{key: token, path: token}]}
               {{- with .Values.clients }}
               {{- if .usersSecret }}
