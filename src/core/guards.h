@@ -1,6 +1,7 @@
 #pragma once
 // Test programs can switch off one rule of the protocol at a time, to show that a test notices
-// (tests/support/guards.h). The daemon has no such switch.
+// (tests/support/guards.h). The daemon has no such switch. A guard in src/ may only skip a rule. A
+// wrong algorithm belongs in tests/support/mutants.py, or in the model.
 
 #include <cstdint>
 

@@ -110,7 +110,8 @@ TEST_CASE("long random histories of one key keep the laws of TTLs") {
   }
 }
 
-TEST_CASE("without any one of the rules for TTLs, a law is broken") {
+TEST_CASE("without any one of the rules for TTLs, a law is broken" *
+          doctest::test_suite("mutants")) {
   using core::Guard;
   constexpr auto all = all_rumours;
   struct Story {
@@ -167,6 +168,7 @@ TEST_CASE("without any one of the rules for TTLs, a law is broken") {
   for (const auto& [rule, item, steps] : stories) {
     CAPTURE(static_cast<int>(rule));
     CHECK(broken_law({item}, steps) == "");
+    if (!core::can_leave_out(rule)) continue;
     core::left_out = rule;
     CHECK(broken_law({item}, steps) != "");
     core::left_out = Guard::none;

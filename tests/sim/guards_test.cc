@@ -142,7 +142,7 @@ Plan with_applications(std::uint64_t seed) {
   plan.knobs.typed_think_time = 80ms;
   return plan;
 }
-TEST_CASE("without a rule for generations, a promise is broken") {
+TEST_CASE("without a rule for generations, a promise is broken" * doctest::test_suite("mutants")) {
   using enum core::Guard;
   for (const auto& [guard, seed] :
        std::map<core::Guard, std::uint64_t>{{longest_generation, 1},
@@ -154,6 +154,7 @@ TEST_CASE("without a rule for generations, a promise is broken") {
                                             {late_writes_journaled, 28},
                                             {increment_copies_ttl, 1}}) {
     CAPTURE(guard);
+    if (!core::can_leave_out(guard)) continue;
     CHECK(found_without(guard, with_applications, seed, 5 * plans_max) != "");
   }
 }

@@ -16,7 +16,7 @@ TEST_CASE("lists and streams keep their promises") {
   CHECK(waits > 0);
 }
 
-TEST_CASE("streams break a promise without each of their rules") {
+TEST_CASE("streams break a promise without each of their rules" * doctest::test_suite("mutants")) {
   using enum core::Guard;
   const std::pair<core::Guard, std::string> needs[] = {
       {id_on_arrival, "no entry is skipped"},
@@ -25,6 +25,7 @@ TEST_CASE("streams break a promise without each of their rules") {
       {frontier_ends_wait, "no entry waits for ever"},
       {trim_leaves_floor, "a trim takes only what was shown"}};
   for (const auto& need : needs) {
+    if (!core::can_leave_out(need.first)) continue;
     core::left_out = need.first;
     bool is_broken = false;
     for (std::uint64_t seed = 1; seed <= 50 && !is_broken; ++seed)

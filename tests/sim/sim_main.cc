@@ -344,6 +344,7 @@ int main(int count, char** arguments) {
       if (*number >= static_cast<std::uint64_t>(starling::core::Guard::last_of_them))
         return usage();
       starling::core::left_out = static_cast<starling::core::Guard>(*number);
+      if (!starling::core::can_leave_out(starling::core::left_out)) return usage();
       continue;
     }
     needs_scene |= name == "--loss" || name == "--records" || name == "--hosts-per-site";

@@ -129,6 +129,22 @@ function(bounded_model folder)
   set_tests_properties(model.small PROPERTIES COST 100 TIMEOUT 3000)
 endfunction()
 
+# mutants(SCRIPT PATTERN...): makes starling_mutants_test, on request, from these tests and from src/replica as SCRIPT
+# patches it. The patched code defines every symbol of starling_replica, so the linker takes nothing from that library.
+function(mutants script)
+  file(GLOB tests ${ARGN})
+  get_target_property(originals starling_replica SOURCES)
+  set(patched ${CMAKE_BINARY_DIR}/generated/mutants.cc)
+  add_custom_command(OUTPUT ${patched} COMMAND python3 ${CMAKE_SOURCE_DIR}/${script} ${patched}
+    DEPENDS ${CMAKE_SOURCE_DIR}/${script} ${originals})
+  add_executable(starling_mutants_test EXCLUDE_FROM_ALL ${patched} ${tests})
+  set_source_files_properties(${patched} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  target_link_libraries(starling_mutants_test PRIVATE starling_world)
+  target_compile_definitions(starling_mutants_test PRIVATE STARLING_MUTANTS)
+  optimise_less(starling_mutants_test)
+  add_test(NAME mutants.apply COMMAND python3 ${CMAKE_SOURCE_DIR}/${script})
+endfunction()
+
 # real_processes(FOLDER [BUSY TEST...]): adds tests that start real nodes, each test in its own network. Most of them wait
 # for events and use little of a core. BUSY tests put load on their nodes. All run beside others, and therefore untimed
 # (tools/harness/timing.py). The programs rot_value and forge_documents let a test change a stopped store.

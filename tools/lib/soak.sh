@@ -8,6 +8,7 @@
 soak_parts() {
   cat <<'TEXT'
 model      computing  10  fresh random walks of the model of deletes
+mutants    computing   2  the checkers notice the wrong algorithms of tests/support/mutants.py
 properties computing   5  the laws of codecs, merges and the index, with fresh inputs
 power      computing  30  a power loss at every step of the work of 200 stores
 scenes     computing   3  simulations of 1,250 hosts, of halves that unite, and of a whole day
@@ -54,6 +55,7 @@ soak_steps() {
   case $1 in
     model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*,in a chain*'|" |
       sed '1a tools/dev test suite model --test-suite=long' ;;
+    mutants) echo "tools/dev test suite mutants --test-suite=mutants" ;;
     properties)
       echo "RC_PARAMS='seed=$seed max_success=2000' tools/dev test unit wire resp"
       echo "RC_PARAMS=seed=$seed tools/dev test suite property -sfe='*/power_test.cc'"
@@ -156,6 +158,7 @@ build_for_soak() {
   parts_of . | while read -r part _; do
     case $part in
       model) echo release starling_model_test ;;
+      mutants) echo release starling_mutants_test ;;
       power | properties) echo release starling_property_test ;;
       scenes) echo release starling_sim_test ;;
       sim | profiles | pairs | votes | queues | steady | stars | large) echo release starling_sim ;;

@@ -159,8 +159,8 @@ test_e2e() {
 
 test_suite() {
   case ${1:-} in
-    contract | golden | model | property | sim) program=starling_$1_test ;;
-    *) give_up "no suite is called '${1:-}'; these exist: contract golden model property sim" ;;
+    contract | golden | model | mutants | property | sim) program=starling_$1_test ;;
+    *) give_up "no suite is called '${1:-}'; these exist: contract golden model mutants property sim" ;;
   esac
   shift
   build_stage "building" "$chosen" "$program"

@@ -19,7 +19,7 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
   test unit [FOLDER...]     run the unit tests of all or some folders of src/, with sanitizers
   test e2e NAME [OPTION...] run one end-to-end test, such as: test e2e kill --kills 100
   test suite NAME [OPTION...]
-                            run the suite contract, golden, model, property or sim, with options of doctest
+                            run the suite contract, golden, model, mutants, property or sim, with options of doctest
   test manifests            check deploy/kubernetes against the schemas of Kubernetes, from PyPI
   test clients              run libraries, job queues and servers that use Redis, from PyPI and Debian
   test valkey [UNIT...]     run tests of Valkey, such as pubsub, against a node and against redis-server

@@ -43,11 +43,7 @@ void HorizonTracker::on_equal(core::NodeId peer, core::Cut cut, std::vector<core
     storage_.stability.on_equal(peer, cut, frontier);
     replica_.writer.heard().on_frontiers();
   };
-  if (!core::holds(core::Guard::durable_frontiers)) {
-    count();
-  } else {
-    out_.after_synced(std::move(count));
-  }
+  out_.after_synced(std::move(count));
 }
 
 void HorizonTracker::on_heartbeat(core::NodeId peer, const gossip::Heartbeat& heartbeat,

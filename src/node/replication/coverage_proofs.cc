@@ -25,10 +25,7 @@ void CoverageProofs::on_probe(core::NodeId peer, Role role, const reconcile::Pro
   const auto cut = probe.basis.cut;
   auto& watched = watched_[{peer, role}];
   // A repair goes back to an earlier cut only before it has compared anything.
-  if (watched.session == probe.session && watched.cut <= cut) {
-    if (!core::holds(core::Guard::cover_first_cut)) watched.cut = cut;
-    return;
-  }
+  if (watched.session == probe.session && watched.cut <= cut) return;
   watched = {.session = probe.session,
              .cut = cut,
              .frontier = frontier_gossip_.levels_at(cut, storage_.stability),

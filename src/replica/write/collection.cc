@@ -677,9 +677,6 @@ const ports::ReadResult* Collection::hold_own_share(core::Bytes& key,
 void Collection::add_to_share(Type type, core::BytesView name, types::Amount amount) {
   const auto generation = generation_to_write(type);
   auto begin = types::element_key(key_, types::kind_of(type), name);
-  if (!core::holds(core::Guard::share_per_generation) && entry_.is_empty()) {
-    take_shares(types::range_of_element(begin));
-  }
   entry_.has_element_shares |= type != Type::string;
   if (type == Type::hash) begin = field_generation_to_write(begin);
   const auto self = storage_.options.id;
@@ -742,7 +739,6 @@ void Collection::replace(core::Record base) {
   for (const auto& [hlc, origin] : entry_.writers) {
     base.context.push_back({std::min(hlc, writer_.heard().up_to(origin)), origin});
   }
-  if (!core::holds(core::Guard::delete_leaves_ttl)) amend(0);
   const auto* const written = transaction_.write(key_, std::move(base), stamps_above());
   if (written == nullptr) return;
   base_ = written->head;

@@ -128,9 +128,6 @@ core::Generation Collection::generation_to_write(types::Type type) {
   }
   const auto longest = longest_generation(type);
   if (!longest) return storage_.max_ttl.of(key_) ? begin_generation(0) : reuse_generation();
-  if (!entry_.counts.generations.empty() && !core::holds(Guard::longest_generation)) {
-    return entry_.counts.generations.front().generation;
-  }
   const auto& [generation, end_ms] = *longest;
   if (may_be_set_aside(*longest)) return begin_generation(end_ms);
   if (is_of_string(generation.id) && base_->expiry_ms != 0) {
@@ -264,11 +261,9 @@ void Collection::amend_value(core::BytesView key, core::BytesView ttl_place,
 void Collection::amend(std::uint64_t expiry_ms) {
   is_changed_ = true;
   const auto known = base_ ? base_->stamp : core::Stamp{};
-  const auto longest = longest_generation(types::Type::string);
   for (const auto& one : std::vector{entry_.counts.generations}) {
     const auto& [id, deadline_ms] = one.generation;
-    if (!one.is_read(now_ms_) || is_of_string(id) || types::awaits_value(id, known, horizon()) ||
-        (!core::holds(Guard::expire_all) && id != longest->generation.id)) {
+    if (!one.is_read(now_ms_) || is_of_string(id) || types::awaits_value(id, known, horizon())) {
       continue;
     }
     write_ttl(id, types::earlier_end(expiry_ms, deadline_ms));

@@ -159,9 +159,6 @@ void Stream::trim(core::BytesView name) {
   const auto max_deleted_id = state_.max_deleted_id;
   collection_.erase(Type::stream, name);
   state_.max_deleted_id = max_deleted_id;
-  if (state_.shown == 0 && !core::holds(core::Guard::trim_leaves_floor)) {
-    collection_.replace({{.tombstone = true}});
-  }
 }
 
 void Stream::set_ids(const types::StreamState& ids) {
@@ -259,7 +256,6 @@ StreamId Stream::new_id() {
 
 void Stream::show(core::BytesView name, bool is_restored) {
   auto id = collection_.id_to_give_ ? *collection_.id_to_give_ : new_id();
-  if (!core::holds(core::Guard::id_on_arrival)) id = {types::entry_of_name(name)->hlc.value};
   state_.last_id = id;
   ++state_.added;
   ++collection_.entry_.changes;
