@@ -81,8 +81,8 @@ inline constexpr int reservation_sending_seconds = 2;
 inline constexpr int reservation_waiting_seconds = 3;
 // A write pauses for seconds under load. A client that has closed its sending side gets this time.
 inline constexpr auto half_closed_timeout = 10s;
-// Memory for each watched key, besides its bytes.
-inline constexpr std::size_t watched_key_bytes = 128;
+// Memory for each watched key, besides two copies of its bytes.
+inline constexpr std::size_t watched_key_bytes = 256;
 // Above this limit of unsent replies, no further command of that client is read. The largest reply
 // follows from the memory budget (RespSettings::reply_bytes_max).
 inline constexpr std::size_t output_soft_bytes = 256 * 1024;

@@ -27,6 +27,7 @@
 #include "node/api/pairing.h"
 #include "ports/store.h"
 #include "replica/jobs/scrub.h"
+#include "replica/state/key_watches.h"
 #include "replica/state/range_loader.h"
 #include "replica/state/refusal.h"
 #include "replica/write/collection.h"
@@ -208,8 +209,9 @@ class RecordAccess {
   virtual KeyState describe(core::BytesView key) = 0;
   // Whether the key has neither elements nor shares. This is cheap, but has false negatives.
   virtual bool is_plain(core::BytesView key) const = 0;
-  // Differs after each change of the key, also after it has expired. Changes of the body may not
-  // count.
+  virtual replica::KeyWatch watch(core::BytesView key) = 0;
+  // While the result of watch() is held, this differs after each change of the key, also after it
+  // has expired. Changes of the body may not count.
   virtual core::Stamp last_change(core::BytesView key) = 0;
   // Changes only the TTL of the key. A write of the key on another node wins over that,
   // whether this node had seen it or not. False, and nothing is written, if the key is absent.

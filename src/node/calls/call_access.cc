@@ -143,6 +143,10 @@ KeyState CallAccess::describe(core::BytesView key) {
   return string == nullptr ? KeyState{} : KeyState{Type::string, string->head.expiry_ms};
 }
 
+replica::KeyWatch CallAccess::watch(core::BytesView key) {
+  return storage_.records.client_watches().watch(key);
+}
+
 core::Stamp CallAccess::last_change(core::BytesView key) {
   auto writes = concurrent_writes(key, Want::heads);
   if (writes.empty()) writes.push_back(base_of(key, Want::heads));
@@ -153,6 +157,7 @@ core::Stamp CallAccess::last_change(core::BytesView key) {
     state.hlc.value += stamp.hlc.value;
     state.origin.value += stamp.origin.value;
   }
+  state.hlc.value += storage_.records.client_watches().writes_of(key);
   if (!is_plain(key)) state.origin.value += collection(key).version();
   return state;
 }

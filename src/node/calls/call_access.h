@@ -50,6 +50,7 @@ class CallAccess final : public RecordAccess {
   bool is_plain(core::BytesView key) const override {
     return !storage_.records.metadata_filter().may_have(key) && !transaction_.has_collection(key);
   }
+  replica::KeyWatch watch(core::BytesView key) override;
   core::Stamp last_change(core::BytesView key) override;
   bool amend(core::BytesView key, std::uint64_t expiry_ms) override;
   bool erase(core::BytesView key) override;

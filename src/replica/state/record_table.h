@@ -20,6 +20,7 @@
 #include "replica/cache/recent_records.h"
 #include "replica/cache/stored_keys.h"
 #include "replica/state/dead_records.h"
+#include "replica/state/key_watches.h"
 #include "replica/state/options.h"
 #include "replica/state/sibling_places.h"
 
@@ -102,6 +103,7 @@ class RecordTable {
   const MetadataFilter& metadata_filter() const { return metadata_filter_; }
   DeadRecords& dead() { return dead_; }
   const DeadRecords& dead() const { return dead_; }
+  KeyWatches& client_watches() { return client_watches_; }
   StoredKeys& stored_keys() { return stored_keys_; }
   // Removes a sibling or an element that another write has replaced, even one that was written in
   // this turn. If a corrupt one is still needed, a peer will send its copy. Requires that the key
@@ -251,6 +253,7 @@ class RecordTable {
   std::size_t ranges_bytes_max_ = 0;
   std::list<RangeWatch> range_watches_;
   std::function<bool(core::BytesView)> key_watch_;
+  KeyWatches client_watches_;
   std::uint64_t bytes_written_ = 0;
   core::BySpace live_;           // Those of database 0 are not counted, see live_records().
   core::BySpace live_moving_{};  // The amounts that the waiting changes will add.

@@ -56,9 +56,10 @@ struct Transaction {
   core::Space database = 0;    // In which the next queued command will run.
 };
 
-// Each watched key with the stamp of its record when WATCH ran; zero: there was none.
+// Each watched key with its RecordAccess::last_change() when WATCH ran.
 struct WatchedKeys {
   std::map<core::Bytes, core::Stamp> stamps;
+  std::vector<replica::KeyWatch> watches;
   std::size_t bytes = 0;       // Memory that they take.
   bool is_incomplete = false;  // A WATCH was refused, so EXEC cannot know whether it may run.
 };

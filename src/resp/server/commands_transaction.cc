@@ -235,7 +235,7 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
   // Watched keys stay in memory for as long as the client likes, so they leave half of it to
   // others.
   std::size_t bytes = 0;
-  for (const auto& key : call.keys) bytes += key.size() + limits::watched_key_bytes;
+  for (const auto& key : call.keys) bytes += 2 * key.size() + limits::watched_key_bytes;
   if (session.watched->bytes + bytes > limits::client_free_bytes &&
       !caller.service.has_room(bytes + caller.service.settings.buffer_bytes_max / 2)) {
     session.watched->is_incomplete = true;
@@ -248,8 +248,9 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
     for (const auto& key : keys) {
       const auto [at, is_new] = watched->stamps.try_emplace(key);
       if (!is_new) continue;
+      watched->watches.push_back(records.watch(key));
       at->second = records.last_change(key);
-      watched->bytes += key.size() + limits::watched_key_bytes;
+      watched->bytes += 2 * key.size() + limits::watched_key_bytes;
     }
     return core::Bytes{"+OK\r\n"};
   };

@@ -81,6 +81,7 @@ class FakeNode final : public node::RecordAccess {
   bool lacks_records() const override { return !lacking_.empty(); }
   std::optional<node::Refused> refusal(bool needs_room) const override;
   const core::Record* get(core::BytesView key) override;
+  replica::KeyWatch watch(core::BytesView) override { return {}; }
   core::Stamp last_change(core::BytesView key) override;
   core::Bytes take_value(core::BytesView key) override { return get(key)->value; }
   core::Bytes take_spare_buffer() override { return {}; }
