@@ -132,6 +132,12 @@ void Replica::settle_written() {
     const auto call_bytes = writer.take_call_bytes(change.after.made().hlc);
     on_written_here_(change, call_bytes);
   }
+  if (expiry_watch_.is_on()) {
+    for (const auto& change : changes.all()) {
+      if (change.kind == ports::Change::Kind::removal && !change.after.stamp.origin)
+        expiry_watch_.on_removed(change.key, *change.before, in_flight_since_ms_);
+    }
+  }
   expiry_watch_.end_batch();
   storage.outbox.on_written(answer.batch, clock_.instant());
 }

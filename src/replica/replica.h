@@ -79,6 +79,8 @@ class Replica {
   void set_observed(bool is_observed) { expiry_watch_.set_on(is_observed); }
   // Whether keys have changed without a callback since the last call.
   bool take_missed_changes() { return storage.take_dropped() && expiry_watch_.is_on(); }
+  // See ExpiryWatch::take_lateness.
+  bool take_late_expiries() { return expiry_watch_.take_lateness(); }
   // The changes that the store has just taken were made at this time or later, in milliseconds of
   // Clock::hlc.
   std::uint64_t written_since_ms() const { return in_flight_since_ms_; }

@@ -136,6 +136,11 @@ def names_of_keys():
         client.pipeline([("HELLO", 3), ("CLIENT", "TRACKING", "ON", "BCAST")])
         write_some()
         equal(client.receive(), [b"invalidate", [b"price:1"]])
+    with checks.case("a redirection ends when its target changes the user"), login("till") as client, login("till") as target:
+        client.pipeline([("HELLO", 3), ("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", target.command("CLIENT", "ID"))])
+        target.command("RESET")
+        write_some()
+        equal(client.receive()[0], b"tracking-redir-broken")
     with checks.case("so do keyspace events"), login("till") as client:
         client.command("PSUBSCRIBE", "__key*")
         write_some()

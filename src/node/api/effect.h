@@ -116,8 +116,10 @@ struct KeysChanged {
   // Other keys may read differently, too: the rules for conflicts have changed, or too many keys
   // have expired.
   bool has_more = false;
+  // Further keys have expired, and `touched` will name them late or never.
+  bool has_late_expiries = false;
 
-  bool is_empty() const { return changes.empty() && touched.empty() && !has_more; }
+  bool is_empty() const { return changes.empty() && touched.empty() && !has_more && !has_late_expiries; }
 };
 
 // An answer to an application: call `answer` with it. Answers may come in another order than the

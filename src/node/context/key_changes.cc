@@ -183,6 +183,7 @@ void KeyChanges::on_expired(const core::Bytes& key) {
 
 KeysChanged KeyChanges::take() {
   changed_.has_more |= replica_.take_missed_changes();
+  changed_.has_late_expiries = replica_.take_late_expiries() && wanted_.to_touched;
   for (const auto& base : replica_.sweeper.take_released()) {
     touch(base);
     if (wanted_.to_changes)

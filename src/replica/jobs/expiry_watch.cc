@@ -13,6 +13,8 @@ using namespace std::chrono_literals;
 constexpr core::Duration pause = 20ms;
 // Listeners must be able to follow.
 constexpr core::Duration pause_for_each = 50us;
+// Clients that cache keys do not wait longer for a backlog of reports.
+constexpr core::Duration expiry_lag_max = 1s;
 // The wall clock may step. A node wakes every second anyway.
 constexpr std::uint64_t wait_ms_max = 1000;
 
@@ -34,6 +36,7 @@ void ExpiryWatch::set_on(bool is_on) {
   if (is_on == this->is_on()) return;
   reported_.reset();
   next_.reset();
+  late_at_.reset();
   if (!is_on) return;
   reported_ = core::PurgePoint::end_of(core::Hlc::from_ms(clock_.hlc().ms()));
   next_ = core::Hlc{};
@@ -59,6 +62,11 @@ void ExpiryWatch::on_changed(const core::Bytes& key, const std::optional<core::R
   } else {
     expired_in_batch_.insert(key);
   }
+}
+
+void ExpiryWatch::on_removed(core::BytesView key, const core::RecordHead& head,
+                             std::uint64_t since) {
+  is_late_ |= has_ttl(key, head) && head.is_expired(since) && !is_reported(core::Bytes{key}, head);
 }
 
 void ExpiryWatch::end_batch() {
@@ -87,6 +95,12 @@ void ExpiryWatch::end_turn(std::uint64_t since) {
 void ExpiryWatch::on_listed(core::PurgePoint end, ports::PurgeListing listing) {
   const auto changed = storage_.records.end_watch();
   if (!reported_) return;
+  if (changed && listing.is_complete) {
+    late_at_.reset();
+  } else if (!late_at_ || clock_.instant() >= *late_at_) {
+    is_late_ |= late_at_.has_value();
+    late_at_ = clock_.instant() + expiry_lag_max;
+  }
   if (!changed) {
     next_ = core::Hlc{};
     return;

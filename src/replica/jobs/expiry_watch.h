@@ -38,6 +38,10 @@ class ExpiryWatch {
   // expired. Requires is_on().
   void on_changed(const core::Bytes& key, const std::optional<core::RecordHead>& before,
                   const core::RecordHead& after, std::uint64_t since);
+  // The store has removed a record that no write has replaced. Otherwise as on_changed().
+  void on_removed(core::BytesView key, const core::RecordHead& head, std::uint64_t since);
+  // True once a second while reports lag, and if a record was removed before it was reported.
+  bool take_lateness() { return std::exchange(is_late_, false); }
   // Call it after the last change of a batch, so that a write is reported before its expiry.
   void end_batch();
   // Starts a listing: see Storage::list. The store has all changes that were made before `since`.
@@ -55,6 +59,8 @@ class ExpiryWatch {
   std::optional<core::Hlc> next_;             // No record that is listed in time expires earlier.
   std::set<core::Bytes> expired_in_batch_;    // No listing will report these.
   core::Instant may_list_at_{};
+  std::optional<core::Instant> late_at_;  // Set while listings do not reach the present.
+  bool is_late_ = false;
 };
 
 }

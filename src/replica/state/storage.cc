@@ -157,6 +157,7 @@ void Storage::note_corrupt(const core::Bytes& key, const core::RecordHead& head)
   }
   if (!records.on_corrupt(key, head)) return;
   if (core::is_encoded_key(key)) request_recount(core::key_for_users(key));
+  note_dropped(key);
   ++counters.corrupt_records;
   has_lost_ = true;
   const auto user_key = core::decode_key(key);

@@ -112,7 +112,7 @@ node::ClientId Tracking::skipping_writer(core::Hlc stamp) {
 }
 
 void Tracking::on_changed(const node::KeysChanged& changed, MayRead may_read) {
-  if (changed.has_more) {
+  if (changed.has_more || changed.has_late_expiries) {
     for (const auto& [client, options] : clients_) invalidate_all(client);
   }
   for (const auto& [key, written_here] : changed.touched) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/limits.h"
 #include "core/key.h"
 #include "unit/node/fake_pair.h"
 
@@ -99,6 +100,30 @@ TEST_CASE("the end of a key is told once, also if it was written before somebody
   listen(host);
   host.pass(1min);
   CHECK(count_expired(host) == 1);
+}
+
+TEST_CASE("caches are dropped if expiries are reported more than a second late") {
+  Host host;
+  for (std::size_t i = 0; i <= 2 * replica::limits::horizon_part_entries; ++i)
+    set_for(host, std::to_string(i), 5'000);
+  host.deliver(Listen{.to_touched = true});
+  host.pass(4s);
+  CHECK(host.changed.empty());
+  // A slow host: each turn has one listing.
+  for (int turn = 0; turn < 4; ++turn) host.pass(2s);
+  CHECK(std::ranges::any_of(host.changed, &KeysChanged::has_late_expiries));
+  host.changed.clear();
+  host.pass(10s);
+  CHECK(host.changed.empty());
+}
+
+TEST_CASE("caches are dropped if a record becomes unreadable") {
+  Host host;
+  host.set("k", "v");
+  host.deliver(Listen{.to_touched = true});
+  host.store.corrupt.insert(core::encode_key("k"));
+  host.get("k");
+  CHECK(std::ranges::any_of(host.changed, &KeysChanged::has_more));
 }
 
 TEST_CASE("a key that is renewed in time does not end, and one written again ends first") {
