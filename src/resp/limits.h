@@ -81,6 +81,12 @@ inline constexpr int reservation_sending_seconds = 2;
 inline constexpr int reservation_waiting_seconds = 3;
 // A write pauses for seconds under load. A client that has closed its sending side gets this time.
 inline constexpr auto half_closed_timeout = 10s;
+// The memory of OpenSSL for one client, during its handshake and afterwards. Measured with peers
+// that stop in the middle of their largest message.
+inline constexpr std::size_t tls_handshake_bytes = 128 * 1024;
+inline constexpr std::size_t tls_session_bytes = 48 * 1024;
+// Further connections of that host wait, so that its stalled handshakes leave room for others.
+inline constexpr std::size_t tls_handshakes_per_host_max = 32;
 // Memory for each watched key, besides two copies of its bytes.
 inline constexpr std::size_t watched_key_bytes = 256;
 // Above this limit of unsent replies, no further command of that client is read. The largest reply

@@ -17,6 +17,7 @@
 #include "resp/dispatch/parts.h"
 #include "resp/limits.h"
 #include "resp/protocol/texts.h"
+#include "resp/tls_gate.h"
 
 namespace starling::resp {
 namespace {
@@ -31,6 +32,12 @@ constexpr auto tick = 1s;
 constexpr auto standstill_timeout = 5s;
 constexpr net::StreamLimits stream_limits{.queue_bytes_max = limits::output_soft_bytes};
 
+struct Accepted {
+  std::unique_ptr<net::ByteStream> stream;
+  Encryption encryption;
+};
+using ClientGate = TlsGate<Accepted>;
+
 struct Client {
   Client(Service& service, Via via, std::unique_ptr<identity::SecureStream> from, std::string local)
       : stream{std::move(from)},
@@ -42,6 +49,7 @@ struct Client {
 
   std::unique_ptr<identity::SecureStream> stream;
   Connection connection;
+  std::unique_ptr<ClientGate::Place> tls_place;  // Null in clear.
   std::uint64_t blocked_by = 0;  // Connection::blocked_by() at the last tick.
   core::Instant blocked_at;      // The first tick at which it was so.
   bool is_touched = false;
@@ -63,6 +71,7 @@ struct RespServer::Inside {
   net::EventLoop& loop;
   Service service;
   std::vector<std::unique_ptr<net::Listener>> listeners;
+  ClientGate tls_gate{service.settings.buffer_bytes_max};
   std::unordered_map<std::uint64_t, std::unique_ptr<Client>> clients;
   std::unordered_map<net::ByteStream*, std::unique_ptr<net::ByteStream>> refusals;
   // May still be running a handler: freed at the end of the turn.
@@ -105,24 +114,43 @@ struct RespServer::Inside {
           // An address such as 0.0.0.0 also takes the programs of this host.
           const auto peer = encryption ? net::SocketAddress::parse(stream->peer()) : std::nullopt;
           const bool is_encrypted = encryption && !(peer && peer->is_loopback());
-          if (clients.size() >= service.settings.clients_max + reserve) {
+          if (clients.size() + tls_gate.waiting() >= service.settings.clients_max + reserve) {
             return turn_away(std::move(stream), is_encrypted);
           }
+          if (is_encrypted) {
+            const auto host = peer.value_or(net::SocketAddress{}).ip();
+            tls_gate.add({std::move(stream), *encryption}, {host.begin(), host.end()},
+                         loop.now().instant);
+            return start_handshakes();
+          }
           const auto dialled = via == Via::tcp ? stream->local() : local;
-          auto tls = is_encrypted ? encryption->tls.accept() : nullptr;
-          auto* const workers = is_encrypted ? &encryption->workers : nullptr;
-          welcome(std::make_unique<identity::SecureStream>(std::move(tls), std::move(stream),
-                                                           workers, traffic),
+          welcome(std::make_unique<identity::SecureStream>(nullptr, std::move(stream), nullptr,
+                                                           traffic),
                   via, dialled);
         };
   }
 
-  void welcome(std::unique_ptr<identity::SecureStream> stream, Via via, const std::string& local) {
+  void start_handshakes() {
+    while (auto admitted = tls_gate.admit()) {
+      auto& [stream, encryption] = admitted->connection;
+      const auto dialled = stream->local();
+      welcome(std::make_unique<identity::SecureStream>(encryption.tls.accept(), std::move(stream),
+                                                       &encryption.workers, traffic),
+              Via::tcp, dialled, std::move(admitted->place));
+    }
+  }
+
+  void welcome(std::unique_ptr<identity::SecureStream> stream, Via via, const std::string& local,
+               std::unique_ptr<ClientGate::Place> tls_place = {}) {
     auto made = std::make_unique<Client>(service, via, std::move(stream), local);
     const auto id = made->id();
     auto& client = *clients.emplace(id, std::move(made)).first->second;
+    client.tls_place = std::move(tls_place);
     client.stream->start(
-        {.on_ready = [] {},
+        {.on_ready = [this, &client] {
+           client.tls_place->end_handshake();
+           next_turn.signal();
+         },
          .on_bytes = [this, &client](core::BytesView bytes) { receive(client, bytes); },
          .on_drained = [this, &client] { touch(client); },
          .on_ended =
@@ -136,7 +164,7 @@ struct RespServer::Inside {
   // An encrypted client would need a handshake before it can be told the reason.
   void turn_away(std::unique_ptr<net::ByteStream> stream, bool is_encrypted) {
     ++service.clients.rejected["max_clients"];
-    const auto sockets = clients.size() + refusals.size();
+    const auto sockets = clients.size() + tls_gate.waiting() + refusals.size();
     if (is_encrypted || refusals.size() >= refusals_max ||
         sockets >= service.settings.sockets_max) {
       return;
@@ -154,7 +182,7 @@ struct RespServer::Inside {
   // In steps, so that the node hears nothing of ordinary commands.
   std::size_t bytes_held() const {
     const auto step = service.settings.buffer_bytes_max / 8 + 1;
-    return (service.buffered_bytes + service.tracking.bytes()) / step * step;
+    return (service.buffered_bytes + service.tracking.bytes() + tls_gate.bytes()) / step * step;
   }
 
   // The node makes room before the next command runs. It takes the room back a second later.
@@ -361,6 +389,7 @@ struct RespServer::Inside {
     }
     if (connection.session().subscriptions > 0 || service.tracking.options_of({id}) != nullptr)
       next_turn.signal();
+    if (tls_gate.waiting() > 0) next_turn.signal();
     found->second->stream->close();
     closed.push_back(std::move(found->second->stream));
     at_turn_end.request();
@@ -380,6 +409,7 @@ struct RespServer::Inside {
   // ---- the next turn ----------------------------------------------------------------------------
 
   void go_on() {
+    start_handshakes();
     report_memory();
     service.report_interest();
     service.release_publications();
@@ -475,6 +505,8 @@ struct RespServer::Inside {
                                .bytes_out = service.clients.bytes_out});
     const auto peak = std::max(std::exchange(peak_bytes, 0), bytes_held());
     if (peak != told_bytes) service.world.submit(node::ClientsHold{told_bytes = peak});
+    if (const auto dropped = tls_gate.drop_older(now - core::limits::link_handshake_timeout))
+      service.clients.rejected["memory"] += dropped;
     service.waiters.on_tick();
     service.report_interest();
     std::vector<Client*> stuck;
@@ -617,6 +649,7 @@ void RespServer::on_keys_changed(const node::KeysChanged& changed) {
 
 void RespServer::drain() {
   inside_->listeners.clear();
+  inside_->tls_gate.drop_older(core::Instant::max());
   for (auto& [id, client] : inside_->clients) {
     client->connection.finish();
     inside_->touch(*client);

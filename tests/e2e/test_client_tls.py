@@ -17,6 +17,7 @@ from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
 HOST, PORT = "10.77.0.1", 7400  # An address that is not loopback, in the network of this test alone.
+OTHER_HOST = "10.77.0.2"
 checks = Checks()
 
 
@@ -131,7 +132,7 @@ def main(folder):
             before, version = shown_certificate(own)
             equal(version, "TLSv1.3")
             node.stop()
-            node.start().wait_ready()
+            node.start(**exposed, resp__tls=True, resp__max_clients=1000).wait_ready()
             equal(shown_certificate(own)[0], before)
             node.write_config(**exposed, resp__tls=True, resp__tls_certificate=str(certificate), resp__tls_key=str(key))
             node.kill(signal.SIGHUP)
@@ -139,11 +140,25 @@ def main(folder):
             equal(shown_certificate(certificate)[0].split(), certificate.read_text().split())
             levels = {finding["topic"]: finding["level"] for finding in node.json("/api/v1/monitor")["findings"]}
             equal(levels["certificate"], "warning", "a certificate that ends in two days")
-            node.write_config(**exposed, resp__tls=True, resp__max_clients=30)
+            node.write_config(**exposed, resp__tls=True, resp__max_clients=1000)
             node.log_path.write_text("")
             node.kill(signal.SIGHUP)
             wait_until(lambda: "the configuration has been reloaded" in node.log(), 30, "a reload")
             equal(shown_certificate(own)[0], before, "the node's own certificate again")
+
+        with checks.case("stalled handshakes take little memory, and leave room for other hosts"), contextlib.ExitStack() as pool:
+            run("ip", "address", "add", f"{OTHER_HOST}/32", "dev", "lo")
+            before = node.resident_bytes()
+            record = b"\x16\x03\x01\x40\x00" + b"\x01\x01\x00\x00".ljust(1 << 14, b"\x03")  # A quarter of a ClientHello.
+            for _ in range(500):
+                with contextlib.suppress(ConnectionError):
+                    pool.enter_context(socket.create_connection((HOST, PORT), 10, (OTHER_HOST, 0))).sendall(record)
+            shown_certificate(own)
+            assert IS_SANITIZED or node.resident_bytes() - before < 12 << 20, node.resident_bytes() - before
+
+        with checks.case("connections that wait for their handshake are served"), contextlib.ExitStack() as pool:
+            for plain in [socket.create_connection((HOST, PORT), timeout=10) for _ in range(40)]:
+                pool.enter_context(context.wrap_socket(plain, server_hostname=HOST))
 
         with checks.case("a certificate for another host is refused, although its issuer is trusted"):
             run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout",
