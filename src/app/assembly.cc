@@ -330,7 +330,7 @@ core::Result<void> Assembly::Inside::open_admin() {
     measured.daemon.longest_turn = load_meter->take_longest_turn();
     return observe::metrics_page(measured);
   };
-  sources.monitor = [this] { return operators->show(OperatorService::View::monitor); };
+  sources.monitor = [this] { return operators->public_monitor(); };
   sources.history = [this] { return monitor.history().json(); };
   sources.is_alive = [this] { return disk->is_alive(); };
   sources.is_draining = [this] { return shutdown->has_begun(); };

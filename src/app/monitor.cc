@@ -31,9 +31,9 @@ constexpr node::ClientId own_id{~std::uint64_t{0}};
 
 }
 
-std::string Monitor::json(const views::Measurements& measured, core::Now now) {
+std::string Monitor::json(const views::Measurements& measured, core::Now now, views::KeyNames names) {
   looked_at_ = now.instant;
-  return views::monitor_json(measured, sights_, now);
+  return views::monitor_json(measured, sights_, now, names);
 }
 
 void Monitor::on_time(const views::Measurements& measured, core::Now now) {

@@ -26,15 +26,35 @@ std::string OperatorService::show(View view) {
   if (view == View::rules)
     return views::rules_json(parts_.rules.documents(), parts_.rules.enforcer(),
                              parts_.node.status(parts_.loop.now()), parts_.loop.now());
+  return monitor(views::KeyNames::shown);
+}
+
+// Key names are shown only where a visitor could just as well ask for the keys.
+std::string OperatorService::public_monitor() {
+  const auto& settings = parts_.configuration.settings();
+  const bool is_open = !settings.resp.password && settings.resp.acl_file.empty() &&
+                       (settings.admin.listen.is_loopback() || settings.resp.insecure_clients);
+  return monitor(is_open ? views::KeyNames::shown : views::KeyNames::hidden);
+}
+
+std::string OperatorService::monitor(views::KeyNames names) {
   auto measured = parts_.measure();
   for (const auto& link : parts_.links.links()) {
     if (link.round_trip) measured.daemon.round_trips.emplace(link.peer, *link.round_trip);
   }
-  return parts_.monitor.json(measured, parts_.loop.now());
+  return parts_.monitor.json(measured, parts_.loop.now(), names);
 }
 
 bool OperatorService::intercept(const node::Event& event) {
   if (lacks_permit(event)) return true;
+  if (const auto* const cancel = std::get_if<node::LocalCancel>(&event)) {
+    if (cancel->client == backup_client_) backup_client_ = {};
+    remove_unclaimed_backup();
+  }
+  if (const auto* const meeting = std::get_if<node::LocalMeet>(&event)) {
+    meet(*meeting);
+    return true;
+  }
   const auto* const request = std::get_if<node::LocalAdmin>(&event);
   const bool ends_restore = request != nullptr && request->act == node::LocalAdmin::Act::adopt &&
                             parts_.secure_peers.credentials().restored_from;
@@ -56,6 +76,19 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::InvitationRe
     return done(std::unexpected(fine.error()));
   if (lacks_permit("invite", answer)) return;
   invitations.make(request.uses, request.valid_for, parts_.address.all(), done);
+}
+
+// The node knows only that no link has come up. This adds the error of the proxy.
+void OperatorService::meet(node::LocalMeet request) {
+  request.reply_to.answer = [this, request, began = parts_.loop.now().instant](node::LocalReply reply) {
+    auto* const result = std::get_if<node::AdminResult>(&reply);
+    const auto& failures = parts_.links.proxy_failures();
+    const auto failure = failures.find(request.address);
+    if (result && !result->is_done && failure != failures.end() && failure->second.at >= began)
+      result->text += "; " + failure->second.why;
+    request.reply_to.answer(std::move(reply));
+  };
+  parts_.driver.deliver(std::move(request));
 }
 
 // On a restored node, `starling adopt` declares all other members lost.
@@ -121,7 +154,17 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::BackupReques
                     .cut = status.cut,
                     .time = parts_.loop.now().wall,
                     .version = parts_.configuration.version()};
-  answer_from_worker(is_backing_up_, reply_to.answer,
+  auto answer = reply_to.answer;
+  if (request.folder.empty()) {
+    backup_client_ = reply_to.client;
+    answer = [this, reply_to](node::LocalReply reply) {
+      if (const auto& made = std::get<node::AdminResult>(reply); made.is_done)
+        backup_folder_ = made.text;
+      remove_unclaimed_backup();
+      reply_to.answer(std::move(reply));
+    };
+  }
+  answer_from_worker(is_backing_up_, answer,
                      [this, folder = request.folder, manifest = std::move(manifest)] {
                        if (folder.empty()) {
                          const auto made = back_up_for_client(
@@ -133,6 +176,13 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::BackupReques
                        return made ? node::AdminResult{true, "backed up into " + folder}
                                    : node::AdminResult{false, made.error().detail};
                      });
+}
+
+// If the workers are busy, the end of the next client tries again.
+void OperatorService::remove_unclaimed_backup() {
+  if (backup_client_ != node::ClientId{} || backup_folder_.empty()) return;
+  if (parts_.workers.submit([folder = backup_folder_] { remove_backup(folder); }, [] {}))
+    backup_folder_.clear();
 }
 
 void OperatorService::on(const node::ReplyTo& reply_to, const resp::ReportRequest& request) {
@@ -150,6 +200,7 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::ReportReques
                              static_cast<std::int64_t>(minutes) * 60'000};
   parts_.auditor.note_hour();
   std::map<std::string, std::string> annexes;
+  if (is_full && !request.verification.empty()) annexes["verification"] = request.verification;
   if (is_full) annexes["decisions"] = parts_.rules.votes().decisions_json(measured.node);
   answer_from_worker(is_reporting_, reply_to.answer,
                      [=, source = &parts_.store, snapshot = parts_.store.snapshot(),

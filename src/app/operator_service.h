@@ -51,6 +51,9 @@ class OperatorService final : public resp::Administration {
   std::string show(View view) override;
   core::Result<void> load_users() override { return parts_.load_users(); }
 
+  // View::monitor for the HTTP port, which needs no password.
+  std::string public_monitor();
+
   // True: this service answers the event, so the caller must not deliver it to the node.
   bool intercept(const node::Event& event);
 
@@ -64,6 +67,9 @@ class OperatorService final : public resp::Administration {
   void on(const node::ReplyTo& reply_to, const resp::DocumentRequest& request);
   void on(const node::ReplyTo& reply_to, const policy::VoteOrder& request);
   void on(const node::ReplyTo& reply_to, const policy::AnchorRequest& request);
+  void meet(node::LocalMeet request);
+  void remove_unclaimed_backup();
+  std::string monitor(views::KeyNames names);
   void end_restore(node::LocalAdmin request);
   // These answer a guarded command that lacks its permit, and then return true.
   bool lacks_permit(const std::string& command, const node::OnReply& answer) const;
@@ -74,6 +80,9 @@ class OperatorService final : public resp::Administration {
 
   Parts parts_;
   bool is_backing_up_ = false;
+  // The last backup inside the data directory, and the client that copies it; zero: it has gone.
+  std::string backup_folder_;
+  node::ClientId backup_client_{};
   bool is_reporting_ = false;
 };
 

@@ -383,7 +383,7 @@ struct RespServer::Inside {
     const auto found = clients.find(id);
     if (found == clients.end()) return;
     const auto& connection = found->second->connection;
-    if (connection.has_calls_out() || connection.session().has_compared) {
+    if (connection.has_calls_out() || connection.session().needs_cancel) {
       gone.push_back({id});
       next_turn.signal();
     }

@@ -221,6 +221,7 @@ struct LinkPool::Inside final : LinkOwner {
   HandshakeLimiter handshakes;
   std::set<std::string> hosts_of_members;
   std::map<std::string, core::Instant> proxy_errors;  // When each was logged.
+  std::map<membership::Address, ProxyFailure> proxy_failures;
   std::map<core::NodeId, std::unique_ptr<PeerLink>> up;
   std::map<core::NodeId, Asleep> asleep;
   Links closed;                   // May still be running a callback: freed at the end of the turn.
@@ -743,12 +744,16 @@ struct LinkPool::Inside final : LinkOwner {
     const auto now = loop.now().instant;
     std::erase_if(proxy_errors,
                   [&](const auto& one) { return now >= one.second + limits::proxy_error_pause; });
+    std::erase_if(proxy_failures,
+                  [&](const auto& one) { return now >= one.second.at + limits::proxy_error_pause; });
+    proxy_failures[address] = {why, now};
     if (proxy_errors.emplace(why, now).second) {
       options.on_proxy_error("cannot reach " + address + " through " + why);
     }
   }
 
   void on_connected(const membership::Address& address, std::unique_ptr<net::ByteStream> stream) {
+    proxy_failures.erase(address);
     if (auto& entry = dialled[address]; may_wake_up(entry)) return entry.dialler->try_later();
     auto& link = greet(PeerLink::Side::dialled, std::move(stream));
     dialled[address].link = &link;
@@ -773,6 +778,10 @@ core::Result<net::SocketAddress> LinkPool::listen(const net::SocketAddress& addr
   inside->options.dial.from = bound;
   if (inside->terms.self.address.empty()) inside->terms.self.address = bound.to_text();
   return bound;
+}
+
+const std::map<membership::Address, ProxyFailure>& LinkPool::proxy_failures() const {
+  return inside_->proxy_failures;
 }
 
 void LinkPool::stop_listening() { inside_->listener.reset(); }

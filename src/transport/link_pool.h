@@ -16,6 +16,7 @@
 
 #include <bitset>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -65,6 +66,11 @@ struct LinkReport {
   bool was_resumed = false;  // It continues an earlier TLS session.
 };
 
+struct ProxyFailure {
+  std::string why;  // Names the proxy.
+  core::Instant at;
+};
+
 class LinkPool {
  public:
   // `security` outlives this. `sink` is called only from the loop, never from inside a call of this
@@ -110,6 +116,8 @@ class LinkPool {
   // The bytes of IP packets since the last call, including those of closed connections.
   pacing::TrafficByPeer take_traffic();
   std::vector<LinkReport> links() const;
+  // The addresses whose last try has failed although it used the proxy.
+  const std::map<membership::Address, ProxyFailure>& proxy_failures() const;
   const LinkCounters& counters() const;
   std::size_t queued_bytes() const;
 

@@ -568,6 +568,19 @@ HealthFinding unsupported_commands(const Named& commands) {
           "starling redis CONFIG RESETSTAT"};
 }
 
+// Tries to reach members behind NAT fail in a healthy cluster, too.
+void add_proxy_finding(const Measurements& from, Findings& findings) {
+  const auto& all = from.node.members;
+  const bool is_cut_off = all.size() > 1 && std::ranges::none_of(all, &MemberStatus::is_linked);
+  for (const auto& [address, why] : from.daemon.proxy_errors) {
+    const auto member = std::ranges::find(all, address, &MemberStatus::address);
+    if (!is_cut_off && (member == all.end() || !is_away(*member))) continue;
+    return findings.push_back({"proxy", Level::warning,
+                               "cannot reach " + address + " through " + why,
+                               "check [peers] proxy or https_proxy, and the log of the proxy"});
+  }
+}
+
 HealthFinding identity(const Measurements& from) {
   const auto& status = from.node;
   if (from.daemon.is_restored) {
@@ -641,6 +654,7 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   conditions(status, findings);
   removals(status, findings);
   network(status, findings);
+  add_proxy_finding(from, findings);
   data(facts, sights, findings);
   refused(status, findings);
   for (auto& finding : {clock(facts), disk(facts), memory(facts), horizon(from), standing(status),

@@ -189,7 +189,7 @@ Json conflicts_array(const Sights& sights, const MemberNames& names) {
 
 }
 
-std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now) {
+std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now, KeyNames names) {
   const auto& node = from.node;
   Json json{{"type", "monitor"}, {"time_ms", now.wall.ms}};
   json["node"] = {{"id", core::to_text(node.id)},
@@ -212,6 +212,13 @@ std::string monitor_json(const Measurements& from, const Sights& sights, core::N
   json["conflicts"] = conflicts_array(sights, names_of(node));
   json["assurance"] = assurance_lines(from);
   json["rules"] = sights.rules == nullptr ? Json() : rules_summary(*sights.rules, now.instant);
+  if (names == KeyNames::hidden) {
+    json["conflicts"].clear();
+    for (auto& member : json["members"]["worst"]) {
+      if (auto& difference = member["difference"]; difference.is_object())
+        difference["sample"].clear();
+    }
+  }
   return dump(json);
 }
 

@@ -44,6 +44,9 @@ struct Sights {
 // At most this many members are shown, those that need attention first.
 inline constexpr std::size_t members_shown_max = 32;
 
-std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now);
+// `hidden` leaves the lists of differing keys and of lost writes empty. Their numbers stay.
+enum class KeyNames { shown, hidden };
+
+std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now, KeyNames names = KeyNames::shown);
 
 }

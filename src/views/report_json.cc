@@ -89,6 +89,15 @@ std::string finish_report(const std::string& begun, const policy::Observations& 
   return text;
 }
 
+std::string verification_json(const node::Verified& totals, core::WallTime ended) {
+  return dump({{"sound", totals.corrupt + totals.leaves_wrong + totals.counts_wrong == 0},
+               {"ended_ms", ended.ms},
+               {"records", totals.records},
+               {"corrupt", totals.corrupt},
+               {"leaves_wrong", totals.leaves_wrong},
+               {"counts_wrong", totals.counts_wrong}});
+}
+
 std::string signature_json(core::BytesView public_key, core::BytesView signature) {
   return dump({{"type", "signature"},
                {"algorithm", "ML-DSA-65"},

@@ -7,6 +7,7 @@
 
 #include "core/bytes.h"
 #include "core/time.h"
+#include "node/api/local_api.h"
 #include "policy/documents.h"
 #include "policy/enforcer.h"
 #include "policy/observations.h"
@@ -31,6 +32,8 @@ std::string begin_report(const Evidence& evidence, std::size_t minutes, core::No
 // further fields, as JSON.
 std::string finish_report(const std::string& begun, const policy::Observations& observed,
                           const std::map<std::string, std::string>& annexes);
+// The annex for a verification of the whole store.
+std::string verification_json(const node::Verified& totals, core::WallTime ended);
 // The line that follows the report.
 std::string signature_json(core::BytesView public_key, core::BytesView signature);
 

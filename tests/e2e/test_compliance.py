@@ -83,6 +83,7 @@ def scores(node, folder, clock):
         file = folder / "report.txt"
         file.write_text(node.cli("report", "--period", "30d", "--full", check=True).stdout)
         contains(file.read_text(), "the daemon ended", "the daemon has started", "the daemon did not run")
+        contains(file.read_text(), ": sound.", '"sound":true')
         node.cli("report", "verify", file, check=True)
         equal(node.cli("report", "show", file).stdout, file.read_text())
         file.write_text(file.read_text().replace('"check":"disk"', '"check":"clock"'))

@@ -5,6 +5,7 @@ Needs the right to make network namespaces.
 Packages: tinyproxy-bin
 """
 import base64
+import concurrent.futures
 import contextlib
 import os
 import pathlib
@@ -73,8 +74,10 @@ def run(site):
             shop.cli("check", "--all", "--within", f"{TIMEOUT}s", check=True)
             contains("\n".join(proxy.log()), "CONNECT office.test:7381")
             wait_until(lambda: connections(shop) == [f"{proxy.address}:3128"], TIMEOUT, "one connection", 0.1)
-    with checks.case("the log says that the proxy is down"):
+    meeting = concurrent.futures.ThreadPoolExecutor().submit(shop.cli, "meet", "nowhere.test:7381")  # It takes 10 s.
+    with checks.case("the log and doctor say that the proxy is down"):
         wait_for_log(shop, f"through proxy {proxy.address}:3128: Connection refused")
+        wait_until(lambda: "through proxy" in shop.cli("doctor").stdout, TIMEOUT, "the finding", 0.3)
     with checks.case("the log says that the password is wrong"), tinyproxy(proxy, password="other"):
         wait_for_log(shop, "authentication failed")
     with checks.case("the log says that the port is forbidden"), tinyproxy(proxy, allowed_port=443):
@@ -82,6 +85,8 @@ def run(site):
     with checks.case("each error is logged once"):
         equal(sum("3128: Connection refused" in line for line in shop.log()), 1)
     with tinyproxy(proxy):
+        with checks.case("meet shows the error of the proxy"):
+            contains(meeting.result().stderr, f"proxy {proxy.address}:3128")
         with checks.case("the link returns with the proxy, and after a restart of the office"):
             exchange(shop, office)
             office.stop()

@@ -433,13 +433,17 @@ core::Result<std::string> back_up_for_client(const store::RocksStore& store,
   return folder;
 }
 
+void remove_backup(const std::string& folder) {
+  std::error_code error;
+  // A client copies the manifest last. So it fails if any other file has gone.
+  fs::remove(fs::path{folder} / manifest_name, error);
+  fs::remove_all(folder, error);
+}
+
 void remove_backup_for_client(const std::string& data_dir) {
   std::error_code error;
   const auto parent = fs::path{data_dir} / for_client_name;
-  // A client copies the manifest last. So it fails if any other file has gone.
-  for (const auto& entry : fs::directory_iterator{parent, error}) {
-    fs::remove(entry.path() / manifest_name, error);
-  }
+  for (const auto& entry : fs::directory_iterator{parent, error}) remove_backup(entry.path());
   fs::remove_all(parent, error);
 }
 

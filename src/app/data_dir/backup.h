@@ -53,6 +53,8 @@ core::Result<std::string> back_up_for_client(const store::RocksStore& store,
 // Removes a backup that a client has left behind: it keeps old files of the store from being
 // deleted.
 void remove_backup_for_client(const std::string& data_dir);
+// Blocks. The same for one folder that back_up_for_client() has returned.
+void remove_backup(const std::string& folder);
 
 // Blocks. Copies the backup into `data_dir`, which must be empty or not exist, or be the folder of
 // the backup itself. At its next start the node takes a new id. All files get the owner of

@@ -78,6 +78,8 @@ void PeerNetwork::measure(views::Daemon& daemon) const {
   daemon.metered_bytes = link_costs_.metered();
   daemon.link_costs = link_costs_.by_peer();
   daemon.link_queue_bytes = links_->queued_bytes();
+  for (const auto& [address, failure] : links_->proxy_failures())
+    daemon.proxy_errors[address] = failure.why;
   daemon.dropped_queue_full = counted.dropped_queue_full;
   daemon.dropped_no_link = counted.dropped_no_link;
   daemon.foreign_cluster = counted.foreign_cluster + sent.foreign;

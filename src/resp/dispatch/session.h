@@ -64,6 +64,13 @@ struct WatchedKeys {
   bool is_incomplete = false;  // A WATCH was refused, so EXEC cannot know whether it may run.
 };
 
+// The steps of STARLING VERIFY over the whole store, added up for STARLING REPORT.
+struct Verification {
+  node::Verified totals{};
+  std::uint64_t cursor = 0;  // Of the next step; zero: it has ended.
+  core::WallTime at{};       // Of the last step.
+};
+
 // Whether `text` may be the name of a client or of its library: printable, without spaces, short.
 inline bool is_client_word(core::BytesView text) {
   return text.size() <= limits::client_name_bytes_max &&
@@ -99,13 +106,14 @@ struct Session : Choices {
   bool is_closing = false;         // Closes after the replies so far.
 
   bool has_opted = false;     // CLIENT CACHING applies to the next command or transaction.
-  bool has_compared = false;  // The node may hold an open comparison for this connection.
+  bool needs_cancel = false;  // A comparison or a backup may be kept until this connection ends.
 
   // The newest stamp among the answered writes of this connection.
   core::Hlc written;
   std::optional<Transaction> transaction;
   // Shared with bodies of WATCH that have not run yet; they fill it in.
   std::shared_ptr<WatchedKeys> watched;
+  std::optional<Verification> verification;
 
   std::size_t subscriptions = 0;  // To channels and patterns.
   std::size_t held_bytes = 0;     // Input and output in memory; counts against the common budget.

@@ -83,6 +83,7 @@ struct DocumentRequest {
 struct ReportRequest {
   std::size_t minutes = 0;
   bool is_full = false;
+  std::string verification{};  // JSON: the last verification of the whole store; empty: none.
 };
 
 using AdminRequest =

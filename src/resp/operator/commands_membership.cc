@@ -14,6 +14,7 @@
 #include "resp/dispatch/operations.h"
 #include "resp/operator/text_operation.h"
 #include "resp/operator/vote_operation.h"
+#include "views/report_json.h"
 #include "resp/protocol/numbers.h"
 #include "views/membership_json.h"
 #include "views/precedent_json.h"
@@ -265,7 +266,10 @@ std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Repl
   if (minutes == 0 || minutes > 30 * day || (words.size() > 3 && !is_full)) {
     return refuse(reply, "ERR usage: STARLING REPORT [MINUTES, 1 to 43200 [FULL]]");
   }
-  return std::make_unique<TextOperation>(caller, ReportRequest{minutes, is_full});
+  ReportRequest report{minutes, is_full};
+  if (const auto& verified = caller.session.verification; verified && verified->cursor == 0)
+    report.verification = views::verification_json(verified->totals, verified->at);
+  return std::make_unique<TextOperation>(caller, std::move(report));
 }
 
 std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply& reply) {
@@ -286,6 +290,7 @@ std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Repl
     return refuse(reply,
                   "ERR a backup needs an absolute path of a directory that does not exist yet");
   }
+  caller.session.needs_cancel = true;
   return std::make_unique<TextOperation>(caller, BackupRequest{folder});
 }
 
@@ -341,8 +346,8 @@ Rows membership_rows() {
        "starling", "0.1.0", "HOST:PORT: connects to the node at this address.", starling_meet},
       {"starling|backup", -2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0",
-       "[DIRECTORY]: copies the store into a new directory, or into one that the caller copies and "
-       "removes; returns its path.",
+       "[DIRECTORY]: copies the store into a new directory, or into one that lasts as long as the "
+       "connection; returns its path.",
        starling_backup},
   };
 }

@@ -243,7 +243,7 @@ std::unique_ptr<Operation> starling_diff(Caller caller, Request& request, Reply&
   node::LocalCompare call{.reply_to = caller.reply_to()};
   const auto error = parse_compare(request.arguments, call);
   if (!error.empty()) return refuse(reply, error);
-  caller.session.has_compared = true;
+  caller.session.needs_cancel = true;
   return std::make_unique<CompareOperation>(caller, std::move(call));
 }
 

@@ -16,8 +16,10 @@ namespace {
 class VerifyOperation final : public AskingOperation {
  public:
   // `keys`: what the whole check is about. `range`: what is left of its present stage.
-  VerifyOperation(Caller caller, core::Range keys, core::Range range, bool repairs)
+  VerifyOperation(Caller caller, core::Range keys, core::Range range, std::uint64_t cursor, bool repairs)
       : AskingOperation{caller},
+        verification_{caller.session.verification},
+        cursor_{cursor},
         keys_{std::move(keys)},
         range_{std::move(range)},
         repairs_{repairs} {}
@@ -31,11 +33,25 @@ class VerifyOperation final : public AskingOperation {
     if (found == nullptr) return fail(reply, trouble_of(answer));
     const auto rest = found->rest.is_empty() ? next_stage() : found->rest;
     const auto cursor = rest.is_empty() ? 0 : service_.cursors.remember(rest);
+    if (keys_ == core::all_keys()) add_up(*found, cursor);
     reply.bulk(views::verified_json(*found, cursor));
     return Step::done;
   }
 
  private:
+  // The node signs these totals, so a client must not be able to skip a step.
+  void add_up(const node::Verified& step, std::uint64_t next) {
+    if (cursor_ == 0) verification_.emplace();
+    if (!verification_ || verification_->cursor != cursor_) return;
+    using node::Verified;
+    for (const auto count : {&Verified::leaves, &Verified::leaves_wrong, &Verified::records, &Verified::bytes,
+          &Verified::corrupt, &Verified::counts, &Verified::counts_wrong}) {
+      verification_->totals.*count += step.*count;
+    }
+    verification_->cursor = next;
+    verification_->at = service_.world.now().wall;
+  }
+
   // After the base records of the keys come their elements, then their key metadata.
   core::Range next_stage() const {
     const auto status = service_.world.status();
@@ -45,6 +61,8 @@ class VerifyOperation final : public AskingOperation {
     return range_.end == keys_.end ? core::elements_of(keys_) : core::metadata_of(keys_);
   }
 
+  std::optional<Verification>& verification_;
+  const std::uint64_t cursor_;
   const core::Range keys_;
   const core::Range range_;
   const bool repairs_;
@@ -77,7 +95,7 @@ std::unique_ptr<Operation> starling_verify(Caller caller, Request& request, Repl
     if (rest) range = *rest;
   }
   if (!wrong.empty()) return refuse(reply, wrong);
-  return std::make_unique<VerifyOperation>(caller, std::move(keys), std::move(range), repairs);
+  return std::make_unique<VerifyOperation>(caller, std::move(keys), std::move(range), *cursor, repairs);
 }
 
 Rows verify_rows() {

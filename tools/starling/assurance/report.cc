@@ -48,11 +48,14 @@ Outcome<Exit> run(const Report& command, Context context) {
     return Exit::yes;
   }
   const auto minutes = std::chrono::ceil<std::chrono::minutes>(command.period).count();
-  const auto is_sound = command.is_full ? is_store_sound(context) : Outcome<bool>{true};
+  // The node signs the result of the verification that ran on the same connection.
+  auto client = Client::connect(context.access);
+  if (!client) return std::unexpected(client.error());
+  const auto is_sound = command.is_full ? is_store_sound(*client, context.output) : Outcome<bool>{true};
   if (!is_sound) return std::unexpected(is_sound.error());
   std::vector<std::string> request{"STARLING", "REPORT", std::to_string(minutes)};
   if (command.is_full) request.emplace_back("FULL");
-  const auto reply = ask(context.access, request);
+  const auto reply = client->ask(request);
   if (!reply) return std::unexpected(reply.error());
   const auto report = find_report(reply->text);
   if (!report) return std::unexpected(report.error());

@@ -20,7 +20,7 @@ namespace {
 constexpr Milliseconds backup_timeout{10 * 60 * 1000};
 
 // The daemon names the folder, so root removes it only with the rights of the daemon's user. If
-// that fails, the next backup or start of the node removes it.
+// that fails, the node removes it a moment later.
 void remove_as(const struct stat& daemon, const std::string& folder) {
   const auto user = geteuid();
   const auto group = getegid();
@@ -40,7 +40,10 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
     return trouble("only root and the user that runs starlingd may read its data",
                    "sudo starling backup " + shell_word(command.folder));
   }
-  const auto made = ask(access, {"STARLING", "BACKUP"});
+  // The node removes the backup when this connection ends, even if this program is killed.
+  auto client = Client::connect(access);
+  if (!client) return std::unexpected(client.error());
+  const auto made = client->ask({"STARLING", "BACKUP"});
   if (!made) return std::unexpected(made.error());
   const auto taken = take(made->text);
   if (std::error_code error; !taken && !std::filesystem::exists(made->text + "/manifest", error)) {

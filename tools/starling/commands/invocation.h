@@ -379,7 +379,7 @@ Exit show_done(Context context, const std::string& text, const char* type,
 Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, const char* type,
                         const char* next, const std::optional<std::string>& argument = {});
 // verify.cc: checks the whole store, and notes the result on stderr.
-Outcome<bool> is_store_sound(Context context);
+Outcome<bool> is_store_sound(Client& client, Output& output);
 // voters.cc: if the node has proposed a change instead of making it, prints that and returns true.
 bool show_if_proposal(const std::string& reply, Output& output);
 // points.cc

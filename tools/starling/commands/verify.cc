@@ -74,13 +74,12 @@ void report(const Findings& all, const Verify& command, Milliseconds took, Outpu
 
 }
 
-Outcome<bool> is_store_sound(Context context) {
-  auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});
-  if (!asked) return std::unexpected(asked.error());
-  const auto all =
-      verify(Verify{}, asked->client, number_field(asked->object, "leaves"), context.output);
+Outcome<bool> is_store_sound(Client& client, Output& output) {
+  const auto status = client.ask({"STARLING", "STATUS"});
+  if (!status) return std::unexpected(status.error());
+  const auto all = verify(Verify{}, client, number_field(parse_json(status->text), "leaves"), output);
   if (!all) return std::unexpected(all.error());
-  context.output.note("verified " + plural(all->records, "record", "records") +
+  output.note("verified " + plural(all->records, "record", "records") +
                       (all->is_sound() ? ": sound" : ": not sound; see starling verify"));
   return all->is_sound();
 }
