@@ -1,6 +1,7 @@
 #include "admin/http_server.h"
 
 #include <microhttpd.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +12,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "admin/limits.h"
 #include "core/bytes.h"
@@ -64,6 +66,30 @@ MHD_Result note_header(void* context, MHD_ValueKind, const char* name, const cha
   return MHD_YES;
 }
 
+struct OpenConnection {
+  int socket;
+  net::SocketAddress host;
+};
+
+// Keeps a place free, so that slow clients cannot lock out a probe: the last place costs the host
+// with the most connections its oldest one.
+void note_connection(void* context, MHD_Connection* connection, void**,
+                     MHD_ConnectionNotificationCode code) {
+  auto& open = *static_cast<std::vector<OpenConnection>*>(context);
+  const int socket = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+  std::erase_if(open, [socket](const OpenConnection& one) { return one.socket == socket; });
+  if (code != MHD_CONNECTION_NOTIFY_STARTED) return;
+  const auto* const info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+  const auto peer = net::from_native(*info->client_addr).value_or(net::SocketAddress{});
+  open.push_back({socket, {peer.ip(), 0}});
+  if (open.size() < limits::http_connections_max) return;
+  const auto evicted = std::ranges::max_element(open, {}, [&](const OpenConnection& one) {
+    return std::ranges::count(open, one.host, &OpenConnection::host);
+  });
+  ::shutdown(evicted->socket, SHUT_RDWR);  // The library closes it.
+  open.erase(evicted);
+}
+
 // Error messages of the library. Almost all concern malformed requests.
 struct Complaints {
   std::uint64_t count = 0;
@@ -84,6 +110,7 @@ struct HttpServer::Inside {
   HttpPages pages;
   std::uint64_t refused = 0;
   Complaints complaints{};
+  std::vector<OpenConnection> open;  // The oldest first.
   MHD_Daemon* daemon = nullptr;
   std::optional<net::DescriptorWatch> watch;
   net::Timer timer;
@@ -106,7 +133,7 @@ struct HttpServer::Inside {
     const auto timeout = std::chrono::seconds{limits::http_timeout}.count();
     daemon = MHD_start_daemon(flags, settings.address.port(), nullptr, nullptr, &Inside::on_request,
                               this, MHD_OPTION_EXTERNAL_LOGGER, &note_complaint, &complaints,
-                              MHD_OPTION_SOCK_ADDR, address.get(), MHD_OPTION_CONNECTION_LIMIT,
+                              MHD_OPTION_NOTIFY_CONNECTION, &note_connection, &open, MHD_OPTION_SOCK_ADDR, address.get(), MHD_OPTION_CONNECTION_LIMIT,
                               static_cast<unsigned>(limits::http_connections_max),
                               MHD_OPTION_CONNECTION_TIMEOUT, static_cast<unsigned>(timeout),
                               MHD_OPTION_CONNECTION_MEMORY_LIMIT, connection_bytes_max,

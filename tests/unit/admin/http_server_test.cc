@@ -69,6 +69,18 @@ TEST_CASE("the probes distinguish alive from ready") {
   CHECK(fixture.get("/livez").first == "503");
 }
 
+TEST_CASE("slow connections do not lock out a probe") {
+  Fixture fixture;
+  std::vector<std::unique_ptr<Caller>> slow;
+  for (std::size_t i = 0; i < limits::http_connections_max + 8; ++i) {
+    slow.push_back(std::make_unique<Caller>(fixture.loop, fixture.server->port()));
+    slow.back()->say("GET /li", 0);
+  }
+  CHECK(fixture.get("/livez").first == "200");
+  CHECK(slow.front()->closed);
+  CHECK_FALSE(slow[limits::http_connections_max / 2]->closed);
+}
+
 TEST_CASE("health checks that know only HTTP/1.0 are answered") {
   Fixture fixture;
   CHECK(fixture.ask("GET /livez HTTP/1.0\r\n\r\n").first == "200");
