@@ -54,6 +54,7 @@ core::Result<void> check_limits(std::string_view text, const std::string& file) 
   std::size_t brackets = 0;
   std::size_t dots = 0;
   std::size_t items = 0;
+  std::size_t lines = 0;
   for (std::size_t at = 0; at < text.size(); ++at) {
     const auto is_one_of = [byte = text[at]](std::string_view set) { return set.contains(byte); };
     const auto refuse = [&](std::size_t limit, const char* what) {
@@ -74,6 +75,9 @@ core::Result<void> check_limits(std::string_view text, const std::string& file) 
     }
     if (is_one_of(".") && ++dots == limits::toml_depth_max) {
       return refuse(limits::toml_depth_max, "parts in a dotted name");
+    }
+    if (is_one_of("\n") && ++lines > limits::toml_lines_max) {
+      return refuse(limits::toml_lines_max, "lines");
     }
     if (items > limits::toml_items_max) {
       return refuse(limits::toml_items_max, "names, values and escapes");

@@ -17,6 +17,8 @@ inline constexpr std::size_t links_most = 16;
 inline constexpr std::size_t toml_depth_max = 8;
 // Names, values and escapes of one file. The parser takes about 20 µs for each of them.
 inline constexpr std::size_t toml_items_max = 1000;
+// The parser takes about 10 µs for each line, even if it is a comment.
+inline constexpr std::size_t toml_lines_max = 2000;
 // Longer than any known name. Each assignment has a copy of the name of its section.
 inline constexpr std::size_t toml_name_bytes_max = 128;
 
