@@ -157,6 +157,7 @@ struct Assembly::Inside final : resp::World {
   std::unique_ptr<admin::HttpServer> admin;
   std::vector<std::unique_ptr<net::SignalWatch>> signals;
   net::Timer housekeeping{loop, [this] { housekeep(); }};
+  bool was_serving = false;
   bool was_ready = false;
 };
 
@@ -493,15 +494,15 @@ void Assembly::Inside::housekeep() {
   tokens->on_time(loop.now().wall);
   auditor->on_time(measured, loop.now());
   write_audit();
-  if (status.is_serving() && !std::exchange(was_ready, true)) {
+  if (status.is_serving() && !std::exchange(was_serving, true)) {
     supervisor.ready();
-    if (!status.forgotten_by && !node->has_left()) {
-      notice({core::Severity::info, "start", "ready to serve clients"});
-    } else {
+    if (status.forgotten_by || node->has_left()) {
       notice(
           {core::Severity::warning, "start", "this node is not ready: " + status.why_not_ready()});
     }
   }
+  if (status.is_ready() && !std::exchange(was_ready, true))
+    notice({core::Severity::info, "start", "ready to serve clients"});
   const auto equal = std::ranges::count_if(status.members, &node::MemberStatus::is_equal);
   anchoring->on_time(rules->enforcer(), status);
   load_meter->on_time();
