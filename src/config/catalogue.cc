@@ -8,6 +8,7 @@
 #include "config/limits.h"
 #include "config/nearest.h"
 #include "config/values.h"
+#include "net/host_addresses.h"
 #include "core/limits.h"
 #include "identity/invitation.h"
 #include "membership/founding.h"
@@ -347,9 +348,9 @@ constexpr std::array table{
 
     Setting{"peers", "listen", Shape::text, "",
             "an address with a port, such as \"10.0.0.1:7381\", or \"\" for the default",
-            "UDP and TCP address for other nodes; by default port 7381 of all IPv4 addresses",
+            "UDP and TCP address for other nodes; by default port 7381 of all addresses",
             [](const Written& value, Settings& to) {
-              const auto* const words = value.text.empty() ? "0.0.0.0:7381" : value.text.c_str();
+              const auto words = value.text.empty() ? net::any_address(7381).to_text() : value.text;
               return put(net::SocketAddress::parse(words), to.peers.listen);
             }},
     Setting{"peers", "advertise", Shape::text, "",

@@ -131,6 +131,10 @@ bool is_on_this_host(const SocketAddress& address) {
          errno != EADDRNOTAVAIL;
 }
 
+SocketAddress any_address(std::uint16_t port) {
+  return {SocketAddress::parse(open_udp(AF_INET6) ? "[::]:1" : "0.0.0.0:1")->ip(), port};
+}
+
 std::vector<HostAddress> addresses_of_this_host(std::uint16_t port, bool with_ipv6) {
   std::vector<Found> found;
   add_ipv4(port, found);

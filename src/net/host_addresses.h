@@ -12,6 +12,9 @@ namespace starling::net {
 // Whether this host has the address now. Listeners and UDP sockets can be bound before it has.
 bool is_on_this_host(const SocketAddress& address);
 
+// The address that takes both IPv6 and IPv4, or 0.0.0.0 if the kernel has no IPv6.
+SocketAddress any_address(std::uint16_t port);
+
 struct HostAddress {
   SocketAddress address;
   bool is_inner = false;  // The address belongs to a bridge, which may lead to containers only.

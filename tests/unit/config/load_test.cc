@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "identity/invitation.h"
+#include "net/host_addresses.h"
 #include "unit/config/temporary_file.h"
 
 namespace starling::config::load_test {
@@ -88,7 +89,7 @@ TEST_CASE("the defaults are the documented ones") {
   CHECK_FALSE(settings.resp.password);
   CHECK_FALSE(settings.resp.allow_flush);
   CHECK(settings.admin.listen.to_text() == "127.0.0.1:7380");
-  CHECK(settings.peers.listen.to_text() == "0.0.0.0:7381");
+  CHECK(settings.peers.listen == net::any_address(7381));
   CHECK(settings.peers.repair_bytes_per_second == 0);
   CHECK(settings.log.level == core::Severity::info);
   CHECK(settings.log.format == LogFormat::logfmt);
