@@ -97,7 +97,7 @@ class Judgement {
 
   // The rule that decided between the winner and the next largest version.
   std::string_view rule() const {
-    if (!winner_) return has_deleted_ ? "deleted" : "nobody";
+    if (!winner_) return has_deleted_ ? "deleted" : is_equal_ ? "nobody" : "unknown";
     return runner_up_ ? rule_between(*winner_, *runner_up_) : "only";
   }
   bool is_below_horizon() const { return winner_ && winner_->stamp.hlc <= horizon_; }

@@ -95,6 +95,16 @@ TEST_CASE("when all members agree, the verdict says who wrote the record and sug
   CHECK(all_of(verdict_lines(nobody)) == "rule: no member holds this key.\n");
 }
 
+TEST_CASE("a key does not count as absent unless all members have answered") {
+  const auto headline = [](const Json& first) {
+    return verdict_lines(key_report_of({first, silent("edge-b")}, false, "unknown")).front();
+  };
+  CHECK(headline(silent("edge-a")) == "unknown: no member has answered.");
+  CHECK(headline(absent("edge-a", "agrees")) ==
+        "unknown: only members that have not answered may hold this key.");
+  CHECK(headline(absent("edge-a", "corrupt")).contains("corrupt"));
+}
+
 TEST_CASE("members that are frozen, silent, or have rescued another version are named") {
   auto frozen = row("edge-b", "loses");
   frozen["frozen"] = true;

@@ -122,8 +122,14 @@ std::string headline(const KeyReport& key_report) {
                : "rule: the latest delete wins, and ends all elements that are older.";
   }
   if (winner == nullptr) {
-    return key_report.is_element ? "rule: no member holds a record of this element."
-                                 : "rule: no member holds this key.";
+    const std::string what = key_report.is_element ? "a record of this element" : "this key";
+    const auto& holders = key_report.holders;
+    const auto silent = std::ranges::count(holders, "unknown", &Holder::verdict);
+    if (silent == std::ssize(holders)) return "unknown: no member has answered.";
+    if (std::ranges::contains(holders, "corrupt", &Holder::verdict))
+      return "unknown: the only copies that were found are corrupt.";
+    return silent == 0 ? "rule: no member holds " + what + "."
+                       : "unknown: only members that have not answered may hold " + what + ".";
   }
   if (key_report.rule == "value_hash" || key_report.rule == "flags") {
     return "rule: different records have the same stamp: corruption. "
