@@ -82,7 +82,7 @@ void note_connection(void* context, MHD_Connection* connection, void**,
   const auto* const info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
   const auto peer = net::from_native(*info->client_addr).value_or(net::SocketAddress{});
   open.push_back({socket, {peer.ip(), 0}});
-  if (open.size() < limits::http_connections_max) return;
+  if (open.size() <= limits::http_connections_max) return;
   const auto evicted = std::ranges::max_element(open, {}, [&](const OpenConnection& one) {
     return std::ranges::count(open, one.host, &OpenConnection::host);
   });
@@ -134,7 +134,7 @@ struct HttpServer::Inside {
     daemon = MHD_start_daemon(flags, settings.address.port(), nullptr, nullptr, &Inside::on_request,
                               this, MHD_OPTION_EXTERNAL_LOGGER, &note_complaint, &complaints,
                               MHD_OPTION_NOTIFY_CONNECTION, &note_connection, &open, MHD_OPTION_SOCK_ADDR, address.get(), MHD_OPTION_CONNECTION_LIMIT,
-                              static_cast<unsigned>(limits::http_connections_max),
+                              static_cast<unsigned>(limits::http_connections_max + 1),
                               MHD_OPTION_CONNECTION_TIMEOUT, static_cast<unsigned>(timeout),
                               MHD_OPTION_CONNECTION_MEMORY_LIMIT, connection_bytes_max,
                               MHD_OPTION_CLIENT_DISCIPLINE_LVL, 1, MHD_OPTION_END);

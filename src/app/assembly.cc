@@ -429,7 +429,7 @@ core::Result<void> Assembly::Inside::reload_users() {
 
 void Assembly::Inside::reload() {
   if (shutdown->has_begun()) return;
-  if (was_ready) supervisor.reloading();
+  if (was_serving) supervisor.reloading();
   const auto level = settings.log.level;
   const auto changes = configuration.read_again();
   if (!changes) {
@@ -453,7 +453,7 @@ void Assembly::Inside::reload() {
               loop.now().wall);
     log.set_least(settings.log.level);
   }
-  if (was_ready) supervisor.ready();
+  if (was_serving) supervisor.ready();
 }
 
 void Assembly::Inside::on_signal() {
@@ -510,7 +510,7 @@ void Assembly::Inside::housekeep() {
                                        : "equal with " + std::to_string(equal) + " of " +
                                              std::to_string(status.members.size() - 1) + " peers");
   if (disk->is_alive()) {
-    was_ready ? supervisor.alive() : supervisor.still_starting(status.why_not_ready());
+    was_serving ? supervisor.alive() : supervisor.still_starting(status.why_not_ready());
   }
   housekeeping.arm(loop.now().instant +
                    (status.is_running() ? housekeeping_interval : starting_interval));

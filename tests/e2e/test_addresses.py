@@ -69,6 +69,15 @@ def run(hosts, checks):
             done = host.cli("meet", f"{NETWORK}.71:7381", "--yes")
             equal(done.returncode, 0, done.stdout + done.stderr)
         wait_linked(hosts)
+    if pathlib.Path("/proc/net/if_inet6").exists():
+        with checks.case("hosts with only IPv6 need no settings"):
+            for number, host in enumerate(hosts, 1):
+                host.run("ip", "address", "add", f"fd00::{number}/64", "dev", "eth0", "nodad")
+            restart(hosts, [None, None, None])
+            for host in rest:
+                host.cli("meet", "[fd00::1]:7381", "--yes", check=True)
+            wait_linked(hosts)
+            first.cli("invite", check=True)
 
 
 def main():

@@ -115,6 +115,11 @@ def bad_archives():
 
 
 def interruptions():
+    with checks.case("the snapshot ends with the connection that has asked for it"):
+        with node.connect() as client:
+            snapshot = client.command("STARLING", "BACKUP")
+            assert os.path.exists(snapshot)
+        wait_until(lambda: not os.path.exists(snapshot), 10, "the removal")
     with checks.case("a slow, stalled or vanished reader leaves no snapshot, and disturbs no other"):
         backups = []
         for _ in range(3):

@@ -78,7 +78,10 @@ def run(cluster):
         check_return(cluster.nodes, b"3")
     with checks.case("a node that starts offline accepts writes at once, and becomes ready"):
         cluster.stop()
+        announced = a.log().count("ready to serve clients")
         a.start(peers__forget_after="5s").wait_running().redis("SET", "offline", 1)
+        wait_until(lambda: a.log().count("ready to serve clients") > announced, 120, a.log_tail)
+        assert a.is_ready(), "the log says so too early"
         equal(versions_when_ready(a), {b"3"})
     with checks.case("removed nodes that are a majority of their old roster are ready only after they have rejoined"), writes_on(a):
         for node in others:

@@ -69,6 +69,9 @@ def from_rdb_file(node, server, folder):
     server.pipeline([("FLUSHALL",), ("SELECT", 11), ("HSET", "saved", "f", "v"), ("ZADD", "board", 1.5, "m"), ("SAVE",)])
     (folder / "copy").mkdir()
     shutil.copy(folder / "redis/dump.rdb", folder / "copy")
+    (folder / "appendonly.aof").write_bytes(b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n")
+    for file in "copy/dump.rdb", "appendonly.aof":
+        assert "load it into a redis-server" in node.cli("import", folder / file).stderr, file
     start, read, stop = code_of("from-redis.md", "From an RDB file").splitlines()
     environment = os.environ | {"STARLING_ADDR": str(node.socket_path),
                                 "PATH": f"{pathlib.Path(node.cluster.binary('starling')).parent}:{os.environ['PATH']}"}

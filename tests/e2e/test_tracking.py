@@ -41,6 +41,14 @@ def changes(cluster):
                 client.command(*read.split())
                 a.redis(*change.split())
                 equal(client.receive(), [b"invalidate", [b"k"]])
+    for host, writes, reply in [(a, ["SADD w m", "SREM w m"], None), (b, ["RPUSH w m", "LREM w 0 m"], None),
+                                  (b, ["SET w v PX 1"], None), (b, ["SREM w m", "SADD w2 m"], [])]:
+        with checks.case(f"after WATCH and {writes}, EXEC returns {reply}"), b.connect() as client, host.connect() as writer:
+            client.command("WATCH", "w")
+            for write in writes:
+                writer.pipeline([write.split(), ("WAIT", 1, 0)])
+            wait_until(lambda: not b.redis("EXISTS", "w"), 10, "the end of the key")
+            equal(client.pipeline([("MULTI",), ("EXEC",)])[1], reply)
     for write in [("SET", "brief", "v", "PX", 300), ("HSETEX", "brief", "PX", 300, "FIELDS", 1, "f", "v")]:
         with checks.case(f"a TTL of {write[0]} invalidates its key, also if the writer skips its own writes"), tracking(b, "NOLOOP") as client:
             client.pipeline([("MULTI",), write, ("EXISTS", "brief"), ("EXEC",)])

@@ -73,6 +73,7 @@ TEST_CASE("depth and number of items are limited before the parser sees them") {
   CHECK(error_of("[" + many("'='.") + "a]").contains("dotted name"));
   CHECK(error_of("a = [" + many("1,") + "]").contains("more than 1000 names"));
   CHECK(error_of("a = \"" + many("\\n") + "\"").contains("escapes"));
+  CHECK(error_of(many("#\n#\n#\n")).contains("more than 2000 lines"));
   CHECK(error_of("a = '[[[[[[[[[.........' # {{{{{{{{{.........").empty());
   // After an error, the parser must not go on within the string.
   CHECK(error_of("a b '''\nc = " + many("[[") + "'''").starts_with("starling.toml:1: "));

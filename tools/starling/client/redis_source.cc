@@ -43,15 +43,21 @@ std::unexpected<Trouble> server_is_odd() {
   return trouble("the server does not answer as Redis does");
 }
 
+std::string remedy_for_refusal(const std::string& command, const std::string& error) {
+  if (error.starts_with("NOAUTH") || command == "AUTH")
+    return "the same command behind REDISCLI_AUTH=PASSWORD; with a user: redis://USER@HOST";
+  if (error.starts_with("OOM")) return "raise maxmemory on the server, then the same command again";
+  if (error.starts_with("LOADING")) return "the same command when the server has loaded its data";
+  return "check that it is Redis 6 or newer, and that this user may read all keys and use INFO, "
+         "PING, MULTI, SUBSCRIBE and CLIENT; or load its RDB file into another redis-server";
+}
+
 std::unexpected<Trouble> refusal_of(const std::string& command, const std::string& error) {
-  const bool is_login = error.starts_with("NOAUTH") || command == "AUTH";
   // A server may repeat the arguments of a command that it refuses.
   const bool may_repeat = command == "AUTH" && !error.starts_with("WRONGPASS");
   return trouble(
       "the Redis server has refused " + command + (may_repeat ? "" : ": " + shortened(error, 200)),
-      is_login ? "the same command behind REDISCLI_AUTH=PASSWORD; with a user: redis://USER@HOST"
-               : "check that it is Redis 6 or newer, and that this user may read all "
-                 "keys and use INFO, PING, MULTI, SUBSCRIBE and CLIENT");
+remedy_for_refusal(command, error));
 }
 
 // Sends commands together. Fails if the server refuses one.

@@ -21,6 +21,13 @@ constexpr std::uint64_t command_bytes_max = 2 * word_bytes_max + part_bytes_max;
 constexpr const char* checksum_word = "sha256 ";
 constexpr std::size_t length_digits_max = 20;
 
+// Until its first checksum, a damaged export cannot be told from an AOF.
+std::string remedy_for_file(std::uint64_t checked_bytes) {
+  if (checked_bytes > 0) return "export or copy it again";
+  return "if starling export has written this file, export or copy it again. If it is an RDB or "
+         "AOF file, load it into a redis-server, and name that: redis://HOST:PORT";
+}
+
 // 0: no export has this command.
 std::size_t words_max(std::string_view name) {
   if (name == stream_type.adds) return 3 + 2 * entry_fields_max;
@@ -291,12 +298,12 @@ Outcome<std::string> ExportReader::take_word() {
 std::unexpected<Trouble> ExportReader::ended_early() const {
   return trouble("the file is incomplete: it ends after " + plural(keys_, "key", "keys") +
                      ", at byte " + std::to_string(position()) + ", without the end mark",
-                 "export or copy it again");
+                 remedy_for_file(checked_));
 }
 
 std::unexpected<Trouble> ExportReader::damaged(const std::string& what) const {
   return trouble("command at byte " + std::to_string(begin_) + ": " + what,
-                 "export or copy it again: it must be a file that starling export has written");
+                 remedy_for_file(checked_));
 }
 
 }
