@@ -76,7 +76,8 @@ struct OpenConnection {
 void note_connection(void* context, MHD_Connection* connection, void**,
                      MHD_ConnectionNotificationCode code) {
   auto& open = *static_cast<std::vector<OpenConnection>*>(context);
-  const int socket = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+  const int socket =
+      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
   std::erase_if(open, [socket](const OpenConnection& one) { return one.socket == socket; });
   if (code != MHD_CONNECTION_NOTIFY_STARTED) return;
   const auto* const info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
@@ -131,13 +132,13 @@ struct HttpServer::Inside {
     unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_THREAD_SAFETY | MHD_USE_ERROR_LOG;
     if (!settings.address.is_ipv4()) flags |= MHD_USE_IPv6;
     const auto timeout = std::chrono::seconds{limits::http_timeout}.count();
-    daemon = MHD_start_daemon(flags, settings.address.port(), nullptr, nullptr, &Inside::on_request,
-                              this, MHD_OPTION_EXTERNAL_LOGGER, &note_complaint, &complaints,
-                              MHD_OPTION_NOTIFY_CONNECTION, &note_connection, &open, MHD_OPTION_SOCK_ADDR, address.get(), MHD_OPTION_CONNECTION_LIMIT,
-                              static_cast<unsigned>(limits::http_connections_max + 1),
-                              MHD_OPTION_CONNECTION_TIMEOUT, static_cast<unsigned>(timeout),
-                              MHD_OPTION_CONNECTION_MEMORY_LIMIT, connection_bytes_max,
-                              MHD_OPTION_CLIENT_DISCIPLINE_LVL, 1, MHD_OPTION_END);
+    daemon = MHD_start_daemon(
+        flags, settings.address.port(), nullptr, nullptr, &Inside::on_request, this,
+        MHD_OPTION_EXTERNAL_LOGGER, &note_complaint, &complaints, MHD_OPTION_NOTIFY_CONNECTION,
+        &note_connection, &open, MHD_OPTION_SOCK_ADDR, address.get(), MHD_OPTION_CONNECTION_LIMIT,
+        static_cast<unsigned>(limits::http_connections_max + 1), MHD_OPTION_CONNECTION_TIMEOUT,
+        static_cast<unsigned>(timeout), MHD_OPTION_CONNECTION_MEMORY_LIMIT, connection_bytes_max,
+        MHD_OPTION_CLIENT_DISCIPLINE_LVL, 1, MHD_OPTION_END);
     if (daemon == nullptr) {
       std::string why = complaints.last.data();
       while (why.ends_with('\n')) why.pop_back();

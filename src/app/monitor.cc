@@ -31,7 +31,8 @@ constexpr node::ClientId own_id{~std::uint64_t{0}};
 
 }
 
-std::string Monitor::json(const views::Measurements& measured, core::Now now, views::KeyNames names) {
+std::string Monitor::json(const views::Measurements& measured, core::Now now,
+                          views::KeyNames names) {
   looked_at_ = now.instant;
   return views::monitor_json(measured, sights_, now, names);
 }

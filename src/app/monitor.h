@@ -31,7 +31,8 @@ class Monitor {
   void on_time(const views::Measurements& measured, core::Now now);
 
   // Call it for each request of a live view: comparisons run only for some seconds after that.
-  std::string json(const views::Measurements& measured, core::Now now, views::KeyNames names = views::KeyNames::shown);
+  std::string json(const views::Measurements& measured, core::Now now,
+                   views::KeyNames names = views::KeyNames::shown);
   const views::History& history() const { return history_; }
 
   // None unless there was a survey lately.

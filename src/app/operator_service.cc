@@ -80,7 +80,8 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::InvitationRe
 
 // The node knows only that no link has come up. This adds the error of the proxy.
 void OperatorService::meet(node::LocalMeet request) {
-  request.reply_to.answer = [this, request, began = parts_.loop.now().instant](node::LocalReply reply) {
+  request.reply_to.answer = [this, request,
+                             began = parts_.loop.now().instant](node::LocalReply reply) {
     auto* const result = std::get_if<node::AdminResult>(&reply);
     const auto& failures = parts_.links.proxy_failures();
     const auto failure = failures.find(request.address);
@@ -164,18 +165,18 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::BackupReques
       reply_to.answer(std::move(reply));
     };
   }
-  answer_from_worker(is_backing_up_, answer,
-                     [this, folder = request.folder, manifest = std::move(manifest)] {
-                       if (folder.empty()) {
-                         const auto made = back_up_for_client(
-                             parts_.store, parts_.configuration.settings().data_dir, manifest);
-                         return made ? node::AdminResult{true, *made}
-                                     : node::AdminResult{false, made.error().detail};
-                       }
-                       const auto made = back_up(parts_.store, folder, manifest);
-                       return made ? node::AdminResult{true, "backed up into " + folder}
-                                   : node::AdminResult{false, made.error().detail};
-                     });
+  answer_from_worker(
+      is_backing_up_, answer, [this, folder = request.folder, manifest = std::move(manifest)] {
+        if (folder.empty()) {
+          const auto made =
+              back_up_for_client(parts_.store, parts_.configuration.settings().data_dir, manifest);
+          return made ? node::AdminResult{true, *made}
+                      : node::AdminResult{false, made.error().detail};
+        }
+        const auto made = back_up(parts_.store, folder, manifest);
+        return made ? node::AdminResult{true, "backed up into " + folder}
+                    : node::AdminResult{false, made.error().detail};
+      });
 }
 
 // If the workers are busy, the end of the next client tries again.

@@ -8,10 +8,10 @@
 #include "config/limits.h"
 #include "config/nearest.h"
 #include "config/values.h"
-#include "net/host_addresses.h"
 #include "core/limits.h"
 #include "identity/invitation.h"
 #include "membership/founding.h"
+#include "net/host_addresses.h"
 
 namespace starling::config {
 namespace {

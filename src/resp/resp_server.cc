@@ -50,8 +50,8 @@ struct Client {
   std::unique_ptr<identity::SecureStream> stream;
   Connection connection;
   std::unique_ptr<ClientGate::Place> tls_place;  // Null in clear.
-  std::uint64_t blocked_by = 0;  // Connection::blocked_by() at the last tick.
-  core::Instant blocked_at;      // The first tick at which it was so.
+  std::uint64_t blocked_by = 0;                  // Connection::blocked_by() at the last tick.
+  core::Instant blocked_at;                      // The first tick at which it was so.
   bool is_touched = false;
   bool is_awaiting = false;       // Listed in `awaiting`.
   bool is_held_up = false;        // Listed in `held_up`.
@@ -108,26 +108,26 @@ struct RespServer::Inside {
   }
 
   net::Acceptor acceptor(Via via, std::string local, std::optional<Encryption> encryption) {
-    return
-        [this, via, local = std::move(local), encryption](std::unique_ptr<net::ByteStream> stream) {
-          const auto reserve = via == Via::unix_socket ? limits::operators_max : 0;
-          // An address such as 0.0.0.0 also takes the programs of this host.
-          const auto peer = encryption ? net::SocketAddress::parse(stream->peer()) : std::nullopt;
-          const bool is_encrypted = encryption && !(peer && peer->is_loopback());
-          if (clients.size() + tls_gate.waiting() >= service.settings.clients_max + reserve) {
-            return turn_away(std::move(stream), is_encrypted);
-          }
-          if (is_encrypted) {
-            const auto host = peer.value_or(net::SocketAddress{}).ip();
-            tls_gate.add({std::move(stream), *encryption}, {host.begin(), host.end()},
-                         loop.now().instant);
-            return start_handshakes();
-          }
-          const auto dialled = via == Via::tcp ? stream->local() : local;
-          welcome(std::make_unique<identity::SecureStream>(nullptr, std::move(stream), nullptr,
-                                                           traffic),
-                  via, dialled);
-        };
+    return [this, via, local = std::move(local),
+            encryption](std::unique_ptr<net::ByteStream> stream) {
+      const auto reserve = via == Via::unix_socket ? limits::operators_max : 0;
+      // An address such as 0.0.0.0 also takes the programs of this host.
+      const auto peer = encryption ? net::SocketAddress::parse(stream->peer()) : std::nullopt;
+      const bool is_encrypted = encryption && !(peer && peer->is_loopback());
+      if (clients.size() + tls_gate.waiting() >= service.settings.clients_max + reserve) {
+        return turn_away(std::move(stream), is_encrypted);
+      }
+      if (is_encrypted) {
+        const auto host = peer.value_or(net::SocketAddress{}).ip();
+        tls_gate.add({std::move(stream), *encryption}, {host.begin(), host.end()},
+                     loop.now().instant);
+        return start_handshakes();
+      }
+      const auto dialled = via == Via::tcp ? stream->local() : local;
+      welcome(
+          std::make_unique<identity::SecureStream>(nullptr, std::move(stream), nullptr, traffic),
+          via, dialled);
+    };
   }
 
   void start_handshakes() {
@@ -147,10 +147,11 @@ struct RespServer::Inside {
     auto& client = *clients.emplace(id, std::move(made)).first->second;
     client.tls_place = std::move(tls_place);
     client.stream->start(
-        {.on_ready = [this, &client] {
-           client.tls_place->end_handshake();
-           next_turn.signal();
-         },
+        {.on_ready =
+             [this, &client] {
+               client.tls_place->end_handshake();
+               next_turn.signal();
+             },
          .on_bytes = [this, &client](core::BytesView bytes) { receive(client, bytes); },
          .on_drained = [this, &client] { touch(client); },
          .on_ended =

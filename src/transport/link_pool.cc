@@ -744,8 +744,9 @@ struct LinkPool::Inside final : LinkOwner {
     const auto now = loop.now().instant;
     std::erase_if(proxy_errors,
                   [&](const auto& one) { return now >= one.second + limits::proxy_error_pause; });
-    std::erase_if(proxy_failures,
-                  [&](const auto& one) { return now >= one.second.at + limits::proxy_error_pause; });
+    std::erase_if(proxy_failures, [&](const auto& one) {
+      return now >= one.second.at + limits::proxy_error_pause;
+    });
     proxy_failures[address] = {why, now};
     if (proxy_errors.emplace(why, now).second) {
       options.on_proxy_error("cannot reach " + address + " through " + why);

@@ -93,7 +93,7 @@ struct Daemon {
   std::map<core::NodeId, LinkCost> link_costs;
   std::uint64_t link_queue_bytes = 0;                  // Gauge.
   std::map<core::NodeId, core::Duration> round_trips;  // The current round-trip time of each link.
-  std::map<std::string, std::string> proxy_errors{};  // By the address that was dialled.
+  std::map<std::string, std::string> proxy_errors{};   // By the address that was dialled.
   std::uint64_t dropped_queue_full = 0;
   std::uint64_t dropped_no_link = 0;
   // Connections and messages on the peer port that were refused, by reason.

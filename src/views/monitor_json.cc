@@ -189,7 +189,8 @@ Json conflicts_array(const Sights& sights, const MemberNames& names) {
 
 }
 
-std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now, KeyNames names) {
+std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now,
+                         KeyNames names) {
   const auto& node = from.node;
   Json json{{"type", "monitor"}, {"time_ms", now.wall.ms}};
   json["node"] = {{"id", core::to_text(node.id)},

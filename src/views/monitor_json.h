@@ -47,6 +47,7 @@ inline constexpr std::size_t members_shown_max = 32;
 // `hidden` leaves the lists of differing keys and of lost writes empty. Their numbers stay.
 enum class KeyNames { shown, hidden };
 
-std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now, KeyNames names = KeyNames::shown);
+std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now,
+                         KeyNames names = KeyNames::shown);
 
 }

@@ -119,7 +119,9 @@ struct KeysChanged {
   // Further keys have expired, and `touched` will name them late or never.
   bool has_late_expiries = false;
 
-  bool is_empty() const { return changes.empty() && touched.empty() && !has_more && !has_late_expiries; }
+  bool is_empty() const {
+    return changes.empty() && touched.empty() && !has_more && !has_late_expiries;
+  }
 };
 
 // An answer to an application: call `answer` with it. Answers may come in another order than the

@@ -14,10 +14,10 @@
 #include "resp/dispatch/operations.h"
 #include "resp/operator/text_operation.h"
 #include "resp/operator/vote_operation.h"
-#include "views/report_json.h"
 #include "resp/protocol/numbers.h"
 #include "views/membership_json.h"
 #include "views/precedent_json.h"
+#include "views/report_json.h"
 
 namespace starling::resp::commands {
 namespace {

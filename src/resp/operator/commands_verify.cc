@@ -16,7 +16,8 @@ namespace {
 class VerifyOperation final : public AskingOperation {
  public:
   // `keys`: what the whole check is about. `range`: what is left of its present stage.
-  VerifyOperation(Caller caller, core::Range keys, core::Range range, std::uint64_t cursor, bool repairs)
+  VerifyOperation(Caller caller, core::Range keys, core::Range range, std::uint64_t cursor,
+                  bool repairs)
       : AskingOperation{caller},
         verification_{caller.session.verification},
         cursor_{cursor},
@@ -44,7 +45,8 @@ class VerifyOperation final : public AskingOperation {
     if (cursor_ == 0) verification_.emplace();
     if (!verification_ || verification_->cursor != cursor_) return;
     using node::Verified;
-    for (const auto count : {&Verified::leaves, &Verified::leaves_wrong, &Verified::records, &Verified::bytes,
+    for (const auto count :
+         {&Verified::leaves, &Verified::leaves_wrong, &Verified::records, &Verified::bytes,
           &Verified::corrupt, &Verified::counts, &Verified::counts_wrong}) {
       verification_->totals.*count += step.*count;
     }
@@ -95,7 +97,8 @@ std::unique_ptr<Operation> starling_verify(Caller caller, Request& request, Repl
     if (rest) range = *rest;
   }
   if (!wrong.empty()) return refuse(reply, wrong);
-  return std::make_unique<VerifyOperation>(caller, std::move(keys), std::move(range), *cursor, repairs);
+  return std::make_unique<VerifyOperation>(caller, std::move(keys), std::move(range), *cursor,
+                                           repairs);
 }
 
 Rows verify_rows() {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "replica/limits.h"
 #include "core/key.h"
+#include "replica/limits.h"
 #include "unit/node/fake_pair.h"
 
 namespace starling::node::expiries_test {

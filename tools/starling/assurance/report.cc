@@ -51,7 +51,8 @@ Outcome<Exit> run(const Report& command, Context context) {
   // The node signs the result of the verification that ran on the same connection.
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
-  const auto is_sound = command.is_full ? is_store_sound(*client, context.output) : Outcome<bool>{true};
+  const auto is_sound =
+      command.is_full ? is_store_sound(*client, context.output) : Outcome<bool>{true};
   if (!is_sound) return std::unexpected(is_sound.error());
   std::vector<std::string> request{"STARLING", "REPORT", std::to_string(minutes)};
   if (command.is_full) request.emplace_back("FULL");

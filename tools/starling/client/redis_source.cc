@@ -57,7 +57,7 @@ std::unexpected<Trouble> refusal_of(const std::string& command, const std::strin
   const bool may_repeat = command == "AUTH" && !error.starts_with("WRONGPASS");
   return trouble(
       "the Redis server has refused " + command + (may_repeat ? "" : ": " + shortened(error, 200)),
-remedy_for_refusal(command, error));
+      remedy_for_refusal(command, error));
 }
 
 // Sends commands together. Fails if the server refuses one.

@@ -77,10 +77,11 @@ void report(const Findings& all, const Verify& command, Milliseconds took, Outpu
 Outcome<bool> is_store_sound(Client& client, Output& output) {
   const auto status = client.ask({"STARLING", "STATUS"});
   if (!status) return std::unexpected(status.error());
-  const auto all = verify(Verify{}, client, number_field(parse_json(status->text), "leaves"), output);
+  const auto all =
+      verify(Verify{}, client, number_field(parse_json(status->text), "leaves"), output);
   if (!all) return std::unexpected(all.error());
   output.note("verified " + plural(all->records, "record", "records") +
-                      (all->is_sound() ? ": sound" : ": not sound; see starling verify"));
+              (all->is_sound() ? ": sound" : ": not sound; see starling verify"));
   return all->is_sound();
 }
 

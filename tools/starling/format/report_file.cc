@@ -176,7 +176,8 @@ Sheet sheet_of(const Json& report) {
   for (const auto& line : part(report, "assurance"))
     sheet.facts.push_back(words(line, "label") + ": " + words(line, "text") + ".");
   if (const auto& verified = part(report, "verification"); verified.is_object()) {
-    sheet.facts.push_back("Verified " + plural(number_field(verified, "records"), "record", "records") +
+    sheet.facts.push_back("Verified " +
+                          plural(number_field(verified, "records"), "record", "records") +
                           (is_true(verified, "sound") ? ": sound." : ": not sound."));
   }
   return sheet;
