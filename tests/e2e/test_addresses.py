@@ -72,8 +72,10 @@ def run(hosts, checks):
     if pathlib.Path("/proc/net/if_inet6").exists():
         with checks.case("hosts with only IPv6 need no settings"):
             for number, host in enumerate(hosts, 1):
+                move(host, None)
                 host.run("ip", "address", "add", f"fd00::{number}/64", "dev", "eth0", "nodad")
-            restart(hosts, [None, None, None])
+                host.stop()
+                host.start()
             for host in rest:
                 host.cli("meet", "[fd00::1]:7381", "--yes", check=True)
             wait_linked(hosts)

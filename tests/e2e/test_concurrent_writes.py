@@ -131,6 +131,14 @@ def main():
             change_beside_touches(cluster, is_partitioned=True)
         with checks.case("renewing a large session does not send it again"):
             renew_a_large_session(cluster)
+        with checks.case("the HTTP port names the keys of conflicts only on a node without users"):
+            node = cluster.nodes[0]
+            wait_until(lambda: node.json("/api/v1/monitor")["conflicts"], 10, "conflicts on the page")
+            (users := pathlib.Path(folder, "users")).write_text("user default on nopass ~* +@all\n")
+            node.stop()
+            node.start(resp__acl_file=str(users)).wait_ready()
+            wait_until(lambda: b"lost_origin" in node.redis("STARLING", "MONITOR"), 10, "conflicts for the operator")
+            equal(node.json("/api/v1/monitor")["conflicts"], [])
     checks.end()
 
 

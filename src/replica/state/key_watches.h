@@ -3,6 +3,7 @@
 // key that was created and then emptied, or has expired, looks as it did before.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 
