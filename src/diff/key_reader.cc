@@ -117,9 +117,9 @@ Content KeyReader::end_element(core::BytesView element, core::Kind kind) {
   }
   read.state.type = types::type_of(kind);
   read.state.expiry_ms = reading.expiry_ms;
-  auto& [count, newest, values_hash, ttls_hash] = types_[std::to_underlying(read.state.type)];
+  auto& [count, values_hash, ttls_hash] = types_[std::to_underlying(read.state.type)];
   const auto name_hash = core::mix(merkle::value_hash(element));
-  newest = std::max(newest, reading.newest);
+  winning_type_ = std::max(winning_type_, read.state.type);
   // The marker of a stream only makes the key exist.
   if (kind == core::Kind::entry && core::split_element(element).escaped == types::stream_marker)
     return {};
@@ -142,14 +142,11 @@ Content KeyReader::string_content() const {
   return read;
 }
 
-// Of several types, clients see the one that was written last.
 Content KeyReader::content() const {
-  const auto* const last = std::ranges::max_element(types_, {}, &OfType::newest);
-  const auto type = static_cast<Type>(last - types_.data());
   Content read;
-  if (type != Type::none && type != Type::string) {
-    read = {
-        {type, last->count, collection_end_ms_.value_or(0)}, last->values_hash, last->ttls_hash};
+  if (winning_type_ > Type::string) {
+    const auto& [count, values_hash, ttls_hash] = types_[std::to_underlying(winning_type_)];
+    read = {{winning_type_, count, collection_end_ms_.value_or(0)}, values_hash, ttls_hash};
   } else if (string_ || gain_) {
     read = string_content();
   }

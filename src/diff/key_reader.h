@@ -52,7 +52,6 @@ class KeyReader {
  private:
   struct OfType {
     std::uint64_t count = 0;
-    core::Stamp newest{};
     std::uint64_t values_hash = 0;
     std::uint64_t ttls_hash = 0;
   };
@@ -73,6 +72,7 @@ class KeyReader {
   std::optional<std::uint64_t> any_end_ms_;
   std::optional<std::uint64_t> collection_end_ms_;
   std::array<OfType, std::to_underlying(types::Type::stream) + 1> types_{};
+  types::Type winning_type_ = types::Type::none;
   std::optional<types::Decimal> gain_;
   types::Reading reading_;  // The open element.
   core::Bytes own_value_;   // Of its own record.

@@ -254,7 +254,9 @@ void TypeCount::add(Type type, const core::Stamp& written) {
 }
 
 Type TypeCount::type() const {
-  return static_cast<Type>(std::ranges::max_element(newest) - newest.begin());
+  auto last = newest.size() - 1;
+  while (last > 0 && newest[last] == core::Stamp{}) --last;
+  return static_cast<Type>(last);
 }
 
 bool TypeCount::has_two() const {

@@ -108,7 +108,7 @@ std::optional<Value> preview_of(const std::optional<Value>& value);
 // Stands for the stamp of a string: any live element or share decides the type before it.
 inline constexpr core::Stamp rank_of_string{{1}, {}};
 
-// Finds the type of a key from its live items: that which was written last.
+// Finds the type of a key from its live items: see types::Type.
 struct TypeCount {
   std::array<core::Stamp, std::to_underlying(types::Type::stream) + 1> newest{};  // By type.
 

@@ -39,6 +39,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::forgotten:
       return "it was removed from the cluster";
     case Refusal::record_ahead:
+    case Refusal::value_in_transit:
     case Refusal::corrupt:
     case Refusal::too_large:
     case Refusal::too_many_elements:

@@ -1,5 +1,7 @@
 #include "ports/rescue_list.h"
 
+#include "core/key.h"
+
 namespace starling::ports {
 namespace {
 
@@ -15,6 +17,29 @@ core::Bytes with_zeros_escaped(core::BytesView key) {
   return escaped;
 }
 
+// It precedes the mark, so that counting needs only the places.
+constexpr char pop_tag = 'p';
+
+bool may_be_pop(core::BytesView key, const core::RecordHead& head) {
+  if (!head.tombstone || !core::is_element(key)) return false;
+  const auto kind = core::split_element(key).kind;
+  return kind == core::Kind::item || kind == core::Kind::scored || kind == core::Kind::entry;
+}
+
+bool is_unsent_pop(core::BytesView place) {
+  return place.size() >= 2 && place[place.size() - 2] == pop_tag && mark_at(place) == Mark::unsent;
+}
+
+}
+
+void RescueCount::add(core::BytesView place) {
+  ++of(mark_at(place));
+  if (is_unsent_pop(place)) ++pops;
+}
+
+void RescueCount::remove(core::BytesView place) {
+  if (auto& count = of(mark_at(place)); count > 0) --count;
+  if (is_unsent_pop(place) && pops > 0) --pops;
 }
 
 core::Bytes rescue_place(core::BytesView key, const core::RecordHead& head, Mark mark) {
@@ -25,6 +50,7 @@ core::Bytes rescue_place(core::BytesView key, const core::RecordHead& head, Mark
       for (int shift = 56; shift >= 0; shift -= 8) place += static_cast<char>(number >> shift);
     }
   }
+  place += may_be_pop(key, head) ? pop_tag : '\0';
   place += static_cast<char>(mark);
   return place;
 }

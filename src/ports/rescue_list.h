@@ -28,7 +28,11 @@ struct Rescued {
 struct RescueCount {
   std::uint64_t unsent = 0;
   std::uint64_t unmarked = 0;
+  // The unsent entries that remove an element of a list, sorted set or stream.
+  std::uint64_t pops = 0;
 
+  void add(core::BytesView place);
+  void remove(core::BytesView place);
   std::uint64_t& of(Mark mark) { return mark == Mark::unsent ? unsent : unmarked; }
   std::uint64_t total() const { return unsent + unmarked; }
 };

@@ -19,12 +19,10 @@ inline constexpr std::size_t run_gaps_max = 1000;
 inline constexpr std::uint64_t rollbacks_logged_max = 100;
 
 // ---- elements ---------------------------------------------------------------------------------
-// A SET or DEL itself amends the shares among this many records. A sweep amends the rest.
+// A replacement itself amends the shares among this many records. A sweep amends the rest.
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
 // An element gets a mark (types/README.md) if so many dead shares lie before its live ones.
 inline constexpr std::size_t dead_shares_max = 16;
-// A write of an element also replaces the expired increments in so many records before its mark.
-inline constexpr std::size_t shares_before_mark = 32;
 // A call that would write more entries of a name index drops that index.
 inline constexpr std::size_t names_at_once_max = 1024;
 // The work of one run of a call: some 100 ms, for which all other clients wait. A unit is about

@@ -270,8 +270,8 @@ core::Result<std::optional<core::Bytes>> RocksStore::read_meta(ports::Meta key) 
 
 core::Result<ports::RescueCount> RocksStore::count_rescued() const {
   ports::RescueCount count;
-  const auto walked = inside_->reader->walk(
-      rescue, core::all_keys(), [&](auto place, auto) { ++count.of(ports::mark_at(place)); });
+  const auto walked =
+      inside_->reader->walk(rescue, core::all_keys(), [&](auto place, auto) { count.add(place); });
   if (!walked) return std::unexpected(walked.error());
   return count;
 }

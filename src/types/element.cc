@@ -271,6 +271,17 @@ core::Bytes name_index_key(core::BytesView base, std::uint64_t epoch, core::Byte
   return begin_of_index(base, epoch, Kind::member).append(element.substr(1 + base.size()));
 }
 
+core::Bytes Mark::encode() const {
+  return core::little_endian(epoch) + core::little_endian(live_from.value) +
+         core::little_endian(untaken_from.value) + (is_clearing ? '\1' : '\0');
+}
+
+Mark Mark::decode(core::BytesView bytes) {
+  if (bytes.size() != 25) return {};
+  const auto reading = [&](std::size_t at) { return core::Hlc{core::little_endian_at(bytes, at)}; };
+  return {core::little_endian_at(bytes), reading(8), reading(16), bytes[24] != 0};
+}
+
 core::Bytes mark_key(core::BytesView base, core::BytesView element) {
   return name_index_key(base, ~std::uint64_t{0}, element);
 }

@@ -24,6 +24,8 @@
 
 namespace starling::types {
 
+// If a key has live data of several types, clients see the last in this order: README.md, "Two
+// types".
 enum class Type : std::uint8_t { none, string, hash, set, zset, list, stream };
 
 // As the command TYPE names it.
@@ -175,7 +177,18 @@ IndexEntry split_index_entry(core::BytesView begin, const Row& row);
 // The name index lists the live elements of a key that has many dead ones. `element` is the key of
 // an element, or a beginning of it that includes the base record.
 core::Bytes name_index_key(core::BytesView base, std::uint64_t epoch, core::BytesView element);
-// An element with many dead shares has an entry here: Indexes::counted_epoch, Reading::mark.
+// The local entry of an element that has many dead shares.
+struct Mark {
+  std::uint64_t epoch = 0;   // The next two members are valid while this is Indexes::counted_epoch.
+  core::Hlc live_from{};     // See Reading::mark.
+  core::Hlc untaken_from{};  // No share that sorts before this generation has a gain.
+  bool is_clearing = false;  // A sweep has yet to reset the shares between these two.
+
+  core::Bytes encode() const;
+  // Malformed bytes give an empty mark.
+  static Mark decode(core::BytesView bytes);
+  friend bool operator==(const Mark&, const Mark&) = default;
+};
 core::Bytes mark_key(core::BytesView base, core::BytesView element);
 // Ranks sort like their scores. No score has the rank 2^64 - 1.
 std::uint64_t rank_of_score(double score);

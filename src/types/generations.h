@@ -55,12 +55,6 @@ void prefer(std::optional<Candidate>& chosen, const Candidate& other);
 // get the same. `newest`: the largest id that has a TTL record here.
 core::Stamp new_generation(core::Hlc now, core::Hlc horizon, core::Hlc newest);
 
-// The generation is that of a string or value which this node has yet to get. Its TTL must not be
-// changed here, or it would end apart from its increments. `known`: the stamp at its place.
-constexpr bool awaits_value(const core::Stamp& id, const core::Stamp& known, core::Hlc horizon) {
-  return id.origin && id > known && id.hlc > horizon;
-}
-
 // ---- TTL records. `now` is a new stamp. ---------------------------------------------------------
 core::RecordHead ttl_record(std::uint64_t end_ms, const core::Stamp& now);
 // Repeats the TTL of a string or field for its increments, which may outlast it. It merges as that

@@ -16,11 +16,11 @@ constexpr std::array all_types{Type::string, Type::hash, Type::set,
                                Type::zset,   Type::list, Type::stream};
 
 // The stored form begins with a word: 17 bits of flags, 2 each for `counting` and `removal`, 3 for
-// `journaled_for`, 8 for the number of writers, and 32 that tell which numbers are not zero. Then
-// come these numbers, the generations, the writers, and `counted_to`. A generation is a mask of 2
-// bytes and its numbers; an empty mask ends the list. With the last flag, a second mask and the
-// numbers of lists and streams stand before the generations. A key with shares has `own_series`
-// before the writers.
+// `journaled_for`, 7 for the number of writers, 1 for `clears_marked`, and 32 that tell which
+// numbers are not zero. Then come these numbers, the generations, the writers, and `counted_to`. A
+// generation is a mask of 2 bytes and its numbers; an empty mask ends the list. With the last flag,
+// a second mask and the numbers of lists and streams stand before the generations. A key with
+// shares has `own_series` before the writers.
 constexpr std::size_t numbers_max = 32;
 constexpr std::size_t sequence_numbers_max = 16;
 constexpr int sequence_bit = 16;
@@ -178,11 +178,10 @@ bool KeyMetadata::has_two_types() const {
   return std::ranges::count_if(all_types, is_there) > 1;
 }
 
-Type KeyMetadata::newest_type(bool has_fields) const {
+Type KeyMetadata::winning_type(bool has_fields) const {
   auto found = Type::none;
   for (const auto type : all_types) {
-    if (of(type).count == 0 || (type == Type::hash && !has_fields)) continue;
-    if (found == Type::none || of(type).newest > of(found).newest) found = type;
+    if (of(type).count > 0 && (type != Type::hash || has_fields)) found = type;
   }
   return found;
 }
@@ -190,7 +189,7 @@ Type KeyMetadata::newest_type(bool has_fields) const {
 bool KeyMetadata::needs_sweep() const {
   return sweep.needs_recount() || sweep.blocks_calls() || sweep.is_removing() ||
          indexes.has_obsolete || sweep.may_release ||
-         (has_two_types() && sweep.journaled_for != newest_type());
+         (has_two_types() && sweep.journaled_for != winning_type());
 }
 
 bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
@@ -213,7 +212,7 @@ Type KeyMetadata::type_at(std::uint64_t now_ms) const {
     return one.is_read(now_ms) && !is_over(one.end_ms(), now_ms);
   };
   if (std::ranges::none_of(counts.generations, is_read)) return Type::none;
-  return newest_type(counts.expiring < of(Type::hash).count || now_ms < counts.last_expiry_ms);
+  return winning_type(counts.expiring < of(Type::hash).count || now_ms < counts.last_expiry_ms);
 }
 
 void KeyMetadata::check_invariants() const {
@@ -304,28 +303,16 @@ void KeyMetadata::end_generations(std::uint64_t now_ms, core::Hlc horizon) {
   if (counts.generations.empty()) return count_nothing();
   ++changes;
   // An element may have parts in several generations. A share of a counter stands alone.
-  if (elements() > 0) sweep.request_recount();
-  // A call that has set a TTL in the past reads on before that recount. It has ended every
-  // generation but those of strings that have not arrived (awaits_value), which have only shares.
-  const auto may_have_elements = [&](const LiveGeneration& one) {
-    return one.is_read(now_ms) && !one.generation.id.origin;
-  };
-  if (elements() == 0 || std::ranges::none_of(counts.generations, may_have_elements))
-    count_only_shares();
-}
-
-// Requires that the listed generations have no live elements.
-void KeyMetadata::count_only_shares() {
+  if (elements() > 0) return sweep.request_recount();
   const auto before = of(Type::string).count;
   std::uint64_t shares = 0;
   for (const auto& one : counts.generations) shares += one.lasting;
   dead_weight += (before - std::min(before, shares)) * row_weight;
-  for (auto& type : counts.types) type.count = 0;
   of(Type::string).count = shares;
-  counts.expiring = stream.shown = stream.waiting = 0;
 }
 
-// An upper bound would decide the type or the TTL of the key, and other nodes may have another one.
+// Expired fields would count as a second type. Or an upper bound would decide the TTL of the key,
+// and other nodes may have another one.
 bool KeyMetadata::is_in_doubt(std::uint64_t now_ms) const {
   if (counts.first_expiry_ms == 0 || sweep.is_counting()) return false;
   if (counts.first_expiry_ms <= now_ms && has_two_types()) return true;
@@ -398,6 +385,7 @@ void KeyMetadata::begin_count() {
     fixed |= static_cast<std::uint64_t>(sweep.counting) << 17;
     fixed |= static_cast<std::uint64_t>(sweep.removal) << 19;
     fixed |= static_cast<std::uint64_t>(sweep.journaled_for) << 21 | writers.size() << 24;
+    fixed |= std::uint64_t{sweep.clears_marked} << 31;
     bit = 32;
     char* end = begin + sizeof fixed;
     visit_numbers(*this, [&](std::uint64_t number) {
@@ -502,7 +490,8 @@ KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
     entry.counts.generations.push_back(generation_of(numbers));
   }
   if (entry.has_shares) entry.own_series = take();
-  entry.writers.resize(fixed >> 24 & 0xFF);
+  entry.sweep.clears_marked = (fixed >> 31 & 1) != 0;
+  entry.writers.resize(fixed >> 24 & 0x7F);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};
   if (!bytes.empty()) entry.sweep.counted_to = bytes;
   if (!is_whole) entry = unknown_entry();

@@ -79,6 +79,7 @@ struct SweepState {
 
   // A SET or DEL of this node has yet to reset the shares that began up to here; zero: none.
   core::Hlc clears_up_to{};
+  bool clears_marked = false;  // The same for single elements: see Mark::is_clearing.
   Counting counting = Counting::exact;
   core::Bytes counted_to{};  // During a count, only the elements below this key are counted.
   Removal removal = Removal::none;
@@ -86,7 +87,7 @@ struct SweepState {
   bool may_release = false;         // Entries of a stream may have to wait no longer.
   Type journaled_for = Type::none;  // The elements that this type hides are in the journal.
 
-  bool is_clearing() const { return clears_up_to != core::Hlc{}; }
+  bool is_clearing() const { return clears_up_to != core::Hlc{} || clears_marked; }
   bool has_exact_counts() const { return counting == Counting::exact; }
   bool is_counting() const {
     return counting == Counting::running || counting == Counting::restart_due;
@@ -147,8 +148,8 @@ struct KeyMetadata {
   bool is_empty() const { return elements() == 0 && of(Type::string).count == 0; }
   // Two hosts have created the key with different types.
   bool has_two_types() const;
-  // The type that was written last. `has_fields`: not all fields have expired.
-  Type newest_type(bool has_fields = true) const;
+  // The type that hides all others. `has_fields`: not all fields have expired.
+  Type winning_type(bool has_fields = true) const;
   // The key counts for DBSIZE, and its base record does not.
   bool is_key() const { return !has_live_string && !is_empty(); }
   // When the first counted generation ends, or the last field with a TTL; 0: never.
@@ -203,7 +204,6 @@ struct KeyMetadata {
  private:
   void follow_floor(const core::Stamp& stamp);
   void end_generations(std::uint64_t now_ms, core::Hlc horizon);
-  void count_only_shares();
   bool is_in_doubt(std::uint64_t now_ms) const;
 };
 

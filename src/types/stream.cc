@@ -12,6 +12,7 @@ namespace starling::types {
 namespace {
 
 constexpr char entry_tag = 'e';
+constexpr char free_group_tag = 'f';
 constexpr char group_tag = 'g';
 constexpr std::size_t long_field = 255;  // In the place of a length: four bytes follow.
 constexpr std::size_t owner_name_bytes_max = 255;
@@ -53,13 +54,19 @@ core::Bytes entry_name(const core::Stamp& written) {
 
 core::Bytes group_name(core::BytesView group) { return core::Bytes(1, group_tag).append(group); }
 
+core::Bytes free_group_name(core::BytesView group) {
+  return core::Bytes(1, free_group_tag).append(group);
+}
+
+bool is_free_group(core::BytesView name) { return name.starts_with(free_group_tag); }
+
 std::optional<core::Stamp> entry_of_name(core::BytesView name) {
   if (name.size() != 17 || name[0] != entry_tag) return std::nullopt;
   return core::Stamp{{core::big_endian_at(name, 9)}, {core::big_endian_at(name, 1)}};
 }
 
 std::optional<core::BytesView> group_of_name(core::BytesView name) {
-  if (!name.starts_with(group_tag)) return std::nullopt;
+  if (!name.starts_with(group_tag) && !is_free_group(name)) return std::nullopt;
   return name.substr(1);
 }
 
@@ -98,9 +105,10 @@ bool is_stream_element(core::BytesView name, core::BytesView payload, const core
            read_fields(payload, fields) && !fields.empty() && fields.size() % 2 == 0;
   }
   if (!group_of_name(name)) return name == stream_marker && payload.empty();
+  if (name.size() > core::limits::short_name_bytes_max) return false;
+  if (is_free_group(name)) return payload.empty();
   const auto owner = owner_of(payload);
-  return name.size() <= core::limits::short_name_bytes_max && owner.id &&
-         owner.name.size() <= owner_name_bytes_max;
+  return owner.id && owner.name.size() <= owner_name_bytes_max;
 }
 
 std::optional<core::Hlc> awaited_by(const EntryPlace& entry) {

@@ -4,6 +4,7 @@
 //            name                  payload
 //   entry    'e' writer reading    the reading of the writer's previous entry; the fields
 //   group    'g' its name          the id of the node that owns it; that node's name
+//            'f' its name          nothing. The group is free: no consumer has used it yet
 //   marker   's'                   nothing. It lets a stream exist without entries
 
 #include <compare>
@@ -50,6 +51,8 @@ struct StreamState {
 inline constexpr core::BytesView stream_marker = "s";
 core::Bytes entry_name(const core::Stamp& written);
 core::Bytes group_name(core::BytesView group);
+core::Bytes free_group_name(core::BytesView group);
+bool is_free_group(core::BytesView name);
 // These two give none for the name of any other element.
 std::optional<core::Stamp> entry_of_name(core::BytesView name);
 std::optional<core::BytesView> group_of_name(core::BytesView name);

@@ -102,15 +102,54 @@ const core::Record* extreme(const Live& live, bool wants_largest) {
 
 // ---- unions and JSON ----------------------------------------------------------------------------
 
-std::string text_of_value(const Value& json) {
-  return json.dump(-1, ' ', false, Value::error_handler_t::replace);
+// The length of the string that `json` begins with, including both quotes.
+std::size_t quoted_length(core::BytesView json) {
+  std::size_t at = 1;
+  while (json[at] != '"') at += json[at] == '\\' ? 2 : 1;
+  return at + 1;
+}
+
+// The parser would round numbers. So each one passes through it as a string that begins with 'n',
+// and real strings begin with 's'. `json` is valid.
+std::string with_numbers_quoted(core::BytesView json) {
+  std::string quoted;
+  for (std::size_t length = 0; !json.empty(); json.remove_prefix(length)) {
+    if (json[0] == '"') {
+      length = quoted_length(json);
+      quoted.append("\"s").append(json.substr(1, length - 1));
+    } else if (json[0] == '-' || ('0' <= json[0] && json[0] <= '9')) {
+      length = std::min(json.find_first_not_of("+-.0123456789eE"), json.size());
+      quoted.append("\"n").append(json.substr(0, length)) += '"';
+    } else {
+      length = 1;
+      quoted += json[0];
+    }
+  }
+  return quoted;
+}
+
+// Reverses with_numbers_quoted().
+std::string text_of_value(const Value& value) {
+  const auto quoted = value.dump(-1, ' ', false, Value::error_handler_t::replace);
+  core::BytesView json = quoted;
+  std::string text;
+  for (auto at = json.find('"'); at != json.npos; at = json.find('"')) {
+    const auto length = quoted_length(json.substr(at));
+    const core::BytesView quote = json[at + 1] == 's' ? "\"" : "";
+    text.append(json.substr(0, at)).append(quote);
+    text.append(json.substr(at + 2, length - 3)).append(quote);
+    json.remove_prefix(at + length);
+  }
+  return text.append(json);
 }
 
 // The values of this type, the newest first.
 std::vector<Value> parse_all(const Live& live, Value::value_t type) {
   std::vector<Value> values;
   for (const auto* write : live) {
-    auto value = Value::parse(write->value, nullptr, false);
+    // The parser ignores all that follows a zero byte.
+    if (write->value.contains('\0') || !Value::accept(write->value)) continue;
+    auto value = Value::parse(with_numbers_quoted(write->value), nullptr, false);
     if (value.type() == type) values.push_back(std::move(value));
   }
   return values;

@@ -18,6 +18,7 @@ namespace {
 
 constexpr core::BytesView marker_label = "stream";
 constexpr core::BytesView group_label = "group:";
+constexpr core::BytesView free_group_label = "free-group:";
 constexpr std::pair<types::ListEnd, core::BytesView> push_labels[] = {
     {types::ListEnd::left, "left:"}, {types::ListEnd::right, "right:"}};
 constexpr const char* label_seconds = "%Y-%m-%dT%H:%M:%S";
@@ -87,7 +88,8 @@ core::Bytes element_label(types::Type type, core::BytesView name, const MemberNa
   if (type == types::Type::list) return item_label(name, names);
   if (type != types::Type::stream) return core::Bytes{name};
   if (const auto entry = types::entry_of_name(name)) return stamp_label(*entry, names);
-  if (const auto group = types::group_of_name(name)) return core::Bytes{group_label}.append(*group);
+  if (const auto group = types::group_of_name(name))
+    return core::Bytes{types::is_free_group(name) ? free_group_label : group_label}.append(*group);
   return core::Bytes{marker_label};
 }
 
@@ -97,6 +99,8 @@ std::optional<core::Bytes> element_of_label(types::Type type, core::BytesView la
   if (type != types::Type::stream) return core::Bytes{label};
   if (label == marker_label) return core::Bytes{types::stream_marker};
   if (label.starts_with(group_label)) return types::group_name(label.substr(group_label.size()));
+  if (label.starts_with(free_group_label))
+    return types::free_group_name(label.substr(free_group_label.size()));
   return stamp_of_label(label, names).transform(types::entry_name);
 }
 

@@ -42,6 +42,8 @@ def one_host(cluster, clock):
     a.redis("INCRBY", "hits", 100)
     b.redis("XGROUP", "CREATE", "log", "g", 0, "MKSTREAM")
     read_log = ("XREADGROUP", "GROUP", "g", "w", "STREAMS", "log", ">")
+    b.redis(*read_log)
+    b.redis("RPUSH", "queue", "finished")
     cluster.wait_equal()
     former = b.status()["id"]
     with checks.case("one of two hosts is years ahead: both accept writes and report it, and nothing expires on the other"):
@@ -52,7 +54,7 @@ def one_host(cluster, clock):
         b.redis("SET", "only here", "by the host ahead")
         for words in (("HSET", "user", "name", "Ada"), ("EXPIRE", "user", 1000), ("ZADD", "board", 1.5, "ada"),
                       ("INCRBY", "hits", 5), ("SADD", "retyped", "m"), ("RPUSH", "jobs", 1, 2), ("XADD", "log", "*", "n", 1), read_log,
-                      ("XADD", "new log", "*", "n", 1)):
+                      ("XADD", "new log", "*", "n", 1), ("LREM", "queue", 1, "finished")):
             b.redis(*words)
         wait_apart(a, b)
         for node in a, b:
@@ -82,6 +84,11 @@ def one_host(cluster, clock):
         cluster.wait_equal()
         equal(a.redis("GET", "configuration"), b"the real last word")
         equal(a.redis("GET", "only here"), b"by the host ahead")
+    with checks.case("no job is delivered while the list has the removal of one"):
+        with b.connect() as client:
+            contains(str(client.pipeline([read_log])[0]), "starling rescue list")
+        b.cli("rescue", "apply", "queue", "--yes", check=True)
+        equal((b.redis("LLEN", "queue"), b.redis(*read_log)), (0, None))
     with checks.case("elements on the list are added to their keys, and increments to their counters"):
         contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ", "jobs (item right:")
         b.redis("HSET", "retyped", "f", "v")

@@ -45,7 +45,8 @@ def values(node, *keys):
 
 
 def reading(a):
-    run(a, "RPUSH jobs b a b", "XADD orders * item 4711 count 2", "XGROUP CREATE orders billing 0", "XADD lost * n 0")
+    run(a, "RPUSH jobs b a b", "XADD orders * item 4711 count 2", "XGROUP CREATE orders billing 0", "XGROUP CREATECONSUMER orders billing w",
+        "XADD lost * n 0")
     with checks.case("get and scan"):
         equal(says(a, "get jobs --plain"), "0\tb\n1\ta\n2\tb\n")
         contains(says(a, "get orders"), "ID", "item=4711 count=2")
@@ -99,7 +100,8 @@ def next_second():
 
 
 def past(a, folder):
-    run(a, "RPUSH p:jobs 1 2 3 4", "XADD p:log * n 1", "XADD p:log * n 2", "XGROUP CREATE p:log g 0", "XADD p:empty MAXLEN 0 * n 1")
+    run(a, "RPUSH p:jobs 1 2 3 4", "XADD p:log * n 1", "XADD p:log * n 2", "XGROUP CREATE p:log g 0", "XGROUP CREATECONSUMER p:log g w",
+        "XADD p:empty MAXLEN 0 * n 1")
     before = next_second()
     run(a, "LPOP p:jobs", "LREM p:jobs 1 3", "DEL p:jobs p:empty", "XTRIM p:log MAXLEN 0", "RPUSH p:new job")
     undo = f"undo --prefix p: --since {before} --until {next_second()} --yes"

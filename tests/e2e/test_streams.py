@@ -92,11 +92,15 @@ def outages(cluster, entries):
 def two_hosts(cluster):
     office, shop = cluster.nodes[0], cluster.nodes[2]
     read = ("XREADGROUP", "GROUP", "mail", "w", "BLOCK", 60_000, "STREAMS", "s", ">")
-    with checks.case("ids cannot be chosen, and a group answers only on its host"):
+    with checks.case("ids cannot be chosen, and a group answers only on the host of its first consumer"):
         contains(refusal(shop, "XADD", "s", "5-1", "f", "v"), "ids belong to a host")
-        office.redis("XGROUP", "CREATE", "s", "mail", 0, "MKSTREAM")
-        wait_until(lambda: f"belongs to {office.name}" in refusal(shop, *read), 60, "the group on the shop")
-    with checks.case("ids and pending entries outlive a kill, and a delete that ends only older entries"):
+        shop.redis("XGROUP", "CREATE", "s", "mail", "$", "MKSTREAM")
+        wait_until(lambda: office.redis("EXISTS", "s") and office.redis("XINFO", "GROUPS", "s"), 60, "the group on the office")
+        contains(refusal(office, "XGROUP", "CREATE", "s", "mail", "$"), "BUSYGROUP")
+        equal(office.redis("XREADGROUP", "GROUP", "mail", "w", "STREAMS", "s", ">"), None)
+        wait_until(lambda: not shop.redis("XINFO", "GROUPS", "s"), 60, "the owner on the shop")
+        contains(refusal(shop, *read), f"belongs to {office.name}")
+    with checks.case("ids and pending entries outlive a kill, a producer's XGROUP CREATE, and a delete that ends only older entries"):
         office.redis("XADD", "t", "*", "n", "old")
         wait_until(lambda: shop.redis("XLEN", "t"), 60, "the entry on the shop")
         cluster.partition([shop.name], [node.name for node in cluster.nodes if node is not shop])
@@ -108,7 +112,9 @@ def two_hosts(cluster):
         office.redis("XGROUP", "CREATE", "t", "g", 0)
         office.redis("XREADGROUP", "GROUP", "g", "w", "STREAMS", "t", ">")
         restart(office)
+        shop.redis("XGROUP", "CREATE", "t", "g", "$", "MKSTREAM")
         cluster.heal()
+        cluster.wait_equal()
         wait_until(lambda: office.redis("XLEN", "t") == 1, 60, "the delete")
         [(_, (old, kept))] = office.redis("XREADGROUP", "GROUP", "g", "w", "STREAMS", "t", 0)
         equal((old[1], kept), (None, [new, [b"n", b"new"]]))

@@ -74,7 +74,7 @@ def differences(cluster, a, b):
         "HSET c:hash f lost g lost", "ZADD c:board 1.5 m", "HSET c:gone unseen lost", "INCRBY c:count 7", "SADD c:mixed m",
         f"SADD c:long {LONG_NAME} other", f"SREM c:long {LONG_NAME}")
     time.sleep(0.01)  # The later write wins.
-    run(b, "HSET c:hash f won g won", "ZADD c:board 2 m", "DEL c:gone", "SET c:count text", "HSET c:mixed f v",
+    run(b, "HSET c:hash f won g won", "ZADD c:board 2 m", "DEL c:gone", "SET c:count text", "ZADD c:mixed 1 m",
         f"SADD c:long {LONG_NAME}")
     with checks.case("diff with a prefix names keys, with their elements beneath them"):
         *entries, _ = objects(a, "diff", b.name, "--prefix", "d:", "--values")

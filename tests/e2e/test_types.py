@@ -24,7 +24,7 @@ AT_ONCE = [
     ("DEL removes earlier elements that it had not seen", "SADD k m", "SADD k n", "DEL k", "EXISTS k", "0"),
     ("DEL leaves later elements", "HSET k f 0", "DEL k", "HSET k g 1", "HGETALL k", "g 1"),
     ("SET replaces earlier elements", "", "SADD k m", "SET k text", "GET k", "text"),
-    ("of two types the later one wins", "", "SADD k m", "HSET k f 1", "TYPE k", "hash"),
+    ("a set hides a hash, even a later one", "", "SADD k m", "HSET k f 1", "TYPE k", "set"),
     ("of two TTLs the later one wins", "SADD k m", f"EXPIREAT k {LATER + 9}", f"EXPIREAT k {LATER}", "EXPIRETIME k",
      str(LATER)),
     ("a later PERSIST wins", f"SADD k m; EXPIREAT k {LATER}", f"EXPIREAT k {LATER + 9}", "PERSIST k", "TTL k", "-1"),

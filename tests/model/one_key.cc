@@ -164,13 +164,18 @@ class World {
     }
     const Commands bit = 1U << log_.size();
     auto made = describe(step, item, before);
-    for (auto& record : host.call([&](auto& key, auto&) { run_command(item, made, bit, key); })) {
+    auto written = host.call([&](auto& key, auto&) { run_command(item, made, bit, key); });
+    if (written.empty())
+      return require(made.end_ms != 0 && is_concurrent_, "a command is refused without reason");
+    for (auto& record : written) {
       rumours_.push_back({std::move(record), log_.size()});
       rumours_.back().has_reached[step.host] = true;
     }
     const auto after = read(host, item);
     made.told_ms = after.end_ms;
     require(step.act > Act::set || (after.writes & bit) != 0, "a host does not read its own write");
+    require(made.end_ms == 0 || !play_.item || after.end_ms == made.end_ms,
+            "a host does not report the TTL that it has set");
     if (redis_.end_ms <= now_ms()) redis_ = {};
     require(!is_like_redis() || before == redis_, "not as Redis");
     redis_ = {made.read, made.read == 0     ? 0

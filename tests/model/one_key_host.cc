@@ -51,7 +51,9 @@ std::vector<ports::KeyedRecord> Host::call(const Body& body) {
     transaction.begin(replica::Transaction::Role::admitted);
     body(transaction.collection(key), transaction);
     if (transaction.finish()) break;
+    const bool is_refused = transaction.refusal() == replica::Refusal::value_in_transit;
     transaction.drop();
+    if (is_refused) return {};
     replica().sweeper.when_counted(key, [] {});
     settle();
   }

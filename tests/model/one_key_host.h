@@ -19,7 +19,8 @@ class Host {
   Host(std::size_t number, const core::Now& now, std::uint64_t max_ttl_seconds,
        const history::Options& history = {});
 
-  // Runs `body` on the key, as often as a call needs. Returns the records that it has written.
+  // Runs `body` on the key, as often as a call needs. Returns the records that it has written:
+  // none if the call was refused.
   std::vector<ports::KeyedRecord> call(const Body& body);
   // False: a record was refused.
   bool take(std::vector<ports::KeyedRecord> records, bool is_repair);

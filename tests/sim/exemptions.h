@@ -37,7 +37,6 @@ enum class Exemption {
   false_delete_conflict,
   hidden_type,
   ttl_of_whole_key,
-  ttl_before_value,
   ttl_from_outside,
   write_before_catching_up,
   gap_after_join,

@@ -459,14 +459,8 @@ void TypeBook::check_effect(const Key& key, const Entry& command) {
     expected.end_ms = std::min(expected.end_ms, command.after.end_ms);
   }
   if (command.after == expected) return;
-  // The host may read increments of a value that it has yet to get.
-  const auto is_awaited = [&](const Entry& other) {
-    return other.act == Act::put && other.item == command.item && other.stamp > command.known;
-  };
   auto excuse = excuse_if(key.has_two_types(), Exemption::hidden_type);
   if (key.is_corrupt) excuse = Exemption::corrupt_record;
-  if (command.act == Act::expire && std::ranges::any_of(key.entries, is_awaited))
-    excuse = Exemption::ttl_before_value;
   violations_.push_back({"a command acts as in Redis",
                          std::format("{} turns {} into {}", text_of(command), command.before.text(),
                                      command.after.text()),

@@ -364,7 +364,7 @@ core::Result<ports::RescueCount> MemoryStore::count_rescued() const {
   const std::scoped_lock lock{disk_.mutex_};
   ports::RescueCount count;
   disk_.versions_.back().rescued.walk({}, [&](const auto& place, const auto&) {
-    ++count.of(ports::mark_at(place));
+    count.add(place);
     return true;
   });
   return count;

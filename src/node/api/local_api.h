@@ -244,6 +244,10 @@ class RecordAccess {
   // Returns why a change would be refused now; none if it would be accepted. Meant for calls with
   // `asks_first`. `needs_room`: as in CallTerms.
   virtual std::optional<Refused> refusal(bool needs_room) const = 0;
+  // Whether the next writes may be refused for lack of disk space.
+  virtual bool is_disk_almost_full() const = 0;
+  // Whether the rescue list has removals of jobs, so that finished jobs may be visible again.
+  virtual bool has_rescued_pops() const = 0;
   // Discards all changes of the body, earlier and later ones.
   virtual void drop() = 0;
   // The size of the keys and values that the changes so far will write.

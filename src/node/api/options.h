@@ -58,6 +58,14 @@ enum class FirstSync : std::uint8_t {
   after_loss = 3,  // Its store was salvaged and may lack keys, so its clients wait.
 };
 
+// A delete from the rescue list that was written again, as tombstones with consecutive stamps. The
+// elements that followed it come later on the list, and may be applied by a later process.
+struct AppliedDelete {
+  core::Stamp former;
+  core::Hlc first;  // Of the new stamps.
+};
+using AppliedDeletes = std::map<core::Stamp, AppliedDelete>;  // By the last new stamp.
+
 // The contents of the store's meta column family, written by the previous run of this node.
 struct Persisted : replica::Persisted {
   StoredIdentity identity{};
@@ -70,8 +78,8 @@ struct Persisted : replica::Persisted {
   core::Bytes absences{};    // See membership/absences.h.
   core::Bytes split_call{};  // See node/calls/split_call.h.
   core::Bytes split_progress{};
-  std::map<core::Stamp, core::Stamp> applied_deletes{};  // See node/inspect/rescue.h.
-  FirstSync first_sync = FirstSync::done;                // These three as in ports::Meta.
+  AppliedDeletes applied_deletes{};
+  FirstSync first_sync = FirstSync::done;  // These three as in ports::Meta.
   core::NodeId forgotten_by{};
   std::uint64_t forgotten_in = 0;
   core::NodeId left_as{};      // See Meta::left_as.

@@ -68,6 +68,8 @@ class CallAccess final : public RecordAccess {
   std::optional<KeyPage> list_keys(const KeyQuery& query) override;
 
   std::optional<Refused> refusal(bool needs_room) const override;
+  bool is_disk_almost_full() const override { return storage_.disk.is_almost_full(); }
+  bool has_rescued_pops() const override { return storage_.records.rescued().pops > 0; }
   void drop() override { is_dropped_ = true; }
   std::size_t bytes_to_write() const override { return transaction_.bytes_to_write(); }
   std::uint64_t rows_used() const override { return transaction_.rows_used(); }

@@ -154,7 +154,7 @@ void KeyChanges::on_end_within_key(const core::Bytes& encoded) {
         {core::Bytes{key.base}, entry.has_expired ? How::expired : How::written});
     // The key has been created anew since, and its last event must not say that it is gone.
     if (entry.has_expired && (!entry.is_empty() || entry.has_live_string)) {
-      const auto type = std::max(entry.newest_type(), types::Type::string);
+      const auto type = std::max(entry.winning_type(), types::Type::string);
       const auto how = type != types::Type::string ? How::element_written
                        : entry.is_empty()          ? How::written
                                                    : How::incremented;

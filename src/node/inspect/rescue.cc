@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t applied_deletes_max = 64 * 1024;  // 5 MiB.
 
 // Applied deletes share the table of the audit log, which uses other first letters. The key of an
-// entry has both stamps.
+// entry has the last new stamp and the former one. Its value is AppliedDelete::first.
 constexpr core::BytesView applied_delete_prefix = "r";
 
 core::Bytes key_of_applied_delete(const core::Stamp& present, const core::Stamp& former) {
@@ -32,6 +32,12 @@ bool are_versions_of_one_share(const ports::Kept& a, const ports::Kept& b) {
     return false;
   const auto key = core::split_element(a.key);
   return types::is_well_formed(key, a.record) && types::is_well_formed(key, b.record);
+}
+
+// The increments of a counter do not count: they stay beside a rescued value.
+bool has_elements_after(const types::KeyMetadata& metadata, const core::Stamp& stamp) {
+  return std::ranges::any_of(metadata.counts.types | std::views::drop(1),
+                             [&](const auto& of) { return of.count > 0 && of.newest > stamp; });
 }
 
 core::Bytes place_on_list(const ports::Kept& listed) {
@@ -66,13 +72,14 @@ core::Result<AppliedDeletes> read_applied_deletes(const ports::Snapshot& store) 
   AppliedDeletes deletes;
   const auto key_bytes = key_of_applied_delete({}, {}).size();
   const auto read = store.walk(
-      ports::Table::audit, applied_delete_prefix, [&](core::BytesView key, core::BytesView) {
+      ports::Table::audit, applied_delete_prefix, [&](core::BytesView key, core::BytesView value) {
         if (!key.starts_with(applied_delete_prefix) || key.size() != key_bytes) return false;
         const auto number = [key](std::size_t at) {
           return core::from_little_endian(key.substr(applied_delete_prefix.size() + 8 * at, 8));
         };
-        deletes.emplace(core::Stamp{{number(0)}, {number(1)}},
-                        core::Stamp{{number(2)}, {number(3)}});
+        deletes.emplace(
+            core::Stamp{{number(0)}, {number(1)}},
+            AppliedDelete{{{number(2)}, {number(3)}}, {core::from_little_endian(value)}});
         return deletes.size() < applied_deletes_max;
       });
   if (!read) return std::unexpected(read.error());
@@ -172,15 +179,19 @@ void Rescue::perform(Job job) {
   if (why) return refuse(job.call, *why);
   while (entries.size() < records.size()) {
     replica::Lacks lacks;
-    auto entry = act_on(act, records[entries.size()], lacks);
+    auto entry = act_on(act, records[entries.size()], job.erased_to, lacks);
     if (!entry) return wait_for(std::move(lacks), std::move(job));
+    job.keys.clear();
+    job.held.reset();
+    if (!job.erased_to.empty()) {
+      return storage_.outbox.after_written(
+          [this, job = std::move(job)]() mutable { perform(std::move(job)); });
+    }
     if (entry->outcome == RescueOutcome::written || entry->outcome == RescueOutcome::discarded) {
       for (const auto& place : job.places[entries.size()]) drop(place);
     }
     job.version = version();
     entries.push_back(*std::move(entry));
-    job.keys.clear();
-    job.held.reset();
   }
   answer(std::move(job));
 }
@@ -222,7 +233,7 @@ void Rescue::answer(Job job) {
 }
 
 std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kept& listed,
-                                          replica::Lacks& lacks) {
+                                          core::Bytes& erased_to, replica::Lacks& lacks) {
   RescueEntry entry{.key = listed.key,
                     .rescued = listed.record.head,
                     .bytes = listed.value_bytes,
@@ -247,13 +258,23 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
     entry.share.reset();
     entry.rescued = core::RecordHead{.stamp = listed.record.head.made(), .tombstone = true};
   }
+  core::Bytes next;
   if (act == LocalRescue::Act::apply && entry.outcome == RescueOutcome::waits) {
     if (corrupt) storage_.note_corrupt(listed.key, *corrupt);
     auto& collection = transaction.collection(core::key_for_users(listed.key));
     // The shares that this write had replaced have reached the members, or are on the list, too.
     collection.keep_increments();
     if (take) collection.restore_take(*take);
-    entry.outcome = is_only_take ? RescueOutcome::written : write(listed);
+    if (is_only_take) {
+      entry.outcome = RescueOutcome::written;
+    } else if (core::is_element(listed.key)) {
+      entry.outcome = write_element(listed);
+    } else if (has_elements_after(collection.entry(), listed.record.head.stamp)) {
+      next = erased_to;
+      entry.outcome = erase_older_elements(listed, next);
+    } else {
+      entry.outcome = write(listed);
+    }
   }
   const bool is_complete = transaction.finish();
   if (is_complete && entry.outcome == RescueOutcome::written) {
@@ -267,6 +288,7 @@ std::optional<RescueEntry> Rescue::act_on(LocalRescue::Act act, const ports::Kep
   } else if (!is_complete) {
     return std::nullopt;
   }
+  erased_to = entry.outcome == RescueOutcome::written ? std::move(next) : core::Bytes{};
   return entry;
 }
 
@@ -307,23 +329,17 @@ RescueOutcome Rescue::judge(const RescueEntry& entry) {
     // The members may have removed that TTL, and have purged the removal.
     is_newer_here |= !rescued.tombstone && !entry.present && collection.has_data_under(entry.key);
   } else if (core::is_element(entry.key)) {
-    const auto applied = applied_deletes_.find(collection.entry().floor);
-    const bool follows_delete =
-        applied != applied_deletes_.end() && applied->second < rescued.stamp;
-    is_newer_here |=
-        !follows_delete && collection.is_covered(core::split_element(entry.key), rescued);
-  } else {
-    // The increments of a counter stay beside the rescued value.
-    for (const auto& [count, newest] : collection.entry().counts.types | std::views::drop(1)) {
-      is_newer_here |= count > 0 && newest > rescued.stamp;
-    }
+    is_newer_here = is_newer_here && !follows_applied_delete(rescued.stamp, entry.present->stamp);
+    is_newer_here |= !follows_applied_delete(rescued.stamp, collection.entry().floor) &&
+                     collection.is_covered(core::split_element(entry.key), rescued);
+  } else if (!rescued.tombstone || collection.entry().has_live_string) {
+    is_newer_here |= has_elements_after(collection.entry(), rescued.stamp);
   }
   return is_newer_here ? RescueOutcome::newer_here : RescueOutcome::waits;
 }
 
 // Gives the record a new stamp.
 RescueOutcome Rescue::write(const ports::Kept& listed) {
-  if (core::is_element(listed.key)) return write_element(listed);
   auto& transaction = replica_.transaction;
   auto& collection = transaction.collection(listed.key);
   const auto& head = listed.record.head;
@@ -337,11 +353,35 @@ RescueOutcome Rescue::write(const ports::Kept& listed) {
                                              applied_deletes_.size() < applied_deletes_max / 2;
   if (is_noted && !transaction.lacks_records()) {
     const auto floor = collection.entry().floor;
-    applied_deletes_[floor] = head.stamp;
-    storage_.records.write_table(
-        {ports::Table::audit, key_of_applied_delete(floor, head.stamp), core::Bytes{}});
+    note_applied(floor, {head.stamp, floor.hlc});
   }
   return RescueOutcome::written;
+}
+
+// A tombstone for the whole key would also end the elements that were written after the delete.
+RescueOutcome Rescue::erase_older_elements(const ports::Kept& listed, core::Bytes& erased_to) {
+  if (applied_deletes_.size() >= applied_deletes_max) return RescueOutcome::waits;
+  auto& transaction = replica_.transaction;
+  const auto& former = listed.record.head.stamp;
+  const auto first = transaction.stamp_above({}).hlc;
+  erased_to = transaction.collection(listed.key).erase_up_to(former, erased_to);
+  if (transaction.bytes_to_write() > 0 && !transaction.lacks_records())
+    note_applied(transaction.stamp_above({}), {former, first});
+  return RescueOutcome::written;
+}
+
+void Rescue::note_applied(const core::Stamp& last, const AppliedDelete& applied) {
+  applied_deletes_[last] = applied;
+  storage_.records.write_table({ports::Table::audit, key_of_applied_delete(last, applied.former),
+                                core::little_endian(applied.first.value)});
+}
+
+// Whether the tombstone only repeats a delete that is older than the rescued record.
+bool Rescue::follows_applied_delete(const core::Stamp& rescued,
+                                    const core::Stamp& tombstone) const {
+  const auto found = applied_deletes_.lower_bound(tombstone);
+  return found != applied_deletes_.end() && found->first.origin == tombstone.origin &&
+         found->second.first <= tombstone.hlc && found->second.former < rescued;
 }
 
 RescueOutcome Rescue::write_element(const ports::Kept& listed) {
@@ -382,9 +422,9 @@ void Rescue::drop(const core::Bytes& place) {
   // not block later deletes.
   const bool needs_space = applied_deletes_.size() >= applied_deletes_max / 2;
   if ((needs_space ? left.of(ports::mark_at(place)) : left.total()) > 0) return;
-  for (const auto& [present, former] : std::exchange(applied_deletes_, {}))
+  for (const auto& [last, applied] : std::exchange(applied_deletes_, {}))
     storage_.records.write_table(
-        {ports::Table::audit, key_of_applied_delete(present, former), std::nullopt});
+        {ports::Table::audit, key_of_applied_delete(last, applied.former), std::nullopt});
 }
 
 void Rescue::look_for(const core::Bytes& key, std::move_only_function<void(bool)> done) {

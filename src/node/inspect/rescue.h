@@ -7,6 +7,7 @@
 // To apply a record is to write it again with a new stamp. The same batch removes it from the list,
 // so power loss leaves it in exactly one of the two places. If the present record is newer, both
 // stay where they are. An element is added to its key, and a share adds its gain to the number.
+// The delete of a collection that has newer elements removes only the older ones.
 
 #include <cstdint>
 #include <deque>
@@ -18,13 +19,11 @@
 #include <vector>
 
 #include "node/api/event.h"
+#include "node/api/options.h"
 #include "node/context/shared.h"
 
 namespace starling::node {
 
-// The former stamps of applied deletes, by their new ones. The elements that were written after
-// such a delete come later on the list, and may be applied by a later process.
-using AppliedDeletes = std::map<core::Stamp, core::Stamp>;
 // Blocks.
 core::Result<AppliedDeletes> read_applied_deletes(const ports::Snapshot& store);
 
@@ -58,6 +57,8 @@ class Rescue {
     // The keys and ranges that the next record has waited for.
     std::vector<core::Bytes> keys{};
     std::shared_ptr<replica::HeldRuns> held{};
+    core::Bytes
+        erased_to{};  // The next record is a delete, and has removed the elements before it.
   };
 
   // Differs after records have been added to the list or removed from it.
@@ -69,10 +70,14 @@ class Rescue {
   void wait_for(replica::Lacks lacks, Job job);
   void answer(Job job);
   // Returns none if the transaction lacked something; `lacks` then says what.
+  // If `erased_to` is not empty afterwards, only a part is done.
   std::optional<RescueEntry> act_on(LocalRescue::Act act, const ports::Kept& listed,
-                                    replica::Lacks& lacks);
+                                    core::Bytes& erased_to, replica::Lacks& lacks);
   RescueOutcome judge(const RescueEntry& entry);
   RescueOutcome write(const ports::Kept& listed);
+  RescueOutcome erase_older_elements(const ports::Kept& listed, core::Bytes& erased_to);
+  void note_applied(const core::Stamp& last, const AppliedDelete& applied);
+  bool follows_applied_delete(const core::Stamp& rescued, const core::Stamp& tombstone) const;
   RescueOutcome write_element(const ports::Kept& listed);
   core::Record uncounted_part_of(const ports::Kept& listed);
   void drop(const core::Bytes& place);

@@ -38,6 +38,8 @@ class DiskWatch {
   State state() const { return state_; }
   bool is_tight() const { return state_ != State::roomy; }
   bool is_full() const { return state_ == State::full; }
+  // The disk is full, or may be so at the next measurement.
+  bool is_almost_full() const { return is_full() || free_ < reserve_ / 4 * 5; }
   // The disk has refused changes that the store still holds.
   bool is_out_of_room() const { return is_out_of_room_; }
   // Whether the disk can take `bytes` of values from peers, counted from the last measurement.

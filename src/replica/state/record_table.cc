@@ -374,7 +374,7 @@ void RecordTable::remove_pinned(const core::Bytes& key, const core::Stamp& repla
 
 void RecordTable::rescue(ports::Rescued entry) {
   batch_.bytes += entry.key.size() + entry.record.value.size() + core::record_header_bytes_max;
-  ++rescued_.of(entry.mark);
+  rescued_.add(ports::rescue_place(entry.key, entry.record.head, entry.mark));
   ++set_aside_ever_;
   batch_.rescues.push_back(std::move(entry));
 }
@@ -382,7 +382,7 @@ void RecordTable::rescue(ports::Rescued entry) {
 void RecordTable::drop_rescued(const core::Bytes& place) {
   batch_.bytes += place.size();
   batch_.rescues_dropped.push_back(place);
-  if (auto& count = rescued_.of(ports::mark_at(place)); count > 0) --count;
+  rescued_.remove(place);
 }
 
 void RecordTable::journal(ports::Kept conflict) {

@@ -14,6 +14,7 @@ enum class Refusal : std::uint8_t {
   no_roster,          // New id: no member has answered yet.
   new_id,             // Another node uses the id, or this node has chosen a new one and restarts.
   record_ahead,       // The stored record is stamped in the future: the clock lease was lost.
+  value_in_transit,   // A TTL would change for increments whose value has not arrived.
   corrupt,            // The stored bytes fail their check; a peer's copy will replace them.
   disk_full,          // Too little of the disk is free.
   rules,              // The node violates a specification that says so: see policy/.

@@ -132,7 +132,7 @@ std::uint64_t Collection::size_of(Type type) {
 
 KeyState Collection::state() {
   const auto fields = size_of(Type::hash);
-  auto type = entry_.newest_type(fields > 0);
+  auto type = entry_.winning_type(fields > 0);
   if (type == Type::none && base_ && base_->is_live(now_ms_)) type = Type::string;
   if (type == Type::none) return {};
   const auto size = type == Type::string ? 0 : type == Type::hash ? fields : size_of(type);
@@ -168,15 +168,15 @@ std::optional<Collection::Arrival> Collection::arrival() {
   return Arrival{entry_.floor.hlc, was_replaced ? age_of(held) + lag_usual : lag_usual};
 }
 
-// Zero: the element has none.
-core::Hlc Collection::mark_of(core::BytesView element) {
+// Empty: the element has none.
+types::Mark Collection::mark_of(core::BytesView element) {
   if (!entry_.indexes.has_marks || !entry_.has_element_shares) return {};
   const auto* const stored = transaction_.read(types::mark_key(key_, element), ports::Want::values);
-  if (stored == nullptr) return no_generation;  // This run is dropped, and need not list them all.
-  const core::BytesView value = stored->record.value;
-  const bool is_valid = stored->presence == ports::Presence::found && value.size() == 16 &&
-                        core::little_endian_at(value) == entry_.indexes.counted_epoch;
-  return {is_valid ? core::little_endian_at(value, 8) : 0};
+  // This run is dropped, and need not list all shares.
+  if (stored == nullptr) return {.live_from = no_generation, .untaken_from = no_generation};
+  if (stored->presence != ports::Presence::found) return {};
+  const auto mark = types::Mark::decode(stored->record.value);
+  return mark.epoch == entry_.indexes.counted_epoch ? mark : types::Mark{};
 }
 
 Reading Collection::read(core::BytesView element, core::Hlc mark, Admit admit) {
@@ -399,7 +399,9 @@ void Collection::count(const core::ElementKey& key, const Reading& reading) {
   if (const auto place = place_in_index(key, reading)) {
     core::Bytes long_name{key.kind == Kind::scored ? reading.long_name : core::BytesView{}};
     if (key.kind == Kind::field) {
-      if (has_place(*place)) return;
+      // Only a purged field leaves its place behind. Any other lookup might never succeed: with a
+      // relative TTL, each run of the call would ask the disk for another place.
+      if (reading.expiry_ms <= horizon().ms() && has_place(*place)) return;
       ++entry_.counts.expiring;
       has_lost_last_expiry_ &= reading.expiry_ms < entry_.counts.last_expiry_ms;
       entry_.counts.last_expiry_ms = std::max(entry_.counts.last_expiry_ms, reading.expiry_ms);
@@ -434,12 +436,11 @@ void Collection::set_name_entry(const core::ElementKey& key, bool is_live) {
                            is_live ? std::optional{core::Bytes{}} : std::nullopt);
 }
 
-void Collection::set_mark(core::BytesView element, core::Hlc mark) {
+void Collection::set_mark(core::BytesView element, types::Mark mark) {
+  mark.epoch = entry_.indexes.counted_epoch;
   entry_.indexes.has_marks = true;
   entry_.note_hidden(now_ms_, now_ms_);
-  transaction_.set_derived(
-      types::mark_key(key_, element),
-      core::little_endian(entry_.indexes.counted_epoch) + core::little_endian(mark.value));
+  transaction_.set_derived(types::mark_key(key_, element), mark.encode());
 }
 
 bool Collection::change_element(core::BytesView element, core::Hlc oldest,
@@ -455,29 +456,29 @@ bool Collection::change_element(core::BytesView element, core::Hlc oldest,
     return false;
   }
   const auto stored_mark = mark_of(element);
-  auto mark = std::min(stored_mark, oldest);
+  auto mark = std::min(stored_mark.live_from, oldest);
+  // The sweep that this call has asked for could not tell the new share from the replaced ones.
+  if (entry_.sweep.clears_marked && stored_mark.is_clearing && mark < stored_mark.live_from)
+    transaction_.refuse_as_too_large();
   const auto before = read(element, mark, [this](const types::Part& part) {
     auto* const generation = entry_.find(part.generation);
     if (generation != nullptr) generation->remove(part);
     return generation != nullptr;
   });
-  const bool had_two_types = entry_.has_two_types();
   change(before);
   const auto after = read(element, mark, [this](const auto& part) { return add_part(part); });
-  const bool was_newest = before.newest == entry_.of(types::type_of(key.kind)).newest;
   uncount(key, before);
   count(key, after);
   if (key.kind == Kind::entry) Stream{*this}.on_changed(key, before.is_live, after);
   if (after.is_live ? !before.is_live : before.is_counted) set_name_entry(key, after.is_live);
   if (after.rows_to_mark > limits::dead_shares_max) mark = after.mark;
-  if (mark != stored_mark) set_mark(element, mark);
-  entry_.tidy();
-  // Only a count finds the newest element of each type, which decides between two types.
-  const bool has_lost_newest = was_newest && after.newest < before.newest;
-  if (entry_.has_two_types() && (!had_two_types || has_lost_newest) &&
-      !entry_.sweep.is_counting()) {
-    entry_.sweep.request_recount();
+  if (mark != stored_mark.live_from || oldest < stored_mark.untaken_from) {
+    auto moved = mark_of(element);  // `change` may have updated it.
+    moved.live_from = mark;
+    moved.untaken_from = std::min({moved.untaken_from, mark, oldest});
+    set_mark(element, moved);
   }
+  entry_.tidy();
   return before.is_live;
 }
 
@@ -541,16 +542,23 @@ void Collection::take_shares(const core::Range& range, core::Hlc begun_up_to) {
   }
 }
 
+// Expired increments are replaced too, because another host may have extended their TTL.
 void Collection::take_shares_of(core::BytesView element) {
   auto range = types::range_of_element(element);
-  if (const auto mark = mark_of(element); mark != core::Hlc{}) {
-    const core::Range expired{range.begin, core::encode_field_ttl(element, {mark, {}})};
-    transaction_.each(expired, Direction::backwards, limits::shares_before_mark, [&](auto& row) {
-      range.begin = row.key;
-      return false;
-    });
-  }
+  auto mark = mark_of(element);
+  if (mark.live_from == core::Hlc{}) return take_shares(range);
+  range.begin = core::encode_field_ttl(element, {mark.live_from, {}});
   take_shares(range);
+  if (mark.untaken_from == mark.live_from) return;
+  const core::Range expired{core::encode_field_ttl(element, {mark.untaken_from, {}}), range.begin};
+  if (is_too_long_to_clear(expired)) {
+    mark.is_clearing = entry_.sweep.clears_marked = true;
+    transaction_.answer_after_sweep(key_);
+  } else {
+    take_shares(expired);
+    mark.untaken_from = mark.live_from;
+  }
+  set_mark(element, mark);
 }
 
 void Collection::take(const history::Take& planned) {
@@ -580,14 +588,18 @@ core::Range Collection::range_of_shares() const {
   return {core::encode_field_ttl(number, {entry_.untaken_from, {}}), core::end_of_prefix(number)};
 }
 
-// The call cannot amend them all, beside those of its other keys.
 bool Collection::has_many_shares() {
   const bool has_many_dead = entry_.dead_weight > limits::dead_shares_max * types::row_weight;
   if (!entry_.has_shares || (!entry_.has_element_shares && !has_many_dead)) return false;
+  return is_too_long_to_clear(range_of_shares());
+}
+
+// The call cannot amend all shares in this range, beside those that it has amended already.
+bool Collection::is_too_long_to_clear(const core::Range& range) {
   auto& left = transaction_.rows_to_clear_;
   bool has_many = left == 0;
   if (has_many) return true;
-  left -= transaction_.each(range_of_shares(), Direction::forwards, left,
+  left -= transaction_.each(range, Direction::forwards, left,
                             [&](const Row&) { return !(has_many = true); });
   return has_many;
 }
@@ -635,6 +647,27 @@ bool Collection::erase(Type type, core::BytesView name) {
   }
   write_element(types::element_key(key_, types::kind_of(type), name), {{.tombstone = true}}, {});
   return true;
+}
+
+core::Bytes Collection::erase_up_to(const core::Stamp& floor, const core::Bytes& from) {
+  auto rest = core::range_beginning(core::begin_of_elements(key_));
+  rest.begin = std::max(rest.begin, from);
+  const auto marker = types::element_key(key_, Kind::entry, types::stream_marker);
+  std::vector<core::Bytes> older;
+  std::uint64_t weight = 0;
+  core::Bytes next;
+  transaction_.each(rest, Direction::forwards, 0, [&](const Row& row) {
+    if (weight >= limits::run_bytes) {
+      next = row.key;
+      return false;
+    }
+    weight += types::row_weight + row.key.size() + row.value.size();
+    const bool is_ended = entry_.floor < row.stamp && row.stamp <= floor && row.key != marker;
+    if (is_ended && core::split_element(row.key).suffix.empty()) older.emplace_back(row.key);
+    return true;
+  });
+  for (const auto& element : older) write_element(element, {{.tombstone = true}}, {});
+  return next;
 }
 
 // A reset share is continued, too, unless a peer may have purged it. That peer would refuse the

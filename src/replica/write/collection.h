@@ -107,7 +107,8 @@ class Collection {
   // Replaces the whole key by this string or tombstone, which gets its stamp here. If the key has
   // very many shares, a sweep amends them.
   void replace(core::Record base);
-  // Changes the TTL of the key, which exists.
+  // Changes the TTL of the key, which exists. Refuses the run if the key has increments whose
+  // value has not arrived. So does amend_field().
   void amend(std::uint64_t expiry_ms);
   // A replacement that takes several transactions. The first function returns its floor. The caller
   // then writes all new elements and erases all others, while the horizon stays below the floor.
@@ -137,6 +138,9 @@ class Collection {
   void keep_increments() { keeps_increments_ = true; }
   // Replaces increments, as a delete on another node has done.
   void restore_take(const history::Take& taken);
+  // Removes the next part of the elements that a delete with this stamp would have ended, from the
+  // key `from` on. Returns where the part after it begins; empty: there is none.
+  core::Bytes erase_up_to(const core::Stamp& floor, const core::Bytes& from);
   // Whether the TTL record at this place concerns an element or a gain.
   bool has_data_under(core::BytesView ttl_place);
 
@@ -183,9 +187,9 @@ class Collection {
   auto is_listed() const {
     return [this](const types::Part& part) { return entry_.has(part.generation); };
   }
-  core::Hlc mark_of(core::BytesView element);
+  types::Mark mark_of(core::BytesView element);
   types::Reading read(core::BytesView element) {
-    return read(element, mark_of(element), is_listed());
+    return read(element, mark_of(element).live_from, is_listed());
   }
   types::Reading read(core::BytesView element, core::Hlc mark, Admit admit);
   void each_reading(const core::Range& range, std::uint64_t skip, Admit admit, VisitReading visit);
@@ -213,7 +217,7 @@ class Collection {
   void count(const core::ElementKey& key, const types::Reading& reading);
   bool add_part(const types::Part& part);
   void set_name_entry(const core::ElementKey& key, bool is_live);
-  void set_mark(core::BytesView element, core::Hlc mark);
+  void set_mark(core::BytesView element, types::Mark mark);
 
   // collection_ttl.cc
   std::optional<core::RecordHead> head_at(core::BytesView key);
@@ -232,6 +236,7 @@ class Collection {
   core::Generation reuse_generation();
   core::Generation begin_generation(std::uint64_t end_ms);
   core::Bytes field_generation_to_write(core::BytesView field);
+  bool awaits_value(const core::Stamp& generation, const core::Stamp& known) const;
   core::Hlc last_change_of(core::BytesView place);
   void copy_ttl(core::BytesView place, const core::RecordHead& value);
   void write_ttl_record(core::BytesView place, std::uint64_t end_ms, core::ChangeKind kind);
@@ -258,13 +263,14 @@ class Collection {
   void add_to_share(types::Type type, core::BytesView name, types::Amount amount);
   core::Range range_of_shares() const;
   bool has_many_shares();
+  bool is_too_long_to_clear(const core::Range& range);
 
   static core::Record record_of(const types::Row& row);
   core::Record record_at(core::BytesView key);
   std::optional<core::Bytes> ended_by(const types::Row& row);
   void change_base(const core::Record& record, core::FunctionRef<void()> store);
   void stage_base(const core::Record& record);
-  core::Record winning_type() const;
+  core::Record winner_for_journal() const;
   void journal(core::BytesView key, core::Record loser, core::Record winner);
   void journal_if_dead(core::BytesView key);
   void journal_gains(core::BytesView element);

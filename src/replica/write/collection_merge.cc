@@ -138,13 +138,12 @@ core::Record Collection::record_of(const Row& row) {
 }
 
 // Stands in the journal for the type that hides the others.
-core::Record Collection::winning_type() const {
-  return {{.stamp = entry_.of(entry_.newest_type()).newest}, {}, true};
+core::Record Collection::winner_for_journal() const {
+  return {{.stamp = entry_.of(entry_.winning_type()).newest}, {}, true};
 }
 
 // Replaces the base record by running `store`, and leaves the shares as they are.
 void Collection::change_base(const core::Record& record, core::FunctionRef<void()> store) {
-  const bool had_two_types = entry_.has_two_types();
   // The generation of a string has the TTL of that string only while it is there.
   std::vector<std::pair<core::Stamp, types::End>> ends;
   for (const auto& head : {base_, std::optional{record.head}}) {
@@ -156,7 +155,6 @@ void Collection::change_base(const core::Record& record, core::FunctionRef<void(
   base_ = head_at(key_);
   for (const auto& [generation, before] : ends) follow_ttl(generation, before);
   follow_base();
-  if (!had_two_types && entry_.has_two_types()) entry_.sweep.request_recount();
 }
 
 void Collection::stage_base(const core::Record& record) {
@@ -193,10 +191,11 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
     }
   });
   if (split.is_ttl) return;
+  if (entry_.sweep.is_counting()) entry_.sweep.journaled_for = types::Type::none;
   const bool is_of_other_type = entry_.has_two_types() && !entry_.sweep.is_counting() &&
-                                entry_.newest_type() != types::type_of(split.kind);
+                                entry_.type_at(now_ms_) > types::type_of(split.kind);
   if (is_of_other_type && record.head.is_live(now_ms_) && !is_hidden(split, record)) {
-    journal(key, record, winning_type());
+    journal(key, record, winner_for_journal());
   }
   if (split.kind == Kind::field || split.kind == Kind::number) journal_gains(split.element);
 }

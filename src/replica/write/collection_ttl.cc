@@ -190,7 +190,7 @@ void Collection::resume(const core::Generation& former) {
 // The beginning of the key of a share that adds to this field.
 core::Bytes Collection::field_generation_to_write(core::BytesView field) {
   std::optional<types::Candidate> longest;
-  const auto mark = mark_of(field);
+  const auto mark = mark_of(field).live_from;
   const auto reading = read(field, mark, [&](const types::Part& part) {
     if (!entry_.has(part.generation)) return false;
     if (!types::is_over(part.end_ms, now_ms_)) {
@@ -211,6 +211,13 @@ core::Bytes Collection::field_generation_to_write(core::BytesView field) {
 }
 
 // ---- changing TTLs ------------------------------------------------------------------------------
+
+// The generation is that of a string or field value which this node has yet to get. Its TTL cannot
+// be changed here: wherever the value is, its own TTL holds. `known`: the stamp at its place.
+bool Collection::awaits_value(const core::Stamp& generation, const core::Stamp& known) const {
+  const bool is_purged = generation.hlc <= horizon() && storage_.stability.is_current();
+  return generation.origin && generation > known && !is_purged;
+}
 
 // New stamps for the TTL record at `place` must lie above this.
 core::Hlc Collection::last_change_of(core::BytesView place) {
@@ -263,9 +270,10 @@ void Collection::amend(std::uint64_t expiry_ms) {
   const auto known = base_ ? base_->stamp : core::Stamp{};
   for (const auto& one : std::vector{entry_.counts.generations}) {
     const auto& [id, deadline_ms] = one.generation;
-    if (!one.is_read(now_ms_) || is_of_string(id) || types::awaits_value(id, known, horizon())) {
+    if (!one.is_read(now_ms_) || is_of_string(id)) {
       continue;
     }
+    if (awaits_value(id, known)) return transaction_.refuse(Refusal::value_in_transit);
     write_ttl(id, types::earlier_end(expiry_ms, deadline_ms));
   }
   const auto* const string =
@@ -283,7 +291,7 @@ void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
   const auto value = head_at(key).value_or(core::RecordHead{});
   const auto known = std::max(value.stamp, entry_.floor);
   std::vector<types::Part> parts;  // One of each generation of the field.
-  read(key, mark_of(key), [&](const types::Part& part) {
+  read(key, mark_of(key).live_from, [&](const types::Part& part) {
     if (entry_.has(part.generation) && !types::is_over(part.end_ms, now_ms_) &&
         !std::ranges::contains(parts, part.field_generation, &types::Part::field_generation)) {
       parts.push_back(part);
@@ -298,7 +306,9 @@ void Collection::amend_field(core::BytesView name, std::uint64_t expiry_ms) {
       if (id == value.stamp && id > entry_.floor) {
         const auto end_ms = types::earlier_end(expiry_ms, part.generation.deadline_ms);
         amend_value(key, place, end_ms, is_number);
-      } else if (!types::awaits_value(id, known, horizon())) {
+      } else if (awaits_value(id, known)) {
+        transaction_.refuse(Refusal::value_in_transit);
+      } else {
         write_ttl_record(place, expiry_ms, core::ChangeKind::write);
       }
     }

@@ -58,6 +58,8 @@ class ConsumerGroup {
                 const types::Reading& element);
 
   const core::Bytes& name() const { return name_; }
+  // No node owns it yet. Its only local state is then the position that it was created with.
+  bool is_free() const { return payload_.empty(); }
   types::GroupOwner owner() const { return types::owner_of(payload_); }
 
   bool has_position() const;

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "core/limits.h"
-#include "core/little_endian.h"
 #include "replica/limits.h"
 #include "replica/write/stream.h"
 #include "replica/write/transaction.h"
@@ -69,7 +68,9 @@ KeySweep::KeySweep(Collection& collection, SweepProgress& progress)
 bool KeySweep::step() {
   if (!collection_.is_stored_) return true;
   collection_.is_changed_ = true;
-  if (entry_.sweep.is_clearing()) {
+  if (entry_.sweep.clears_marked) {
+    clear_some_marked();
+  } else if (entry_.sweep.is_clearing()) {
     clear_some();
   } else if (entry_.sweep.is_counting()) {
     count_some();
@@ -108,6 +109,38 @@ void KeySweep::clear_some() {
   entry_.sweep.clears_up_to = {};
 }
 
+// The same for the elements whose marks ask for it. `cleared_to` is a key among the marks.
+void KeySweep::clear_some_marked() {
+  auto marks = marks_of(key_);
+  const auto prefix_bytes = marks.begin.size();
+  marks.begin = std::max(marks.begin, progress_.cleared_to);
+  core::Bytes place;
+  types::Mark mark;
+  progress_.cleared_to = visit_part(transaction_, marks, [&](const types::Row& row) {
+    if (mark.is_clearing) return;
+    place = row.key;
+    mark = types::Mark::decode(row.value);
+  });
+  if (!mark.is_clearing) {
+    entry_.sweep.clears_marked = !progress_.cleared_to.empty();
+    return;
+  }
+  progress_.cleared_to = place;
+  const auto element = core::begin_of_elements(key_) + place.substr(prefix_bytes);
+  const auto shares_before = [&](core::Hlc end) {
+    return core::Range{core::encode_field_ttl(element, {mark.untaken_from, {}}),
+                       core::encode_field_ttl(element, {end, {}})};
+  };
+  const auto next = visit_part(transaction_, shares_before(mark.live_from), [](const auto&) {});
+  const auto end = next.empty()
+                       ? mark.live_from
+                       : core::Hlc{core::split_element(next).first_generation().hlc.value + 1};
+  collection_.take_shares(shares_before(end));
+  mark.untaken_from = end;
+  mark.is_clearing = end < mark.live_from;
+  transaction_.set_derived(place, mark.encode());
+}
+
 void KeySweep::count_some() {
   if (entry_.sweep.counted_to.empty() && entry_.newest_generation == core::Hlc{}) {
     entry_.sweep.counted_to = core::begin_of_elements(key_);
@@ -132,7 +165,7 @@ void KeySweep::count_some() {
       Stream{collection_}.on_counted(key, reading);
     if (reading.is_live) collection_.set_name_entry(key, true);
     if (reading.rows_to_mark > limits::dead_shares_max)
-      collection_.set_mark(key.element, reading.mark);
+      collection_.set_mark(key.element, {.live_from = reading.mark});
   }
   if (next.empty())
     entry_.stream.ids_epoch = entry_.stream.shown > 0 ? entry_.indexes.epoch + 1 : 0;
@@ -203,7 +236,7 @@ core::Bytes KeySweep::remove_marks(const core::Bytes& from) {
   std::vector<core::Bytes> unused;
   bool has_others = !from.empty();
   auto next = visit_part(transaction_, range, [&](const types::Row& row) {
-    const core::Hlc mark{row.value.size() == 16 ? core::little_endian_at(row.value, 8) : 0};
+    const auto mark = types::Mark::decode(row.value).live_from;
     const auto element = core::begin_of_elements(key_).append(row.key.substr(prefix_bytes));
     bool is_needed = false;
     transaction_.each({element + '\0', core::encode_field_ttl(element, {mark, {}})},
@@ -278,11 +311,12 @@ bool KeySweep::reap(std::uint64_t up_to_ms) {
 }
 
 void KeySweep::journal_hidden() {
-  const auto type = entry_.newest_type();
+  const auto type = entry_.winning_type();
   if (progress_.journaled_to.empty() && type != types::Type::string && collection_.base_ &&
       collection_.base_->is_live(now_ms_)) {
     const auto* const string = transaction_.hold(key_, ports::Want::values);
-    if (string != nullptr) collection_.journal(key_, string->record, collection_.winning_type());
+    if (string != nullptr)
+      collection_.journal(key_, string->record, collection_.winner_for_journal());
   }
   progress_.journaled_to =
       visit_part(transaction_, elements_from(key_, progress_.journaled_to), [&](const auto& row) {
@@ -290,7 +324,8 @@ void KeySweep::journal_hidden() {
         types::Reading reading;
         reading.add(key, row, entry_.floors(), now_ms_, collection_.is_listed());
         if (reading.is_live && types::type_of(key.kind) != type) {
-          collection_.journal(row.key, Collection::record_of(row), collection_.winning_type());
+          collection_.journal(row.key, Collection::record_of(row),
+                              collection_.winner_for_journal());
         }
       });
   if (progress_.journaled_to.empty()) entry_.sweep.journaled_for = type;

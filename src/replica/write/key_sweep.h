@@ -35,6 +35,7 @@ class KeySweep {
 
  private:
   void clear_some();
+  void clear_some_marked();
   void count_some();
   void remove_some();
   std::uint64_t look_at_kept(const types::Row& row);

@@ -49,7 +49,7 @@ KeyUndo::Outcome KeyUndo::perform() {
 }
 
 bool KeyUndo::has_newer_type() const {
-  const auto type = entry_.newest_type();
+  const auto type = entry_.winning_type();
   const bool writes_base = !plan_.restores.empty() && plan_.restores.front().key == key_;
   const auto written = writes_base ? types::Type::string : plan_.type;
   if (type == types::Type::none || written == types::Type::none || type == written) return false;

@@ -1,8 +1,10 @@
 #include "replica/write/stream.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/guards.h"
 #include "core/limits.h"
 #include "core/little_endian.h"
@@ -174,43 +176,64 @@ std::vector<ConsumerGroup> Stream::groups() {
   std::vector<ConsumerGroup> found;
   if (!collection_.entry_.has_groups) return found;
   const auto& base = collection_.key_;
+  const auto begin = core::begin_of_elements(base, core::Kind::entry);
+  // A group with an owner sorts after the free group of that name, and hides it.
+  std::map<core::Bytes, ConsumerGroup> by_name;
   collection_.each_reading(
-      core::range_beginning(core::begin_of_elements(base, core::Kind::entry) +
-                            types::group_name({})),
-      0, collection_.is_listed(), [&](const core::ElementKey& key, const types::Reading& reading) {
-        const auto name = core::unescape(key.escaped);
+      {begin + types::free_group_name({}), core::end_of_prefix(begin + types::group_name({}))}, 0,
+      collection_.is_listed(), [&](const core::ElementKey& key, const types::Reading& reading) {
+        const core::Bytes name{*types::group_of_name(core::unescape(key.escaped))};
         if (reading.is_live)
-          found.emplace_back(transaction_, base, *types::group_of_name(name), reading);
+          by_name.insert_or_assign(name, ConsumerGroup{transaction_, base, name, reading});
         return true;
       });
+  for (auto& [name, one] : by_name) found.push_back(std::move(one));
   return found;
 }
 
-std::optional<ConsumerGroup> Stream::group(core::BytesView name) {
+std::optional<ConsumerGroup> Stream::group_at(core::BytesView element) {
   const auto& base = collection_.key_;
-  const auto reading =
-      collection_.read(types::element_key(base, core::Kind::entry, types::group_name(name)));
+  const auto reading = collection_.read(types::element_key(base, core::Kind::entry, element));
   if (!reading.is_live) return std::nullopt;
-  return ConsumerGroup{transaction_, base, name, reading};
+  return ConsumerGroup{transaction_, base, *types::group_of_name(element), reading};
 }
 
-std::optional<ConsumerGroup> Stream::create_group(core::BytesView name, core::BytesView host) {
+std::optional<ConsumerGroup> Stream::group(core::BytesView name) {
+  if (auto owned = group_at(types::group_name(name))) return owned;
+  return group_at(types::free_group_name(name));
+}
+
+std::optional<ConsumerGroup> Stream::put_group(core::BytesView element, core::BytesView payload) {
+  collection_.put(Type::stream, {element, payload});
+  auto written = transaction_.lacks_records() ? std::nullopt : group_at(element);
+  if (written) transaction_.note_unused(written->begin_);
+  return written;
+}
+
+std::optional<ConsumerGroup> Stream::create_group(core::BytesView name) {
   create();
-  const auto owner = types::group_payload({collection_.storage_.options.id, host});
-  collection_.put(Type::stream, {types::group_name(name), owner});
-  auto created = group(name);
-  if (created) transaction_.note_unused(created->begin_);
-  return created;
+  return put_group(types::free_group_name(name), {});
+}
+
+std::optional<ConsumerGroup> Stream::claim(ConsumerGroup group, core::BytesView host) {
+  STARLING_ASSERT(group.is_free());
+  const auto position = group.position();
+  auto owned = put_group(types::group_name(group.name()),
+                         types::group_payload({collection_.storage_.options.id, host}));
+  if (owned) owned->set_position(position);
+  collection_.erase(Type::stream, types::free_group_name(group.name()));
+  return owned;
 }
 
 bool Stream::destroy_group(core::BytesView name) {
-  return collection_.erase(Type::stream, types::group_name(name));
+  const bool was_free = collection_.erase(Type::stream, types::free_group_name(name));
+  return collection_.erase(Type::stream, types::group_name(name)) || was_free;
 }
 
-bool Stream::owns(const ConsumerGroup& group, core::BytesView host) const {
+bool Stream::may_use(const ConsumerGroup& group, core::BytesView host) const {
   const auto& storage = collection_.storage_;
   const auto [id, name] = group.owner();
-  return id == storage.options.id ||
+  return group.is_free() || id == storage.options.id ||
          (name == host && (!storage.stability.frontier_of(id) || group.has_position()));
 }
 
@@ -294,7 +317,7 @@ void Stream::on_changed(const core::ElementKey& key, bool was_live, const types:
   metadata.indexes.has_entries = true;
   if (types::group_of_name(name)) {
     metadata.has_groups = true;
-    metadata.indexes.has_obsolete |= was_live;
+    metadata.indexes.has_obsolete |= was_live || !types::is_free_group(name);
   }
   if (!entry) return;
   auto wait = wait_of(*entry, after);

@@ -72,12 +72,15 @@ class Stream {
   // ---- groups, of all nodes ---------------------------------------------------------------------
   std::vector<ConsumerGroup> groups();
   std::optional<ConsumerGroup> group(core::BytesView name);
-  // `host`: the name of this node, which owns the group. None: records are lacking.
-  std::optional<ConsumerGroup> create_group(core::BytesView name, core::BytesView host);
+  // The new group is free. None: records are lacking.
+  std::optional<ConsumerGroup> create_group(core::BytesView name);
+  // Makes this node, whose name is `host`, the owner of a free group. The owner has an element of
+  // its own, which a concurrent create_group() cannot overwrite. None: records are lacking.
+  std::optional<ConsumerGroup> claim(ConsumerGroup group, core::BytesView host);
   bool destroy_group(core::BytesView name);
-  // A node also owns the groups of another id with its name, if that id is no member any more or
-  // has used this store.
-  bool owns(const ConsumerGroup& group, core::BytesView host) const;
+  // True for a free group. A node also owns the groups of another id with its name, if that id is
+  // no member any more or has used this store.
+  bool may_use(const ConsumerGroup& group, core::BytesView host) const;
 
  private:
   friend class Collection;
@@ -91,6 +94,8 @@ class Stream {
   bool remove_ended_groups(core::FunctionRef<std::size_t(const core::Range&)> remove_part);
 
   core::Bytes place(types::StreamIndex index, core::BytesView rest = {}) const;
+  std::optional<ConsumerGroup> group_at(core::BytesView element);
+  std::optional<ConsumerGroup> put_group(core::BytesView element, core::BytesView payload);
   core::Hlc last_shown(core::NodeId writer);
   std::optional<core::Hlc> awaited(const core::Stamp& entry, core::BytesView wait);
   types::StreamId new_id();

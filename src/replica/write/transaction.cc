@@ -347,6 +347,20 @@ class Transaction::Walk {
     const auto cached = run.rows_in(part.begin, part.end);
     const auto slots = slots_in(part);
     if (slots.empty()) return visit(cached.size(), [&](auto at) { return cached[at].row(); });
+    if (skip_ > cached.size()) {  // Counting the rows is much cheaper than merging them.
+      std::uint64_t count = cached.size();
+      for (const auto& [key, slot] : slots) {
+        if (!charge(1)) return false;
+        if (slot->how == How::unchanged) continue;
+        if (is_there(slot->after)) ++count;
+        if (std::ranges::binary_search(cached, key, {}, [](auto& row) { return row.key(); }))
+          --count;
+      }
+      if (skip_ >= count) {
+        skip_ -= count;
+        return true;
+      }
+    }
     std::vector<types::Row> rows;
     auto next = cached.begin();
     std::uint64_t changes = 0;

@@ -294,7 +294,7 @@ int delete_entry(DataCall& call, Stream& stream, std::span<ConsumerGroup> groups
   for (auto& group : groups) {
     if (references == References::remove) group.acknowledge(id);
     if (references != References::respect || !stream.has(id)) continue;
-    if (!stream.owns(group, call.service.settings.node_name) || group.position().last_id < id ||
+    if (!stream.may_use(group, call.service.settings.node_name) || group.position().last_id < id ||
         group.pending(id)) {
       return 2;
     }

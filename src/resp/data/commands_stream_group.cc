@@ -82,8 +82,11 @@ void xgroup_create(DataCall& call) {
                      "ERR the stream has 64 groups on all hosts together, and takes no further "
                      "one; use XREAD, or XGROUP DESTROY");
   }
-  if (auto group = stream->create_group(name, call.service.settings.node_name))
-    group->set_position(*position);
+  auto group = stream->create_group(name);
+  // An id has a meaning only on this node.
+  if (group && call.argument(4) != "$" && position->last_id != StreamId{})
+    group = claim_group(call, 2, *std::move(group));
+  if (group) group->set_position(*position);
   call.reply.ok();
 }
 
@@ -91,7 +94,8 @@ void xgroup_setid(DataCall& call) {
   auto group = existing_group(call);
   const auto position = group ? position_from(call, *open_stream(call, 2), false) : std::nullopt;
   if (!position) return;
-  group->set_position(*position);
+  group = claim_group(call, 2, *std::move(group));
+  if (group) group->set_position(*position);
   call.reply.ok();
 }
 
@@ -102,6 +106,7 @@ void xgroup_destroy(DataCall& call) {
 
 void xgroup_createconsumer(DataCall& call) {
   auto group = existing_group(call);
+  if (group) group = claim_group(call, 2, *std::move(group));
   const auto consumer = group ? open_consumer(call, *group, call.argument(4)) : std::nullopt;
   if (!consumer) return;
   if (consumer->seen_ms != 0) return call.reply.integer(0);
@@ -212,8 +217,9 @@ void xpending(DataCall& call) {
 // The positions of other nodes' groups are unknown here.
 std::vector<ConsumerGroup> own_groups(const DataCall& call, Stream& stream) {
   auto groups = stream.groups();
-  std::erase_if(
-      groups, [&](const auto& one) { return !stream.owns(one, call.service.settings.node_name); });
+  std::erase_if(groups, [&](const auto& one) {
+    return !stream.may_use(one, call.service.settings.node_name);
+  });
   return groups;
 }
 
@@ -348,7 +354,7 @@ Rows stream_group_rows() {
        xpending},
       {"xgroup", -2, flag_container, no_keys, "stream", "5.0.0", "Commands about consumer groups."},
       {"xgroup|create", -5, flags_stores, after_subcommand, "stream", "5.0.0",
-       "Creates a group, which belongs to this node.", xgroup_create},
+       "Creates a group. It will belong to the node of its first consumer.", xgroup_create},
       {"xgroup|setid", -5, flags_removes, after_subcommand, "stream", "5.0.0",
        "Sets the position of a group.", xgroup_setid},
       {"xgroup|destroy", 4, flags_removes, after_subcommand, "stream", "5.0.0",

@@ -10,6 +10,7 @@
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
 #include "resp/data/expiry.h"
+#include "resp/data/pops.h"
 #include "resp/data/streams.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
@@ -216,7 +217,12 @@ std::optional<Receiver> open_receiver(DataCall& call, std::size_t key, std::size
               "cluster again: it may hold entries that are finished; see starling doctor");
     return std::nullopt;
   }
+  if (call.records.has_rescued_pops()) {
+    stop_call(call, no_jobs_before_rescue);
+    return std::nullopt;
+  }
   auto group = open_group(call, key, name, context);
+  if (group) group = claim_group(call, key, *std::move(group));
   auto consumer = group ? open_consumer(call, *group, call.argument(name + 1)) : std::nullopt;
   if (!consumer) return std::nullopt;
   return Receiver{*open_stream(call, key), *std::move(group), *std::move(consumer)};

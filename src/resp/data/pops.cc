@@ -16,6 +16,9 @@ constexpr std::string_view no_pops_here =
 constexpr std::string_view no_pops_while_behind =
     "ERR this host may not pop while it is behind or has to join its cluster again: it may hold "
     "jobs that have run already; see starling doctor";
+constexpr std::string_view no_pops_without_space =
+    "ERR this host may not pop while its disk is almost full: the worker could not record the job, "
+    "and would lose it. Free disk space; DEL, UNLINK and trims are accepted";
 
 void refuse_pop(DataCall& call, core::BytesView error) {
   if (!call.records.lacks_records()) ++call.service.clients.rejected["pops"];
@@ -84,7 +87,13 @@ bool may_pop(DataCall& call, const PopOptions& options) {
     refuse_pop_from(call, call.argument(at));
     return false;
   }
-  if (!call.service.world.has_caught_up()) refuse_pop(call, no_pops_while_behind);
+  if (!call.service.world.has_caught_up()) {
+    refuse_pop(call, no_pops_while_behind);
+  } else if (call.records.has_rescued_pops()) {
+    refuse_pop(call, no_jobs_before_rescue);
+  } else if (call.records.is_disk_almost_full()) {
+    refuse_pop(call, no_pops_without_space);
+  }
   return !call.is_stopped;
 }
 

@@ -5,11 +5,16 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string_view>
 
 #include "core/function_ref.h"
 #include "resp/dispatch/command.h"
 
 namespace starling::resp {
+
+inline constexpr std::string_view no_jobs_before_rescue =
+    "ERR this host delivers no jobs while its rescue list has removals from queues: finished jobs "
+    "would run again. Apply or discard them; see starling rescue list";
 
 struct PopOptions {
   std::size_t first_key = 1;  // Indexes of arguments.

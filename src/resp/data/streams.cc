@@ -64,12 +64,13 @@ std::optional<Stream> open_stream(DataCall& call, std::size_t index) {
 }
 
 bool check_owner(DataCall& call, const Stream& stream, const ConsumerGroup& group) {
-  if (stream.owns(group, call.service.settings.node_name)) return true;
+  if (stream.may_use(group, call.service.settings.node_name)) return true;
   const auto [id, name] = group.owner();
-  const auto advice = name == call.service.settings.node_name
-                          ? ", but with another id; if that was this host, type starling forget " +
-                                core::to_text(id)
-                          : "; to move it, XGROUP DESTROY and XGROUP CREATE here";
+  const auto advice =
+      name == call.service.settings.node_name
+          ? ", but with another id; if that was this host, type starling forget " +
+                core::to_text(id)
+          : "; to move it, stop its consumers, then run XGROUP DESTROY and XGROUP CREATE here";
   call.reply.error("ERR group '" + group.name() + "' belongs to " + std::string{name} + advice);
   return false;
 }
@@ -87,6 +88,11 @@ std::optional<ConsumerGroup> open_group(DataCall& call, std::size_t key, std::si
   }
   return complain(call, "NOGROUP No such key '" + call.argument(key) + "' or consumer group '" +
                             shown + "'" + std::string{context});
+}
+
+std::optional<ConsumerGroup> claim_group(DataCall& call, std::size_t key, ConsumerGroup group) {
+  if (!group.is_free()) return group;
+  return open_stream(call, key)->claim(std::move(group), call.service.settings.node_name);
 }
 
 std::optional<ConsumerGroup::Consumer> open_consumer(DataCall& call, ConsumerGroup& group,

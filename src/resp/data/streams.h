@@ -29,9 +29,11 @@ std::optional<IdRange> id_range_of(DataCall& call, core::BytesView first, core::
 std::optional<Stream> open_stream(DataCall& call, std::size_t index);
 // False: the group belongs to another node, and the error is written.
 bool check_owner(DataCall& call, const Stream& stream, const ConsumerGroup& group);
-// A group of this node. `context` ends the error for a group that does not exist.
+// A group of this node, or a free one. `context` ends the error for a group that does not exist.
 std::optional<ConsumerGroup> open_group(DataCall& call, std::size_t key, std::size_t name,
                                         std::string_view context = {});
+// Makes this node the owner of a group from open_group(). None: records are lacking.
+std::optional<ConsumerGroup> claim_group(DataCall& call, std::size_t key, ConsumerGroup group);
 // The stored consumer, or a new one that is not stored yet and was never seen.
 std::optional<ConsumerGroup::Consumer> open_consumer(DataCall& call, ConsumerGroup& group,
                                                      core::BytesView name);

@@ -61,11 +61,15 @@ std::string text_of(const node::Refused& refused) {
       return "LOADING starling is taking a new id, then restarting";
     case node::Refusal::record_ahead:
       return "ERR the stored record is stamped too far in the future to be overwritten";
+    case node::Refusal::value_in_transit:
+      return "TRYAGAIN the TTL cannot be changed yet: this host has received increments, but not "
+             "the value that they were added to. Nothing was changed; retry, or overwrite the "
+             "value";
     case node::Refusal::corrupt:
       return "ERR the stored record is corrupt; repair replaces it with the copy of a peer";
     case node::Refusal::disk_full:
       return "ERR disk is " + amount +
-             " % full, writes are refused until space is freed: DEL, UNLINK, pops and trims are "
+             " % full, writes are refused until space is freed: DEL, UNLINK and trims are "
              "accepted";
     case node::Refusal::rules:
       return "ERR this node violates the rules of the fleet, writes are refused: see starling "

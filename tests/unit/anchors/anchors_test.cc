@@ -135,7 +135,7 @@ TEST_CASE("the leaves of an interrupted pass belong to no hour") {
   CHECK(host.proves(3));
 }
 
-TEST_CASE("of a large key with two types, the one that was written last is anchored") {
+TEST_CASE("of a large key with two types, the winning one is anchored") {
   Host host;
   const auto add = [&](core::Kind kind, const core::Bytes& name, const core::Bytes& value) {
     host.put(types::element_key(core::encode_key("k"), kind, name),

@@ -62,6 +62,41 @@ TEST_CASE("the bytes that a call copies or hashes count as its work") {
   CHECK(is_refused(large, 20));
 }
 
+TEST_CASE("a jump over the changes of the same call counts them as work, and is exact") {
+  auto options = FakeHost::options_of(1);
+  options.call_work_max = 150'000;
+  FakeHost host{options};
+  host.start();
+  const auto jump_after_changes = [&](int times) {
+    return host.call({k}, true, [times](RecordAccess& records) {
+      auto& set = records.collection(k);
+      for (int i = 1000; i < 2000; ++i) set.put(types::Type::set, {std::to_string(i)});
+      set.erase(types::Type::set, "1000");
+      core::Bytes found;
+      for (int i = 0; i < times; ++i)
+        set.each(types::Type::set, {}, 990, [&](auto& one) { return (found = one.name).empty(); });
+      return found;
+    });
+  };
+  CHECK(answer(jump_after_changes(1)) == "1991");
+  CHECK(answer(jump_after_changes(1)) == "1991");
+  CHECK(std::holds_alternative<Refused>(jump_after_changes(100).value()));
+}
+
+TEST_CASE("the new TTL of a field, which differs in each run, is not looked up on the disk") {
+  FakeHost host{FakeHost::options_of(1)};
+  host.start();
+  host.answers_fetches = false;
+  CHECK(host.call({k}, true, [&](RecordAccess& records) {
+    auto& hash = records.collection(k);
+    const auto end_ms = records.now_ms() + 1000;
+    host.store.evicted.insert(types::index_key(
+        types::begin_of_index(k, hash.entry().indexes.epoch, core::Kind::field), end_ms, "f"));
+    hash.put(types::Type::hash, {"f", "v", 0, end_ms});
+    return core::Bytes{};
+  }));
+}
+
 TEST_CASE("a call that lacks another record in each run is refused in the end") {
   auto options = FakeHost::options_of(1);
   options.call_work_max = 10'000;

@@ -471,7 +471,48 @@ TEST_CASE("increments that a text hides are in the journal") {
   CHECK(core::is_share(hosts.a.store.conflicts.back().key));
 }
 
-TEST_CASE("of two types the newest write decides, and its last removal deletes the key") {
+TEST_CASE("a type stays hidden when the winner loses its newest element") {
+  Hosts hosts;
+  hosts.partition();
+  hset(hosts.a, "old", "1");
+  hosts.pass(1s);
+  incr(hosts.b, 5);
+  hset(hosts.then(hosts.a), "new", "2");
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "hash 2 new=2 old=1");
+  SUBCASE("removed") { hdel(hosts.a, "new"); }
+  SUBCASE("expired") {
+    rows_for(hosts.a, [](auto& key, auto now_ms) { key.amend_field("new", now_ms + 50); });
+  }
+  hosts.pass(1s);
+  CHECK(hosts.read_both() == "hash 1 old=1");
+}
+
+TEST_CASE("a write of a field replaces all its expired increments, which a peer may revive") {
+  std::size_t windows = 0;
+  SUBCASE("in the call") { windows = 60; }
+  SUBCASE("in a sweep") { windows = replica::limits::cleared_at_once_max / 2 + 30; }
+  Hosts hosts;
+  const auto count_for = [&](std::uint64_t ttl_ms) {
+    rows_for(hosts.a, [&](auto& key, auto now_ms) {
+      key.add_to_field("f", Decimal::from_integer(1));
+      key.amend_field("f", now_ms + ttl_ms);
+    });
+  };
+  hset(hosts.a, "other", "0");
+  count_for(5'000);
+  hosts.pass(1s);
+  hosts.partition();
+  rows_for(hosts.b, [](auto& key, auto) { key.amend_field("f", 0); });
+  hosts.pass(5s);
+  for (std::size_t i = 0; i < windows; ++i) count_for(1);
+  hset(hosts.a, "f", "10");
+  hosts.b.pass(hosts.a.now.instant - hosts.b.now.instant);
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "hash 2 f=10 other=0");
+}
+
+TEST_CASE("removing the last element of a key with two types deletes the key") {
   Hosts hosts;
   hosts.partition();
   hosts.a.set("k", "string");

@@ -348,6 +348,35 @@ TEST_CASE("the elements of a replaced collection follow its delete after a resta
   CHECK(host.store.tables.empty());
 }
 
+TEST_CASE("the delete of a collection with newer elements removes the older ones") {
+  Place place{{}};
+  auto& host = place.host;
+  const auto base = core::encode_key("a");
+  const auto add = [&](int first, int end) {
+    host.call({base}, true, [=](RecordAccess& records) {
+      for (int i = first; i < end; ++i)
+        records.collection(base).put(types::Type::set, {std::to_string(i)});
+      return core::Bytes{};
+    });
+    host.pass(1s);
+  };
+  add(0, 600);
+  const auto deleted_ms = core::hlc_of(host.now.wall).ms() - 500;
+  add(600, 601);
+  host.store.rescue(base, grave(deleted_ms));
+  host.store.rescue(core::encode_element(base, core::Kind::member, "7"),
+                    record(deleted_ms + 1, types::element_value({{{1}, {}}}, "7", "")));
+  place.ask(Act::apply);
+  host.pass(1s);
+  CHECK(place.waiting() == 0);
+  core::Bytes left;
+  for (const auto& [key, one] : host.store.records) {
+    if (core::is_element(key) && !one.head.tombstone)
+      left.append(core::split_element(key).escaped) += ' ';
+  }
+  CHECK(left == "600 7 ");
+}
+
 TEST_CASE("increments that are in two listed versions of a share count once") {
   auto older_mark = ports::Mark::unsent;
   std::size_t records_before = 0;

@@ -23,7 +23,9 @@ TEST_CASE("a small disk is tight or full by the percentage that is free") {
   CHECK(watch.state() == State::roomy);
   CHECK(watch.on_measured({15 * mebibyte - 1, 100 * mebibyte, false}));
   CHECK(watch.state() == State::tight);
+  CHECK_FALSE(watch.is_almost_full());
   CHECK_FALSE(watch.on_measured({8 * mebibyte, 100 * mebibyte, false}));
+  CHECK(watch.is_almost_full());
   CHECK(watch.state() == State::tight);
   CHECK(watch.on_measured({8 * mebibyte - 1, 100 * mebibyte, false}));
   CHECK(watch.state() == State::full);

@@ -385,29 +385,32 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("a call that expires a hash does not count its fields beside a counter that survives") {
-  Bare current{horizon};
-  const auto terms = session_terms(horizon, true, true);
-  current.merge_element(types::element_key(the_key, core::Kind::field, "f"),
-                        types::element_value({.id = {{1001}, {}}}, "f", "v"), {1002}, terms);
-  // An increment of a string that has not arrived. This node must not change its TTL.
-  const core::Generation of_string{.id = {{1003}, {2}}};
-  const auto five = types::Decimal::from_integer(5);
-  current.merge_element(
-      core::encode_share(types::element_key(the_key, core::Kind::number, {}), of_string, {2}, 0),
-      types::Share::of({five}, {1004}).encode(), {1004}, terms);
-  current.replica.on_time();  // A key with two types is counted again.
-  current.turn();
-
-  auto& transaction = current.replica.transaction;
-  transaction.begin(Transaction::Role::admitted);
-  auto& collection = transaction.collection(the_key);
-  collection.amend(transaction.now_ms());
-  CHECK(collection.state().type == types::Type::string);
-  CHECK(collection.state().size == 0);
-  CHECK((collection.gain() == five));
-  CHECK(!transaction.lacks_records());
-  transaction.drop();
+TEST_CASE("a TTL is refused for increments whose value may still arrive") {
+  const auto refusal = [](core::Hlc complete, core::Hlc value, core::Kind kind) {
+    Bare host{complete};
+    const core::Stamp written{value, {2}};
+    const auto element = types::element_key(the_key, kind, {});
+    const bool is_field = kind == core::Kind::field;
+    host.merge_element(
+        is_field ? core::encode_share(core::encode_field_ttl(element, written), {{{1}, {}}}, {2}, 0)
+                 : core::encode_share(element, {written}, {2}, 0),
+        types::Share::of({types::Decimal::from_integer(5)}, {1004}).encode(), {1004},
+        session_terms(horizon, true, true));
+    auto& transaction = host.replica.transaction;
+    transaction.begin(Transaction::Role::admitted);
+    auto& collection = transaction.collection(the_key);
+    const auto end_ms = transaction.now_ms() + 1000;
+    is_field ? collection.amend_field({}, end_ms) : collection.amend(end_ms);
+    const auto why = transaction.refusal();
+    transaction.drop();
+    return why;
+  };
+  for (const auto kind : {core::Kind::number, core::Kind::field}) {
+    CHECK(refusal(horizon, {1003}, kind) == Refusal::value_in_transit);
+    // Only a current node knows that a value below the horizon was deleted.
+    CHECK(refusal({0}, {900}, kind) == Refusal::value_in_transit);
+    CHECK(!refusal(horizon, {900}, kind));
+  }
 }
 
 TEST_CASE("a dropped element invalidates its key metadata before any waiting operation runs") {

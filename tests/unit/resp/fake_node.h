@@ -33,6 +33,7 @@ class FakeNode final : public node::RecordAccess {
   bool runs_now = false;
   bool is_loading = false;
   bool has_caught_up = true;
+  bool has_little_space = false;
   std::uint64_t turn = 1;      // In which calls run at once.
   std::set<core::Bytes> cold;  // Encoded keys whose reads wait for thaw().
   std::uint64_t amount = 0;    // Of a refusal.
@@ -99,6 +100,8 @@ class FakeNode final : public node::RecordAccess {
   std::uint64_t rows_used() const override { return 0; }
   bool spend(std::uint64_t) override { return true; }
   void split(core::FunctionRef<node::SplitPlan()>) override {}
+  bool is_disk_almost_full() const override { return has_little_space; }
+  bool has_rescued_pops() const override { return false; }
   void drop() override { is_dropped_ = true; }
   std::size_t bytes_to_write() const override { return bytes_; }
   std::uint64_t live_records(core::Space database) const override;

@@ -74,6 +74,13 @@ TEST_CASE_FIXTURE(WaitingClients, "a change is not lost during a run, or with a 
   CHECK(run_due() == Ids{1});
 }
 
+TEST_CASE("a node whose disk is almost full refuses pops") {
+  FakeServer server;
+  server.service.settings.pops.prefixes = {""};
+  server.node.has_little_space = true;
+  CHECK(server.ask("BRPOP q 0").starts_with("-ERR this host may not pop while its disk"));
+}
+
 TEST_CASE("a node that is behind refuses pops") {
   FakeServer server;
   server.service.settings.pops.prefixes = {""};

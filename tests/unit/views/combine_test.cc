@@ -79,6 +79,15 @@ TEST_CASE("merged JSON has the fields of all, of equal names the newest") {
   CHECK(read(Kind::merge_json, {"[1]", "junk"}) == "[1]");
 }
 
+TEST_CASE("combined JSON keeps every digit of its numbers") {
+  CHECK(read(Kind::merge_json, {R"({"a":123456789012345678901234567890,"n":"n\"1"})",
+                                R"({"b":[0.10000000000000000001,-1.50E+3,true,""]})"}) ==
+        R"({"a":123456789012345678901234567890,"b":[0.10000000000000000001,-1.50E+3,true,""],)"
+        R"("n":"n\"1"})");
+  CHECK(read(Kind::together, {"[100000000000000000001]", "[100000000000000000002]"}) ==
+        "[100000000000000000002,100000000000000000001]");
+}
+
 TEST_CASE("values that would cost much are not combined") {
   const auto deep = std::string(100'000, '[') + std::string(100'000, ']');
   CHECK(read(Kind::together, {deep, "[1]"}) == deep);

@@ -37,8 +37,9 @@ std::vector<std::string> stream_row(const std::string& key, const Json& stream, 
                                     std::uint64_t now_ms) {
   std::string groups;
   for (const auto& group : part(stream, "groups")) {
+    const auto owner = text_field(group, "owner");
     groups += (groups.empty() ? "" : ", ") + escaped(bytes_field(group, "name").value_or("")) +
-              " (" + escaped(text_field(group, "owner")) + ")";
+              " (" + (owner.empty() ? "no owner yet" : escaped(owner)) + ")";
   }
   const auto entries = number_field(stream, "entries");
   const auto oldest_ms = number_field(stream, "oldest_ms");
