@@ -68,7 +68,8 @@ core::Result<void> DataDirectory::note_salvage(const store::Salvage& salvage) {
     notice({core::Severity::alarm, "identity",
             "the damage has hit this node's own metadata: it rejoins its cluster under a new id"});
   }
-  return note_loss(*store_);
+  if (auto noted = note_loss(*store_); !noted) return noted;
+  return store::unmark_damaged(settings_.data_dir);
 }
 
 core::Result<void> DataDirectory::prepare_identity() {

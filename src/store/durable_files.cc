@@ -22,6 +22,12 @@ core::Result<void> make_durable(const std::filesystem::path& path) {
   return {};
 }
 
+std::string first_line_of(const std::filesystem::path& path) {
+  std::string line;
+  std::getline(std::ifstream{path}, line);
+  return line;
+}
+
 core::Result<void> write_file(const std::filesystem::path& path, const std::string& text) {
   std::ofstream file{path, std::ios::binary};
   file << text;

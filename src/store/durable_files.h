@@ -12,5 +12,7 @@ namespace starling::store {
 core::Result<void> make_durable(const std::filesystem::path& path);
 // Writes and syncs the whole file, but not its entry in the directory.
 core::Result<void> write_file(const std::filesystem::path& path, const std::string& text);
+// Empty if the file is missing or unreadable.
+std::string first_line_of(const std::filesystem::path& path);
 
 }

@@ -11,6 +11,8 @@ namespace starling::store {
 
 // The key in the column family `meta` that holds the version.
 inline constexpr std::string_view format_key = "format";
+// The file in the store's directory that repeats the version, in case damage hides that key.
+inline constexpr std::string_view format_file = "FORMAT";
 inline constexpr std::string_view format_version = "12";
 
 // Fails with `format_unknown` unless `found`, the version of the store at `path`, is

@@ -25,6 +25,7 @@
 #include "core/assert.h"
 #include "core/key.h"
 #include "store/cached_reads.h"
+#include "store/durable_files.h"
 #include "store/encoding/conflict_row.h"
 #include "store/encoding/history_row.h"
 #include "store/encoding/key_layout.h"
@@ -201,6 +202,13 @@ core::Result<void> check_format(const RocksOptions& options) {
   if (status.IsNotFound()) return check_never_written(inside);
   if (!status.ok()) return failure(status, path);
   return check_format_version(path, found);
+}
+
+// A full disk must not prevent a start for this. The next start tries again.
+void save_format_file(const std::string& directory) {
+  const auto path = std::filesystem::path{directory} / format_file;
+  if (first_line_of(path) != format_version && write_file(path, std::string{format_version} + "\n"))
+    static_cast<void>(make_durable(directory));
 }
 
 // Holds the store's lock meanwhile, so that no other process writes.
@@ -817,6 +825,7 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
     status = db->Put(durably, inside->families[meta], slice(format_key), slice(format_version));
   }
   if (!status.ok()) return failure(status, options.path);
+  save_format_file(options.path);
   if (auto opened = inside->open_history(); !opened) return std::unexpected(opened.error());
   inside->reader.emplace(inside->path, *db, inside->families, *inside->history);
   return std::make_unique<RocksStore>(std::move(inside));

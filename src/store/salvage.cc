@@ -177,6 +177,18 @@ std::optional<std::string> peek_format(const rocksdb::Options& options, const st
   return found;
 }
 
+core::Result<void> check_format_of_damaged(const rocksdb::Options& options,
+                                           const std::string& path) {
+  const auto copy = fs::path{path} / format_file;
+  const auto found = peek_format(options, path).value_or(first_line_of(copy));
+  if (!found.empty()) return check_format_version(path, found);
+  return core::fail(core::Errc::format_unknown,
+                    "the store at " + path +
+                        " is damaged, and its format is unknown, so it is left unchanged. Start "
+                        "the version that wrote it. If that is this version, run `echo " +
+                        std::string{format_version} + " > " + copy.string() + "` and start again");
+}
+
 // The damaged store, opened without checks. Opening writes its log into table files; nothing is
 // compacted.
 class DamagedStore {
@@ -199,10 +211,8 @@ class DamagedStore {
         std::ranges::contains(names, "records") && std::ranges::contains(names, "meta");
     const auto no_families = rocksdb::Status::Corruption("its manifest names no data of Starling");
     if (!is_ours) return failure(options.path, no_families);
-    if (const auto found = peek_format(chosen, options.path)) {
-      if (auto known = check_format_version(options.path, *found); !known)
-        return std::unexpected(known.error());
-    }
+    if (auto known = check_format_of_damaged(chosen, options.path); !known)
+      return std::unexpected(known.error());
     std::vector<rocksdb::ColumnFamilyDescriptor> families;
     for (const auto& name : names) {
       // walk() reads only table files, so it would miss entries that the log has put into blobs.
@@ -449,6 +459,8 @@ core::Result<Opened> open_or_salvage(const RocksOptions& options, const Progress
   }
   auto saved = salvage(options, progress);
   if (!saved) return std::unexpected(saved.error());
+  if (auto marked = mark_damaged(options.path, "repaired; the loss is not recorded yet"); !marked)
+    return std::unexpected(marked.error());
   if (auto whole = declare_whole(options.path, saved->damaged); !whole) {
     return std::unexpected(whole.error());
   }

@@ -36,7 +36,8 @@ struct Opened {
 using Progress = std::function<void(std::uint64_t records)>;
 
 // Blocks. Like RocksStore::open, but first repairs a store that is damaged or was marked as damaged
-// (mark_damaged).
+// (mark_damaged). A repaired store stays marked until the caller has recorded the loss in it and
+// calls unmark_damaged(). So a crash in between repeats the repair, and cannot hide the loss.
 core::Result<Opened> open_or_salvage(const RocksOptions& options, const Progress& progress);
 
 }

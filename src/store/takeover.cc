@@ -82,7 +82,6 @@ core::Result<void> move_in(const fs::path& from, const fs::path& directory) {
     fs::rename(file, directory / file.filename(), error);
     if (error) return failure(file, error);
   }
-  fs::remove(directory / mark_name, error);
   if (auto durable = make_durable(directory); !durable) return durable;
   fs::remove_all(from, error);
   if (error) return failure(from, error);
@@ -99,6 +98,14 @@ core::Result<void> mark_damaged(const std::string& directory, const std::string&
   if (auto written = write_file(fs::path{directory} / mark_name, why + "\n"); !written) {
     return written;
   }
+  return make_durable(directory);
+}
+
+core::Result<void> unmark_damaged(const std::string& directory) {
+  const auto mark = fs::path{directory} / mark_name;
+  std::error_code error;
+  fs::remove(mark, error);
+  if (error) return failure(mark, error);
   return make_durable(directory);
 }
 

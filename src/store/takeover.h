@@ -21,6 +21,8 @@ std::string mended_directory(const std::string& directory);
 
 // All functions below block. No process may have a store open here or in mended_directory().
 core::Result<void> mark_damaged(const std::string& directory, const std::string& why);
+// Call it when the repaired store, which may be open, durably records that it has lost data.
+core::Result<void> unmark_damaged(const std::string& directory);
 bool is_marked_damaged(const std::string& directory);
 // Declares the fresh store complete. `damaged` lists the unreadable files of the old store.
 core::Result<void> declare_whole(const std::string& directory,

@@ -68,7 +68,7 @@ bool is_checkpoint_file(const fs::path& path) {
 bool is_made_by_restore(const fs::path& path) {
   return is_checkpoint_file(path) ||
          has_name_like(path, {mark_name, "IDENTITY", "LOCK", "LOG", "LOG.old.*", "*.dbtmp",
-                              "[0-9]*.trash", "ballast", "restored-from*"});
+                              "[0-9]*.trash", "FORMAT", "ballast", "restored-from*"});
 }
 
 core::Result<std::vector<fs::path>> contents_of(const fs::path& data_dir) {

@@ -175,6 +175,7 @@ TEST_CASE("a flipped bit in a table loses only the records around it") {
   CHECK(count_right(*opened.store) < records);
   CHECK(count_right(*opened.store) > records - 200);
 
+  REQUIRE(unmark_damaged(damaged.path()).has_value());
   opened.store.reset();
   CHECK_FALSE(damaged.open().salvage.has_value());
 }
@@ -213,6 +214,31 @@ TEST_CASE("a damaged database that Starling did not create is left unchanged") {
   const auto opened = open_or_salvage({.path = path}, [](std::uint64_t) {});
   CHECK_FALSE(opened.has_value());
   CHECK(fs::exists(path + "/CURRENT"));
+}
+
+TEST_CASE("a crash before the loss is recorded does not hide the repair") {
+  Damaged damaged{100};
+  const auto victim = damaged.tables().front();
+  damaged.flip(victim, file_size(victim) - 4);
+  CHECK(damaged.open().salvage.has_value());
+  CHECK(damaged.open().salvage.has_value());
+}
+
+TEST_CASE("if damage hides the format, only a store that names this one in a file is repaired") {
+  Damaged damaged{100};
+  const auto tables = damaged.tables();
+  for (const auto& table : tables) damaged.flip(table, file_size(table) - 4);
+  const auto copy = damaged.path() + "/FORMAT";
+  fs::rename(copy, copy + ".saved");
+  for (const auto* const text : {"", "11\n"}) {
+    std::ofstream{copy} << text;
+    const auto opened = damaged.try_open();
+    REQUIRE_FALSE(opened.has_value());
+    CHECK(opened.error().code == core::Errc::format_unknown);
+    CHECK(damaged.tables() == tables);
+  }
+  fs::rename(copy + ".saved", copy);
+  CHECK(damaged.open().salvage.has_value());
 }
 
 }

@@ -70,6 +70,8 @@ TEST_CASE("a complete fresh store takes over, damaged files go to quarantine, fo
   CHECK(is_marked_damaged(place.path()));
   REQUIRE(declare_whole(place.path(), {"000007.sst"}).has_value());
   REQUIRE(take_over(place.path()).has_value());
+  CHECK(is_marked_damaged(place.path()));
+  REQUIRE(unmark_damaged(place.path()).has_value());
   CHECK(place.names() == taken);
   CHECK(place.get("CURRENT") == "new");
   CHECK(place.get("000007.sst") == "new");
