@@ -53,12 +53,11 @@ void OfferJob::take_chunk(const ports::Listing& listing) {
     if (!index_.has_passed(key, record.head)) keep(key, &record.head);
   }
   // A record that we hold but cannot read must not make the peer drop its copy. An older version
-  // is no copy: we would refuse it in every repair.
-  for (const auto& key : listing.corrupt) {
-    const auto ours = std::ranges::find(listing.corrupt_heads, key, &ports::Listed::key);
+  // is no copy: we would refuse it in every repair. Without our stamp, any version may be an older
+  // one, so it goes to the peer's rescue list.
+  for (const auto& [key, ours, bytes] : listing.corrupt_heads) {
     const auto offered = std::ranges::lower_bound(offer_.heads, key, {}, &merkle::KeyHead::key);
-    const bool is_older = ours != listing.corrupt_heads.end() && offered != offer_.heads.end() &&
-                          offered->head < ours->record.head;
+    const bool is_older = offered != offer_.heads.end() && offered->head < ours.head;
     if (!is_older) keep(key, nullptr);
   }
 }

@@ -58,7 +58,7 @@ TEST_CASE("only records up to the horizon leave the peer's tree") {
   CHECK(leaving(job, ours) == std::vector<std::uint32_t>{1});
 }
 
-TEST_CASE("the peer keeps its copy of a record that we hold but cannot read") {
+TEST_CASE("a record leaves the peer's tree if the stamp of ours is unreadable") {
   const Filled ours{3};
   OfferJob job{ours.index(), {.heads = {stored(ours, 0), shifted(stored(ours, 1), 1)}}, above_all};
   Effects effects;
@@ -71,7 +71,7 @@ TEST_CASE("the peer keeps its copy of a record that we hold but cannot read") {
     job.take_answers(noon);
   }
   REQUIRE(job.is_done());
-  CHECK(job.take_reply().leave.empty());
+  CHECK(job.take_reply().leave == std::vector<std::uint32_t>{0, 1});
 }
 
 TEST_CASE("a version that is older than our unreadable one leaves the peer's tree") {
