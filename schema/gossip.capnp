@@ -144,6 +144,9 @@ struct Rumours {
   # the stamp of that tombstone, and never from `repair`.
   thinned @6 :Thinned;
   # Null unless the link, or one before it, has fallen behind.
+  hasPredecessor @7 :Bool;
+  # An earlier message was sent on this link. Set only until the link's first acknowledgement: before
+  # that, the receiver cannot tell from the sequence that a full queue has dropped a message.
 }
 
 struct Thinned {

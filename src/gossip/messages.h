@@ -157,6 +157,8 @@ struct Rumours {
   // versions. Without meaning for Route::repair.
   core::Hlc follows{};
   std::optional<Thinned> thinned{};
+  // An earlier message was sent on this link. Set only until the link's first acknowledgement.
+  bool has_predecessor = false;
 
   // Sequence of the last record; for an empty message, of the record before it.
   std::uint64_t through() const {

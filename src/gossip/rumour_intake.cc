@@ -20,8 +20,9 @@ core::Result<RumourIntake::Arrival> RumourIntake::on_rumours(core::NodeId peer,
   if (link.waiting.size() >= limits::rumour_receipts_max) {
     return core::fail(core::Errc::over_limit, "more rumours than a window can hold");
   }
-  // The first message of a link may start at any sequence.
-  std::uint64_t missed = 0;
+  // The first message of a link may start at any sequence. If it was dropped, nobody knows here
+  // how many records it had.
+  std::uint64_t missed = !link.heard_through && rumours.has_predecessor ? 1 : 0;
   if (link.heard_through && rumours.first_sequence > *link.heard_through + 1) {
     missed = rumours.first_sequence - *link.heard_through - 1;
   }

@@ -264,6 +264,7 @@ void RumourLog::rewind(Peer& peer, std::uint64_t begin, core::Hlc gone) {
   peer.answered = std::max(peer.answered, begin);
   peer.next = peer.answered;
   peer.on_its_way.clear();
+  peer.has_acknowledged = false;
   peer.bytes_on_its_way = 0;
 }
 
@@ -325,6 +326,7 @@ void RumourLog::note_sent(Peer& peer, Rumours& message, core::Hlc oldest, std::u
     message.thinned = {newest, peer.thinned_until, skipped};
   }
   message.first_sequence = peer.next;
+  message.has_predecessor = !peer.has_acknowledged && !peer.on_its_way.empty();
   counts_.sent += count;
   counts_.skipped += skipped;
   if (end <= peer.told) counts_.resent += count;
@@ -339,7 +341,7 @@ std::optional<Rumours> RumourLog::hurry(core::NodeId id) const {
   const auto found = peers_.find(id);
   const bool is_linked = found != peers_.end() && linked_.contains(id);
   if (!is_linked || found->second.on_its_way.empty()) return std::nullopt;
-  return Rumours{.first_sequence = found->second.next, .records = {}, .is_awaited = true};
+  return Rumours{.first_sequence = found->second.next, .records = {}, .is_awaited = true, .has_predecessor = !found->second.has_acknowledged};
 }
 
 core::Result<void> RumourLog::on_ack(core::NodeId id, const RumourAck& ack) {
@@ -349,6 +351,7 @@ core::Result<void> RumourLog::on_ack(core::NodeId id, const RumourAck& ack) {
   if (ack.through >= peer.told) {
     return core::fail(core::Errc::unexpected, "an acknowledgement of rumours that were never sent");
   }
+  peer.has_acknowledged = true;
   std::uint64_t records = 0;
   while (!peer.on_its_way.empty() && peer.on_its_way.front().end <= ack.through + 1) {
     const auto& answered = peer.on_its_way.front();
@@ -461,9 +464,11 @@ bool RumourLog::is_half_full() const {
   return 2 * bytes >= limits::rumour_log_bytes_max || 2 * records >= limits::rumour_log_records_max;
 }
 
-bool RumourLog::has_gap(core::NodeId id) const {
+bool RumourLog::has_gap(core::NodeId id) const { return gap_end(id) != core::Hlc{}; }
+
+core::Hlc RumourLog::gap_end(core::NodeId id) const {
   const auto found = peers_.find(id);
-  return found != peers_.end() && found->second.gap_end != core::Hlc{};
+  return found == peers_.end() ? core::Hlc{} : found->second.gap_end;
 }
 
 std::optional<core::Hlc> RumourLog::oldest_not_held() const {

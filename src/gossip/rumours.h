@@ -120,6 +120,8 @@ class RumourLog {
   bool is_half_full() const;
   // The peer may lack records that the log will not send again.
   bool has_gap(core::NodeId peer) const;
+  // The newest of these records; zero: there is no gap.
+  core::Hlc gap_end(core::NodeId peer) const;
   // The oldest write that some peer is not known to hold; none when there is no such write.
   std::optional<core::Hlc> oldest_not_held() const;
   // The peer is linked, its oldest unacknowledged message was sent before `bound`, and its link has
@@ -176,6 +178,7 @@ class RumourLog {
     // Versions from the first reading on were skipped for successors up to the second one.
     core::Hlc thinned_from;
     core::Hlc thinned_until;
+    bool has_acknowledged = false;  // On the present link.
   };
 
   bool supersede(ports::KeyedRecord& record);

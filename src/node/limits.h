@@ -124,6 +124,9 @@ inline constexpr std::size_t links_default = 6;
 inline constexpr auto neighbour_timeout = 15s;
 // It tries a skipped member again after this time.
 inline constexpr auto neighbour_skipped_for = 10min;
+// If writes for two sites are overdue for this long, a node tries another member outside its site.
+// It allows for a new link and its first repair.
+inline constexpr auto bridge_replaced_after = 45s;
 // Dialling a host behind a router for `neighbour_timeout` costs about 1 kB. With this pause, trying
 // all members of a small cluster adds 2 % to the traffic of an idle spoke.
 inline constexpr auto futile_dial_pause = 4h;

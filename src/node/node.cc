@@ -120,7 +120,7 @@ Effects Node::end_turn(core::Now now) {
   tracker_.end_turn();
   exchange_.send_horizon();
   joining_.end_turn();
-  if (const auto source = readiness_.end_turn(sessions_.open() > 0))
+  if (const auto source = readiness_.end_turn({sessions_.open() > 0, sessions_.backlog_moved_at()}))
     sessions_.ask_if_current(source);
   if (auto changed = shared_.key_changes.take(); !changed.is_empty()) {
     out_.at_once(std::move(changed));
@@ -172,11 +172,16 @@ void Node::watch() {
   watched_at_ = clock_.instant();
   clock_guard_.poll();
   membership::Effects effects;
+  if (second_holders_.is_other_site_overdue()) neighbours_.on_other_site_overdue();
   neighbours_.poll(effects);
   dial_tests_.poll(effects);
   roll_calls_.poll(readiness_.readiness(), effects);
   perform(std::move(effects));
   send_condition();
+  for (const auto peer : shared_.links.up()) {
+    if (const auto* const member = members_.members().find(peer))
+      sessions_.on_condition(peer, member->condition);
+  }
   metered_links_.poll();
   mark_quiet_members();
   router_.try_datagrams();
@@ -314,6 +319,7 @@ void Node::on(LinkDrained&& event) {
   publications_.on_link_drained(event.peer);
   neighbours_.on_link_drained(event.peer);
   forwarding_.trees().on_frames_dropped(event.peer);
+  rumours_.on_frames_dropped(event.peer);
   sessions_.on_frames_dropped(event.peer);
   bounds_.on_frames_dropped(event.peer);
 }

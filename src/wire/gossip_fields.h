@@ -79,6 +79,7 @@ void fields(auto& pass, Is<gossip::Rumours> auto& rumours) {
   pass.require(rumours.first_sequence >= 1, "sequence number zero");
   pass.require(rumours.first_sequence < sequences_end, "sequence number out of range");
   pass(FIELD(IsAwaited), rumours.is_awaited);
+  pass(FIELD(HasPredecessor), rumours.has_predecessor);
   pass(FIELD(Route), rumours.route, UpTo{gossip::Route::repair});
   pass(FIELD(Origin), rumours.origin, or_none);
   pass(FIELD(Follows), rumours.follows);

@@ -82,12 +82,13 @@ TEST_CASE("a first sync that lacks disk space says so, and ends when there is ro
 
 // Host 1 starts, and has missed a value that only a repair can bring.
 struct Return {
-  Return() {
+  explicit Return(std::size_t values = 1) {
     fleet.found(2);
     fleet.run_for(10s);
     fleet.kill(1);
-    fleet.write_large(0, 0, 80 * Network::narrow_bytes_per_second);
-    fleet.run_for(1s);
+    for (std::size_t key = 0; key < values; ++key) {
+fleet.write_large(0, key, 80 * Network::narrow_bytes_per_second);
+    fleet.run_for(1s);}
     fleet.kill(0);
     fleet.start(0);
     fleet.run_for(10s);
@@ -116,6 +117,14 @@ TEST_CASE_FIXTURE(Return, "a catch-up waits for a repair that takes over a minut
   fleet.alter_frame = {};
   CHECK(is_ready_within(1min));
   CHECK(has_value());
+}
+
+TEST_CASE("a catch-up waits for as long as missed writes arrive") {
+  Return slow{13};
+  slow.fleet.network().narrow(1);
+  CHECK_FALSE(slow.is_ready_within(16min));
+  CHECK(slow.is_ready_within(10min));
+  CHECK(slow.fleet.host(1).status()->keys[0] == 13);
 }
 
 TEST_CASE_FIXTURE(Return, "a catch-up ends although no repair ever runs") {

@@ -54,6 +54,8 @@ class SecondHolders {
   bool is_waiting() const;
   // The setting, or a client of this process, has asked for a second host.
   bool is_in_use() const;
+  // Links lead to another site, but a write that asked for one has timed out and has no holder.
+  bool is_other_site_overdue() const { return state_of(lane_of(Ack::two_sites)) == State::overdue; }
   core::NodeId partner() const { return partner_; }
   // Whether the peer should sync this node's rumours at once.
   bool awaits(core::NodeId peer) const;

@@ -544,11 +544,24 @@ void Neighbours::look_for_current_member() {
   must_update_ = true;
 }
 
+// A slow neighbour confirms each write in the end, so writes need not be overdue without a break.
+void Neighbours::on_other_site_overdue() {
+  if (!is_large_) return;
+  constexpr auto period = limits::bridge_replaced_after;
+  if (!overdue_since_ || instant() >= *overdue_since_ + 2 * period) overdue_since_ = instant();
+  if (instant() < *overdue_since_ + period) return;
+  overdue_since_.reset();
+  for (const auto id : links_.up()) unconfirming_[id] = instant() + limits::neighbour_skipped_for;
+}
+
 // Writes that ask for two sites need a link that leaves the site, and the rings may give none.
 void Neighbours::look_for_other_site() {
   if (shared_.options.site.empty() || is_isolated_ || instant() < bridge_due_at_) return;
   // The links of the rings are still coming up.
   if (shared_.clock.uptime() < limits::neighbour_timeout) return;
+  std::erase_if(unconfirming_, [this](const auto& one) {
+    return instant() >= one.second && (one.first == bridge_ || !links_.is_up(one.first));
+  });
   const auto is_elsewhere = [this](core::NodeId id) {
     const auto* const member = members_.members().find(id);
     return member != nullptr && !member->is_gone() && !member->site.empty() && !is_of_site(id);
@@ -556,7 +569,7 @@ void Neighbours::look_for_other_site() {
   const auto takes_writes = [&](core::NodeId id) {
     namespace condition = membership::condition;
     constexpr auto refusing = condition::frozen | condition::disk_tight | condition::disk_full;
-    return is_elsewhere(id) && (members_.members().find(id)->condition & refusing) == 0;
+    return is_elsewhere(id) && !unconfirming_.contains(id) && (members_.members().find(id)->condition & refusing) == 0;
   };
   // A link with a gap confirms nothing yet, so it cannot replace the bridge.
   const bool has_other_link = std::ranges::any_of(peers_, [&](const auto& one) {

@@ -52,6 +52,8 @@ class Neighbours {
 
   // Checks the timeouts of all members and links. Call it at least once a second.
   void poll(membership::Effects& effects);
+  // Call it before poll() while no neighbour at another site confirms writes in time.
+  void on_other_site_overdue();
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
   // Sends the new claims now.
@@ -175,6 +177,8 @@ class Neighbours {
   core::NodeId giver_;   // A current member, while this node and all its neighbours are behind.
   core::NodeId bridge_;  // A member at another site, while no other link leaves this site.
   Deadlines failed_bridges_;
+  Deadlines unconfirming_;  // Neighbours that have not confirmed writes for two sites in time.
+  std::optional<core::Instant> overdue_since_;
   core::Instant bridge_due_at_{};
   std::optional<core::Instant> next_try_;  // When this node dials a dead member next.
   core::Instant claims_sent_at_{};

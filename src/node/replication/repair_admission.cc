@@ -26,6 +26,15 @@ void Sessions::reset_backoff(core::NodeId peer) {
   if (const auto found = peers_.find(peer); found != peers_.end()) found->second.backoff.reset();
 }
 
+// A peer that has room again can take the writes that it has refused.
+void Sessions::on_condition(core::NodeId peer, membership::Condition condition) {
+  constexpr auto no_room = membership::condition::disk_tight | membership::condition::disk_full;
+  const auto found = peers_.find(peer);
+  if (found == peers_.end()) return;
+  const auto ended = std::exchange(found->second.condition, condition) & ~condition;
+  if ((ended & no_room) != 0) reset_backoff(peer);
+}
+
 RepairFacts Sessions::facts_of(core::NodeId peer) const {
   const auto& state = state_of(peer);
   const auto ours = storage_.stability.frontier_of(peer).value_or(core::Cut{});
@@ -34,7 +43,7 @@ RepairFacts Sessions::facts_of(core::NodeId peer) const {
           .is_link_full = rumours_.is_link_full(peer),
           .has_proxy = proxy && shared_.links.is_up(*proxy),
           .obstacle = state.backoff.obstacle(),
-          .backoff = state.backoff.wait_for(changes(), clock_.instant())};
+          .backoff = state.backoff.wait_for(changes(peer), clock_.instant())};
 }
 
 bool Sessions::apply(core::NodeId peer, RepairDecision decision) {
@@ -66,7 +75,7 @@ bool Sessions::admit(core::NodeId peer, const reconcile::Probe& probe) {
 
 void Sessions::log_backoff(core::NodeId peer) {
   const auto now = clock_.instant();
-  const auto wait = peers_[peer].backoff.wait_for(changes(), now);
+  const auto wait = peers_[peer].backoff.wait_for(changes(peer), now);
   if (wait >= backoff_logged_from &&
       (!logged_backoff_at_ || now >= *logged_backoff_at_ + backoff_log_interval)) {
     logged_backoff_at_ = now;
@@ -85,7 +94,7 @@ void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
   if (!charged) charged.emplace();
   if (reply != nullptr && reply->verdict == reconcile::Verdict::differ && charged != session) {
     charged = session;
-    peers_[peer].backoff.on_begun(changes());
+    peers_[peer].backoff.on_begun(changes(peer), storage_.index.oldest_cut());
     if (!admission_of(storage_.disk).full_repairs) note_obstacle(peer, Obstacle::no_room);
   }
   if (charged != session || records_in(message) != nullptr) return;

@@ -18,10 +18,11 @@ constexpr core::Duration backoff_without_room_most = 24h;
 
 }
 
-void RepairBackoff::on_begun(std::uint64_t changes) {
+void RepairBackoff::on_begun(Changes changes, core::Cut cut) {
   is_stalled_ = false;
   waste_ = 0;
-  changes_ = changes;
+  changes_ = changes.count;
+  cut_ = cut;
   ended_at_ = {};
   refused_at_.reset();
 }
@@ -37,18 +38,19 @@ void RepairBackoff::on_obstacle(Obstacle obstacle, core::Instant now) {
   is_stalled_ = obstacle != Obstacle::no_room_there && obstacle != Obstacle::refused_there;
 }
 
-core::Duration RepairBackoff::wait_for(std::uint64_t changes, core::Instant now) const {
+core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const {
   if (!is_stalled_) return {};
   const auto earned =
-      static_cast<std::int64_t>(changes - std::min(changes, changes_)) * bytes_of_change;
+      static_cast<std::int64_t>(changes.count - std::min(changes.count, changes_)) * bytes_of_change;
   const core::Duration paid_after = 1s * ((waste_ - earned) / bytes_per_second);
-  const auto most = obstacle_ == Obstacle::no_room && waste_ > large_waste_bytes
+  const bool needs_room = obstacle_ == Obstacle::no_room && changes.newest_missed <= core::end_of(cut_);
+  const auto most = needs_room && waste_ > large_waste_bytes
                         ? backoff_without_room_most
                         : std::min(backoff_most, (ended_at_ - since_ - passing_obstacle) / 4);
   return std::max(ended_at_ + std::min(paid_after, most) - now, core::Duration{});
 }
 
-bool RepairBackoff::is_quiet(std::uint64_t changes, core::Instant now) const {
+bool RepairBackoff::is_quiet(Changes changes, core::Instant now) const {
   constexpr core::Duration probed_within = 30s;
   return refused_at_ > now - probed_within || wait_for(changes, now) > core::Duration{};
 }

@@ -4,12 +4,14 @@
 // `bytes_per_second`. The node with the obstacle backs off for both sides, because only it sees the
 // obstacle end.
 //
-//   no room      waits at once if the waste was large, until there is room or keys are deleted
+//   no room      waits at once if the waste was large, until there is room or keys are deleted;
+//                like the others if rumours have missed a change that a repair can move
 //   all others   often pass by themselves: waits a quarter of the time that they have lasted
 
 #include <cstdint>
 #include <optional>
 
+#include "core/stamp.h"
 #include "core/time.h"
 #include "node/api/status.h"
 
@@ -20,8 +22,14 @@ class RepairBackoff {
   // A link that carries one write a second has about four times as much.
   static constexpr std::int64_t bytes_per_second = 200;
 
-  // A repair with the peer begins. `changes` counts the deletes and own writes of this node.
-  void on_begun(std::uint64_t changes);
+  // What a repair could move although this node has no room.
+  struct Changes {
+    std::uint64_t count = 0;    // The deletes and own writes of this node.
+    core::Hlc newest_missed{};  // See RumourTraffic::newest_missed.
+  };
+
+  // A repair with the peer begins, at `cut` or later.
+  void on_begun(Changes changes, core::Cut cut);
   // The repair has sent or received this many bytes. Negative: they have brought records.
   void on_spent(std::int64_t bytes, core::Instant now);
   void on_obstacle(Obstacle obstacle, core::Instant now);
@@ -31,9 +39,9 @@ class RepairBackoff {
   void reset() { *this = {}; }
 
   // How long the next repair must still wait. Changes shorten that, since they can move.
-  core::Duration wait_for(std::uint64_t changes, core::Instant now) const;
+  core::Duration wait_for(Changes changes, core::Instant now) const;
   // Neither side is about to begin a repair.
-  bool is_quiet(std::uint64_t changes, core::Instant now) const;
+  bool is_quiet(Changes changes, core::Instant now) const;
   // The last obstacle since reset().
   Obstacle obstacle() const { return obstacle_; }
 
@@ -44,6 +52,7 @@ class RepairBackoff {
   bool is_stalled_ = false;
   std::int64_t waste_ = 0;
   std::uint64_t changes_ = 0;
+  core::Cut cut_{};
   core::Instant ended_at_{};
   std::optional<core::Instant> refused_at_;
 };

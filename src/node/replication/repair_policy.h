@@ -8,6 +8,7 @@
 
 #include "core/stamp.h"
 #include "core/time.h"
+#include "membership/messages.h"
 #include "node/replication/repair_backoff.h"
 #include "reconcile/common/messages.h"
 #include "reconcile/initiator/proxy.h"
@@ -34,6 +35,7 @@ struct PeerRepair {
   std::optional<reconcile::SessionId> charged{};
   Incomplete incomplete{};
   Failures failures{};
+  membership::Condition condition = 0;  // As the peer last reported it.
 };
 
 struct RepairFacts {

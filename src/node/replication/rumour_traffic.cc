@@ -53,6 +53,19 @@ void RumourTraffic::on_link_down(core::NodeId peer) {
   links_.erase(peer);
 }
 
+// No acknowledgement comes for a dropped message, and repairs would wait for it. The sequence of an
+// empty message shows the peer what it has missed.
+void RumourTraffic::on_frames_dropped(core::NodeId peer) {
+  forwarding_.give_up_if_silent(peer, core::Instant::max());
+  if (auto rumours = log_.hurry(peer))
+    out_.at_once(SendFrame{peer, {clock_.hlc(), StreamBody{*std::move(rumours)}}});
+}
+
+core::Hlc RumourTraffic::newest_missed(core::NodeId peer) const {
+  const auto link = links_.find(peer);
+  return std::max(log_.gap_end(peer), link == links_.end() ? core::Hlc{} : link->second.missed_delete);
+}
+
 // The record belongs to a cut that has passed already.
 bool RumourTraffic::is_late(core::Hlc stamp) const {
   return stamp <= core::end_of(storage_.index.newest_cut());
@@ -66,6 +79,7 @@ core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours 
   auto arrival = intake_.on_rumours(peer, rumours);
   if (!arrival) return std::unexpected{arrival.error()};
   counters_.rumours_missed += arrival->missed;
+  if (arrival->missed > 0) links_[peer].missed_delete = clock_.hlc();
   const auto count = rumours.records->size();
   const bool is_backlog = count > 0 && is_late(rumours.records->front().record.head.made().hlc);
   if (count > 0 && gossip::newest_of(rumours) <= core::end_of(storage_.index.oldest_cut()))
@@ -122,6 +136,9 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
   if (refuses()) {
     shared_.gaps.on_refused(writer, span);
     counters_.rumours_refused += count;
+    const auto is_delete = [](const auto& one) { return one.record.head.tombstone; };
+    if (links_.contains(peer) && std::ranges::any_of(*rumours.records, is_delete))
+      links_.at(peer).missed_delete = clock_.hlc();
     return done(count);
   }
   const auto now_ms = clock_.hlc().ms();

@@ -52,6 +52,11 @@ class RumourTraffic {
   void on_link_paused(core::NodeId peer) { log_.on_link_paused(peer); }
   void on_link_moved(core::NodeId peer) { log_.on_link_moved(peer, clock_.instant()); }
   void on_link_down(core::NodeId peer);
+  // The link's queue was full, and has room again.
+  void on_frames_dropped(core::NodeId peer);
+  // The newest change that only a repair with this peer can move, even if this node's disk is
+  // tight: an own write that the peer has missed, or a delete that this node may have missed.
+  core::Hlc newest_missed(core::NodeId peer) const;
   core::Result<void> on_rumours(core::NodeId peer, gossip::Rumours rumours);
   core::Result<void> on_ack(core::NodeId peer, const gossip::RumourAck& ack);
   void on_echo(core::NodeId peer, const gossip::RumourEcho& echo);
@@ -127,6 +132,7 @@ class RumourTraffic {
     core::Instant heard_backlog_until{};
     core::Instant may_warn_at{};
     core::Instant saturated_until{};
+    core::Hlc missed_delete{};  // See newest_missed().
   };
 
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it

@@ -357,9 +357,13 @@ void Sessions::perform(reconcile::Merge&& merge) {
       static_cast<std::int64_t>(bytes / std::max<std::size_t>(merge.records.size(), 1));
   shared_.gaps.on_repaired(merge.records);
   const auto received = merge.records.size();
+  const auto uptime_ms = static_cast<std::uint64_t>(clock_.uptime() / std::chrono::milliseconds{1});
+  const bool has_backlog = std::ranges::any_of(merge.records, [&](const ports::KeyedRecord& one) {
+    return one.record.head.made().hlc.ms() + uptime_ms < clock_.hlc().ms();
+  });
   replica_.merger.merge(
       std::move(merge.records), merge.terms,
-      [this, recent, received, bytes_of_each, peer = merge.peer, session = merge.session,
+      [this, recent, received, has_backlog, bytes_of_each, peer = merge.peer, session = merge.session,
        done = std::move(merge.done)](replica::Merger::Merged merged) {
         proofs_.on_merged(peer, session, merged);
         if (tracker_.is_spreading()) reconcile_.on_passed_winners(peer, merged.passed_winners);
@@ -372,6 +376,7 @@ void Sessions::perform(reconcile::Merge&& merge) {
         if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
         peers_[peer].incomplete.keys.add(merged.incomplete);
         const auto taken = merged.taken;
+        if (has_backlog && taken > 0 && merged.refused == 0) backlog_moved_at_ = clock_.uptime();
         if (taken > 0) forwarding_.on_repaired({}, recent);
         count_merged(counters_, received, merged);
         answer(done, taken);

@@ -36,6 +36,8 @@ class Sessions {
   // The peer's frontier for each member of our roster.
   void on_frontier(core::NodeId peer, std::span<const core::Cut> frontier);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
+  // What the peer reports about itself. Call it regularly for each link.
+  void on_condition(core::NodeId peer, membership::Condition condition);
   void on_link_up(core::NodeId peer, bool continues);
   void on_frames_dropped(core::NodeId peer);
   void on_link_moved(const LinkMoved& event) {
@@ -60,13 +62,15 @@ class Sessions {
   void ask_if_current(core::NodeId peer);
 
   std::size_t open() const { return reconcile_.sessions_open(); }
+  // The uptime at which a repair last brought records that are older than this process.
+  core::Duration backlog_moved_at() const { return backlog_moved_at_; }
   std::size_t batch_bytes() const { return reconcile_.batch_bytes(); }
   // The two nodes have been found equal.
   void on_equal(core::NodeId peer) { reset_backoff(peer); }
   Obstacle obstacle_of(core::NodeId peer) const { return state_of(peer).backoff.obstacle(); }
   // One of the two nodes backs off, so another root would start no repair.
   bool is_stalled(core::NodeId peer) const {
-    return state_of(peer).backoff.is_quiet(changes(), clock_.instant());
+    return state_of(peer).backoff.is_quiet(changes(peer), clock_.instant());
   }
 
   // See Node::check_invariants.
@@ -83,7 +87,7 @@ class Sessions {
   // Returns whether the peer's repair may run. If not, sends the refusal.
   bool admit(core::NodeId peer, const reconcile::Probe& probe);
   void log_backoff(core::NodeId peer);
-  std::uint64_t changes() const { return storage_.records.tombstones() + shared_.rumours.end(); }
+  RepairBackoff::Changes changes(core::NodeId peer) const { return {storage_.records.tombstones() + shared_.rumours.end(), rumours_.newest_missed(peer)}; }
   void charge(core::NodeId peer, const reconcile::Message& message);
   void note_obstacle(core::NodeId peer, Obstacle obstacle);
   void on_both_behind();
@@ -124,6 +128,7 @@ class Sessions {
   std::optional<core::Instant> logged_backoff_at_;
   pacing::AutoRate rate_;
   bool is_slow_ = false;
+  core::Duration backlog_moved_at_{};
   // The number of successful repairs since the last one that was logged.
   std::uint64_t repairs_unlogged_ = 0;
   std::optional<core::Instant> logged_repair_at_;

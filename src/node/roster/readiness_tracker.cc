@@ -20,8 +20,9 @@ constexpr std::chrono::seconds first_sweeps_timeout{2};
 constexpr std::chrono::seconds catch_up_idle_timeout{5};
 // Whatever hinders repair, nodes must not wait for each other for ever.
 constexpr std::chrono::seconds catch_up_stall_timeout{60};
-// A link may be too slow for the writes, so that repair makes progress and never ends. This also
-// bounds the wait for a busy member.
+// A link may be too slow for the writes, so that repair makes progress and never ends. So only
+// records from before the start, whose number is finite, postpone this timeout. It also bounds the
+// wait for a busy member.
 constexpr std::chrono::minutes catch_up_timeout{15};
 
 }
@@ -100,8 +101,8 @@ std::vector<core::NodeId> ReadinessTracker::linked_ready_members() const {
   return linked;
 }
 
-core::NodeId ReadinessTracker::end_turn(bool is_repairing) {
-  if (catch_up_) continue_catch_up(is_repairing);
+core::NodeId ReadinessTracker::end_turn(Repairs repairs) {
+  if (catch_up_) continue_catch_up(repairs);
   return is_in_first_sync() ? continue_first_sync() : core::NodeId{};
 }
 
@@ -115,7 +116,7 @@ void ReadinessTracker::on_repair_deferred() {
   if (catch_up_) catch_up_->stalled_for = {};
 }
 
-void ReadinessTracker::continue_catch_up(bool is_repairing) {
+void ReadinessTracker::continue_catch_up(Repairs repairs) {
   using enum core::Severity;
   if (!shared_.replica.has_begun() || storage_.is_renewing()) return;
   const auto others = storage_.stability.member_count() - 1;
@@ -132,12 +133,12 @@ void ReadinessTracker::continue_catch_up(bool is_repairing) {
   const bool has_received = std::exchange(catch_up_->repaired, repaired) != repaired;
   // A session only pauses the count: a node that is stuck opens one short session after another.
   catch_up_->stalled_for += now - catch_up_->idle_at.value_or(now);
-  catch_up_->idle_at = is_repairing ? std::nullopt : std::optional{now};
+  catch_up_->idle_at = repairs.is_open ? std::nullopt : std::optional{now};
   if (has_received || !storage_.is_loaded()) catch_up_->stalled_for = {};
   if (has_received || expects_records()) catch_up_->expected_at = now;
   if (now >= catch_up_->expected_at + catch_up_idle_timeout)
     return end_catch_up(info, "no member can send more now: this node goes on with its own data");
-  if (catch_up_->stalled_for >= catch_up_stall_timeout || now >= catch_up_timeout)
+  if (catch_up_->stalled_for >= catch_up_stall_timeout || now >= repairs.backlog_moved_at + catch_up_timeout)
     end_catch_up(warning,
                  "this node cannot catch up, and its data may be stale: run starling doctor");
 }

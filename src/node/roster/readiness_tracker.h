@@ -26,6 +26,12 @@ namespace starling::node {
 
 class ReadinessTracker {
  public:
+  // The state of this node's repairs.
+  struct Repairs {
+    bool is_open = false;  // A session is open, in either role.
+    core::Duration backlog_moved_at{};  // See Sessions::backlog_moved_at.
+  };
+
   // `shared` and `members` outlive this.
   ReadinessTracker(Shared& shared, const membership::Membership& members,
                    const Persisted& persisted);
@@ -49,8 +55,7 @@ class ReadinessTracker {
   // Ends the first sync when this turn's batch is durable. Returns false if none was running.
   bool end_first_sync();
   // Returns a member from which this node should try to inherit currency now; zero: none.
-  // `is_repairing`: a session is open, in either role.
-  [[nodiscard]] core::NodeId end_turn(bool is_repairing);
+  [[nodiscard]] core::NodeId end_turn(Repairs repairs);
 
   Readiness readiness() const;
   // Whether clients must be refused access to the data. This can also be true while `starting`.
@@ -107,7 +112,7 @@ class ReadinessTracker {
   core::NodeId check_caught_up();
   bool has_settled(const CaughtUp& caught_up) const;
 
-  void continue_catch_up(bool is_repairing);
+  void continue_catch_up(Repairs repairs);
   bool expects_records() const;
   void end_catch_up(core::Severity severity, const std::string& why);
 

@@ -248,5 +248,28 @@ TEST_CASE("an acknowledgement of rumours that were never sent drops the link") {
   CHECK(pair.a.dropped.size() == 1);
 }
 
+TEST_CASE("a rumour that a full queue has dropped is repaired within seconds") {
+  FakePair pair;
+  pair.start();
+  pair.pass(5s);
+  pair.a.set("dropped", "v");
+  pair.a.pass(20ms);
+  pair.a.frames.clear();
+  pair.a.deliver(LinkDrained{{2}});
+  pair.pass(6s);
+  CHECK(answer(pair.b.get("dropped")) == "v");
+}
+
+TEST_CASE("the first rumour of a link does not count as acknowledged if it was dropped") {
+  FakePair pair;
+  pair.start();
+  pair.a.set("dropped", "v");
+  pair.a.pass(20ms);
+  pair.a.frames.clear();
+  pair.a.set("sent", "v");
+  pair.pass(750ms);
+  CHECK(counters(pair.a).rumours_declined == 1);
+}
+
 }
 }
