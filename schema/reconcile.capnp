@@ -197,6 +197,8 @@ struct Seek {
   # The boundaries of the pieces to search, at most 4096. Empty: search everything.
   bytesMax @5 :UInt32;
   # As in Pull.
+  defersLarge @6 :Bool;
+  # As in Pull.
 }
 
 struct SeekReply {
@@ -267,14 +269,17 @@ struct Pull {
   bytesMax @4 :UInt32;
   # Limits the answer to the bytes that the link carries in a second, unless a single record is
   # larger. 0: 256 KiB.
+  defersLarge @5 :Bool;
+  # Another open question may bring a record above 1.25 MiB. If this answer would, too, it is
+  # incomplete and empty instead.
 }
 
 struct PullReply {
   session @0 :UInt64;
   request @1 :UInt32;
   isComplete @2 :Bool = true;
-  # False: a limit was reached; ask again for the missing records. Incomplete and empty means that
-  # no more will come.
+  # False: a limit was reached; ask again for the missing records. It is incomplete and empty only
+  # for `defersLarge`.
   records @3 :Common.RecordList;
   # In key order, about 256 KiB, at most 4096; at least one if any matches.
   withholds @4 :Bool;

@@ -82,6 +82,9 @@ inline constexpr std::uint64_t repair_rate_least = 4 * 1024 * 1024;
 inline constexpr std::uint64_t repair_rate_most = 1024 * 1024 * 1024;
 // A batch of an exchange is one WriteBatch.
 inline constexpr std::size_t batch_bytes_max = 256 * 1024;
+// A repair has only one larger message in flight each way. Its other batches and the windows of
+// rumours then fit into the queue of a link.
+inline constexpr std::size_t large_message_bytes = 1280 * 1024;
 // Records in one batch of an exchange.
 inline constexpr std::size_t batch_records_max = 4096;
 inline constexpr std::size_t key_hash_bytes = 32;  // The hash of a node's key in a roster.

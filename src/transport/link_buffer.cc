@@ -11,6 +11,9 @@ namespace starling::transport {
 bool LinkBuffer::push(Message message, Priority priority) {
   const bool has_reserve = priority == Priority::urgent && urgent_bytes_ < limits_.bytes_max / 8;
   if (is_full() && !has_reserve) return false;
+  auto& large = large_[priority == Priority::repair];
+  if (large.held == 0 && message->size() > core::limits::large_message_bytes)
+    large = {message.get(), message->size()};
   held_bytes_ += message->size();
   unsent_bytes_ += message->size();
   ++messages_;
@@ -82,6 +85,9 @@ void LinkBuffer::forget_before(std::uint64_t frames) {
   for (; confirmed_ < frames; ++confirmed_) {
     const auto& [message, begin, size, kind] = sent_.front();
     held_bytes_ -= size;
+    for (auto& large : large_) {
+      if (large.message == message.get()) large.held -= std::min(large.held, size);
+    }
     if (kind == FrameKind::urgent) urgent_bytes_ -= size;
     if (kind == FrameKind::urgent || kind == FrameKind::end) --messages_;
     has_repair_moved_ |= kind == FrameKind::repair_part;

@@ -11,6 +11,7 @@
 // Urgent messages are small. They pass between the parts of a large one, so that acknowledgements
 // do not wait behind data. All others arrive in the order in which they were pushed.
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -49,6 +50,7 @@ class LinkBuffer {
   // ---- messages to the peer ---------------------------------------------------------------------
   // False if the queue is full. One that is not full takes a message of any size. Urgent messages
   // have a reserve, so that acknowledgements do not get lost while a large value is on its way.
+  // One large message of a repair, and one other, do not count towards the limit.
   bool push(Message message, Priority priority);
   // The next frame to write, with at most this much payload; urgent messages are never divided.
   std::optional<core::Bytes> take_frame(std::size_t payload_bytes_max);
@@ -60,10 +62,10 @@ class LinkBuffer {
   core::Result<std::uint64_t> send_again_from(std::uint64_t frames);
 
   bool is_full() const {
-    return held_bytes_ >= limits_.bytes_max || messages_ >= limits_.messages_max;
+    return counted_bytes() >= limits_.bytes_max || messages_ >= limits_.messages_max;
   }
   bool is_below_half() const {
-    return held_bytes_ <= limits_.bytes_max / 2 && messages_ <= limits_.messages_max / 2;
+    return counted_bytes() <= limits_.bytes_max / 2 && messages_ <= limits_.messages_max / 2;
   }
   // The bytes that the peer has not confirmed yet.
   std::size_t held_bytes() const { return held_bytes_; }
@@ -88,7 +90,12 @@ class LinkBuffer {
 
  private:
   void forget_before(std::uint64_t frames);
+  std::size_t counted_bytes() const { return held_bytes_ - large_[0].held - large_[1].held; }
 
+  struct Large {
+    const core::Bytes* message = nullptr;
+    std::size_t held = 0;  // Its part of `held_bytes_`.
+  };
   struct Waiting {
     Message message;
     FrameKind part_kind;
@@ -111,6 +118,7 @@ class LinkBuffer {
   std::size_t written_ = 0;      // Frames of `sent_` written to the present connection.
   std::size_t held_bytes_ = 0;
   std::size_t urgent_bytes_ = 0;  // The urgent part of `held_bytes_`.
+  std::array<Large, 2> large_;  // The second one is that of a repair.
   std::size_t messages_ = 0;
   std::size_t unsent_bytes_ = 0;
 

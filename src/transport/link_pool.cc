@@ -98,7 +98,7 @@ class MessageCodec {
       const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
       // An empty message has the sequence of the next one, whose list may get the same address.
       if (rumours == nullptr || rumours->records->empty()) return make(frames, version);
-      ids.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited, rumours->thinned,
+      ids.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited, rumours->has_predecessor, rumours->thinned,
                      rumours->records.identity()});
     }
     std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
@@ -119,6 +119,7 @@ class MessageCodec {
     gossip::Route route;
     std::uint64_t first;
     bool is_awaited;
+    bool has_predecessor;
     std::optional<gossip::Thinned> thinned;
     const void* records;  // Sequences are never used again, so an old address does no harm.
     bool operator==(const RumoursId&) const = default;

@@ -151,6 +151,7 @@ void fields(auto& pass, Is<reconcile::CellsReply> auto& reply) {
 void fields(auto& pass, Is<reconcile::Seek> auto& seek) {
   pass(FIELD(Session), seek.session);
   pass(FIELD(Request), seek.request);
+  pass(FIELD(DefersLarge), seek.defers_large);
   pass(FIELD(Keys), seek.keys, AtMost{core::limits::sketch_cells_max, "keys"});
   pass(FIELD(Level), seek.level);
   pass(FIELD(Pieces), seek.pieces, AtMost{core::limits::piece_cells_max, "pieces"});
@@ -190,6 +191,7 @@ void fields(auto& pass, Is<reconcile::DescendReply> auto& reply) {
 void fields(auto& pass, Is<reconcile::Pull> auto& pull) {
   pass(FIELD(Session), pull.session);
   pass(FIELD(Request), pull.request);
+  pass(FIELD(DefersLarge), pull.defers_large);
   pass(FIELD(DeletesOnly), pull.deletes_only);
   pass(FIELD(BytesMax), pull.bytes_max);
   pass(FIELD(Wanted), pull.wanted, AtMost{core::limits::ranges_per_message_max, "wanted ranges"});

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include "core/key.h"
@@ -33,9 +34,15 @@ void Pulls::wait_first(Wish wish) {
   wishes_.push_front(std::move(wish));
 }
 
+bool Pulls::may_get_large() const {
+  return std::ranges::any_of(questions_, [](const auto& one) { return !one.second.defers_large; });
+}
+
+bool Pulls::has_question() const { return keys_waiting_ > 0 && !(expects_large_ && may_get_large()); }
+
 std::optional<Pull> Pulls::take_question(std::uint32_t request) {
   if (wishes_.empty()) return std::nullopt;
-  Question question;
+  Question question{.defers_large = may_get_large()};
   auto room = keys_per_question();
   const bool is_stream = wishes_.front().streamed > 0;
   // Outlines are a little larger than asked for, and the rest of an answer would come out of order.
@@ -56,7 +63,7 @@ std::optional<Pull> Pulls::take_question(std::uint32_t request) {
     question.wishes.push_back(std::move(part));
   }
   std::ranges::sort(question.wishes, {}, [](const Wish& wish) { return wish.wanted.range.begin; });
-  Pull pull{.request = request};
+  Pull pull{.request = request, .defers_large = question.defers_large};
   if (batch_bytes_ < core::limits::batch_bytes_max) {
     pull.bytes_max = static_cast<std::uint32_t>(batch_bytes_);
   }
@@ -74,7 +81,7 @@ std::uint64_t Pulls::expected_bytes() const {
 }
 
 core::Result<Pulls::Position> Pulls::check(const Question& question, const PullReply& reply) const {
-  if (!reply.is_complete && reply.records.empty()) {
+  if (!reply.is_complete && reply.records.empty() && !question.defers_large) {
     return fail(Errc::malformed, "an incomplete answer without records");
   }
   Position at;
@@ -118,7 +125,11 @@ core::Result<std::vector<core::Range>> Pulls::on_reply(const PullReply& reply) {
   if (bytes > 0) record_bytes_ = bytes / reply.records.size();
   auto& wishes = question.wishes;
   std::vector<core::Range> to_list;
-  if (reply.withholds && wishes.front().streamed > 0) {
+  if (!question.defers_large) expects_large_ = bytes > core::limits::large_message_bytes;
+  if (!reply.is_complete && reply.records.empty()) {
+    expects_large_ = true;
+    for (auto& wish : std::views::reverse(wishes)) wait_first(std::move(wish));
+  } else if (reply.withholds && wishes.front().streamed > 0) {
     for (auto& wish : wishes) to_list.push_back(std::move(wish.wanted.range));
   } else if (!reply.is_complete) {
     while (wishes.size() > at->wish + 1) {

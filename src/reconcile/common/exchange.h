@@ -34,6 +34,8 @@ class Pulls {
   explicit Pulls(const merkle::DigestKey& key) : key_{key} {}
 
   void want(Wish wish);
+  // False if no key waits, or if the next answer would probably be deferred.
+  bool has_question() const;
   std::optional<Pull> take_question(std::uint32_t request);
 
   // The rest of an incomplete answer is asked for again. Returns the ranges that the peer does not
@@ -56,6 +58,7 @@ class Pulls {
   struct Question {
     std::vector<Wish> wishes{};  // In key order.
     std::uint64_t round = 0;
+    bool defers_large = false;
   };
   // How far an answer got: all wishes before `wish`, and the keys before `key` of that one.
   struct Position {
@@ -65,6 +68,7 @@ class Pulls {
 
   core::Result<Position> check(const Question& question, const PullReply& reply) const;
   void wait_first(Wish wish);
+  bool may_get_large() const;
   std::size_t keys_per_question() const;
 
   const merkle::DigestKey& key_;
@@ -73,6 +77,7 @@ class Pulls {
   std::map<std::uint32_t, Question> questions_;
   std::uint64_t rounds_ = 0;
   bool was_outgrown_ = false;
+  bool expects_large_ = false;
   std::size_t record_bytes_ = 1024;  // The average record size in the last answer.
   std::size_t batch_bytes_ = core::limits::batch_bytes_max;
 };

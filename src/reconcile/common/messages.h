@@ -155,6 +155,7 @@ struct Seek {
   std::uint8_t level = 0;
   std::vector<std::uint32_t> pieces{};  // The boundaries of the pieces to search. Empty: all.
   std::uint32_t bytes_max = 0;          // As in Pull.
+  bool defers_large = false;  // As in Pull.
   friend bool operator==(const Seek&, const Seek&) = default;
 };
 
@@ -220,6 +221,9 @@ struct Pull {
   bool deletes_only = false;  // Leaves out all records but tombstones.
   std::vector<Wanted> wanted{};
   std::uint32_t bytes_max = 0;  // Limits the answer, unless one record is larger; 0: a full batch.
+  // Another open question may bring a large message (core::limits::large_message_bytes). If this
+  // answer would be one, too, it is incomplete and empty instead.
+  bool defers_large = false;
 
   bool is_stream() const { return !wanted.empty() && wanted.front().keys.empty(); }
   std::size_t answer_bytes() const {

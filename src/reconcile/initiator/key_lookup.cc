@@ -88,7 +88,8 @@ Seek KeyLookup::take_question(std::uint32_t request, std::size_t batch_bytes) {
   }
   seek.request = request;
   seek.bytes_max = static_cast<std::uint32_t>(batch_bytes);
-  questions_.push_back({request, rounds_ + 1});
+  seek.defers_large = !std::ranges::all_of(questions_, &Question::defers_large);
+  questions_.push_back({request, rounds_ + 1, seek.defers_large});
   return seek;
 }
 
@@ -110,10 +111,11 @@ core::Result<void> KeyLookup::on_reply(const SeekReply& reply) {
 
   // Every check has passed. From here on nothing can fail.
   if (!is_peer_done_) rounds_ = questions_.front().round;
+  const bool may_be_deferred = questions_.front().defers_large;
   questions_.pop_front();
   received_ += reply.records.size();
   if (reply.records.empty()) {
-    ++empty_answers_;
+    if (!may_be_deferred) ++empty_answers_;
   } else {
     record_bytes_ = bytes / reply.records.size();
   }

@@ -46,6 +46,7 @@ class KeyLookup {
   struct Question {
     std::uint32_t request;
     std::uint64_t round;
+    bool defers_large;
   };
 
   bool may_lose(const ports::Listed& ours) const;

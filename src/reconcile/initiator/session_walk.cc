@@ -298,7 +298,7 @@ void Session::ask_divisions(core::Instant now, Effects& effects) {
 
 void Session::ask_records(core::Instant now, Effects& effects) {
   // Small batches would use up the credit while leaves that are still being read bring more keys.
-  while (pulls_.keys_waiting() > 0 && (!is_reading() || pulls_.has_full_batch()) &&
+  while (pulls_.has_question() && (!is_reading() || pulls_.has_full_batch()) &&
          pulls_.in_flight() + merging_ < credit()) {
     const bool deletes_only = !has_room_for_what_waits();
     if (!may_spend(pulls_.expected_bytes(), now)) return;
@@ -316,6 +316,8 @@ void Session::ask_records(core::Instant now, Effects& effects) {
 void Session::fetch_offers(core::Instant now, Effects& effects) {
   while (pushes_.waiting() > 0 && (!is_reading() || pushes_.has_full_batch()) &&
          fetching_ + pushing_.size() < credit()) {
+    const bool is_large = pushes_.batch_bytes() > core::limits::large_message_bytes;
+    if (is_large && fetching_ + pushing_.size() > 0) return;
     if (!may_spend(pushes_.batch_bytes(), now)) return;
     auto offers = pushes_.take_batch();
     std::vector<core::Bytes> keys;

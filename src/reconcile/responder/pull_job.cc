@@ -104,6 +104,7 @@ void PullJob::pick(core::Bytes key, const core::RecordHead& head, std::uint64_t 
     stop(false);
     return;
   }
+  if (pull_.defers_large && weight > core::limits::large_message_bytes) return stop(false);
   bytes_ += weight;
   ++picked_here_;
   to_fetch_.push_back(std::move(record.key));

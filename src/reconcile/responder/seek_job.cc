@@ -35,7 +35,7 @@ SeekJob::SeekJob(const merkle::Index& index, Seek first, core::Instant now)
     : index_{index},
       session_{first.session},
       search_{index, ranges_to_search(index, first), std::move(first.keys)},
-      questions_{{first.request, first.bytes_max}},
+      questions_{{first.request, first.bytes_max, first.defers_large}},
       now_{now} {
   begin_answer();
 }
@@ -46,7 +46,7 @@ core::Result<void> SeekJob::on_question(const Seek& seek, core::Instant now) {
     return fail(Errc::over_limit, "more open questions than the credit allows");
   }
   now_ = now;
-  questions_.push_back({seek.request, seek.bytes_max});
+  questions_.push_back({seek.request, seek.bytes_max, seek.defers_large});
   if (questions_.size() == 1) begin_answer();
   return {};
 }
@@ -97,7 +97,9 @@ void SeekJob::on_fetched(std::vector<core::Bytes> keys, Fetch::Records records) 
 }
 
 bool SeekJob::is_done() const {
-  return fetched_.has_value() || (is_answer_due() && found_.waiting() == 0);
+  if (fetched_) return true;
+  if (!is_answer_due()) return false;
+  return found_.waiting() == 0 || (questions_.front().defers_large && found_.batch_bytes() > core::limits::large_message_bytes);
 }
 
 SeekReply SeekJob::take_reply() {

@@ -38,6 +38,7 @@ class SeekJob {
   struct Question {
     std::uint32_t request;
     std::size_t bytes_max;
+    bool defers_large;
   };
 
   bool is_complete() const { return search_.is_done() && found_.waiting() == 0; }

@@ -14,7 +14,8 @@ StreamJob::StreamJob(const merkle::Index& index, Pull pull, const stability::Rep
       terms_{terms},
       bytes_left_{pull.answer_bytes()},
       chunks_left_{limits::answer_spare_chunks},
-      reply_{.session = pull.session, .request = pull.request} {
+      reply_{.session = pull.session, .request = pull.request},
+ defers_large_{pull.defers_large} {
   for (auto& [range, keys] : pull.wanted) {
     if (!ranges_.empty() && ranges_.back().end == range.begin) {
       ranges_.back().end = std::move(range.end);
@@ -45,6 +46,11 @@ void StreamJob::take(ports::Listing listing) {
     const auto context_bytes = core::encoded_size(record.context);
     const auto bytes =
         size_of(records.emplace_back(std::move(key), std::move(record))) + context_bytes;
+    if (defers_large_ && bytes > core::limits::large_message_bytes) {
+      records.pop_back();
+      reply_.is_complete = false;
+      return ranges_.clear();
+    }
     if (bytes > bytes_left_ && records.size() > 1) {
       records.pop_back();
       return stop();

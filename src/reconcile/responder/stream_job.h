@@ -36,6 +36,7 @@ class StreamJob {
   std::size_t bytes_left_;
   std::size_t chunks_left_;
   PullReply reply_;
+  bool defers_large_;
   Lifetime lifetime_;
 };
 

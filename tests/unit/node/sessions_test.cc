@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "fake_pair.h"
+#include "reconcile/common/size.h"
 
 namespace starling::node::sessions_test {
 namespace {
@@ -129,6 +130,46 @@ TEST_CASE("a repair brings a nearly full disk no more than it has room for") {
   pair.b.deliver(DiskMeasured{.free_bytes = 50'000'000, .total_bytes = 100'000'000});
   pair.pass(30s);
   CHECK(pair.b.node.status(pair.b.now).live_records[0] == 20);
+}
+
+// Passes the time, and returns the most large values that `a` has had in flight.
+std::ptrdiff_t most_large_in_flight(FakePair& pair, core::Duration time) {
+  std::ptrdiff_t most = 0;
+  for (; time > 0s; time -= 100ms) {
+    pair.hold();
+    pair.pass(100ms, 100ms);
+    most = std::max(most, std::ranges::count_if(pair.a.frames, [](const SendFrame& one) {
+      const auto* const message = std::get_if<reconcile::Message>(&one.frame.body);
+      return message != nullptr && reconcile::size_of(*message) > core::limits::large_message_bytes;
+    }));
+    for (auto& one : std::exchange(pair.a.frames, {}))
+      pair.b.deliver(FrameReceived{{1}, std::move(one.frame)});
+    for (auto& one : std::exchange(pair.b.frames, {}))
+      pair.a.deliver(FrameReceived{{2}, std::move(one.frame)});
+  }
+  return most;
+}
+
+TEST_CASE("a repair has one large value in flight") {
+  FakePair pair;
+  pair.start();
+  bool is_pushed = false;
+  int shared = 0;
+  int missed = 2000;
+  SUBCASE("streamed") {}
+  SUBCASE("listed") { shared = 500; }
+  SUBCASE("sought") { std::tie(shared, missed) = std::pair{3000, 60}; }
+  SUBCASE("pushed") { is_pushed = true; }
+  for (int i = 0; i < shared; ++i) pair.a.set(std::to_string(i * 4) + " shared", "v");
+  pair.pass(3s);
+  pair.b.deliver(LocalAdmin{pair.b.make_reply_to(900), LocalAdmin::Act::freeze});
+  for (int i = 0; i < missed; ++i)
+    pair.a.set(std::to_string(i), std::string(i % (missed / 10) == 0 ? 1'400'000 : 1, 'v'));
+  pair.pass(5s);
+  pair.b.deliver(LocalAdmin{pair.b.make_reply_to(901), LocalAdmin::Act::thaw});
+  (is_pushed ? pair.a : pair.b).deliver(RepairNow{{is_pushed ? 2U : 1U}});
+  CHECK(most_large_in_flight(pair, 15s) == 1);
+  CHECK(pair.a.store.records.size() == pair.b.store.records.size());
 }
 
 }

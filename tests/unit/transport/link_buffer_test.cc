@@ -163,5 +163,19 @@ TEST_CASE("every message arrives once and in order, however often the connection
   }
 }
 
+TEST_CASE("one large message of a repair and one other do not fill the queue") {
+  End a;
+  const auto large = [] { return message(std::string(limits::link_queue_bytes_max, 'x')); };
+  for (std::uint64_t round = 1; round <= 2; ++round) {
+    CHECK(a.buffer.push(large(), Priority::repair));
+    CHECK(a.buffer.push(large(), Priority::normal));
+    CHECK_FALSE(a.buffer.is_full());
+    CHECK(a.buffer.push(large(), Priority::repair));
+    CHECK(a.buffer.is_full());
+    while (a.buffer.take_frame(limits::link_queue_bytes_max / 256)) continue;
+    CHECK(a.buffer.on_confirmed(round * 3 * 256));
+  }
+}
+
 }
 }
