@@ -106,6 +106,7 @@ class Merger {
   bool has_had(const ports::KeyedRecord& rumour, const ports::ReadResult& stored) const;
   stability::RepairTerms terms_now(stability::RepairTerms terms) const;
   bool knows_better(const Work& work) const;
+  bool borrow_room(const Work& work, std::size_t bytes);
   bool was_lost(const Work& work, const core::RecordHead& head,
                 const ports::ReadResult& stored) const;
   void finish(Work work);

@@ -188,6 +188,8 @@ bool Storage::on_disk_measured(const DiskMeasured& measured) {
   if (has_changed || was_freed || !disk.is_full()) {
     bytes_before_allowance_ = records.bytes_written();
   }
+  const std::uint64_t to_be_freed = records.tombstones() * limits::record_disk_bytes_least;
+  borrowed_bytes_ = disk.is_full() ? std::min(borrowed_bytes_, to_be_freed) : 0;
   const auto step = disk.is_tight() ? std::min(options.horizon_step_seconds,
                                                limits::horizon_step_seconds_if_tight)
                                     : options.horizon_step_seconds;
@@ -206,6 +208,14 @@ bool Storage::has_room_for(const core::RecordHead& change, std::size_t bytes) co
       records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() + copies * bytes;
   if (admission_of(disk).peer_writes && disk.has_room_for_peers(all)) return true;
   return change.tombstone && (bytes == 0 || all <= disk.free_bytes());
+}
+
+bool Storage::borrow_room(std::size_t bytes) {
+  const auto debt = borrowed_bytes_ + bytes + limits::record_disk_bytes_least;
+  if (!disk.is_full() || disk.is_out_of_room() || debt > disk.free_bytes() / limits::borrowed_share ||
+      debt > records.tombstones() * limits::record_disk_bytes_least) return false;
+  borrowed_bytes_ = debt;
+  return true;
 }
 
 void Storage::on_clients_hold(std::size_t bytes) {

@@ -120,6 +120,9 @@ class Storage {
   // Whether the disk has room for a peer's change. Counts all writes since the last measurement.
   // `bytes`: the values that the change stores, including a loser in the journal or as a sibling.
   bool has_room_for(const core::RecordHead& change, std::size_t bytes) const;
+  // Grants a repair room for a record of `bytes` that has_room_for() denies, against the space that
+  // the stored tombstones will free. Their purge needs the records that this node lacks.
+  bool borrow_room(std::size_t bytes);
   // `bytes` is the memory that client buffers use now. The caches shrink to make room for it.
   void on_clients_hold(std::size_t bytes);
   // A call has needed `bytes` for its elements. The caches make room for more such calls.
@@ -162,6 +165,7 @@ class Storage {
   std::size_t clients_bytes_ = 0;
   std::size_t large_call_bytes_ = 0;
   core::Instant large_call_at_;
+  std::uint64_t borrowed_bytes_ = 0;  // See borrow_room(). Purges pay it back.
   std::uint64_t bytes_before_allowance_ = 0;  // RecordTable::bytes_written() when it began.
   std::uint64_t times_freed_ = 0;             // At the last measurement.
 };

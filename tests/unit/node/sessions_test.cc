@@ -172,5 +172,25 @@ TEST_CASE("a repair has one large value in flight") {
   CHECK(pair.a.store.records.size() == pair.b.store.records.size());
 }
 
+TEST_CASE("deletes let full disks take the last records that their purge needs") {
+  FakePair pair;
+  pair.start();
+  for (int i = 0; i < 100; ++i) pair.a.set(std::to_string(i), "v");
+  pair.pass(3s);
+  pair.partition();
+  pair.a.set("of a", "v");
+  pair.b.set("of b", "v");
+  for (auto* host : {&pair.a, &pair.b}) {
+    host->deliver(DiskMeasured{.free_bytes = 4'000'000, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
+  }
+  pair.link();
+  pair.pass(10s);
+  CHECK(answer(pair.b.get("of a")) == "(none)");
+  for (int i = 0; i < 100; ++i) pair.a.del(std::to_string(i));
+  pair.pass(20s);
+  CHECK(answer(pair.b.get("of a")) == "v");
+  CHECK(answer(pair.a.get("of b")) == "v");
+}
+
 }
 }
