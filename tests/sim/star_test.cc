@@ -421,6 +421,68 @@ TEST_CASE("a cluster that cannot converge stays quiet, says why, and repairs whe
   CHECK(fleet.run_until([&] { return star.holds(11, 1); }, 30s));
 }
 
+TEST_CASE("a node with a tight disk repairs soon if its peer has missed one of its writes") {
+  Star pair{{.hosts = 2}};
+  auto& fleet = pair.fleet;
+  const auto measure = [&](std::size_t host, std::uint64_t free_bytes) {
+    fleet.deliver(host, node::DiskMeasured{.free_bytes = free_bytes, .total_bytes = 100'000'000, .needed_bytes = 100'000});
+  };
+  fleet.kill(1);
+  pair.fill(0, 1, 12'000, 1);
+  fleet.kill(0);
+  fleet.start(1);
+  fleet.run_for(1s);
+  measure(1, 190'000);
+  fleet.start(0);
+  fleet.run_for(1min);
+  REQUIRE(pair.view(1, 0).obstacle == node::Obstacle::no_room);
+  SUBCASE("the peer was full") { measure(0, 10'000); }
+  SUBCASE("the peer has refused it") {
+    fleet.alter_frame = [](std::size_t, node::Frame& frame) {
+      if (const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body)) {
+        for (const auto& one : *rumours->records) const_cast<core::Record&>(one.record).value = "?";
+      }
+    };
+  }
+  fleet.write(1, 0);
+  fleet.run_for(1min);
+  measure(0, 90'000'000);
+  fleet.run_for(30s);
+  CHECK(pair.holds(0, 0));
+}
+
+TEST_CASE("a node replaces neighbours at the other site that confirm no writes") {
+  Star sites{{.hosts = 24, .hosts_per_site = 12}};
+  auto& fleet = sites.fleet;
+  std::set<std::size_t> useless;
+  for (std::size_t host = 12; host < 24; ++host) {
+    if (sites.view(0, host).is_linked) useless.insert(host);
+  }
+  REQUIRE(useless.size() < 12);
+  fleet.alter_frame = [&](std::size_t to, node::Frame& frame) {
+    const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
+    for (const auto& one : rumours ? std::span{*rumours->records} : given_records(frame)) {
+      if (useless.contains(to)) const_cast<core::Record&>(one.record).value = "?";
+    }
+  };
+  node::LocalCall call;
+  call.is_write = true;
+  call.ack = node::Ack::two_sites;
+  call.reply_to = fleet.reply_to(0);
+  call.keys = {core::encode_key("k")};
+  call.body = [](node::RecordAccess& records) {
+    records.put(core::encode_key("k"), "v", 0);
+    return core::Bytes{};
+  };
+  fleet.deliver(0, std::move(call));
+  const auto is_ready = [&] {
+    return fleet.host(0).status()->pairs.two_sites.state == node::PairStatus::State::ready;
+  };
+  fleet.run_for(3s);
+  REQUIRE_FALSE(is_ready());
+  CHECK(fleet.run_until(is_ready, 90s));
+}
+
 TEST_CASE_FIXTURE(Star, "a small repair waits for no large ones, and these take turns") {
   fleet.split(5);
   fleet.run_for(6min);
