@@ -341,7 +341,10 @@ std::optional<Rumours> RumourLog::hurry(core::NodeId id) const {
   const auto found = peers_.find(id);
   const bool is_linked = found != peers_.end() && linked_.contains(id);
   if (!is_linked || found->second.on_its_way.empty()) return std::nullopt;
-  return Rumours{.first_sequence = found->second.next, .records = {}, .is_awaited = true, .has_predecessor = !found->second.has_acknowledged};
+  return Rumours{.first_sequence = found->second.next,
+                 .records = {},
+                 .is_awaited = true,
+                 .has_predecessor = !found->second.has_acknowledged};
 }
 
 core::Result<void> RumourLog::on_ack(core::NodeId id, const RumourAck& ack) {

@@ -147,7 +147,8 @@ inline constexpr std::uint64_t disk_full_bytes_max = std::uint64_t{512} * 1024 *
 inline constexpr std::uint64_t disk_tight_percent = 15;
 // A full disk with this many tombstones waits for their purge, rather than for more deletes.
 inline constexpr std::uint64_t many_tombstones = 512;
-// A stored head takes about this much. The purge of a tombstone frees more: its key and index entry.
+// A stored head takes about this much. The purge of a tombstone frees more: its key and index
+// entry.
 inline constexpr std::uint64_t record_disk_bytes_least = 64;
 // Repairs may borrow one part in this many of the free space. The purge needs the rest.
 inline constexpr std::uint64_t borrowed_share = 8;

@@ -118,7 +118,7 @@ class LinkBuffer {
   std::size_t written_ = 0;      // Frames of `sent_` written to the present connection.
   std::size_t held_bytes_ = 0;
   std::size_t urgent_bytes_ = 0;  // The urgent part of `held_bytes_`.
-  std::array<Large, 2> large_;  // The second one is that of a repair.
+  std::array<Large, 2> large_;    // The second one is that of a repair.
   std::size_t messages_ = 0;
   std::size_t unsent_bytes_ = 0;
 

@@ -98,8 +98,8 @@ class MessageCodec {
       const auto* const rumours = std::get_if<gossip::Rumours>(&frame.body);
       // An empty message has the sequence of the next one, whose list may get the same address.
       if (rumours == nullptr || rumours->records->empty()) return make(frames, version);
-      ids.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited, rumours->has_predecessor, rumours->thinned,
-                     rumours->records.identity()});
+      ids.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited,
+                     rumours->has_predecessor, rumours->thinned, rumours->records.identity()});
     }
     std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
     for (auto one = recent_.begin(); one != recent_.end(); ++one) {

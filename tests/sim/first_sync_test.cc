@@ -87,8 +87,9 @@ struct Return {
     fleet.run_for(10s);
     fleet.kill(1);
     for (std::size_t key = 0; key < values; ++key) {
-fleet.write_large(0, key, 80 * Network::narrow_bytes_per_second);
-    fleet.run_for(1s);}
+      fleet.write_large(0, key, 80 * Network::narrow_bytes_per_second);
+      fleet.run_for(1s);
+    }
     fleet.kill(0);
     fleet.start(0);
     fleet.run_for(10s);

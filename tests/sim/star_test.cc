@@ -425,7 +425,9 @@ TEST_CASE("a node with a tight disk repairs soon if its peer has missed one of i
   Star pair{{.hosts = 2}};
   auto& fleet = pair.fleet;
   const auto measure = [&](std::size_t host, std::uint64_t free_bytes) {
-    fleet.deliver(host, node::DiskMeasured{.free_bytes = free_bytes, .total_bytes = 100'000'000, .needed_bytes = 100'000});
+    fleet.deliver(
+        host, node::DiskMeasured{
+                  .free_bytes = free_bytes, .total_bytes = 100'000'000, .needed_bytes = 100'000});
   };
   fleet.kill(1);
   pair.fill(0, 1, 12'000, 1);

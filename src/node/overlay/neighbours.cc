@@ -569,7 +569,8 @@ void Neighbours::look_for_other_site() {
   const auto takes_writes = [&](core::NodeId id) {
     namespace condition = membership::condition;
     constexpr auto refusing = condition::frozen | condition::disk_tight | condition::disk_full;
-    return is_elsewhere(id) && !unconfirming_.contains(id) && (members_.members().find(id)->condition & refusing) == 0;
+    return is_elsewhere(id) && !unconfirming_.contains(id) &&
+           (members_.members().find(id)->condition & refusing) == 0;
   };
   // A link with a gap confirms nothing yet, so it cannot replace the bridge.
   const bool has_other_link = std::ranges::any_of(peers_, [&](const auto& one) {

@@ -40,10 +40,11 @@ void RepairBackoff::on_obstacle(Obstacle obstacle, core::Instant now) {
 
 core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const {
   if (!is_stalled_) return {};
-  const auto earned =
-      static_cast<std::int64_t>(changes.count - std::min(changes.count, changes_)) * bytes_of_change;
+  const auto earned = static_cast<std::int64_t>(changes.count - std::min(changes.count, changes_)) *
+                      bytes_of_change;
   const core::Duration paid_after = 1s * ((waste_ - earned) / bytes_per_second);
-  const bool needs_room = obstacle_ == Obstacle::no_room && changes.newest_missed <= core::end_of(cut_);
+  const bool needs_room =
+      obstacle_ == Obstacle::no_room && changes.newest_missed <= core::end_of(cut_);
   const auto most = needs_room && waste_ > large_waste_bytes
                         ? backoff_without_room_most
                         : std::min(backoff_most, (ended_at_ - since_ - passing_obstacle) / 4);

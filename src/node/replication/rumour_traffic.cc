@@ -63,7 +63,8 @@ void RumourTraffic::on_frames_dropped(core::NodeId peer) {
 
 core::Hlc RumourTraffic::newest_missed(core::NodeId peer) const {
   const auto link = links_.find(peer);
-  return std::max(log_.gap_end(peer), link == links_.end() ? core::Hlc{} : link->second.missed_delete);
+  return std::max(log_.gap_end(peer),
+                  link == links_.end() ? core::Hlc{} : link->second.missed_delete);
 }
 
 // The record belongs to a cut that has passed already.

@@ -363,8 +363,8 @@ void Sessions::perform(reconcile::Merge&& merge) {
   });
   replica_.merger.merge(
       std::move(merge.records), merge.terms,
-      [this, recent, received, has_backlog, bytes_of_each, peer = merge.peer, session = merge.session,
-       done = std::move(merge.done)](replica::Merger::Merged merged) {
+      [this, recent, received, has_backlog, bytes_of_each, peer = merge.peer,
+       session = merge.session, done = std::move(merge.done)](replica::Merger::Merged merged) {
         proofs_.on_merged(peer, session, merged);
         if (tracker_.is_spreading()) reconcile_.on_passed_winners(peer, merged.passed_winners);
         const auto in_vain = static_cast<std::int64_t>(merged.refused - merged.taken);

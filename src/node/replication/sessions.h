@@ -87,7 +87,9 @@ class Sessions {
   // Returns whether the peer's repair may run. If not, sends the refusal.
   bool admit(core::NodeId peer, const reconcile::Probe& probe);
   void log_backoff(core::NodeId peer);
-  RepairBackoff::Changes changes(core::NodeId peer) const { return {storage_.records.tombstones() + shared_.rumours.end(), rumours_.newest_missed(peer)}; }
+  RepairBackoff::Changes changes(core::NodeId peer) const {
+    return {storage_.records.tombstones() + shared_.rumours.end(), rumours_.newest_missed(peer)};
+  }
   void charge(core::NodeId peer, const reconcile::Message& message);
   void note_obstacle(core::NodeId peer, Obstacle obstacle);
   void on_both_behind();

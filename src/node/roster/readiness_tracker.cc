@@ -138,7 +138,8 @@ void ReadinessTracker::continue_catch_up(Repairs repairs) {
   if (has_received || expects_records()) catch_up_->expected_at = now;
   if (now >= catch_up_->expected_at + catch_up_idle_timeout)
     return end_catch_up(info, "no member can send more now: this node goes on with its own data");
-  if (catch_up_->stalled_for >= catch_up_stall_timeout || now >= repairs.backlog_moved_at + catch_up_timeout)
+  if (catch_up_->stalled_for >= catch_up_stall_timeout ||
+      now >= repairs.backlog_moved_at + catch_up_timeout)
     end_catch_up(warning,
                  "this node cannot catch up, and its data may be stale: run starling doctor");
 }

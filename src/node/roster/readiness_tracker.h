@@ -28,7 +28,7 @@ class ReadinessTracker {
  public:
   // The state of this node's repairs.
   struct Repairs {
-    bool is_open = false;  // A session is open, in either role.
+    bool is_open = false;               // A session is open, in either role.
     core::Duration backlog_moved_at{};  // See Sessions::backlog_moved_at.
   };
 

@@ -38,7 +38,9 @@ bool Pulls::may_get_large() const {
   return std::ranges::any_of(questions_, [](const auto& one) { return !one.second.defers_large; });
 }
 
-bool Pulls::has_question() const { return keys_waiting_ > 0 && !(expects_large_ && may_get_large()); }
+bool Pulls::has_question() const {
+  return keys_waiting_ > 0 && !(expects_large_ && may_get_large());
+}
 
 std::optional<Pull> Pulls::take_question(std::uint32_t request) {
   if (wishes_.empty()) return std::nullopt;

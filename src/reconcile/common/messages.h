@@ -155,7 +155,7 @@ struct Seek {
   std::uint8_t level = 0;
   std::vector<std::uint32_t> pieces{};  // The boundaries of the pieces to search. Empty: all.
   std::uint32_t bytes_max = 0;          // As in Pull.
-  bool defers_large = false;  // As in Pull.
+  bool defers_large = false;            // As in Pull.
   friend bool operator==(const Seek&, const Seek&) = default;
 };
 

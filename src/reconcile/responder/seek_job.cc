@@ -99,7 +99,8 @@ void SeekJob::on_fetched(std::vector<core::Bytes> keys, Fetch::Records records) 
 bool SeekJob::is_done() const {
   if (fetched_) return true;
   if (!is_answer_due()) return false;
-  return found_.waiting() == 0 || (questions_.front().defers_large && found_.batch_bytes() > core::limits::large_message_bytes);
+  return found_.waiting() == 0 || (questions_.front().defers_large &&
+                                   found_.batch_bytes() > core::limits::large_message_bytes);
 }
 
 SeekReply SeekJob::take_reply() {

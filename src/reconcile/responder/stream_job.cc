@@ -15,7 +15,7 @@ StreamJob::StreamJob(const merkle::Index& index, Pull pull, const stability::Rep
       bytes_left_{pull.answer_bytes()},
       chunks_left_{limits::answer_spare_chunks},
       reply_{.session = pull.session, .request = pull.request},
- defers_large_{pull.defers_large} {
+      defers_large_{pull.defers_large} {
   for (auto& [range, keys] : pull.wanted) {
     if (!ranges_.empty() && ranges_.back().end == range.begin) {
       ranges_.back().end = std::move(range.end);

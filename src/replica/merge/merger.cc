@@ -387,7 +387,8 @@ bool Merger::take_share(Work& work, ports::KeyedRecord&& incoming) {
   auto& [key, record] = incoming;
   // A share that has ended is part of a delete, which a full disk takes, too.
   const core::RecordHead change{.tombstone = record.head.is_expired(clock_.hlc().ms())};
-  if (!storage_.has_room_for(change, record.value.size()) && !borrow_room(work, key.size() + record.value.size())) {
+  if (!storage_.has_room_for(change, record.value.size()) &&
+      !borrow_room(work, key.size() + record.value.size())) {
     ++work.merged.refused;
     return false;
   }
@@ -428,7 +429,8 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
   const auto copies_of_loser = std::size_t{journals_loser} + std::size_t{keeps_loser};
   const auto bytes =
       (wins ? bytes_to_store(record, stored) : 0) + copies_of_loser * loser.value.size();
-  const bool has_room = storage_.has_room_for(record.head, bytes) && !is_burden(storage_, key, stored);
+  const bool has_room =
+      storage_.has_room_for(record.head, bytes) && !is_burden(storage_, key, stored);
   if (!has_room && !borrow_room(work, key.size() + bytes)) {
     ++work.merged.refused;  // Repair brings it when there is space again.
     return false;

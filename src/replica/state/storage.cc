@@ -212,8 +212,10 @@ bool Storage::has_room_for(const core::RecordHead& change, std::size_t bytes) co
 
 bool Storage::borrow_room(std::size_t bytes) {
   const auto debt = borrowed_bytes_ + bytes + limits::record_disk_bytes_least;
-  if (!disk.is_full() || disk.is_out_of_room() || debt > disk.free_bytes() / limits::borrowed_share ||
-      debt > records.tombstones() * limits::record_disk_bytes_least) return false;
+  if (!disk.is_full() || disk.is_out_of_room() ||
+      debt > disk.free_bytes() / limits::borrowed_share ||
+      debt > records.tombstones() * limits::record_disk_bytes_least)
+    return false;
   borrowed_bytes_ = debt;
   return true;
 }

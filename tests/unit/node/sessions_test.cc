@@ -139,9 +139,10 @@ std::ptrdiff_t most_large_in_flight(FakePair& pair, core::Duration time) {
     pair.hold();
     pair.pass(100ms, 100ms);
     most = std::max(most, std::ranges::count_if(pair.a.frames, [](const SendFrame& one) {
-      const auto* const message = std::get_if<reconcile::Message>(&one.frame.body);
-      return message != nullptr && reconcile::size_of(*message) > core::limits::large_message_bytes;
-    }));
+                      const auto* const message = std::get_if<reconcile::Message>(&one.frame.body);
+                      return message != nullptr &&
+                             reconcile::size_of(*message) > core::limits::large_message_bytes;
+                    }));
     for (auto& one : std::exchange(pair.a.frames, {}))
       pair.b.deliver(FrameReceived{{1}, std::move(one.frame)});
     for (auto& one : std::exchange(pair.b.frames, {}))
@@ -181,7 +182,8 @@ TEST_CASE("deletes let full disks take the last records that their purge needs")
   pair.a.set("of a", "v");
   pair.b.set("of b", "v");
   for (auto* host : {&pair.a, &pair.b}) {
-    host->deliver(DiskMeasured{.free_bytes = 4'000'000, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
+    host->deliver(DiskMeasured{
+        .free_bytes = 4'000'000, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
   }
   pair.link();
   pair.pass(10s);
