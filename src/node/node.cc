@@ -178,10 +178,7 @@ void Node::watch() {
   roll_calls_.poll(readiness_.readiness(), effects);
   perform(std::move(effects));
   send_condition();
-  for (const auto peer : shared_.links.up()) {
-    if (const auto* const member = members_.members().find(peer))
-      sessions_.on_condition(peer, member->condition);
-  }
+  sessions_.watch_disks(members_);
   metered_links_.poll();
   mark_quiet_members();
   router_.try_datagrams();

@@ -27,12 +27,14 @@ void Sessions::reset_backoff(core::NodeId peer) {
 }
 
 // A peer that has room again can take the writes that it has refused.
-void Sessions::on_condition(core::NodeId peer, membership::Condition condition) {
+void Sessions::watch_disks(const membership::Membership& members) {
   constexpr auto no_room = membership::condition::disk_tight | membership::condition::disk_full;
-  const auto found = peers_.find(peer);
-  if (found == peers_.end()) return;
-  const auto ended = std::exchange(found->second.condition, condition) & ~condition;
-  if ((ended & no_room) != 0) reset_backoff(peer);
+  for (auto& [peer, state] : peers_) {
+    const auto* const member = members.members().find(peer);
+    if (member == nullptr) continue;
+    const auto ended = std::exchange(state.condition, member->condition) & ~member->condition;
+    if ((ended & no_room) != 0) state.backoff.reset();
+  }
 }
 
 RepairFacts Sessions::facts_of(core::NodeId peer) const {

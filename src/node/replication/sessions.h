@@ -36,8 +36,8 @@ class Sessions {
   // The peer's frontier for each member of our roster.
   void on_frontier(core::NodeId peer, std::span<const core::Cut> frontier);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
-  // What the peer reports about itself. Call it regularly for each link.
-  void on_condition(core::NodeId peer, membership::Condition condition);
+  // Ends the backoff towards peers that report more room. Call it regularly.
+  void watch_disks(const membership::Membership& members);
   void on_link_up(core::NodeId peer, bool continues);
   void on_frames_dropped(core::NodeId peer);
   void on_link_moved(const LinkMoved& event) {
