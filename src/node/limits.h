@@ -171,6 +171,8 @@ inline constexpr auto survey_timeout = 3s;
 inline constexpr std::uint64_t dropped_budgets_max = 32;
 // Each such run counts at least this much, for its wait. So a call runs at most 32,000 times.
 inline constexpr std::uint64_t work_of_rerun = 4'000;
+// When calls that had to wait have run for this long, other clients are served before the next one.
+inline constexpr auto call_time_per_turn = 5ms;
 // While the node refuses writes, a split call tries its next part at this interval.
 inline constexpr auto split_call_pause = 100ms;
 // The bytes of values that a call may use without waiting. A call that needs more is queued.

@@ -21,7 +21,7 @@ Replica::Replica(const Options& options, const Persisted& persisted, const ports
       writer{storage, clock, persisted},
       transaction{storage, clock, writer, sweeper},
       sweeper{storage, clock, writer, range_loader, transaction, persisted.needs_sweeps},
-      merger{storage, clock, writer, range_loader, transaction, sweeper},
+      merger{storage, clock, writer, transaction, sweeper},
       prefix_waits{storage, clock, writer},
       clock_{clock},
       on_written_here_{std::move(callbacks.on_written_here)},

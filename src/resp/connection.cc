@@ -58,14 +58,6 @@ std::size_t cost_of_reply(const Command& command, std::size_t bytes) {
 // and the part of the table that shows where the record after that is.
 constexpr std::size_t commands_prefetched_max = 3;
 
-types::Type type_of_group(std::string_view group) {
-  if (group == "hash") return types::Type::hash;
-  if (group == "set") return types::Type::set;
-  // As for a counter, no argument names the element.
-  if (group == "string" || group == "list" || group == "stream") return types::Type::string;
-  return types::Type::zset;
-}
-
 // Read from disk in a few milliseconds. With small values, 64 records take at most 256 KiB.
 constexpr std::size_t keys_ahead_max = 64;
 
@@ -111,7 +103,7 @@ core::Bytes encoded_error(core::BytesView text) {
 // these look like other arrays.
 bool tells_of_subscription(core::BytesView reply, const Command* command) {
   if (reply.starts_with('>')) return true;
-  return reply.starts_with('*') && command != nullptr && command->name.ends_with("subscribe");
+  return reply.starts_with('*') && command != nullptr && command->has(flag_subscribes);
 }
 
 // A command without keys counts as one with a single key.
@@ -124,6 +116,17 @@ std::size_t keys_or_one(const Request& request) {
 node::Ack ack_awaited(const node::Ran& ran, node::Ack ack) {
   if (ran.written != core::Hlc{}) return ack;
   return ran.is_write && ack != node::Ack::fast ? node::Ack::durable : node::Ack::fast;
+}
+
+// TurnShares does not see the runs of a call that has waited, so the node must limit them.
+void measure_runs(node::LocalCall& call) {
+  call.may_be_slow = true;
+  call.body = [body = std::move(call.body)](node::RecordAccess& records) mutable {
+    const auto began = std::chrono::steady_clock::now();
+    auto answer = body(records);
+    records.note_time(std::chrono::steady_clock::now() - began);
+    return answer;
+  };
 }
 
 template <typename... Visitors>
@@ -154,6 +157,8 @@ Connection::~Connection() {
   service_.subscriptions.remove_all(session_.id);
   service_.tracking.switch_off(session_.id);
   service_.sessions.erase(session_.id);
+  service_.drop_claim(session_.id);
+  service_.answer_bytes -= session_.answer_bytes;
   service_.buffered_bytes -= session_.held_bytes;
 }
 
@@ -229,7 +234,10 @@ bool Connection::prefetch_next(core::BytesView& ahead) {
   const auto key = words[command->has(flag_script) ? 3 : 1];
   if (key.size() > core::limits::key_bytes_max) return true;
   core::encode_key(key, session_.database, service_.key_memory);
-  const auto type = command->has(flag_elements) ? type_of_group(command->group) : types::Type::none;
+  // In a list or stream, as in a counter, no argument names the element.
+  const bool is_sequence =
+      command->type == types::Type::list || command->type == types::Type::stream;
+  const auto type = is_sequence ? types::Type::string : command->type;
   service_.world.prefetch(service_.key_memory, type,
                           words[type == types::Type::zset ? count - 1 : 2]);
   return true;
@@ -246,12 +254,17 @@ bool Connection::can_execute() const {
   if (waiter_ || awaits_subscribers()) return false;
   const auto waiting = output_bytes();
   return waiting < limits::output_soft_bytes &&
-         (waiting <= limits::client_free_bytes || service_.has_room());
+         (waiting <= limits::client_free_bytes || has_room_for_output());
 }
 
 bool Connection::is_held_up() const {
   return lacks_room() || lacks_room_to_ask() ||
-         (output_bytes() > limits::client_free_bytes && !service_.has_room());
+         (output_bytes() > limits::client_free_bytes && !has_room_for_output());
+}
+
+bool Connection::has_room_for_output() const {
+  const auto claimed = service_.bytes_claimed(session_.id);
+  return claimed == 0 ? service_.has_room() : service_.has_room_for_answer(session_.id, 0);
 }
 
 // Behind a write that waits for a second host, each short or muted reply takes a whole slot.
@@ -261,7 +274,7 @@ std::size_t Connection::output_bytes() const {
 }
 
 ParserLimits Connection::parser_limits() const {
-  const auto memory_bytes_max = service_.settings.buffer_bytes_max / 4 * 3;
+  const auto memory_bytes_max = service_.settings.budget().one_client();
   return {.arguments_max = limits::arguments_max,
           .argument_bytes_max = service_.settings.value_bytes_max,
           // A command that takes nearly all memory of clients would wait for ever.
@@ -269,7 +282,7 @@ ParserLimits Connection::parser_limits() const {
           .memory_bytes_max = memory_bytes_max,
           .is_trusted = session_.is_authenticated,
           .takes_any_line = session_.via == Via::unix_socket,
-          .keys_bytes_max = service_.settings.buffer_bytes_max / 4,
+          .keys_bytes_max = service_.settings.budget().long_commands(),
           .takes_long = reservation_.may_read()};
 }
 
@@ -346,7 +359,7 @@ void Connection::execute(Arguments arguments) {
     const auto& settings = service_.settings;
     auto bytes_max = settings.buffer_bytes_max;
     if (is_sliced && want_of(request) == ports::Want::values) {
-      bytes_max -= settings.sliced_reply_bytes_max() + settings.buffer_bytes_max / 8;
+      bytes_max -= settings.sliced_reply_bytes_max() + settings.budget().small_commands();
     }
     if (bytes > bytes_max) return reject(command, texts::too_many_keys(keys * bytes_max / bytes));
     if (!service_.has_room(bytes - counted)) return reject(command, texts::out_of_memory);
@@ -360,7 +373,7 @@ void Connection::execute(Arguments arguments) {
   // The memory of a queued command is counted by the sizes of its arguments.
   if (!session_.transaction) parser_.reuse(std::move(request.arguments));
   // Replies leave, and clients that hold too much are closed, only at the end of the turn.
-  if (service_.buffered_bytes > service_.settings.buffer_bytes_max / 4 * 5)
+  if (service_.buffered_bytes > service_.settings.budget().overdraft())
     service_.turn_shares.charge(used_, limits::turn_cost_stalled);
   auto& statistics = service_.statistics_of(*command);
   ++statistics.calls;
@@ -372,7 +385,7 @@ void Connection::execute(Arguments arguments) {
 
 void Connection::note_command() {
   if (session_.has_opted && !session_.transaction)
-    session_.has_opted = session_.last_command->name.starts_with("client|");
+    session_.has_opted = session_.last_command->has(flag_keeps_caching);
   ++service_.clients.commands;
   skips_reply_ = session_.replies == Session::Replies::skip_next;
   if (skips_reply_) session_.replies = Session::Replies::on;
@@ -460,7 +473,7 @@ void Connection::queue(Request request, std::size_t bytes) {
     return;
   }
   transaction.bytes += bytes;
-  if (request.command->name == "select")
+  if (request.command->has(flag_selects))
     transaction.database = parse_database(request.arguments[1]).value_or(transaction.database);
   transaction.queue.push_back(std::move(request));
   answer("+QUEUED\r\n");
@@ -517,12 +530,13 @@ std::size_t Connection::take_work_cost() {
 
 std::size_t Connection::reply_bytes_now() const {
   const auto bytes_max = service_.settings.buffer_bytes_max;
+  if (service_.bytes_claimed(session_.id) > 0) return limits::client_free_bytes;
   const auto room = bytes_max - std::min(service_.buffered_bytes, bytes_max);
   return std::clamp(room / 2, limits::client_free_bytes, service_.settings.reply_bytes_max());
 }
 
 bool Connection::must_wait_for_memory(ports::Want want) const {
-  return want == ports::Want::values && !service_.has_room(service_.settings.buffer_bytes_max / 2);
+  return want == ports::Want::values && !service_.has_room(service_.settings.budget().headroom());
 }
 
 // Most commands find their records in memory. So the call refers to the request and writes into the
@@ -682,6 +696,7 @@ std::vector<core::Bytes> Connection::keys_ahead() {
 void Connection::block_for(node::LocalCall& call, const Caller& caller) {
   call.reply_to = caller.reply_to();
   call.takes_ran = true;
+  if (!session_.last_command->has(flag_fast)) measure_runs(call);
   open_slot(caller.ticket).ack = call.ack;
   blocked_by_ = caller.ticket;
 }
@@ -698,12 +713,13 @@ void Connection::begin(std::unique_ptr<Operation> operation, std::uint64_t ticke
 bool Connection::lacks_room_to_ask() const {
   if (!operation_ || has_asked_) return false;
   const auto bytes = operation_->held_bytes();
-  return bytes > limits::client_free_bytes && !service_.has_room_for_answer(bytes);
+  return bytes > limits::client_free_bytes && !service_.has_room_for_answer(session_.id, bytes);
 }
 
 void Connection::ask() {
   must_ask_ = false;
   has_asked_ = true;
+  service_.drop_claim(session_.id);
   operation_->ask();
 }
 
@@ -783,7 +799,10 @@ void Connection::fill(Slot& slot, core::Bytes bytes, bool is_done) {
     slot.bytes.empty() ? slot.bytes = std::move(bytes) : slot.bytes += bytes;
   }
   slot.is_done = is_done;
-  if (is_done && blocked_by_ == slot.ticket) blocked_by_ = 0;
+  if (is_done && blocked_by_ == slot.ticket) {
+    blocked_by_ = 0;
+    service_.drop_claim(session_.id);
+  }
   deliver();
 }
 
@@ -831,13 +850,14 @@ bool Connection::has_calls_out() const {
 }
 
 void Connection::reserve(std::size_t held) {
-  const auto bytes_max = service_.settings.buffer_bytes_max;
+  const auto budget = service_.settings.budget();
   // As memory_to_run(). A transaction may have more such commands.
   const auto [arguments, bytes] = parser_.expected();
   auto wanted = 2 * bytes + arguments * core::limits::read_key_bytes;
-  if (session_.transaction) wanted = std::max(held + wanted, bytes_max / 12);
-  const auto of_others = std::min(service_.buffered_bytes - session_.held_bytes, bytes_max);
-  reservation_.ask(std::min(wanted, bytes_max / 4), bytes_max - of_others, bytes_max / 4);
+  if (session_.transaction) wanted = std::max(held + wanted, budget.long_transaction());
+  const auto of_others = std::min(service_.buffered_bytes - session_.held_bytes, budget.total);
+  reservation_.ask(std::min(wanted, budget.long_commands()), budget.total - of_others,
+                   budget.long_commands());
 }
 
 void Connection::release_if_done() {
@@ -866,17 +886,31 @@ void Connection::update_account(bool is_last_resort) {
   if (lacks_room_for_argument() && !lacks_reservation()) {
     const auto to_come = parser_.bytes_to_come();
     const auto of_others = service_.buffered_bytes - session_.held_bytes;
-    const auto bytes_max = service_.settings.buffer_bytes_max;
+    const auto budget = service_.settings.budget();
     // Commands that have been read may need memory for their answers before they free any. So the
     // last third is for them, and for clients that hold much already.
-    const bool may_grow = of_others <= bytes_max / 3 * 2 || held > limits::output_soft_bytes;
-    if ((may_grow || is_last_resort) && of_others + held + to_come <= bytes_max) {
+    const bool may_grow = of_others <= budget.large_arguments() || held > limits::output_soft_bytes;
+    if ((may_grow || is_last_resort) && of_others + held + to_come <= budget.total) {
       parser_.reserve_argument();
       held += to_come;
     }
   }
   service_.buffered_bytes += held;
   service_.buffered_bytes -= std::exchange(session_.held_bytes, held);
+  const auto answers = answer_bytes();
+  service_.answer_bytes += answers;
+  service_.answer_bytes -= std::exchange(session_.answer_bytes, answers);
+  if (lacks_room_to_ask()) service_.claim(session_.id, operation_->held_bytes());
+}
+
+std::size_t Connection::answer_bytes() const {
+  auto bytes = session_.reserved_bytes;
+  // The output of a listener may never end.
+  if (output_bytes() > limits::client_free_bytes && !service_.is_listening(session_)) {
+    bytes += output_bytes() - limits::client_free_bytes;
+  }
+  if (operation_ && has_asked_ && !may_block_for_long()) bytes += operation_->held_bytes();
+  return bytes;
 }
 
 }

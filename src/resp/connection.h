@@ -78,7 +78,7 @@ class Connection {
   // This client has published, and too many messages wait for their subscribers.
   bool awaits_subscribers() const {
     const auto* const last = session_.last_command;
-    return last != nullptr && last->name.ends_with("publish") && service_.subscriptions.is_full();
+    return last != nullptr && last->has(flag_publishes) && service_.subscriptions.is_full();
   }
   // Counts the memory that this connection holds. Call again when there is more room: a large
   // argument may then get its share.
@@ -141,6 +141,9 @@ class Connection {
   void reserve(std::size_t held);
   void release_if_done();
   std::size_t output_bytes() const;
+  bool has_room_for_output() const;
+  // See Session::answer_bytes.
+  std::size_t answer_bytes() const;
   ParserLimits parser_limits() const;
   void consume(core::BytesView& bytes);
   bool prefetch_next(core::BytesView& ahead);

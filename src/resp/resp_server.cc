@@ -182,7 +182,7 @@ struct RespServer::Inside {
 
   // In steps, so that the node hears nothing of ordinary commands.
   std::size_t bytes_held() const {
-    const auto step = service.settings.buffer_bytes_max / 8 + 1;
+    const auto step = service.settings.budget().report_step();
     return (service.buffered_bytes + service.tracking.bytes() + tls_gate.bytes()) / step * step;
   }
 

@@ -24,6 +24,7 @@ node::NodeOptions options_of(core::NodeId id) {
   options.sketch_cells = id.value == 3 ? 0 : 64;
   options.horizon_step_seconds = 2;
   options.window = stability::no_window;
+  options.call_time_per_turn = core::Duration::max();  // Real time must not change a run.
   return options;
 }
 

@@ -28,7 +28,6 @@
 #include "ports/store.h"
 #include "replica/jobs/scrub.h"
 #include "replica/state/key_watches.h"
-#include "replica/state/range_loader.h"
 #include "replica/state/refusal.h"
 #include "replica/write/collection.h"
 
@@ -42,7 +41,8 @@ struct ClientId {
 using replica::Refusal;
 struct Refused {
   Refusal why;
-  // For disk_full: how many percent of the disk are used.
+  // For disk_full: how many percent of the disk are used. For alone: the bytes of unconfirmed
+  // writes, if the call has timed out behind them.
   std::uint64_t amount = 0;
   core::Hlc written{};        // For unconfirmed: as in Answer.
   PairHindrance hindrance{};  // For alone and unconfirmed.
@@ -149,7 +149,6 @@ struct ReplyTo {
 using replica::Collection;
 using replica::KeyState;
 
-class KeyListings;
 class RecordAccess;
 
 // The first keys of a range that match a pattern.
@@ -258,6 +257,10 @@ class RecordAccess {
   // is too large and will be refused, so the body should end.
   virtual bool spend(std::uint64_t work) = 0;
   bool is_too_large() { return !spend(0); }
+  // Reports how long this run has taken, which the node cannot measure.
+  virtual void note_time(core::Duration taken) = 0;
+  // The caller has memory for the answer of this run, so LocalCall::may_hold is not asked.
+  virtual void keep_answer() = 0;
   // How many keys a database has. Expired ones count until they are purged.
   virtual std::uint64_t live_records(core::Space database) const = 0;
   // The time in HLC milliseconds with which an expiry is compared.
@@ -303,12 +306,9 @@ struct LocalCall : CallTerms {
   // A write that had to wait may be answered by Ran as soon as its body has run. Then the caller's
   // next calls need not wait for the disk, too.
   bool takes_ran = false;
-
-  std::shared_ptr<replica::HeldRuns> held{};  // Cached ranges, kept while the call waits.
-  std::weak_ptr<KeyListings> listings{};      // A part of `held`.
-  std::uint64_t work_dropped = 0;             // The work of its runs that lacked records.
-  bool is_part = false;                       // It is one part of a split call.
-  bool reads_ahead = true;  // False: each run gets only the first record that the last one lacked.
+  // The body reports its time with RecordAccess::note_time(), and takes turns with other such
+  // calls.
+  bool may_be_slow = false;
 };
 
 // Releases the answers that came as Ran up to this turn, for calls that asked for this `ack`.

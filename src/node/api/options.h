@@ -46,6 +46,7 @@ struct NodeOptions : replica::Options {
   std::optional<Metering> metering{};                 // None: each link is measured.
   core::Duration forget_after{};                      // Zero: never. See node/inspect/roll_calls.h.
   PairOptions pairs{};
+  core::Duration call_time_per_turn = limits::call_time_per_turn;
   bool serves_while_loading = false;  // Clients need not wait for the first sync.
 };
 

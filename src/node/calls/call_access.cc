@@ -20,23 +20,23 @@ core::Stamp last_change_of(const core::Record* record, std::uint64_t now_ms) {
 
 }
 
-void CallAccess::begin(const LocalCall& call, std::size_t added_bytes_max) {
+void CallAccess::begin(const LocalCall& call, const RunTerms& terms) {
   call_ = &call;
-  is_dropped_ = is_postponed_ = is_locked_out_ = lacks_key_count_ = false;
+  terms_ = terms;
+  keeps_answer_ = is_dropped_ = is_postponed_ = is_locked_out_ = lacks_key_count_ = false;
   runs_once_.reset();
   unlisted_.reset();
   added_.clear();
   added_bytes_ = 0;
-  added_bytes_max_ = added_bytes_max;
   made_.reset();
   if (split_call_.is_idle()) return;
   for (const auto& key : call.keys) check_lock(key);
 }
 
 void CallAccess::split(core::FunctionRef<SplitPlan()> make_plan) {
-  STARLING_ASSERT(call_->is_write && !call_->is_part);
+  STARLING_ASSERT(call_->is_write && !is_part());
   if (lacks_records() && transaction_.refusal() != Refusal::too_many_elements) return;
-  if (call_->before_waiting) {
+  if (terms_.waiting == nullptr) {
     postpone();
   } else if (split_call_.is_idle()) {
     plan_ = make_plan();
@@ -60,7 +60,7 @@ bool CallAccess::add_key(core::BytesView key) {
   if (stored == nullptr || was_in_use || stored->record.value.empty()) return stored != nullptr;
   added_.emplace_back(key);
   added_bytes_ += stored->record.value.size();
-  if (added_bytes_ <= added_bytes_max_) return true;
+  if (added_bytes_ <= terms_.bytes_free) return true;
   // Large values count as missing, even if they are in memory: then the call waits for its turn.
   for (const auto& added : std::exchange(added_, {})) transaction_.lack(added);
   return false;
@@ -69,7 +69,7 @@ bool CallAccess::add_key(core::BytesView key) {
 // ---- reading ------------------------------------------------------------------------------------
 
 std::optional<KeyPage> CallAccess::list_keys(const KeyQuery& query) {
-  const auto listings = call_->listings.lock();
+  const auto listings = terms_.waiting != nullptr ? terms_.waiting->listings.lock() : nullptr;
   auto page = listings ? listings->page(query) : std::nullopt;
   if (!page) {
     // A run that lacks records may have gone astray, and ask for anything.
@@ -227,6 +227,7 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
 
 std::optional<Refused> CallAccess::refusal(bool needs_room) const {
   if (!call_->asks_first) return std::nullopt;
+  if (terms_.timed_out != nullptr) return *terms_.timed_out;
   const auto why = replica_.writer.refusal({.needs_room = needs_room});
   if (!why && needs_second_host(call_->ack) && second_holders_.turns_away(*call_))
     return second_holders_.refusal(call_->ack);

@@ -9,6 +9,7 @@
 
 #include "node/api/local_api.h"
 #include "node/calls/split_call.h"
+#include "node/calls/waiting_calls.h"
 #include "node/context/second_holders.h"
 #include "replica/replica.h"
 
@@ -16,6 +17,14 @@ namespace starling::node {
 
 // A call that uses more bytes of cached values waits until the answers of other calls are sent.
 inline constexpr std::size_t unasked_bytes_max = 64 * 1024;
+
+// The circumstances of one run. The default is a call that runs immediately.
+struct RunTerms {
+  const WaitingCall* waiting = nullptr;
+  // Limits the values that add_key() keeps in memory, and an answer without a reservation.
+  std::size_t bytes_free = unasked_bytes_max;
+  const Refused* timed_out = nullptr;  // Its wait for a second host is over: it may only read.
+};
 
 class CallAccess final : public RecordAccess {
  public:
@@ -26,9 +35,11 @@ class CallAccess final : public RecordAccess {
         split_call_{split_call},
         second_holders_{second_holders} {}
 
-  // Prepares the next run of `call`. Its transaction must have begun. `added_bytes_max` limits the
-  // size of the values that add_key() keeps in memory.
-  void begin(const LocalCall& call, std::size_t added_bytes_max);
+  // Prepares the next run of `call`. Its transaction must have begun.
+  void begin(const LocalCall& call, const RunTerms& terms);
+  bool keeps_answer() const { return keeps_answer_; }
+  // The time that bodies have reported since the last call.
+  core::Duration take_time() { return std::exchange(time_, {}); }
   bool is_dropped() const { return is_dropped_; }
   bool is_postponed() const { return is_postponed_; }
   // The call must wait for the end of the split call.
@@ -74,12 +85,15 @@ class CallAccess final : public RecordAccess {
   std::size_t bytes_to_write() const override { return transaction_.bytes_to_write(); }
   std::uint64_t rows_used() const override { return transaction_.rows_used(); }
   bool spend(std::uint64_t work) override { return transaction_.spend(work); }
+  void note_time(core::Duration taken) override { time_ += taken; }
+  void keep_answer() override { keeps_answer_ = true; }
   std::uint64_t live_records(core::Space database) const override;
   std::uint64_t now_ms() const override { return transaction_.now_ms(); }
 
  private:
+  bool is_part() const { return terms_.waiting != nullptr && terms_.waiting->is_part; }
   void check_lock(core::BytesView key) {
-    if (!split_call_.locks(key) || call_->is_part) return;
+    if (!split_call_.locks(key) || is_part()) return;
     is_locked_out_ = true;
     transaction_.lack(key);
   }
@@ -97,6 +111,9 @@ class CallAccess final : public RecordAccess {
   const SplitCall& split_call_;
   SecondHolders& second_holders_;
   const LocalCall* call_ = nullptr;
+  RunTerms terms_;
+  core::Duration time_{};
+  bool keeps_answer_ = false;
   bool is_dropped_ = false;
   bool is_postponed_ = false;
   bool is_locked_out_ = false;
@@ -106,7 +123,6 @@ class CallAccess final : public RecordAccess {
   mutable std::optional<bool> runs_once_;
   std::vector<core::Bytes> added_;  // Keys with values that the call has not named.
   std::size_t added_bytes_ = 0;
-  std::size_t added_bytes_max_ = 0;
   std::optional<core::Record> made_;  // The string that was put together last.
 };
 

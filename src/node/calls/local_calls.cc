@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <ranges>
 #include <utility>
 
 #include "core/assert.h"
@@ -39,11 +38,14 @@ bool awaits_second_host(Ack ack, const Answer& answer) {
   return needs_second_host(ack) && answer.written != core::Hlc{};
 }
 
-// The call has had its turn in the queue of throttled calls, and is not throttled again.
-bool is_released(const LocalCall& call) { return needs_second_host(call.ack) && !call.must_wait; }
-
 // Callers name only base records.
 bool is_added(const core::Bytes& key) { return core::is_element(key) || core::is_derived(key); }
+
+// While a call waits for other calls, it keeps no more than its client has been charged with.
+void drop_added_keys(LocalCall& call) {
+  std::erase_if(call.keys, is_added);
+  call.keys.shrink_to_fit();
+}
 
 // Walks over lists and streams ask for records that they may not need.
 bool may_be_read_ahead(const core::Bytes& key) {
@@ -67,20 +69,19 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
     if (outcome == Outcome::has_run) return ran;
     std::exchange(call.before_waiting, nullptr)(call, outcome == Outcome::lacks_records);
     if (outcome == Outcome::too_large) {  // The body may have consumed its input.
-      refuse(call, Refusal::too_many_elements);
+      shared_.refuse(call.reply_to, Refusal::too_many_elements);
       return std::nullopt;
     }
   }
-  call.must_wait = true;
-  admit(std::move(call));
+  admit(calls_.add(std::move(call)));
   return std::nullopt;
 }
 
 LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
-  if (call.must_wait || must_be_throttled(call)) return Outcome::must_wait;
+  if (call.must_wait || must_be_throttled(call)) return Outcome::postponed;
   if (call.is_write &&
-      (!paused_.empty() || replica_.must_pause() || (!call.asks_first && refusal_now(call)))) {
-    return Outcome::must_wait;
+      (paused() > 0 || replica_.must_pause() || (!call.asks_first && refusal_now(call)))) {
+    return Outcome::postponed;
   }
   auto& transaction = replica_.transaction;
   transaction.begin(replica::Transaction::Role::newcomer);
@@ -88,7 +89,7 @@ LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
     transaction.drop();
     return Outcome::lacks_records;
   }
-  const auto outcome = run_body(call, 0, ran, nullptr);
+  const auto outcome = run_body(call, {}, ran, nullptr);
   if (outcome == Outcome::has_run && (call.is_write || transaction.has_read_unwritten())) {
     ran.turn = notify_when_due(call, ran);
     ran.is_write = call.is_write;
@@ -120,11 +121,10 @@ bool LocalCalls::hold_keys(const LocalCall& call) {
   });
 }
 
-LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, std::size_t value_bytes, Answer& answer,
+LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, const RunTerms& terms, Answer& answer,
                                          replica::Lacks* lacks) {
   auto& transaction = replica_.transaction;
-  const auto bytes_free = std::max(value_bytes, unasked_bytes_max);
-  access_.begin(call, bytes_free);
+  access_.begin(call, terms);
   if (!access_.is_locked_out()) {
     // A body that runs at once mostly writes into the memory of its caller.
     if (auto bytes = call.body(access_); !bytes.empty()) answer.bytes = std::move(bytes);
@@ -140,22 +140,22 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, std::size_t value_byte
     return is_too_large ? Outcome::too_large : Outcome::lacks_records;
   }
   // Only now it is known how much the body answers. Without memory for that it runs again later.
-  const bool is_unexpected = answer.bytes.size() > bytes_free &&
-                             (call.may_run_again || call.asks_first) && !call.before_waiting &&
-                             call.may_hold;
+  const bool is_unexpected = terms.waiting != nullptr && answer.bytes.size() > terms.bytes_free &&
+                             (call.may_run_again || call.asks_first) && call.may_hold &&
+                             !access_.keeps_answer();
   const bool must_wait =
       access_.is_postponed() || (is_unexpected && !call.may_hold(answer.bytes.size()));
   if (must_wait || access_.is_dropped()) {
     transaction.drop();
   } else {
     answer.written_after = replica_.writer.last_stamp();
-    answer.written = commit(call);
+    answer.written = commit(call, terms);
   }
-  return must_wait ? Outcome::must_wait : Outcome::has_run;
+  return must_wait ? Outcome::postponed : Outcome::has_run;
 }
 
 // Returns Answer::written.
-core::Hlc LocalCalls::commit(const LocalCall& call) {
+core::Hlc LocalCalls::commit(const LocalCall& call, const RunTerms& terms) {
   const auto bytes_before = storage_.records.batch_bytes();
   const auto written = replica_.transaction.commit();
   if (written != core::Hlc{}) {
@@ -166,77 +166,55 @@ core::Hlc LocalCalls::commit(const LocalCall& call) {
   // A repeated SADD changes nothing, but its answer confirms the first one. While writes are
   // refused, a script comes here only if it reads or has failed.
   const bool confirms = call.is_write && needs_second_host(call.ack) &&
+                        terms.timed_out == nullptr &&
                         !(call.asks_first && second_holders_.is_refusing(call.ack));
   return confirms ? replica_.writer.last_stamp() : written;
 }
 
-void LocalCalls::admit(LocalCall call) {
+void LocalCalls::admit(WaitingCall& call) {
   const auto why = refusal_now(call);
   if (why && !call.asks_first) return refuse(call, *why);
   // Only writes pause. The API layer keeps the order of the replies of one connection.
-  if (call.is_write && !why && (replica_.must_pause() || !paused_.empty())) {
-    if (paused_.size() >= core::limits::pending_operations_max) {
-      refuse(call, Refusal::overloaded);
-    } else {
-      paused_.push_back(std::move(call));
+  if (call.is_write && !why && (replica_.must_pause() || paused() > 0)) {
+    return park_or_refuse(call, WaitReason::store_backlog);
+  }
+  prepare(call);
+}
+
+void LocalCalls::refuse(WaitingCall& call, Refusal why) {
+  if (why == Refusal::alone) {
+    shared_.refuse(call.reply_to, second_holders_.refusal(call.ack));
+  } else if (!call.is_part) {
+    shared_.refuse(call.reply_to, why);
+  } else {
+    const bool refuses_writes = why == replica_.writer.refusal({.needs_room = call.needs_room});
+    split_call_.on_refused(why, refuses_writes || why == Refusal::overloaded);
+    // That may last, so the clients that wait learn the reason.
+    while (refuses_writes && calls_.count(WaitReason::split_call) > 0) {
+      refuse(*calls_.next(WaitReason::split_call), why);
     }
-    return;
   }
-  prepare(std::move(call));
+  calls_.remove(call);
 }
 
-void LocalCalls::refuse(const LocalCall& call, Refusal why) {
-  if (why == Refusal::alone)
-    return shared_.refuse(call.reply_to, second_holders_.refusal(call.ack));
-  if (!call.is_part) return shared_.refuse(call.reply_to, why);
-  const bool refuses_writes = why == replica_.writer.refusal({.needs_room = call.needs_room});
-  split_call_.on_refused(why, refuses_writes || why == Refusal::overloaded);
-  if (!refuses_writes) return;
-  // That may last, so the clients that wait learn the reason.
-  for (const auto& waiting : std::exchange(locked_out_, {})) refuse(waiting, why);
+void LocalCalls::park_or_refuse(WaitingCall& call, WaitReason reason) {
+  const bool is_full = calls_.count(reason) >= core::limits::pending_operations_max;
+  is_full ? refuse(call, Refusal::overloaded) : calls_.park(call, reason);
 }
 
-std::uint64_t LocalCalls::suspend(LocalCall call) {
-  suspended_.emplace(++suspensions_, std::move(call));
-  return suspensions_;
-}
-
-std::optional<LocalCall> LocalCalls::wake(std::uint64_t number) {
-  const auto found = suspended_.extract(number);
-  if (found.empty()) return std::nullopt;
-  return std::move(found.mapped());
-}
-
-void LocalCalls::wait_for_split_call(LocalCall call) {
-  if (locked_out_.size() >= core::limits::pending_operations_max) {
-    return refuse(call, Refusal::overloaded);
-  }
-  call.held.reset();  // The parts may need that memory.
-  call.must_wait = true;
-  std::erase_if(call.keys, is_added);
-  call.keys.shrink_to_fit();
-  locked_out_.push_back(std::move(call));
-}
-
-void LocalCalls::on_part_ran(const Answer& answer) {
-  auto finished = split_call_.on_ran(answer, replica_.transaction.being_cleared());
-  if (!finished || !finished->reply_to.answer) return;
-  answer_write(std::move(finished->reply_to), finished->ack, std::move(finished->answer),
-               std::move(finished->being_cleared));
+void LocalCalls::wait_for_memory(WaitingCall& call, std::size_t bytes) {
+  call.bytes_wanted = bytes;
+  calls_.park(call, WaitReason::memory);
 }
 
 // Lets the call run again when it will find what its last run has lacked.
-void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
+void LocalCalls::supply(WaitingCall& call, replica::Lacks lacks) {
   if (lacks.refusal) return refuse(call, *lacks.refusal);
   call.work_dropped += std::max(replica_.transaction.work(), limits::work_of_rerun);
   if (call.work_dropped / limits::dropped_budgets_max > storage_.options.call_work_max) {
     return refuse(call, Refusal::too_many_runs);
   }
-  if (access_.lacks_key_count()) {
-    call.held.reset();
-    call.must_wait = true;
-    return for_key_count_.push_back(suspend(std::move(call)));
-  }
+  if (access_.lacks_key_count()) return calls_.park(call, WaitReason::key_count);
   if (!call.reads_ahead) {
     std::erase_if(lacks.keys, [&](const auto& key) {
       return key != lacks.first_key && may_be_read_ahead(key);
@@ -260,54 +238,49 @@ void LocalCalls::supply(LocalCall call, replica::Lacks lacks) {
   if (holds_too_much || added_bytes > replica_.transaction.memory_max()) {
     return refuse(call, Refusal::too_many_elements);
   }
-  auto held = call.held;
-  // While it waits for other calls, it keeps no more than its client has been charged with.
   const bool is_small = added_bytes + found_bytes + lacks.ranges_bytes <= unasked_bytes_max;
   auto unlisted = access_.take_unlisted();
-  const bool has_room = (is_small && !unlisted) || loader.take_room(held);
+  const bool has_room = (is_small && !unlisted) || loader.take_room(call.held);
   if (has_room && unlisted) {
     begin_listing(call, *std::move(unlisted));
-    return list_keys(suspend(std::move(call)));
+    return list_keys(call);
   }
   if (!has_room || lacks.count) {
     call.keys.resize(known_keys);
-    std::erase_if(call.keys, is_added);
-    call.keys.shrink_to_fit();
+    drop_added_keys(call);
   }
-  if (lacks.count) {
-    call.held.reset();
-    call.must_wait = true;  // Counting takes too long to hold up the throttled calls.
-  }
-  auto again = [this, number = suspend(std::move(call))] {
-    if (auto woken = wake(number)) run_when_readable(*std::move(woken));
+  calls_.park(call, lacks.count ? WaitReason::element_count : WaitReason::ranges);
+  auto again = [this, id = call.id] {
+    if (auto* const parked = calls_.find(id)) run_when_readable(calls_.wake(*parked));
   };
-  if (lacks.count) return replica_.sweeper.when_counted(*lacks.count, std::move(again));
-  if (!has_room) return loader.wait_for_room(std::move(held), std::move(again));
-  loader.load(std::move(lacks.ranges), std::move(held), std::move(again));
+  if (!has_room && !lacks.count) return loader.wait_for_room(call.held, again);
+  if (lacks.count) lacks.ranges.clear();
+  // The call reads its keys itself, because large values need memory of its client.
+  replica_.sweeper.when_available(
+      {.ranges = std::move(lacks.ranges), .count = std::move(lacks.count), .held = call.held},
+      again);
 }
 
-void LocalCalls::prepare(LocalCall call) {
-  if (call.keys.size() <= core::limits::slice_keys) return run_when_readable(std::move(call));
-  preparing_.push_back(std::move(call));
+// Many keys are loaded over several turns, so that finding them does not hold up other clients.
+void LocalCalls::prepare(WaitingCall& call) {
+  if (call.keys.size() <= core::limits::slice_keys) return run_when_readable(call);
+  call.keys_prefetched = 0;
+  calls_.park(call, WaitReason::prefetch);
 }
 
-void LocalCalls::prepare_more() {
-  if (preparing_.empty()) return;
-  const auto& keys = preparing_.front().keys;
-  const auto begin = keys.begin() + static_cast<std::ptrdiff_t>(keys_prepared_);
-  const auto count = std::min(core::limits::slice_keys, keys.size() - keys_prepared_);
-  std::vector<core::Bytes> part{begin, begin + static_cast<std::ptrdiff_t>(count)};
-  const auto bytes = bytes_of(part);
-  storage_.when_readable(std::move(part), ports::Want::heads, bytes, [] {});
-  keys_prepared_ += count;
-  if (keys_prepared_ < keys.size()) return;
-  keys_prepared_ = 0;
-  auto call = std::move(preparing_.front());
-  preparing_.pop_front();
-  run_when_readable(std::move(call));
+void LocalCalls::prefetch_more() {
+  auto* const call = calls_.next(WaitReason::prefetch);
+  if (call == nullptr) return;
+  const auto rest = std::span{call->keys}.subspan(call->keys_prefetched);
+  const auto slice = rest.first(std::min(core::limits::slice_keys, rest.size()));
+  std::vector<core::Bytes> keys{slice.begin(), slice.end()};
+  const auto bytes = bytes_of(keys);
+  storage_.when_readable(std::move(keys), ports::Want::heads, bytes, [] {});
+  call->keys_prefetched += slice.size();
+  if (slice.size() == rest.size()) run_when_readable(calls_.wake(*call));
 }
 
-void LocalCalls::run_when_readable(LocalCall call, std::size_t value_bytes) {
+void LocalCalls::run_when_readable(WaitingCall& call, std::size_t value_bytes) {
   if (storage_.pending_reads().is_full()) {
     refuse(call, Refusal::overloaded);
     return;
@@ -319,12 +292,13 @@ void LocalCalls::run_when_readable(LocalCall call, std::size_t value_bytes) {
   const auto bytes = sizeof call + bytes_of(keys);
   const auto want = value_bytes > 0 ? call.want : ports::Want::heads;
   value_bytes_ += value_bytes;
-  storage_.when_readable(
-      std::move(keys), want, bytes,
-      [=, this, number = suspend(std::move(call)), siblings = std::move(siblings)] {
-        values_used_ += value_bytes;
-        if (auto woken = wake(number)) execute(*woken, siblings, value_bytes);
-      });
+  calls_.park(call, WaitReason::records);
+  storage_.when_readable(std::move(keys), want, bytes,
+                         [this, value_bytes, id = call.id, siblings = std::move(siblings)] {
+                           values_used_ += value_bytes;
+                           if (auto* const parked = calls_.find(id))
+                             execute(calls_.wake(*parked), siblings, value_bytes);
+                         });
   if (keys_ahead.empty() || storage_.pending_reads().is_full()) return;
   const auto bytes_ahead = bytes_of(keys_ahead);
   storage_.when_readable(std::move(keys_ahead), ports::Want::heads, bytes_ahead, [] {});
@@ -335,17 +309,17 @@ bool LocalCalls::may_read(const LocalCall& call, std::size_t bytes) const {
   return fits && (!call.may_hold || call.may_hold(bytes));
 }
 
-void LocalCalls::read_values(LocalCall call, std::size_t bytes) {
-  // A released call may still hold the memory that the others wait for.
-  const bool is_next = for_values_.empty() || value_bytes_ == 0;  // See on_time().
-  // A call would lose its listings in the queue, and its place in the queue while it lists again.
-  const bool skips_queue = is_released(call) || !call.listings.expired();
+void LocalCalls::read_values(WaitingCall& call, std::size_t bytes) {
+  // See resume_reads().
+  const bool is_next = calls_.count(WaitReason::memory) == 0 || value_bytes_ == 0;
+  // In the queue a call would lose its permit or its listings. To get them back, it would have to
+  // leave the queue again.
+  const bool skips_queue = calls_.permit_holder(WaitReason::second_host) == call.id ||
+                           calls_.permit_holder(WaitReason::turn) == call.id ||
+                           !call.listings.expired();
   const bool may_go_on =
       skips_queue ? !call.may_hold || call.may_hold(bytes) : is_next && may_read(call, bytes);
-  if (may_go_on) return run_when_readable(std::move(call), bytes);
-  call.must_wait = true;
-  call.held.reset();  // Other calls may need that memory first.
-  for_values_.emplace_back(std::move(call), bytes);
+  may_go_on ? run_when_readable(call, bytes) : wait_for_memory(call, bytes);
 }
 
 std::vector<core::Bytes> LocalCalls::siblings_of(std::span<const core::Bytes> keys) const {
@@ -358,7 +332,7 @@ std::vector<core::Bytes> LocalCalls::siblings_of(std::span<const core::Bytes> ke
   return all;
 }
 
-void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblings,
+void LocalCalls::execute(WaitingCall& call, const std::vector<core::Bytes>& siblings,
                          std::size_t value_bytes) {
   // Checked again, because the state may have changed while the call waited: a node that gives up
   // its id, or whose disk is full, must not stamp another record.
@@ -366,19 +340,35 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
   if (why && !call.asks_first) return refuse(call, *why);
   // Many writes may have waited for one record.
   if (call.is_write && !why && replica_.must_pause()) {
-    paused_.push_back(std::move(call));
-    return;
+    return calls_.park(call, WaitReason::store_backlog);
   }
-  if (!why && !is_released(call) && must_be_throttled(call)) {
-    if (throttled_.size() >= core::limits::pending_operations_max)
-      return refuse(call, Refusal::overloaded);
-    call.held.reset();  // Other calls may need that memory first.
-    return throttled_.push_back(std::move(call));
+  std::optional<Refused> timed_out;
+  if (!why && must_be_throttled(call) && calls_.permit_holder(WaitReason::second_host) != call.id) {
+    const auto now = clock_.instant();
+    if (!call.throttled_until) call.throttled_until = now + shared_.options.pairs.timeout;
+    if (now < *call.throttled_until) return park_or_refuse(call, WaitReason::second_host);
+    timed_out = second_holders_.on_pause_timed_out(call.ack);
   }
+  if (timed_out && !call.asks_first) {
+    shared_.refuse(call.reply_to, *timed_out);
+    return calls_.remove(call);
+  }
+  if (call.may_be_slow && is_turn_used_up() && calls_.permit_holder(WaitReason::turn) != call.id) {
+    return calls_.park(call, WaitReason::turn);
+  }
+  if (!check_records(call, siblings, value_bytes)) return;
+  run_admitted(call, {.waiting = &call,
+                      .bytes_free = std::max(value_bytes, unasked_bytes_max),
+                      .timed_out = timed_out ? &*timed_out : nullptr});
+}
+
+bool LocalCalls::check_records(WaitingCall& call, const std::vector<core::Bytes>& siblings,
+                               std::size_t value_bytes) {
   auto& records = storage_.records;
   // A sibling may have appeared while the call waited.
   if (!std::ranges::includes(siblings, siblings_of(call.keys))) {
-    return run_when_readable(std::move(call), value_bytes);
+    run_when_readable(call, value_bytes);
+    return false;
   }
   const auto want = value_bytes > 0 ? call.want : ports::Want::heads;
   std::size_t left_out = 0;
@@ -396,36 +386,58 @@ void LocalCalls::execute(LocalCall& call, const std::vector<core::Bytes>& siblin
       in_memory += stored.record.value.size();
     }
   }
-  if (objection == Refusal::too_large && call.reads_ahead &&
-      std::erase_if(call.keys, may_be_read_ahead) > 0) {
-    call.reads_ahead = false;
-    call.must_wait = true;
-    call.held.reset();
-    return void(for_values_.emplace_back(std::move(call), value_bytes));
-  }
-  if (objection) return refuse(call, *objection);
   // Large values that were read for another call need memory again, for the answer to this one. For
   // small ones the caller has counted it with the keys.
   const auto counted = unasked_bytes_max + call.keys.size() * core::limits::read_key_bytes;
   const bool is_unasked = value_bytes == 0 && in_memory > counted;
-  if (left_out > 0 || is_unasked) return read_values(std::move(call), left_out + in_memory);
+  if (objection == Refusal::too_large && call.reads_ahead &&
+      std::erase_if(call.keys, may_be_read_ahead) > 0) {
+    call.reads_ahead = false;
+    wait_for_memory(call, value_bytes);
+  } else if (objection) {
+    refuse(call, *objection);
+  } else if (left_out > 0 || is_unasked) {
+    read_values(call, left_out + in_memory);
+  } else {
+    return true;
+  }
+  return false;
+}
+
+void LocalCalls::run_admitted(WaitingCall& call, const RunTerms& terms) {
   replica_.transaction.begin(replica::Transaction::Role::admitted);
   Answer answer;
   replica::Lacks lacks;
-  const auto outcome = run_body(call, value_bytes, answer, &lacks);
-  if (outcome == Outcome::lacks_records) return supply(std::move(call), std::move(lacks));
-  if (outcome == Outcome::too_large) return refuse(call, Refusal::too_many_elements);
-  if (outcome == Outcome::locked_out) return wait_for_split_call(std::move(call));
-  if (outcome == Outcome::split) return split_call_.begin(call, access_.take_plan());
-  if (outcome == Outcome::must_wait) {
-    call.held.reset();
-    call.must_wait = true;
-    for_values_.emplace_back(std::move(call), answer.bytes.size());
-    return;
+  const auto outcome = run_body(call, terms, answer, &lacks);
+  turn_time_ += access_.take_time();
+  switch (outcome) {
+    case Outcome::lacks_records:
+      return supply(call, std::move(lacks));
+    case Outcome::too_large:
+      return refuse(call, Refusal::too_many_elements);
+    case Outcome::locked_out:
+      drop_added_keys(call);
+      return park_or_refuse(call, WaitReason::split_call);
+    case Outcome::postponed:
+      return wait_for_memory(call, answer.bytes.size());
+    case Outcome::split:
+      split_call_.begin(call, access_.take_plan());
+      return calls_.remove(call);
+    case Outcome::has_run:
+      send_answer(call, std::move(answer));
+      return calls_.remove(call);
   }
-  if (call.is_part) return on_part_ran(answer);
+}
+
+void LocalCalls::send_answer(const WaitingCall& call, Answer answer) {
+  const auto& being_cleared = replica_.transaction.being_cleared();
+  if (call.is_part) {
+    auto whole = split_call_.on_ran(answer, being_cleared);
+    if (!whole || !whole->reply_to.answer) return;
+    return answer_write(std::move(whole->reply_to), whole->ack, std::move(whole->answer),
+                        std::move(whole->being_cleared));
+  }
   if (call.is_write) {
-    const auto& being_cleared = replica_.transaction.being_cleared();
     if (call.takes_ran && being_cleared.empty()) {
       const auto turn = notify_when_due(call, answer);
       return out_.at_once(Reply{call.reply_to.answer, Ran{std::move(answer), turn, true}});
@@ -460,12 +472,10 @@ void LocalCalls::answer_write(ReplyTo reply_to, Ack ack, Answer answer,
 }
 
 void LocalCalls::end_turn() {
-  if (!replica_.is_recounting_expired()) {
-    for (const auto number : std::exchange(for_key_count_, {})) {
-      if (auto woken = wake(number)) run_when_readable(*std::move(woken));
-    }
+  while (calls_.count(WaitReason::key_count) > 0 && !replica_.is_recounting_expired()) {
+    run_when_readable(calls_.wake(*calls_.next(WaitReason::key_count)));
   }
-  resume();
+  resume_paused();
   resume_throttled();
   if (std::exchange(has_run_, false)) out_.after_written(AnswersDue{Ack::fast, turn_});
   if (std::exchange(has_run_durable_, false)) out_.after_synced(AnswersDue{Ack::durable, turn_});
@@ -474,36 +484,48 @@ void LocalCalls::end_turn() {
 }
 
 void LocalCalls::on_time() {
-  if (const auto due = split_call_.next_deadline(); due && *due <= clock_.instant()) {
-    admit(split_call_.take_part());
-  }
-  // Any of these may be a slow transaction of scripts.
-  constexpr int released_per_turn = 4;
-  for (int left = released_per_turn; left > 0 && split_call_.is_idle() && !locked_out_.empty();) {
-    auto call = std::move(locked_out_.front());
-    locked_out_.pop_front();
-    if (call.may_run_again) --left;
-    admit(std::move(call));
-  }
-  prepare_more();
+  turn_time_ = {};
   value_bytes_ -= std::exchange(values_used_, 0);
-  for (std::size_t passed = 0; passed < for_values_.size();) {
-    const auto next = for_values_.begin() + static_cast<std::ptrdiff_t>(passed);
-    if (!may_read(next->first, next->second)) {
-      if (value_bytes_ > 0) break;
-      ++passed;  // No read is under way. Later calls may hold the memory that this one lacks.
-      continue;
+  while (can_give_turn())
+    run_when_readable(calls_.wake_with_permit(*calls_.next(WaitReason::turn)));
+  if (const auto due = split_call_.next_deadline(); due && *due <= clock_.instant()) {
+    auto& part = calls_.add(split_call_.take_part());
+    part.is_part = true;
+    admit(part);
+  }
+  while (can_unlock()) admit(calls_.wake(*calls_.next(WaitReason::split_call)));
+  prefetch_more();
+  resume_reads();
+}
+
+bool LocalCalls::can_give_turn() const {
+  return calls_.count(WaitReason::turn) > 0 && !is_turn_used_up() &&
+         calls_.permit_holder(WaitReason::turn) == CallId::none;
+}
+
+bool LocalCalls::can_unlock() const {
+  return calls_.count(WaitReason::split_call) > 0 && split_call_.is_idle();
+}
+
+void LocalCalls::resume_reads() {
+  for (auto id = CallId::none; auto* const call = calls_.next(WaitReason::memory, id);) {
+    id = call->id;
+    if (may_read(*call, call->bytes_wanted)) {
+      run_when_readable(calls_.wake(*call), call->bytes_wanted);
+    } else if (value_bytes_ > 0) {
+      return;  // Without a read under way, later calls may hold the memory that this one needs.
     }
-    auto [call, bytes] = std::move(*next);
-    for_values_.erase(next);
-    run_when_readable(std::move(call), bytes);
   }
 }
 
 std::optional<core::Instant> LocalCalls::next_deadline() const {
-  const bool is_unlocked = split_call_.is_idle() && !locked_out_.empty();
-  if (values_used_ == 0 && preparing_.empty() && !is_unlocked) return split_call_.next_deadline();
-  return clock_.next_turn();
+  if (values_used_ > 0 || calls_.count(WaitReason::prefetch) > 0 || is_turn_used_up() ||
+      can_give_turn() || can_unlock()) {
+    return clock_.next_turn();
+  }
+  auto earliest = split_call_.next_deadline();
+  core::take_earlier(earliest, calls_.next_timeout());
+  return earliest;
 }
 
 void LocalCalls::on_conflicts(LocalConflicts call) {
@@ -540,15 +562,7 @@ void LocalCalls::on_cancel(ClientId client) {
     verifying_.reset();
     replica_.scrub().cancel();
   }
-  const auto is_theirs = [client](const LocalCall& call) { return call.reply_to.client == client; };
-  std::erase_if(paused_, is_theirs);
-  std::erase_if(throttled_, is_theirs);
-  std::erase_if(locked_out_, is_theirs);
-  std::erase_if(suspended_, [&](const auto& one) { return is_theirs(one.second); });
-  if (!preparing_.empty() && is_theirs(preparing_.front())) keys_prepared_ = 0;
-  std::erase_if(preparing_, is_theirs);
-  std::erase_if(for_values_,
-                [client](const auto& one) { return one.first.reply_to.client == client; });
+  calls_.cancel(client);
   scans_ -= std::erase_if(
       scans_paused_, [client](const LocalScan& scan) { return scan.reply_to.client == client; });
 }
@@ -558,40 +572,26 @@ bool LocalCalls::must_be_throttled(const LocalCall& call) const {
 }
 
 // Confirmations were counted earlier in this turn, so no new call can get ahead of the first one.
-// A released call may take several turns to find its records. The next one waits for that, because
+// A woken call may take several turns to find its records. The next one waits for that, because
 // only then it is known how much the call has written.
 void LocalCalls::resume_throttled() {
-  const auto has_released = [this] {
-    return std::ranges::any_of(suspended_ | std::views::values, is_released) ||
-           std::ranges::any_of(preparing_, is_released) ||
-           std::ranges::any_of(paused_, is_released);
-  };
-  bool is_held_up = !throttled_.empty() && has_released();
-  for (auto left = throttled_.size(); left > 0 && !throttled_.empty(); --left) {
-    auto call = std::move(throttled_.front());
-    throttled_.pop_front();
-    if ((is_held_up || must_be_throttled(call)) && !refusal_now(call)) {
-      throttled_.push_back(std::move(call));
-      continue;
+  constexpr auto reason = WaitReason::second_host;
+  for (auto id = CallId::none; auto* const call = calls_.next(reason, id);) {
+    id = call->id;
+    if (calls_.permit_holder(reason) == CallId::none && !must_be_throttled(*call)) {
+      admit(calls_.wake_with_permit(*call));
+    } else if (clock_.instant() >= call->throttled_until || refusal_now(*call)) {
+      admit(calls_.wake(*call));
     }
-    call.must_wait = false;
-    admit(std::move(call));
-    is_held_up = has_released();
   }
 }
 
-void LocalCalls::resume() {
-  while (!paused_.empty()) {
-    const auto& first = paused_.front();
-    const auto why = refusal_now(first);
+void LocalCalls::resume_paused() {
+  while (paused() > 0) {
+    auto& call = *calls_.next(WaitReason::store_backlog);
+    const auto why = refusal_now(call);
     if (!why && replica_.must_pause()) return;
-    auto call = std::move(paused_.front());
-    paused_.pop_front();
-    if (why && !call.asks_first) {
-      refuse(call, *why);
-    } else {
-      prepare(std::move(call));
-    }
+    why && !call.asks_first ? refuse(call, *why) : prepare(calls_.wake(call));
   }
 }
 
@@ -608,37 +608,7 @@ void LocalCalls::check_invariants() const {
   STARLING_ASSERT(values_used_ <= value_bytes_);
   STARLING_ASSERT(scans_running_ + scans_paused_.size() <= scans_);
   STARLING_ASSERT(scans_paused_.empty() || scans_running_ >= core::limits::scans_at_once_max);
-  STARLING_ASSERT(keys_prepared_ == 0 ||
-                  (!preparing_.empty() && keys_prepared_ < preparing_.front().keys.size()));
-
-  std::size_t parts = 0;
-  const auto check_waiting = [&parts](const LocalCall& call) {
-    STARLING_ASSERT(!call.before_waiting);  // It would still refer to the memory of its caller.
-    if (call.is_part) ++parts;
-  };
-  // A call that waits for other calls would deadlock if it kept them from running.
-  const auto check_blocked = [&](const LocalCall& call) {
-    check_waiting(call);
-    STARLING_ASSERT(!call.held);
-    STARLING_ASSERT(!is_released(call));
-  };
-  for (const auto& [number, call] : suspended_) check_waiting(call);
-  for (const auto& call : preparing_) check_waiting(call);
-  for (const auto& call : paused_) {
-    check_waiting(call);
-    STARLING_ASSERT(call.is_write);
-  }
-  for (const auto& [call, bytes] : for_values_) check_blocked(call);
-  for (const auto& call : throttled_) {
-    check_blocked(call);
-    STARLING_ASSERT(call.is_write && needs_second_host(call.ack));
-  }
-  for (const auto& call : locked_out_) {
-    check_blocked(call);
-    STARLING_ASSERT(!call.is_part);
-  }
-  // If a part were lost, the keys of its call would stay locked.
-  STARLING_ASSERT(parts == (split_call_.is_running() ? 1U : 0U));
+  calls_.check_invariants(split_call_.is_running() ? 1 : 0);
 }
 
 }

@@ -4,12 +4,14 @@
 // behind. A call that cannot run is refused. One that is too large may run in parts: split_call.h.
 //
 //   run ──▶ run_body ──▶ answer
-//            ▲   └─lacks records─▶ supply ─▶ paused, or waits for memory, keys, ranges or a count
-//            └──────────────────────────────────────────────────────────────────────────────┘
+//              └─cannot run now─▶ admit ─▶ run_when_readable ─▶ execute ─▶ run_body ─▶ answer
+//                                   ▲             ▲                │           │
+//                                   └─────────────┴───── park ◀────┴───────────┘
+//
+// Each function that takes an active WaitingCall parks it or removes it: see waiting_calls.h.
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <optional>
 #include <span>
 #include <utility>
@@ -17,6 +19,7 @@
 
 #include "node/api/event.h"
 #include "node/calls/call_access.h"
+#include "node/calls/waiting_calls.h"
 #include "node/context/shared.h"
 
 namespace starling::node {
@@ -47,7 +50,7 @@ class LocalCalls {
   // turn has read are in memory until its answers leave.
   void on_time();
   std::optional<core::Instant> next_deadline() const;
-  std::size_t paused() const { return paused_.size(); }
+  std::size_t paused() const { return calls_.count(WaitReason::store_backlog); }
   bool has_split_call() const { return !split_call_.is_idle(); }
   // Number of the turn that ended last, as in Ran::turn.
   std::uint64_t last_turn() const { return turn_ - 1; }
@@ -67,7 +70,7 @@ class LocalCalls {
   enum class Outcome : std::uint8_t {
     has_run,
     lacks_records,
-    must_wait,
+    postponed,
     locked_out,
     split,
     too_large
@@ -80,47 +83,56 @@ class LocalCalls {
   void list_bases(Scan scan);
   Scanned result_of(Scan scan, ports::Listing bases) const;
   // Requires that the call has the room of the range loader, so only one call has listings.
-  void begin_listing(LocalCall& call, KeyQuery query);
-  // Runs the suspended call again when its last listing is long enough.
-  void list_keys(std::uint64_t suspended);
+  void begin_listing(WaitingCall& call, KeyQuery query);
+  // Runs the call again when its last listing is long enough.
+  void list_keys(WaitingCall& call);
 
   Outcome run_at_once(LocalCall& call, Ran& ran);
   // Schedules AnswersDue for a call that has run in this turn. Returns the number for Ran::turn.
   std::uint64_t notify_when_due(const LocalCall& call, const Answer& answer);
-  core::Hlc commit(const LocalCall& call);
+  core::Hlc commit(const LocalCall& call, const RunTerms& terms);
   bool hold_keys(const LocalCall& call);
   // Requires that the transaction has begun, and ends it. If the run does not count, `lacks` says
-  // why. `value_bytes`: as below.
-  Outcome run_body(LocalCall& call, std::size_t value_bytes, Answer& answer, replica::Lacks* lacks);
+  // why.
+  Outcome run_body(LocalCall& call, const RunTerms& terms, Answer& answer, replica::Lacks* lacks);
   // `being_cleared`: see replica::Transaction.
   void answer_write(ReplyTo reply_to, Ack ack, Answer answer,
                     std::vector<core::Bytes> being_cleared);
   bool must_be_throttled(const LocalCall& call) const;
-  void resume_throttled();
-  void admit(LocalCall call);
-  // Keeps a call while it waits for another part of the node. Returns its number for wake().
-  std::uint64_t suspend(LocalCall call);
-  // None: the client has left.
-  std::optional<LocalCall> wake(std::uint64_t number);
-  void wait_for_split_call(LocalCall call);
-  void on_part_ran(const Answer& answer);
-  void supply(LocalCall call, replica::Lacks lacks);
+  void admit(WaitingCall& call);
+  // Refuses the call instead if too many calls wait for this reason.
+  void park_or_refuse(WaitingCall& call, WaitReason reason);
+  void wait_for_memory(WaitingCall& call, std::size_t bytes);
+  void supply(WaitingCall& call, replica::Lacks lacks);
+  void prepare(WaitingCall& call);
   // `value_bytes`: size of the large values that the call may read now. Zero: only heads and small
   // values are read, which shows how much the call needs.
-  void run_when_readable(LocalCall call, std::size_t value_bytes = 0);
-  void prepare(LocalCall call);
-  void prepare_more();
+  void run_when_readable(WaitingCall& call, std::size_t value_bytes = 0);
   // `siblings`: the siblings that have been read in addition to the keys of the call.
-  void execute(LocalCall& call, const std::vector<core::Bytes>& siblings, std::size_t value_bytes);
+  void execute(WaitingCall& call, const std::vector<core::Bytes>& siblings,
+               std::size_t value_bytes);
+  // Whether the body can run on the records that have been read. Only then the call stays active.
+  bool check_records(WaitingCall& call, const std::vector<core::Bytes>& siblings,
+                     std::size_t value_bytes);
+  void run_admitted(WaitingCall& call, const RunTerms& terms);
+  void send_answer(const WaitingCall& call, Answer answer);
   // Many calls at once could fill the memory with values. They wait for each other, in order.
-  void read_values(LocalCall call, std::size_t bytes);
+  void read_values(WaitingCall& call, std::size_t bytes);
   bool may_read(const LocalCall& call, std::size_t bytes) const;
   // Returns the keys at which siblings of `keys` may be stored (core/siblings.h).
   std::vector<core::Bytes> siblings_of(std::span<const core::Bytes> keys) const;
-  void resume();
   // Why a call must be refused now; none: it may run or pause.
   std::optional<Refusal> refusal_now(const LocalCall& call);
-  void refuse(const LocalCall& call, Refusal why);
+  void refuse(WaitingCall& call, Refusal why);
+
+  // Each of these serves one queue.
+  void prefetch_more();
+  void resume_paused();
+  void resume_throttled();
+  void resume_reads();
+  bool is_turn_used_up() const { return turn_time_ > shared_.options.call_time_per_turn; }
+  bool can_give_turn() const;
+  bool can_unlock() const;
 
   Shared& shared_;
   replica::Replica& replica_;
@@ -130,23 +142,14 @@ class LocalCalls {
   SecondHolders& second_holders_;
   SplitCall split_call_;
   CallAccess access_;
-  std::deque<LocalCall> locked_out_;  // They wait for the end of the split call, in order.
-  std::map<std::uint64_t, LocalCall> suspended_;
-  std::vector<std::uint64_t> for_key_count_;  // Suspended until the expired keys are counted.
-  std::uint64_t suspensions_ = 0;
+  WaitingCalls calls_;
+  core::Duration turn_time_{};          // Taken by waiting calls since the last on_time().
   std::size_t scans_ = 0;               // Scans of records or conflicts that wait for the store.
   std::size_t scans_running_ = 0;       // Scans of records only.
   std::deque<LocalScan> scans_paused_;  // Their results would take too much memory together.
   std::optional<ClientId> verifying_;
-  std::deque<LocalCall> throttled_;  // Writes that wait until a second host has confirmed others.
-  std::deque<LocalCall> paused_;     // Writes, in order of arrival.
-  // Calls with many keys, in order, and how many keys of the first are done. Their records come
-  // into memory in parts, one in each turn, so that finding them does not hold up other clients.
-  std::deque<LocalCall> preparing_;
-  std::size_t keys_prepared_ = 0;
   std::size_t value_bytes_ = 0;  // The size of values being read, or read in this turn.
   std::size_t values_used_ = 0;  // The part of value_bytes_ whose calls have run.
-  std::deque<std::pair<LocalCall, std::size_t>> for_values_;  // With the bytes that they need.
   std::uint64_t turn_ = 1;
   bool has_run_ = false;          // A call of this turn waits for AnswersDue.
   bool has_run_durable_ = false;  // Such a call has asked for Ack::durable.

@@ -151,7 +151,7 @@ Scanned LocalCalls::result_of(Scan scan, ports::Listing bases) const {
   return scanned;
 }
 
-void LocalCalls::begin_listing(LocalCall& call, KeyQuery query) {
+void LocalCalls::begin_listing(WaitingCall& call, KeyQuery query) {
   auto listings = call.listings.lock();
   if (!listings) {
     call.listings = listings = std::make_shared<KeyListings>();
@@ -165,14 +165,15 @@ void LocalCalls::begin_listing(LocalCall& call, KeyQuery query) {
   listings->begin(std::move(query));
 }
 
-void LocalCalls::list_keys(std::uint64_t suspended) {
-  auto rest = suspended_.at(suspended).listings.lock()->rest();
-  if (rest.is_empty()) return run_when_readable(*wake(suspended));
-  const auto on_scanned = [this, suspended](LocalReply reply) {
-    const auto call = suspended_.find(suspended);
-    if (call == suspended_.end()) return;  // The client has left.
-    call->second.listings.lock()->on_scanned(std::get<Scanned>(std::move(reply)));
-    list_keys(suspended);
+void LocalCalls::list_keys(WaitingCall& call) {
+  auto rest = call.listings.lock()->rest();
+  if (rest.is_empty()) return run_when_readable(call);
+  calls_.park(call, WaitReason::ranges);
+  const auto on_scanned = [this, id = call.id](LocalReply reply) {
+    auto* const parked = calls_.find(id);
+    if (parked == nullptr) return;
+    parked->listings.lock()->on_scanned(std::get<Scanned>(std::move(reply)));
+    list_keys(calls_.wake(*parked));
   };
   ++scans_;
   begin_scan({.reply_to = {.answer = on_scanned},

@@ -69,7 +69,6 @@ LocalCall SplitCall::take_part() {
   STARLING_ASSERT(due_at_.has_value());
   due_at_.reset();
   LocalCall call{{.is_write = true, .needs_room = needs_room_, .may_run_again = true}, {}};
-  call.is_part = true;
   call.body = [this](RecordAccess& records) {
     auto part = plan_->body(records, progress_, refused_);
     next_progress_ = std::move(part.progress);

@@ -54,6 +54,13 @@ bool SecondHolders::is_congested(Ack ack) const {
   return lane_of(ack).bytes > unconfirmed_bytes_max;
 }
 
+std::optional<Refused> SecondHolders::on_pause_timed_out(Ack ack) {
+  auto& lane = lane_of(ack);
+  lane.timed_out_at = shared_.clock.instant();
+  if (options_.answers_alone) return std::nullopt;
+  return Refused{.why = Refusal::alone, .amount = lane.bytes};
+}
+
 void SecondHolders::count_write(Ack ack, std::size_t bytes) {
   if (!needs_second_host(ack)) return void(++other_writes_);
   ++awaited_writes_;

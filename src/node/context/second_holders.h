@@ -38,6 +38,8 @@ class SecondHolders {
   }
   // Backpressure: too many bytes wait for a second host, so writes of this level must pause.
   bool is_congested(Ack ack) const;
+  // A write has paused for the whole timeout. Returns its refusal; none: it may run nevertheless.
+  std::optional<Refused> on_pause_timed_out(Ack ack);
   void count_write(Ack ack, std::size_t bytes);
   // A call of this turn waits for AnswersDue.
   void hold_turn(Ack ack) { ++lane_of(ack).calls_of_turn; }

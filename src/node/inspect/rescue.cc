@@ -181,8 +181,7 @@ void Rescue::perform(Job job) {
     replica::Lacks lacks;
     auto entry = act_on(act, records[entries.size()], job.erased_to, lacks);
     if (!entry) return wait_for(std::move(lacks), std::move(job));
-    job.keys.clear();
-    job.held.reset();
+    job.working_set = {};
     if (!job.erased_to.empty()) {
       return storage_.outbox.after_written(
           [this, job = std::move(job)]() mutable { perform(std::move(job)); });
@@ -197,14 +196,9 @@ void Rescue::perform(Job job) {
 }
 
 void Rescue::wait_for(replica::Lacks lacks, Job job) {
-  job.keys.insert(job.keys.end(), lacks.keys.begin(), lacks.keys.end());
-  if (!job.held) job.held = std::make_shared<replica::HeldRuns>();
-  auto keys = job.keys;
-  auto held = job.held;
-  auto go_on = [this, job = std::move(job)]() mutable { perform(std::move(job)); };
-  if (lacks.count) return replica_.sweeper.when_counted(*lacks.count, std::move(go_on));
-  replica_.range_loader.when_supplied(std::move(keys), std::move(lacks.ranges), std::move(held),
-                                      std::move(go_on));
+  auto needs = job.working_set.extend(std::move(lacks));
+  replica_.sweeper.when_available(
+      std::move(needs), [this, job = std::move(job)]() mutable { perform(std::move(job)); });
 }
 
 // Records that are not done are left to the next call.

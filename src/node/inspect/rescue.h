@@ -53,12 +53,10 @@ class Rescue {
     ports::KeptListing listing{};
     // For each listed record, its places: the versions of one share are joined into one record.
     std::vector<std::vector<core::Bytes>> places{};
-    RescueChunk chunk{};  // Has an entry for each record that is done.
-    // The keys and ranges that the next record has waited for.
-    std::vector<core::Bytes> keys{};
-    std::shared_ptr<replica::HeldRuns> held{};
-    core::Bytes
-        erased_to{};  // The next record is a delete, and has removed the elements before it.
+    RescueChunk chunk{};                // Has an entry for each record that is done.
+    replica::WorkingSet working_set{};  // For the next record.
+    // The next record is a delete, and has removed the elements before this one.
+    core::Bytes erased_to{};
   };
 
   // Differs after records have been added to the list or removed from it.

@@ -193,8 +193,8 @@ Merger::Merged Merger::sift(std::vector<ports::KeyedRecord>& records) {
 
 void Merger::merge_when_readable(Work work, ports::Want want) {
   const auto& records = storage_.records;
-  work.keys.insert(work.keys.end(), work.lacks.keys.begin(), work.lacks.keys.end());
-  auto keys = work.keys;
+  auto needs = work.working_set.extend(std::exchange(work.lacks, {}));
+  auto& keys = needs.keys;
   keys.reserve(keys.size() + work.records.size());
   std::size_t bytes = 0;
   for (const auto& [key, record] : work.records) {
@@ -206,15 +206,11 @@ void Merger::merge_when_readable(Work work, ports::Want want) {
     if (records.metadata_filter().may_have(of_users)) keys.push_back(core::metadata_key(of_users));
     bytes += key.size() + record.value.size();
   }
-  auto ranges = std::exchange(work.lacks, {}).ranges;
-  if (!ranges.empty() && !work.held) work.held = std::make_shared<HeldRuns>();
-  auto held = work.held;
   auto take_all = [this, work = std::move(work)]() mutable { take_slice(std::move(work)); };
   if (want == ports::Want::heads) {
     return storage_.when_readable(std::move(keys), want, bytes, std::move(take_all));
   }
-  range_loader_.when_supplied(std::move(keys), std::move(ranges), std::move(held),
-                              std::move(take_all));
+  sweeper_.when_available(std::move(needs), std::move(take_all));
 }
 
 void Merger::take_slice(Work work) {
@@ -224,14 +220,8 @@ void Merger::take_slice(Work work) {
     take(work, std::move(record));
     if (work.merged.refused > refused_before) work.merged.incomplete.add(collection);
   }
-  if (const auto base = std::exchange(work.lacks.count, std::nullopt)) {
-    return sweeper_.when_counted(*base, [this, work = std::move(work)]() mutable {
-      merge_when_readable(std::move(work), ports::Want::values);
-    });
-  }
   if (!work.records.empty()) return merge_when_readable(std::move(work), ports::Want::values);
-  work.keys.clear();
-  work.held.reset();
+  work.working_set = {};
   if (work.next == work.later.size()) return finish(std::move(work));
   sliced_.push_back(std::move(work));
 }

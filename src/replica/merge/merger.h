@@ -17,7 +17,6 @@
 #include "ports/store.h"
 #include "replica/merge/key_filter.h"
 #include "replica/state/clock.h"
-#include "replica/state/range_loader.h"
 #include "replica/state/storage.h"
 #include "replica/write/local_writer.h"
 #include "replica/write/sweeper.h"
@@ -29,12 +28,11 @@ namespace starling::replica {
 class Merger {
  public:
   // The references outlive this.
-  Merger(Storage& storage, Clock& clock, LocalWriter& writer, RangeLoader& range_loader,
-         Transaction& transaction, Sweeper& sweeper)
+  Merger(Storage& storage, Clock& clock, LocalWriter& writer, Transaction& transaction,
+         Sweeper& sweeper)
       : storage_{storage},
         clock_{clock},
         writer_{writer},
-        range_loader_{range_loader},
         transaction_{transaction},
         sweeper_{sweeper} {}
 
@@ -74,10 +72,9 @@ class Merger {
     std::optional<stability::RepairTerms> terms;
     OnMerged done;
     Merged merged{};
-    std::uint64_t gained = 0;         // Taken from below the horizon by a current node.
-    Lacks lacks{};                    // Needed by the records that must be retried.
-    std::vector<core::Bytes> keys{};  // Keys that earlier tries of this slice have lacked.
-    std::shared_ptr<HeldRuns> held{};
+    std::uint64_t gained = 0;  // Taken from below the horizon by a current node.
+    Lacks lacks{};             // Needed by the records that must be retried.
+    WorkingSet working_set{};  // For the present slice.
   };
 
   // Removes records that cannot be merged now.
@@ -114,7 +111,6 @@ class Merger {
   Storage& storage_;
   Clock& clock_;
   LocalWriter& writer_;
-  RangeLoader& range_loader_;
   Transaction& transaction_;
   Sweeper& sweeper_;
   std::deque<Work> sliced_;  // Large batches, each waiting for a turn of the loop.

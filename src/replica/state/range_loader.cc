@@ -27,6 +27,7 @@ void RangeLoader::load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns
 
 void RangeLoader::when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
                                 std::shared_ptr<HeldRuns> held, PendingReads::Operation done) {
+  if (keys.empty()) return load(std::move(ranges), std::move(held), std::move(done));
   auto run = [this, keys, done = std::move(done)]() mutable {
     for (const auto& key : keys) {
       const auto& stored = storage_.records.pinned(key);

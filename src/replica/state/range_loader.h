@@ -42,9 +42,6 @@ class RangeLoader {
   // The references outlive this.
   RangeLoader(Storage& storage, Clock& clock) : storage_{storage}, clock_{clock} {}
 
-  // Lists the beginning of each range, then runs `done`; at once if there is no range. `held` is
-  // shared by the operation and its listings. Ends early if `held` takes too much memory.
-  void load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held, Continuation done);
   // Runs `done` when a run of a transaction will find what an earlier run has lacked. `keys` are
   // those of all runs so far. Notes the corrupt ones among them.
   void when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
@@ -69,6 +66,9 @@ class RangeLoader {
     std::size_t next = 0;  // The first range that is still to be listed.
   };
 
+  // Lists the beginning of each range, then runs `done`; at once if there is no range. `held` is
+  // shared by the operation and its listings. Ends early if `held` takes too much memory.
+  void load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held, Continuation done);
   void start(Load load);
   void on_group_listed(Load load);
 

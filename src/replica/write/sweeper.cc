@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/limits.h"
 #include "replica/limits.h"
 
@@ -42,6 +43,17 @@ void Sweeper::when_counted(core::BytesView base, Continuation done) {
   if (!job.is_queued) return;
   std::erase(queue_, at);
   queue_.push_front(at);
+}
+
+void Sweeper::when_available(Needs needs, Continuation done) {
+  if (const auto base = std::exchange(needs.count, std::nullopt)) {
+    STARLING_ASSERT(!needs.held);
+    return when_counted(*base, [this, needs = std::move(needs), done = std::move(done)]() mutable {
+      when_available(std::move(needs), std::move(done));
+    });
+  }
+  range_loader_.when_supplied(std::move(needs.keys), std::move(needs.ranges), std::move(needs.held),
+                              std::move(done));
 }
 
 void Sweeper::set_overdue(Job& job, bool is_overdue) {
@@ -108,10 +120,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   if (!transaction.finish()) {
     Lacks lacks;
     transaction.drop(&lacks);
-    job.keys.insert(job.keys.end(), lacks.keys.begin(), lacks.keys.end());
-    if (!job.held) job.held = std::make_shared<HeldRuns>();
-    range_loader_.when_supplied(job.keys, std::move(lacks.ranges), job.held,
-                                [this, at] { step(at); });
+    when_available(job.working_set.extend(std::move(lacks)), [this, at] { step(at); });
     return rows;
   }
   const auto& entry = collection.entry();
@@ -130,8 +139,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
     jobs_.erase(at);
   } else {
     job.progress = std::move(progress);
-    job.keys.clear();
-    job.held.reset();
+    job.working_set = {};
     job.is_queued = true;
     job.waiting.empty() || is_refused ? queue_.push_back(at) : queue_.push_front(at);
   }

@@ -19,6 +19,7 @@
 #include "replica/write/key_sweep.h"
 #include "replica/write/local_writer.h"
 #include "replica/write/transaction.h"
+#include "replica/write/working_set.h"
 #include "replica/write/writer_waits.h"
 
 namespace starling::replica {
@@ -43,6 +44,9 @@ class Sweeper {
   void visit(core::BytesView base, bool has_passed = false);
   // Runs `done` when the key blocks no calls any more (KeySweep::keeps_calls_waiting).
   void when_counted(core::BytesView base, Continuation done);
+  // Counts, lists and reads what a dropped run has missed, then runs `done` with the keys pinned.
+  // Calls, merges, rescues and sweeps all retry through this function.
+  void when_available(Needs needs, Continuation done);
 
   void on_time();
   std::optional<core::Instant> next_deadline() const;
@@ -63,8 +67,7 @@ class Sweeper {
   struct Job {
     core::Instant since;
     SweepProgress progress{};
-    std::vector<core::Bytes> keys{};  // Keys that the present step has waited for.
-    std::shared_ptr<HeldRuns> held{};
+    WorkingSet working_set{};  // For the present step.
     std::vector<Continuation> waiting{};
     bool is_overdue = false;
     bool is_queued = true;  // Else it waits for the disk.

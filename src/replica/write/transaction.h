@@ -4,7 +4,7 @@
 // in memory. Its changes take effect together, or not at all.
 //
 //   begin ─▶ read, write, collection … ─▶ finish ──true──▶ commit
-//                                            └────false──▶ drop, RangeLoader::when_supplied, begin
+//                                            └────false──▶ drop, Sweeper::when_available, begin
 //
 // Runs never overlap, so a replica has one such object and reuses its memory.
 

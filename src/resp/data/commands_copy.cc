@@ -191,7 +191,7 @@ void move(DataCall& call) {
 }
 
 Rows copy_rows() {
-  constexpr auto flags = flags_stores | flag_copies;
+  constexpr auto flags = flags_stores | flag_copies | flag_isolates;
   return {
       {"rename", 3, flags, two_keys, "generic", "1.0.0", "Gives a key another name.", rename},
       {"renamenx", 3, flags | flag_fast, two_keys, "generic", "1.0.0",

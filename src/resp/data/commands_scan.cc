@@ -369,7 +369,7 @@ void keys_in_script(DataCall& call) {
 }
 
 void scan_in_script(DataCall& call) {
-  if (call.request.command->name == "keys") return keys_in_script(call);
+  if (!call.request.command->has(flag_has_cursor)) return keys_in_script(call);
   auto options = parse_scan(call.request, call.service.cursors, call.reply);
   if (!options) return;
   const auto& rest = options->range;
@@ -403,13 +403,12 @@ std::unique_ptr<Operation> randomkey(Caller caller, Request&, Reply&) {
   return std::make_unique<RandomKeyOperation>(caller);
 }
 
-std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply) {
+std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply, bool is_one) {
   const auto& words = request.arguments;
   const bool is_known =
       words.size() == 1 || (words.size() == 2 && (core::equals_ignoring_case(words[1], "sync") ||
                                                   core::equals_ignoring_case(words[1], "async")));
   if (!is_known) return refuse(reply, texts::syntax);
-  const bool is_one = request.command->name == "flushdb";
   if (!caller.service.settings.allow_flush) {
     if (!is_one) return refuse(reply, "ERR FLUSHALL is disabled, set resp.allow_flush");
     if (caller.service.world.status().max_ttl_seconds[request.database] == 0) {
@@ -422,21 +421,32 @@ std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply) 
       caller, is_one ? core::range_of_prefix({}, request.database) : core::all_databases());
 }
 
+std::unique_ptr<Operation> flushall(Caller caller, Request& request, Reply& reply) {
+  return flush(caller, request, reply, false);
+}
+
+std::unique_ptr<Operation> flushdb(Caller caller, Request& request, Reply& reply) {
+  return flush(caller, request, reply, true);
+}
+
 Rows scan_rows() {
   return {
-      {"scan", -2, flag_readonly | flags_steps, no_keys, "generic", "2.8.0",
+      {"scan", -2,
+       flag_readonly | flags_steps | flag_in_scripts | flag_lists_keys | flag_has_cursor, no_keys,
+       "generic", "2.8.0",
        "Returns some keys and a cursor for the next call. Options: MATCH COUNT TYPE.", scan},
-      {"keys", 2, flag_readonly | flags_steps, no_keys, "generic", "1.0.0",
+      {"keys", 2, flag_readonly | flags_steps | flag_in_scripts | flag_lists_keys, no_keys,
+       "generic", "1.0.0",
        "Returns all keys that match a pattern; fails if there are too many keys.", keys},
       {"randomkey", 1, flag_readonly | flags_steps, no_keys, "generic", "1.0.0",
        "Returns some key. Repeated calls return keys from all parts of the database.", randomkey},
       {"flushall", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
        "Deletes every key of all databases on all nodes, if the setting allow_flush permits it.",
-       flush},
+       flushall},
       {"flushdb", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
        "Deletes every key of this database on all nodes, if it has a maximum TTL or the setting "
        "allow_flush permits it.",
-       flush},
+       flushdb},
   };
 }
 

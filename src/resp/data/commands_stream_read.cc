@@ -439,7 +439,7 @@ void xautoclaim(DataCall& call) {
 }
 
 Rows stream_read_rows() {
-  constexpr unsigned reads_streams = flag_blocking | flag_streams;
+  constexpr Flags reads_streams = flag_blocking | flag_streams | flag_isolates;
   return {
       {"xread", -4, flags_looks | reads_streams, no_keys, "stream", "5.0.0",
        "Returns the entries that this node has shown after an id. It may wait for them.", xread},

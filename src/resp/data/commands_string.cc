@@ -228,7 +228,7 @@ void setrange(DataCall& call) {
 Rows string_rows() {
   return {
       {"get", 2, flags_reads, one_key, "string", "1.0.0", "Returns the value of a key.", get},
-      {"set", -3, flags_decides | flag_heads, one_key, "string", "1.0.0",
+      {"set", -3, flags_decides | flag_heads | flag_get_option, one_key, "string", "1.0.0",
        "Sets a key. Options: EX PX EXAT PXAT KEEPTTL, NX XX, GET.", set},
       {"setex", 4, flags_writes | flag_heads, one_key, "string", "2.0.0",
        "Sets a key that expires after some seconds.", setex},

@@ -126,7 +126,8 @@ using Handler =
     std::variant<std::monostate, DataHandler, ImmediateHandler, CallMaker, OperationMaker>;
 
 // ---- the row ------------------------------------------------------------------------------------
-enum Flag : std::uint32_t {
+using Flags = std::uint64_t;
+enum Flag : Flags {
   flag_write = 1 << 0,
   flag_readonly = 1 << 1,
   flag_denyoom = 1 << 2,
@@ -152,6 +153,20 @@ enum Flag : std::uint32_t {
   flag_cluster = 1 << 21,    // Exists only with the setting answer_cluster.
   flag_blocking = 1 << 22,   // May call DataCall::block.
   flag_streams = 1 << 23,    // Its keys are the first half of the arguments after STREAMS.
+  // While its transaction runs in parts, its keys take no records of peers. Their items would shift
+  // the indexes of a list, and a trim could remove entries that the transaction has not read.
+  flag_isolates = 1 << 24,
+  flag_names_script = 1 << 25,       // Its first argument is the SHA-1 of a script.
+  flag_publishes = 1 << 26,          // Its client pauses while subscribers are behind.
+  flag_subscribes = 1 << 27,         // Its reply is sent even after CLIENT REPLY OFF.
+  flag_get_option = 1 << 28,         // With the option GET, it returns the old value.
+  flag_selects = 1 << 29,            // Its first argument becomes the database of the connection.
+  flag_in_scripts = 1 << 30,         // Scripts may call it although it has no DataHandler.
+  flag_lists_keys = Flags{1} << 31,  // In a script, it runs through scan_in_script().
+  flag_has_cursor = Flags{1} << 32,  // With flag_lists_keys: it lists one page.
+  // Subcommands inherit these two from their container.
+  flag_keeps_caching = Flags{1} << 33,  // CLIENT CACHING still applies to the command after it.
+  flag_unmonitored = Flags{1} << 34,    // MONITOR does not show it.
 };
 
 // Which arguments are keys, in the form that COMMAND reports: a negative `last` counts from the
@@ -166,13 +181,15 @@ struct KeyPositions {
 struct Command {
   std::string_view name;  // Lower case; "container|subcommand".
   int arity;              // Number of arguments, the name included; negative: at least that many.
-  unsigned flags;
+  Flags flags;
   KeyPositions keys;
   std::string_view group;
   std::string_view since;
   std::string_view summary;
   Handler handler{};
-  std::size_t index = 0;  // Its place in command_table(), which sets it.
+  std::size_t index = 0;  // Its place in command_table(), which sets it and the rest.
+  types::Type type = types::Type::none;  // With flag_elements: the type that its group works on.
+  bool has_container = false;
 
   bool has(Flag flag) const { return (flags & flag) != 0; }
   // Refused while the disk is full.
@@ -181,7 +198,7 @@ struct Command {
     return has(flag_sentinel) ? !settings.sentinel_name.empty()
                               : !has(flag_cluster) || settings.answers_cluster;
   }
-  bool is_subcommand() const { return name.find('|') != std::string_view::npos; }
+  bool is_subcommand() const { return has_container; }
   bool takes(std::size_t arguments) const {
     return arity >= 0 ? arguments == static_cast<std::size_t>(arity)
                       : arguments >= static_cast<std::size_t>(-arity);

@@ -12,6 +12,14 @@
 namespace starling::resp {
 namespace {
 
+types::Type type_of_group(std::string_view group) {
+  if (group == "hash") return types::Type::hash;
+  if (group == "set") return types::Type::set;
+  if (group == "sorted-set" || group == "geo") return types::Type::zset;
+  if (group == "list") return types::Type::list;
+  return group == "stream" ? types::Type::stream : types::Type::string;
+}
+
 std::vector<Command> make_table() {
   commands::Rows all;
   for (const auto rows :
@@ -31,14 +39,20 @@ std::vector<Command> make_table() {
         commands::list_rows,       commands::pop_rows}) {
     std::ranges::copy(rows(), std::back_inserter(all));
   }
+  for (auto& row : all) {
+    row.has_container = row.name.contains('|');
+    if (row.has(flag_elements)) row.type = type_of_group(row.group);
+  }
   // The subcommands of one container may come from several files.
   std::vector<Command> table;
   for (const auto& row : all) {
     if (row.is_subcommand()) continue;
     table.push_back(row);
-    std::ranges::copy_if(all, std::back_inserter(table), [&](const Command& other) {
-      return other.is_subcommand() && other.name.substr(0, other.name.find('|')) == row.name;
-    });
+    for (const auto& other : all) {
+      if (!other.is_subcommand() || other.name.substr(0, other.name.find('|')) != row.name)
+        continue;
+      table.emplace_back(other).flags |= row.flags & (flag_keeps_caching | flag_unmonitored);
+    }
   }
   STARLING_ASSERT(table.size() == all.size());  // Each name is unique, and has its container.
   for (std::size_t index = 0; index < table.size(); ++index) table[index].index = index;

@@ -26,25 +26,26 @@ void always_ok(Caller caller, const Request& request, Reply& reply);
 void scan_in_script(DataCall& call);
 
 // Frequent flags and positions of keys.
-inline constexpr unsigned flags_reads = flag_readonly | flag_fast;
-inline constexpr unsigned flags_writes = flag_write | flag_denyoom;
-inline constexpr unsigned flags_decides = flag_write | flag_denyoom | flag_per_node;
-inline constexpr unsigned flags_amends =
+inline constexpr Flags flags_reads = flag_readonly | flag_fast;
+inline constexpr Flags flags_writes = flag_write | flag_denyoom;
+inline constexpr Flags flags_decides = flag_write | flag_denyoom | flag_per_node;
+inline constexpr Flags flags_amends =
     flag_write | flag_fast | flag_per_node | flag_rewrites | flag_elements;
-inline constexpr unsigned flags_anytime = flag_loading | flag_fast;
-inline constexpr unsigned flags_greets = flag_loading | flag_fast | flag_no_auth | flag_no_multi;
-inline constexpr unsigned flags_frames = flag_loading | flag_fast | flag_at_once;
-inline constexpr unsigned flags_tells = flag_loading | flag_readonly;
-inline constexpr unsigned flags_steps = flag_no_multi;
-inline constexpr unsigned flags_listens = flag_loading | flag_no_multi | flag_listens;
-inline constexpr unsigned flags_publishes = flag_loading | flag_fast | flag_heads;
-inline constexpr unsigned flags_scripts = flag_script | flag_per_node;
+inline constexpr Flags flags_anytime = flag_loading | flag_fast;
+inline constexpr Flags flags_greets = flag_loading | flag_fast | flag_no_auth | flag_no_multi;
+inline constexpr Flags flags_frames = flag_loading | flag_fast | flag_at_once;
+inline constexpr Flags flags_tells = flag_loading | flag_readonly;
+inline constexpr Flags flags_steps = flag_no_multi;
+inline constexpr Flags flags_listens =
+    flag_loading | flag_no_multi | flag_listens | flag_subscribes;
+inline constexpr Flags flags_publishes = flag_loading | flag_fast | flag_heads | flag_publishes;
+inline constexpr Flags flags_scripts = flag_script | flag_per_node;
 // Flags of commands on elements and shares.
-inline constexpr unsigned flags_looks = flag_readonly | flag_elements;
-inline constexpr unsigned flags_adds = flag_write | flag_denyoom | flag_elements;
-inline constexpr unsigned flags_stores = flags_adds | flag_per_node;
-inline constexpr unsigned flags_removes = flag_write | flag_elements;
-inline constexpr unsigned flags_takes = flags_removes | flag_per_node;
+inline constexpr Flags flags_looks = flag_readonly | flag_elements;
+inline constexpr Flags flags_adds = flag_write | flag_denyoom | flag_elements;
+inline constexpr Flags flags_stores = flags_adds | flag_per_node;
+inline constexpr Flags flags_removes = flag_write | flag_elements;
+inline constexpr Flags flags_takes = flags_removes | flag_per_node;
 
 inline constexpr KeyPositions no_keys{};
 inline constexpr KeyPositions one_key{1, 1, 1};

@@ -35,7 +35,7 @@ void append_quoted(std::string& line, core::BytesView word) {
 void show_to_monitors(Service& service, const Request& request, std::string_view source) {
   const auto& command = *request.command;
   // Commands of Starling may carry an invitation.
-  if (command.has(flag_admin) || command.name.starts_with("starling")) return;
+  if (command.has(flag_admin) || command.has(flag_unmonitored)) return;
   const auto ms = std::max<std::int64_t>(service.world.now().wall.ms, 0);
   auto line = std::to_string(ms / 1000) + "." + std::to_string(1000 + ms % 1000).substr(1) +
               "000 [" + std::to_string(request.database) + " " + std::string{source} + "]";

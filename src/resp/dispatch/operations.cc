@@ -94,6 +94,10 @@ std::string text_of(const node::Refused& refused) {
       return "READONLY this node was removed from the cluster after its last shutdown; see "
              "starling doctor";
     case node::Refusal::alone:
+      if (refused.amount > 0) {
+        return "NOREPLICAS the write has timed out behind " + amount +
+               " bytes of unconfirmed writes, so it was not made: try again, or raise ack_timeout";
+      }
       return "NOREPLICAS no second host can confirm the write, so it was not made: " +
              advice_for(refused.hindrance);
     case node::Refusal::unconfirmed:

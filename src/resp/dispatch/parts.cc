@@ -80,7 +80,7 @@ class CommandsInParts {
                                                       PartsProgress at) {
     const auto& settings = service_.settings;
     const auto script_steps_max = service_.script_steps + settings.script_steps;
-    PartRoom room{.bytes_max = limits::part_bytes >> (4 * at.failures),
+    PartRoom room{.bytes_max = settings.part_bytes >> (4 * at.failures),
                   .is_alone = commands_.size() == 1,
                   .is_split = true};
     core::Bytes answer;
@@ -121,7 +121,7 @@ class CommandsInParts {
     }
     const auto before = cpu_time();
     const auto written = records.bytes_to_write();
-    if (request.command->name.starts_with("evalsha")) load_again(request.arguments[1]);
+    if (request.command->has(flag_names_script)) load_again(request.arguments[1]);
     const bool fits = run(request, records, service_, reply, nullptr, &room);
     if (request.command->has(flag_script) || records.bytes_to_write() == written)
       time_taken_ += cpu_time() - before;
@@ -189,19 +189,12 @@ node::SplitPlan plan_of(Service& service, std::vector<QueuedCommand> commands) {
     description = encode_meta_list(
         {core::little_endian(request.database), encode_meta_list(request.arguments)});
     if (request.user) user = request.user.get();
-    if (request.command->name.starts_with("evalsha")) {
+    if (request.command->has(flag_names_script)) {
       const auto text = service.scripts().text_of(request.arguments[1]);
       if (!std::ranges::contains(scripts, text)) scripts.emplace_back(text);
     }
-    // The items of other hosts would shift the indexes on which most commands of lists rely.
-    const auto& command = *request.command;
-    const bool uses_indexes = command.group == "list" && command.name != "lrem" &&
-                              !command.name.substr(1).starts_with("push");
-    // A trim must not remove entries that have arrived since its transaction has read the stream.
-    const bool reads_entries = command.name.starts_with("xr");
-    const bool is_isolated = command.has(flag_copies) || uses_indexes || reads_entries;
     for (auto& key : keys_to_lock(request)) {
-      if (is_isolated) plan.isolated.push_back(key);
+      if (request.command->has(flag_isolates)) plan.isolated.push_back(key);
       plan.keys.push_back(std::move(key));
     }
   }

@@ -20,9 +20,9 @@ bool is_plain_delete(const Command& command) {
 
 std::string reply_too_large_for(const Command& command) {
   std::string text{texts::reply_too_large};
-  if (command.group == "hash") return text + ", or use HSCAN";
-  if (command.group == "set") return text + ", or use SSCAN";
-  return command.group == "sorted-set" ? text + ", or use ZSCAN" : text;
+  if (command.type == types::Type::hash) return text + ", or use HSCAN";
+  if (command.type == types::Type::set) return text + ", or use SSCAN";
+  return command.type == types::Type::zset ? text + ", or use ZSCAN" : text;
 }
 
 // A long name stands in the value of its record, together with what the next argument gives.
@@ -152,7 +152,7 @@ ports::Want want_of(const Request& request) {
     return core::equals_ignoring_case(word, "get");
   };
   // SET answers with the old value only where GET is among its options.
-  const bool answers_old = request.command->name == "set" && words.size() > 3 &&
+  const bool answers_old = request.command->has(flag_get_option) && words.size() > 3 &&
                            std::any_of(words.begin() + 3, words.end(), is_get);
   return request.command->has(flag_heads) && !answers_old ? ports::Want::heads
                                                           : ports::Want::values;
@@ -200,7 +200,7 @@ std::function<bool(std::size_t)> room_of(Service& service, node::ClientId client
                                          std::size_t repeats) {
   return [&service, client, repeats](std::size_t bytes) {
     const auto answer = std::min(bytes * repeats, service.settings.reply_bytes_max());
-    return service.reserve_answer(client, std::max(bytes, answer));
+    return service.await_answer(client, std::max(bytes, answer));
   };
 }
 
@@ -229,7 +229,9 @@ node::LocalCall make_call(Service& service, const Session& session, Request requ
       return core::Bytes{};
     }
     // A script without memory for its answer would run again, and publish twice.
-    if (service.subscriptions.held() > messages && !service.holds_answer(client, reply.size())) {
+    const bool has_published = service.subscriptions.held() > messages;
+    if (has_published) records.keep_answer();
+    if (has_published && !service.holds_answer(client, reply.size())) {
       records.drop();
       service.subscriptions.drop(messages);
       reply.cut_back(0);

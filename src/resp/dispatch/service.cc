@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/assert.h"
 #include "core/little_endian.h"
 #include "identity/node_key.h"
 #include "resp/dispatch/command.h"
@@ -42,26 +43,72 @@ void Service::note_unsupported(const Arguments& arguments) {
   clients.unsupported.note(name, world.now().instant);
 }
 
+// A claim counts only if it fits once the present answers are delivered. Otherwise it may need
+// memory that the later commands free only by running.
+std::size_t Service::first_claim_before(node::ClientId client) const {
+  STARLING_ASSERT(answer_bytes <= buffered_bytes);
+  const auto budget = settings.budget();
+  const auto lasting = buffered_bytes - answer_bytes + subscriptions.waiting_bytes();
+  for (const auto& one : claims_) {
+    if (one.client == client) break;
+    if (lasting + one.bytes + budget.small_commands() <= budget.total) return one.bytes;
+  }
+  return 0;
+}
+
+bool Service::has_room_for_answer(node::ClientId client, std::size_t bytes) const {
+  return has_room(bytes + bytes_claimed(client) + settings.budget().small_commands());
+}
+
+void Service::claim(node::ClientId client, std::size_t bytes) {
+  const auto at = std::ranges::find(claims_, client, &Claim::client);
+  if (at == claims_.end()) return claims_.push_back({client, bytes});
+  at->bytes = bytes;
+}
+
+void Service::drop_claim(node::ClientId client) {
+  const auto at = std::ranges::find(claims_, client, &Claim::client);
+  if (at == claims_.end()) return;
+  claims_.erase(at);
+  if (!claims_.empty()) awaited_bytes = 1;  // The node must ask again for the calls behind it.
+}
+
+bool Service::await_answer(node::ClientId client, std::size_t bytes) {
+  const auto claimed = bytes > limits::client_free_bytes ? bytes_claimed(client) : 0;
+  if (reserve(client, bytes, claimed)) {
+    drop_claim(client);
+    return true;
+  }
+  const auto wanted = std::min(bytes, settings.budget().one_client());
+  claim(client, wanted);
+  const auto needed = wanted + settings.budget().small_commands();
+  if (claimed == 0 && (awaited_bytes == 0 || needed < awaited_bytes)) awaited_bytes = needed;
+  return false;
+}
+
 bool Service::reserve_answer(node::ClientId client, std::size_t bytes) {
+  return reserve(client, bytes, 0);
+}
+
+bool Service::reserve(node::ClientId client, std::size_t bytes, std::size_t spared) {
   // A value that is larger than the whole budget is read when little else is held.
-  const auto reserved = std::min(bytes, settings.buffer_bytes_max / 4 * 3);
+  const auto wanted = std::min(bytes, settings.budget().one_client());
   const auto at = sessions.find(client);
   if (at == sessions.end()) return true;  // The client has left, and the call will be cancelled.
   auto& session = *at->second;
-  if (session.reserved_bytes >= reserved) return true;
+  if (session.reserved_bytes >= wanted) return true;
   // Clients that keep what is too little could wait for each other for ever.
-  const auto before = std::exchange(session.reserved_bytes, 0);
-  session.held_bytes -= before;
-  buffered_bytes -= before;
-  if (!has_room_for_answer(reserved)) {
-    const auto needed = reserved + settings.buffer_bytes_max / 8;
-    if (awaited_bytes == 0 || needed < awaited_bytes) awaited_bytes = needed;
-    return false;
-  }
-  session.reserved_bytes = reserved;
-  session.held_bytes += reserved;
-  buffered_bytes += reserved;
+  set_reserved(session, 0);
+  if (!has_room(wanted + spared + settings.budget().small_commands())) return false;
+  set_reserved(session, wanted);
   return true;
+}
+
+void Service::set_reserved(Session& session, std::size_t bytes) {
+  const auto before = std::exchange(session.reserved_bytes, bytes);
+  for (auto* sum : {&session.held_bytes, &session.answer_bytes, &buffered_bytes, &answer_bytes}) {
+    *sum = *sum - before + bytes;
+  }
 }
 
 bool Service::holds_answer(node::ClientId client, std::size_t bytes) {

@@ -19,6 +19,7 @@
 #include "core/result.h"
 #include "core/time.h"
 #include "policy/pop_rights.h"
+#include "resp/dispatch/client_budget.h"
 #include "resp/dispatch/cursors.h"
 #include "resp/dispatch/key_events.h"
 #include "resp/dispatch/rates.h"
@@ -57,21 +58,23 @@ struct RespSettings {
   std::uint16_t tcp_port = 0;   // 0: that of the first address to listen on.
   std::string version;
   std::string node_name{};
+  // Only tests lower these two, so that small commands run in parts.
+  std::size_t part_bytes = limits::part_bytes;
+  std::size_t unsplit_bytes = limits::unsplit_bytes_max;
 
+  ClientBudget budget() const { return {buffer_bytes_max}; }
   // The arguments of a command together: at least two of the largest values. Each argument is
   // checked later (size_complaint).
   std::size_t command_bytes_max() const {
-    return std::max(2 * value_bytes_max, buffer_bytes_max / 6);
+    return std::max(2 * value_bytes_max, budget().arguments());
   }
   // The most memory that a transaction's commands may take until EXEC has run them. The rest is
   // left for other clients.
-  std::size_t transaction_bytes_max() const { return buffer_bytes_max / 4 * 3; }
+  std::size_t transaction_bytes_max() const { return budget().one_client(); }
   // The most bytes that one call may write, if it is more than one command: each value is in memory
   // several times until the store has it.
-  std::size_t call_bytes_max() const { return std::max(command_bytes_max(), buffer_bytes_max / 3); }
-  std::size_t unsplit_bytes_max() const {
-    return std::min(limits::unsplit_bytes_max, memory_bytes / 8);
-  }
+  std::size_t call_bytes_max() const { return std::max(command_bytes_max(), budget().changes()); }
+  std::size_t unsplit_bytes_max() const { return std::min(unsplit_bytes, memory_bytes / 8); }
   std::chrono::microseconds transaction_time_max() const {
     const auto steps = std::max(script_steps, limits::script_steps_default);
     return std::chrono::microseconds{steps / limits::transaction_steps_per_microsecond};
@@ -82,13 +85,13 @@ struct RespSettings {
   // The largest reply to one command: at least one value. It must fit into the buffers of all
   // clients, or the connection would be closed.
   std::size_t reply_bytes_max() const {
-    return std::max({value_bytes_max, buffer_bytes_max / 3,
-                     std::min(2 * value_bytes_max, buffer_bytes_max / 16 * 15)});
+    return std::max({value_bytes_max, budget().reply(),
+                     std::min(2 * value_bytes_max, budget().raised_reply())});
   }
   // The same limit for a command whose keys are read in slices. The memory is reserved before the
   // first value is read.
   std::size_t sliced_reply_bytes_max() const {
-    return std::min(reply_bytes_max(), buffer_bytes_max / 2);
+    return std::min(reply_bytes_max(), budget().gathered_reply());
   }
 };
 
@@ -132,13 +135,21 @@ class Service {
     return buffered_bytes + subscriptions.waiting_bytes() + bytes <= settings.buffer_bytes_max;
   }
 
-  // Whether there is room for `bytes`, plus a reserve for other clients' small commands, which
-  // never wait.
-  bool has_room_for_answer(std::size_t bytes) const {
-    return has_room(bytes + settings.buffer_bytes_max / 8);
+  // The memory that this client's large answers must leave free for a client that has waited
+  // longer.
+  std::size_t bytes_claimed(node::ClientId client) const {
+    return claims_.empty() ? 0 : first_claim_before(client);
   }
+  // Whether there is room for `bytes`, plus that claim, plus a reserve for other clients' small
+  // commands, which never wait.
+  bool has_room_for_answer(node::ClientId client, std::size_t bytes) const;
+  // The client waits for this much memory for an answer. It keeps the place of an earlier claim.
+  void claim(node::ClientId client, std::size_t bytes);
+  void drop_claim(node::ClientId client);
   // Reserves memory for the answer to the command that blocks this client. False: there is too
-  // little now, and it is asked for again when there is more.
+  // little now. The client then has a claim, and is asked again when there is more.
+  bool await_answer(node::ClientId client, std::size_t bytes);
+  // The same for a command that fails instead of waiting. It ignores claims, and makes none.
   bool reserve_answer(node::ClientId client, std::size_t bytes);
   // The same for an answer that is complete, and may be larger than what was known before, as in a
   // transaction that reads what it has written.
@@ -161,6 +172,7 @@ class Service {
   std::vector<CommandStatistics> commands;      // Parallel to the command table.
   std::map<node::ClientId, Session*> sessions;  // One for each connected client.
   std::size_t buffered_bytes = 0;               // Held by all clients together.
+  std::size_t answer_bytes = 0;                 // The sum of Session::answer_bytes.
   Reservation::Queue reservations;
   // The node holds back calls that read large values until this many bytes are free for the
   // smallest answer. Zero: no call is held back.
@@ -177,7 +189,7 @@ class Service {
   KeyEvents key_events{subscriptions};
   // It shrinks only when keys change, so it is no part of `buffered_bytes`, for which commands
   // wait. The caches of the node make room for it.
-  Tracking tracking{settings.buffer_bytes_max / 6};
+  Tracking tracking{settings.budget().tracking()};
   // For Request::tracked_for.
   node::ClientId tracker_of(const Session& session) const {
     const bool tracks =
@@ -201,6 +213,17 @@ class Service {
   std::size_t scripts_kept() const;
 
  private:
+  struct Claim {
+    node::ClientId client;
+    std::size_t bytes;
+  };
+
+  std::size_t first_claim_before(node::ClientId client) const;
+  // `spared`: this much more must stay free.
+  bool reserve(node::ClientId client, std::size_t bytes, std::size_t spared);
+  void set_reserved(Session& session, std::size_t bytes);
+
+  std::vector<Claim> claims_;  // In order of arrival; at most one for each client.
   node::Listen told_;
   std::array<std::uint64_t, node::ack_levels> due_{};
   std::unique_ptr<ScriptEngine> scripts_;

@@ -119,6 +119,8 @@ struct Session : Choices {
   std::size_t held_bytes = 0;     // Input and output in memory; counts against the common budget.
   // The part of `held_bytes` that the blocking command has reserved for the values that it reads.
   std::size_t reserved_bytes = 0;
+  // The part of `held_bytes` that becomes free once its large answers are delivered.
+  std::size_t answer_bytes = 0;
 
   // Takes the rights of a client that has not sent AUTH.
   void log_out(const Users& users) {

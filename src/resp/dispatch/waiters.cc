@@ -98,7 +98,8 @@ std::size_t Waiters::count_keys(bool only_of_groups) const {
   std::size_t count = 0;
   core::BytesView last;
   for (const auto& [name, queue] : queues_) {
-    if (only_of_groups && queue.begin()->second->request.command->name != "xreadgroup") continue;
+    const auto& command = *queue.begin()->second->request.command;
+    if (only_of_groups && !(command.has(flag_streams) && command.has(flag_write))) continue;
     if (std::exchange(last, name.first) != name.first) ++count;
   }
   return count;

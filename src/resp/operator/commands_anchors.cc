@@ -42,7 +42,7 @@ std::unique_ptr<Operation> starling_evidence(Caller caller, Request& request, Re
                                    .prefix = words[2],
                                    .at = ms ? std::optional{core::Cut{*ms / 1000}} : std::nullopt,
                                    .has_values = has_values,
-                                   .bytes_max = caller.service.settings.buffer_bytes_max / 3});
+                                   .bytes_max = caller.service.settings.budget().reply()});
 }
 
 }

@@ -62,7 +62,7 @@ class PastOperation final : public AskingOperation {
   // A page that is nearly full takes one more key, which may be as large and end with any value.
   std::size_t held_bytes() const override {
     const auto page_bytes = 2 * history::limits::page_bytes + service_.settings.value_bytes_max;
-    return std::min(page_bytes / 3 * 4, service_.settings.buffer_bytes_max / 2);
+    return std::min(page_bytes / 3 * 4, service_.settings.budget().gathered_reply());
   }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {

@@ -263,7 +263,7 @@ std::unique_ptr<Operation> starling_adopt(Caller caller, Request& request, Reply
 
 Rows starling_rows() {
   return {
-      {"starling", -2, flag_container, no_keys, "starling", "0.1.0",
+      {"starling", -2, flag_container | flag_unmonitored, no_keys, "starling", "0.1.0",
        "Commands about this node and its peers."},
       {"starling|help", -2, flags_anytime, no_keys, "starling", "0.1.0",
        "Lists the subcommands, or explains a topic: counters, types.", starling_help},

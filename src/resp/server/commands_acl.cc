@@ -134,9 +134,9 @@ void acl_genpass(Caller, const Request& request, Reply& reply) {
 }
 
 Rows acl_rows() {
-  constexpr unsigned admin = flag_admin | flag_loading;
+  constexpr Flags admin = flag_admin | flag_loading;
   // A client without a password must not get hashes, from which it could guess that of an operator.
-  constexpr unsigned secret = admin | flag_operator;
+  constexpr Flags secret = admin | flag_operator;
   return {
       {"acl", -2, flag_container, no_keys, "server", "6.0.0", "The users of the setting acl_file."},
       {"acl|whoami", 2, flag_loading, no_keys, "server", "6.0.0",

@@ -132,7 +132,8 @@ void client_switch(Caller, const Request& request, Reply& reply) {
 
 Rows client_rows() {
   return {
-      {"client", -2, flag_container, no_keys, "connection", "2.4.0", "Commands about connections."},
+      {"client", -2, flag_container | flag_keeps_caching, no_keys, "connection", "2.4.0",
+       "Commands about connections."},
       {"client|id", 2, flags_anytime, no_keys, "connection", "5.0.0",
        "Returns the id of this connection.", client_id},
       {"client|setname", 3, flags_anytime, no_keys, "connection", "2.6.9",

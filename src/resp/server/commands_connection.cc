@@ -256,20 +256,21 @@ void reset(Caller caller, const Request&, Reply& reply) {
 
 Rows connection_rows() {
   return {
-      {"ping", -1, flag_fast | flag_listens, no_keys, "connection", "1.0.0",
+      {"ping", -1, flag_fast | flag_listens | flag_in_scripts, no_keys, "connection", "1.0.0",
        "Returns PONG, or its argument.", ping},
-      {"echo", 2, flags_anytime, no_keys, "connection", "1.0.0", "Returns its argument.", echo},
+      {"echo", 2, flags_anytime | flag_in_scripts, no_keys, "connection", "1.0.0",
+       "Returns its argument.", echo},
       {"hello", -1, flags_greets, no_keys, "connection", "6.0.0",
        "Chooses RESP2 or RESP3. Options: AUTH, SETNAME.", hello},
       {"auth", -2, flags_greets, no_keys, "connection", "1.0.0",
        "Authenticates with a password, or with a user and its password.", auth},
-      {"select", 2, flags_anytime, no_keys, "connection", "1.0.0",
+      {"select", 2, flags_anytime | flag_in_scripts | flag_selects, no_keys, "connection", "1.0.0",
        "Chooses one of the databases 0 to 15 for this connection.", select},
       {"quit", -1, flags_greets | flag_at_once | flag_listens, no_keys, "connection", "1.0.0",
        "Closes the connection.", quit},
       {"reset", 1, flags_greets | flag_at_once | flag_listens, no_keys, "connection", "6.2.0",
        "Resets the state of the connection.", reset},
-      {"wait", 3, flags_steps, no_keys, "generic", "3.0.0",
+      {"wait", 3, flags_steps | flag_in_scripts, no_keys, "generic", "3.0.0",
        "Waits until N members hold the last write of this connection, at most TIMEOUT ms.", wait},
       {"starling|await", 4, flag_readonly | flags_steps, after_subcommand, "starling", "0.4.0",
        "Waits until this node holds everything that the writers of these keys wrote before them: "

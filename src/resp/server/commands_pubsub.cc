@@ -91,6 +91,7 @@ void unsubscribe(Caller caller, const Request& request, Reply& reply) {
   note_subscriptions(caller);
 }
 
+template <Kind kind>
 void publish(DataCall& call) {
   const auto& channel = call.argument(1);
   const auto& text = call.argument(2);
@@ -98,16 +99,15 @@ void publish(DataCall& call) {
     return call.reply.error("ERR the message is too large: with its channel it may have " +
                             std::to_string(core::limits::publication_bytes_max) + " bytes");
   }
-  const bool is_shard = call.request.command->name == "spublish";
   auto& subscriptions = call.service.subscriptions;
   const auto steps = subscriptions.match_steps();
-  const auto heard =
-      subscriptions.hold(is_shard ? Kind::shard_channel : Kind::channel, channel, text);
+  const auto heard = subscriptions.hold(kind, channel, text);
   call.records.spend((subscriptions.match_steps() - steps) / limits::match_steps_per_work);
   if (!heard) return call.reply.error(texts::too_many_messages);
   call.reply.integer(static_cast<std::int64_t>(*heard));
 }
 
+template <Kind kind>
 void pubsub_channels(Caller caller, const Request& request, Reply& reply) {
   if (request.arguments.size() > 3) return reply.error(texts::wrong_arity(request.command->name));
   const core::Bytes all = "*";
@@ -115,9 +115,7 @@ void pubsub_channels(Caller caller, const Request& request, Reply& reply) {
   if (pattern.size() > limits::pattern_bytes_max) {
     return reply.error(texts::pattern_too_long);
   }
-  const bool is_shard = request.command->name == "pubsub|shardchannels";
-  const auto& listeners =
-      caller.service.subscriptions.listeners(is_shard ? Kind::shard_channel : Kind::channel);
+  const auto& listeners = caller.service.subscriptions.listeners(kind);
   const auto steps = pattern.size() + limits::match_steps_max / (listeners.size() + 1);
   std::vector<core::BytesView> names;
   for (const auto& [name, audience] : listeners) {
@@ -131,10 +129,9 @@ void pubsub_channels(Caller caller, const Request& request, Reply& reply) {
   for (const auto name : names) reply.bulk(name);
 }
 
+template <Kind kind>
 void pubsub_numsub(Caller caller, const Request& request, Reply& reply) {
-  const bool is_shard = request.command->name == "pubsub|shardnumsub";
-  const auto& listeners =
-      caller.service.subscriptions.listeners(is_shard ? Kind::shard_channel : Kind::channel);
+  const auto& listeners = caller.service.subscriptions.listeners(kind);
   const auto names = names_in(request, 2);
   reply.array(2 * names.size());
   for (const auto& name : names) {
@@ -164,21 +161,22 @@ Rows pubsub_rows() {
        "Stops listening to these channels of SPUBLISH, or to all.", unsubscribe},
       {"publish", 3, flags_publishes, no_keys, "pubsub", "2.0.0",
        "Sends a message to the subscribers of all linked members; returns the number on this node.",
-       publish},
+       publish<Kind::channel>},
       {"spublish", 3, flags_publishes, no_keys, "pubsub", "7.0.0",
-       "Like PUBLISH, for subscribers of SSUBSCRIBE.", publish},
+       "Like PUBLISH, for subscribers of SSUBSCRIBE.", publish<Kind::shard_channel>},
       {"pubsub", -2, flag_container, no_keys, "pubsub", "2.8.0",
        "What the clients of this node listen to."},
       {"pubsub|channels", -2, flags_anytime, no_keys, "pubsub", "2.8.0",
-       "Returns the channels that have subscribers, and match a pattern.", pubsub_channels},
+       "Returns the channels that have subscribers, and match a pattern.",
+       pubsub_channels<Kind::channel>},
       {"pubsub|numsub", -2, flags_anytime, no_keys, "pubsub", "2.8.0",
-       "Returns the number of subscribers of each channel.", pubsub_numsub},
+       "Returns the number of subscribers of each channel.", pubsub_numsub<Kind::channel>},
       {"pubsub|numpat", 2, flags_anytime, no_keys, "pubsub", "2.8.0",
        "Returns the number of patterns.", pubsub_numpat},
       {"pubsub|shardchannels", -2, flags_anytime, no_keys, "pubsub", "7.0.0",
-       "As CHANNELS, for SSUBSCRIBE.", pubsub_channels},
+       "As CHANNELS, for SSUBSCRIBE.", pubsub_channels<Kind::shard_channel>},
       {"pubsub|shardnumsub", -2, flags_anytime, no_keys, "pubsub", "7.0.0",
-       "As NUMSUB, for SSUBSCRIBE.", pubsub_numsub},
+       "As NUMSUB, for SSUBSCRIBE.", pubsub_numsub<Kind::shard_channel>},
       {"pubsub|help", 2, flags_anytime, no_keys, "pubsub", "6.2.0", "Lists the subcommands.",
        container_help},
   };

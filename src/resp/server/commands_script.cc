@@ -33,12 +33,6 @@ constexpr std::uint64_t looking_ahead_factor = 16;
 
 constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use EVAL.";
 
-// Commands that a script may call although they do not work on records. They get a session of their
-// own, because the client may have disconnected.
-constexpr std::string_view callable[] = {"ping", "echo", "select", "time"};
-
-bool lists_keys(const Command& command) { return command.name == "scan" || command.name == "keys"; }
-
 class CommandsOfScript final : public ScriptCommands {
  public:
   CommandsOfScript(DataCall& call, bool may_write)
@@ -67,11 +61,13 @@ class CommandsOfScript final : public ScriptCommands {
     }
     if (auto limit = limit_reached_by(request); !limit.empty()) return limit;
     if (call_.service.subscriptions.has_monitors()) show_to_monitors(call_.service, request, "lua");
-    if (lists_keys(*command)) return list_keys(request, reply, steps);
-    if (command->name == "wait") {  // No peer can have what a script writes before it has ended.
+    if (command->has(flag_lists_keys)) return list_keys(request, reply, steps);
+    // This is WAIT. No peer can have what a script writes before it has ended.
+    if (std::holds_alternative<OperationMaker>(command->handler)) {
       reply.integer(0);
       return std::nullopt;
     }
+    // These get a session of their own, because the client may have disconnected.
     if (const auto* const immediate = std::get_if<ImmediateHandler>(&command->handler)) {
       (*immediate)(Caller{call_.service, session_}, request, reply);
       return std::nullopt;
@@ -143,15 +139,11 @@ class CommandsOfScript final : public ScriptCommands {
     if (!has_arity) {
       return "ERR Wrong number of args calling Redis command from script";
     }
-    if (command->name == "wait" || lists_keys(*command)) return {};
-    const auto* const immediate = std::get_if<ImmediateHandler>(&command->handler);
-    const bool is_callable = immediate != nullptr
-                                 ? std::ranges::contains(callable, command->name)
-                                 : std::holds_alternative<DataHandler>(command->handler);
-    if (!is_callable || command->has(flag_script)) {
+    if (command->has(flag_in_scripts)) return {};
+    if (!std::holds_alternative<DataHandler>(command->handler) || command->has(flag_script)) {
       return "ERR This Redis command is not allowed from script";
     }
-    if (command->has(flag_readonly) || immediate != nullptr) return {};
+    if (command->has(flag_readonly)) return {};
     if (!may_write_) return "ERR Write commands are not allowed from read-only scripts.";
     if (!command->has(flag_write)) return {};  // PUBLISH.
     const auto refused = call_.records.refusal(false);
@@ -267,12 +259,12 @@ Rows script_rows() {
   return {
       {"eval", -3, flag_write | flags_scripts, no_keys, "scripting", "2.6.0",
        "Runs a script in Lua, atomically on this node: SCRIPT NUMKEYS KEY... ARGUMENT...", eval},
-      {"evalsha", -3, flag_write | flags_scripts, no_keys, "scripting", "2.6.0",
+      {"evalsha", -3, flag_write | flags_scripts | flag_names_script, no_keys, "scripting", "2.6.0",
        "Runs a script that this node knows by its SHA-1.", evalsha},
       {"eval_ro", -3, flag_readonly | flag_script, no_keys, "scripting", "7.0.0",
        "Runs a script that does not write.", eval},
-      {"evalsha_ro", -3, flag_readonly | flag_script, no_keys, "scripting", "7.0.0",
-       "Runs a script that does not write, by its SHA-1.", evalsha},
+      {"evalsha_ro", -3, flag_readonly | flag_script | flag_names_script, no_keys, "scripting",
+       "7.0.0", "Runs a script that does not write, by its SHA-1.", evalsha},
       {"script", -2, flag_container, no_keys, "scripting", "2.6.0", "Commands about scripts."},
       {"script|load", 3, 0, no_keys, "scripting", "2.6.0",
        "Keeps a script on this node, and returns its SHA-1.", script_load},

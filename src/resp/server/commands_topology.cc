@@ -153,8 +153,8 @@ void cluster_shards(Caller caller, const Request&, Reply& reply) {
 }
 
 Rows topology_rows() {
-  constexpr unsigned sentinel = flags_anytime | flag_sentinel;
-  constexpr unsigned cluster = flags_anytime | flag_cluster;
+  constexpr Flags sentinel = flags_anytime | flag_sentinel;
+  constexpr Flags cluster = flags_anytime | flag_cluster;
   return {
       {"role", 1, flags_anytime, no_keys, "server", "2.8.12",
        "Returns master, without replicas: every node accepts writes.", role},

@@ -210,6 +210,7 @@ std::optional<node::LocalCall> exec(Caller caller, Request&, Reply& reply) {
       return aborted.take();
     }
     const bool has_published = service.subscriptions.held() > messages;
+    if (has_published) records.keep_answer();
     if ((!may_run_again || has_published) && !service.holds_answer(client, answers->size())) {
       records.drop();
       service.subscriptions.drop(messages);
@@ -237,7 +238,7 @@ std::optional<node::LocalCall> watch(Caller caller, Request& request, Reply& rep
   std::size_t bytes = 0;
   for (const auto& key : call.keys) bytes += 2 * key.size() + limits::watched_key_bytes;
   if (session.watched->bytes + bytes > limits::client_free_bytes &&
-      !caller.service.has_room(bytes + caller.service.settings.buffer_bytes_max / 2)) {
+      !caller.service.has_room(bytes + caller.service.settings.budget().headroom())) {
     session.watched->is_incomplete = true;
     reply.error(texts::out_of_memory);
     return std::nullopt;

@@ -122,6 +122,34 @@ TEST_CASE("a call that waits for the disk ends when its client has left") {
   CHECK(host.store.records.empty());
 }
 
+TEST_CASE("slow calls that have waited for one record run in separate turns") {
+  FakeHost host{1};
+  host.start();
+  host.store.evicted.insert(k);
+  host.answers_fetches = false;
+  int runs = 0;
+  for (int left = 3; left > 0; --left) {
+    LocalCall call{{}, host.make_reply_to(++host.tickets), {k}};
+    call.may_be_slow = true;
+    call.body = [&runs](RecordAccess& records) {
+      records.note_time(1s);
+      return std::to_string(++runs);
+    };
+    host.deliver(std::move(call));
+  }
+  host.get("k");
+  host.answers_fetches = true;
+  host.fetch_now(host.unfetched.at(0));
+  host.settle();
+  CHECK(runs == 1);
+  CHECK(host.reply_to(host.tickets).has_value());
+  CHECK(*host.node.next_deadline() <= host.now.instant);
+  host.pass(0ms);
+  CHECK(runs == 2);
+  host.pass(0ms);
+  CHECK(answer(host.reply_to(host.tickets - 1)) == "3");
+}
+
 TEST_CASE("calls on the keys of a split call wait for its end, and others do not") {
   FakeHost host{1};
   host.start();

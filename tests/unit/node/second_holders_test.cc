@@ -42,6 +42,35 @@ TEST_CASE("a write that the second host does not sync stays, and later ones are 
   CHECK(pairs_of(pair.a).day.times_alone == 1);
 }
 
+TEST_CASE("a write waits behind unconfirmed writes no longer than the timeout") {
+  testing::FakePair pair;
+  pair.start();
+  pair.pass(2s);
+  auto& host = pair.a;
+  const std::string large(1100 * 1024, 'v');
+  host.set("first", large, Ack::two_hosts);
+  host.set("second", large, Ack::two_hosts);
+  host.set("third", "v", Ack::two_hosts);
+  const auto third = host.tickets;
+  LocalCall script{{.is_write = true, .asks_first = true, .ack = Ack::two_hosts},
+                   host.make_reply_to(++host.tickets)};
+  script.body = [](RecordAccess& records) { return records.refusal(true) ? "reads" : "writes"; };
+  host.deliver(std::move(script));
+
+  // Each write is confirmed within its own timeout, so the node is never alone.
+  pair.b.answers_syncs = false;
+  pair.pass(600ms, 100ms);
+  pair.b.deliver(Synced{pair.b.unsynced.at(0).sync});
+  pair.pass(300ms, 100ms);
+  CHECK(answer(host.reply_to(third - 2)) == "OK");
+  CHECK_FALSE(host.reply_to(third));
+  host.pass(100ms);
+  CHECK(is_refused(host.reply_to(third), Refusal::alone));
+  CHECK(answer(last_reply(host)) == "reads");
+  CHECK_FALSE(host.reply_to(third - 1));
+  CHECK(answer(host.get("third")) != "v");
+}
+
 TEST_CASE("a write that changes nothing waits for the writes before it") {
   testing::FakePair pair;
   pair.start();

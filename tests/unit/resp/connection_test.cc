@@ -80,16 +80,43 @@ TEST_CASE("memory for an answer is reserved before its values are read, and give
   server.node.cold.insert(core::encode_key("cold"));
   server.ask("GET cold");
 
-  REQUIRE(service.reserve_answer(server.client->session().id, budget / 2));
+  REQUIRE(service.await_answer(server.client->session().id, budget / 2));
   CHECK(service.buffered_bytes >= budget / 2);
-  CHECK_FALSE(service.reserve_answer(other.session().id, budget / 2));
+  CHECK_FALSE(service.await_answer(other.session().id, budget / 2));
   CHECK(service.awaited_bytes > budget / 2);  // The node asks again when there is this much.
-  CHECK(service.reserve_answer(other.session().id, budget / 4));
+  CHECK(service.await_answer(other.session().id, budget / 4));
   CHECK(service.has_room(budget / 8));  // For small commands.
 
   server.node.thaw();
   CHECK(server.hear() == bulk("value"));
   CHECK(server.client->session().held_bytes < budget / 8);
+}
+
+TEST_CASE("smaller answers wait behind a large one, unless that cannot fit even without them") {
+  FakeServer server;
+  auto& service = server.service;
+  const auto budget = service.settings.buffer_bytes_max;
+  Connection first{service, Via::tcp, "first", "here"};
+  const Connection large{service, Via::tcp, "large", "here"};
+  const Connection later{service, Via::tcp, "later", "here"};
+  REQUIRE(service.await_answer(first.session().id, budget / 4));
+  CHECK_FALSE(service.await_answer(large.session().id, budget / 4 * 3));
+  CHECK_FALSE(service.await_answer(later.session().id, budget / 4));
+
+  SUBCASE("the first answer is delivered") {
+    first.update_account();
+    CHECK_FALSE(service.await_answer(later.session().id, budget / 4));
+    CHECK(service.await_answer(large.session().id, budget / 4 * 3));
+  }
+  SUBCASE("an idle client holds too much") {
+    service.buffered_bytes += budget / 4;
+    CHECK(service.await_answer(later.session().id, budget / 4));
+  }
+  SUBCASE("scans wait as well, but small reads do not") {
+    server.node.put_user("small", "v");
+    CHECK(server.ask("GET small") == bulk("v"));
+    CHECK(server.ask("SCAN 0") == "");
+  }
 }
 
 TEST_CASE("a scan begins when there is memory for what it may gather") {

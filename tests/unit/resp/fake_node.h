@@ -90,6 +90,8 @@ class FakeNode final : public node::RecordAccess {
   bool amend(core::BytesView key, std::uint64_t expiry_ms) override;
   bool erase(core::BytesView key) override;
   bool runs_once() const override { return runs_once_; }
+  void note_time(core::Duration) override {}
+  void keep_answer() override {}
   void postpone() override { is_postponed_ = true; }
   node::KeyState describe(core::BytesView key) override;
   bool is_plain(core::BytesView) const override { return true; }
