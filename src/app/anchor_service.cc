@@ -344,10 +344,18 @@ void AnchorService::find_problem() {
   if (!skipped_because_.empty())
     return say("this node has no root for the last hour: " + skipped_because_,
                "wait for the next hour; if it stays so: starling verify");
-  if (metrics_.missed_in_a_row.value_or(0) == 0) return say("", "");
-  say("hours in a row without a confirmed root, or with another root here: " +
-          std::to_string(*metrics_.missed_in_a_row),
-      "starling check --all, and starling doctor on each witness");
+  if (metrics_.missed_in_a_row.value_or(0) > 0)
+    return say("hours in a row without a confirmed root, or with another root here: " +
+                   std::to_string(*metrics_.missed_in_a_row),
+               "starling check --all, and starling doctor on each witness");
+  for (const auto& key : terms().witnesses) {
+    if (!hours_ || !policy::has_stopped_signing(*hours_, {terms().since}, key)) continue;
+    return say("the witness " + views::member_with_key(parts_.node.roster(), key)->name +
+                   " has stopped signing",
+               "starling doctor on that host; if it has a new id, forget the old one, and run "
+               "starling anchors start");
+  }
+  say("", "");
 }
 
 void AnchorService::measure(views::Daemon& daemon) const {

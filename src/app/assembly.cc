@@ -240,11 +240,12 @@ void Assembly::Inside::make_node() {
   audit = std::make_unique<AuditLog>(*workers, data_dir.store(), on_store_error());
   rules = std::make_unique<FleetPolicy>(
       *workers, data_dir.store(), *audit, version,
-      FleetPolicy::Callbacks{to_node(), secure_peers->credentials().key, notifier(),
-                             [this] { return data_dir.store().drop_history_and_journal(); },
-                             [this] { return measure(); }, [this] { return node_now(); },
-                             [this] { return secure_peers->cluster_of_data(); },
-                             [this] { return !node->disk().is_full(); }, on_store_error()});
+      FleetPolicy::Callbacks{
+          to_node(), secure_peers->credentials().key, notifier(),
+          [this](core::Hlc up_to) { return data_dir.store().drop_history_and_journal(up_to); },
+          [this] { return measure(); }, [this] { return node_now(); },
+          [this] { return secure_peers->cluster_of_data(); },
+          [this] { return !node->disk().is_full(); }, on_store_error()});
   joins =
       std::make_unique<JoinService>(JoinService::Parts{loop, *node, *driver, *secure_peers,
                                                        rules->votes(), [this] { return hello(); }},

@@ -106,7 +106,7 @@ core::Result<void> BackupReader::follow_rules() {
       FleetPolicy::Callbacks{.submit = [this](node::Event event) { submit(std::move(event)); },
                              .key = credentials_->key,
                              .notice = [](const core::Notice&) {},
-                             .drop_past = [] { return core::Result<void>{}; },
+                             .drop_past = [](core::Hlc) { return core::Result<void>{}; },
                              .measure = [this] { return measure(); },
                              .now = node_now,
                              .cluster = [] { return core::ClusterId{}; },

@@ -30,47 +30,76 @@ std::optional<core::Record> joined_share(const Place& place, const Moment& momen
   return joined;
 }
 
-// The last write of each member. Concurrent writes that never met on this node have made no
-// sibling.
-std::vector<const core::Record*> last_writes(const Item& item, const Moment& moment) {
-  std::map<core::NodeId, const Version*> last;
-  const auto add = [&](const Version& one) {
-    auto& known = last[one.head.stamp.origin];
-    const auto rank = [](const Version& of) {
-      return std::tie(of.head.stamp, of.head.amended, of.source);
-    };
-    if (known == nullptr || rank(one) > rank(*known)) known = &one;
+// Notes what follows if this write counts at the moment, but lacks its value.
+void check_value(const Version& write, const Moment& moment, const Circumstances& node,
+                 ItemReading& reading) {
+  if (write.has_value() || !write.head.is_live(moment.time_ms)) return;
+  reading.is_unknown |= write.has_lost_value();
+  reading.has_expired_since |= write.head.is_expired(node.now.ms());
+}
+
+// Whether a write later than `last` was made by then, but has come here only as amended later.
+bool lacks_first_version(const Place& place, const core::Stamp& last, core::Hlc up_to) {
+  return std::ranges::any_of(place.versions, [&](const Version& one) {
+    return one.head.stamp > last && one.head.stamp.hlc <= up_to;
+  });
+}
+
+// The best version of each write of a string, newest first. Writes that never met on this node have
+// made no sibling, so the earlier versions of the base record count, too.
+auto writes_at(const Item& item, const Moment& moment) {
+  std::map<core::Stamp, const Version*, std::greater<>> writes;
+  const auto rank = [&](const Version& of) {
+    return std::tuple{moment.has(of), of.head.amended, of.has_value(), of.has_context()};
   };
-  for (const auto& one : item.value.versions) {
-    if (moment.has(one)) add(one);
-  }
-  for (const auto& place : item.siblings) {
-    if (const auto* const one = place.at(moment)) add(*one);
-  }
-  std::vector<const core::Record*> writes;
-  for (const auto* one : last | std::views::values) {
-    if (one->source >= Version::Source::row) writes.push_back(one);
-  }
+  const auto add = [&](const Place& place) {
+    for (const auto& one : place.versions) {
+      const bool is_written = moment.up_to ? one.head.stamp.hlc <= *moment.up_to : moment.has(one);
+      if (!is_written || one.source == Version::Source::floor) continue;
+      auto& best = writes.try_emplace(one.head.stamp, &one).first->second;
+      if (rank(one) > rank(*best)) best = &one;
+    }
+  };
+  add(item.value);
+  std::ranges::for_each(item.siblings, add);
   return writes;
 }
 
-// The string without its shares.
-std::optional<core::Record> string_at(const Item& item, const Moment& moment,
-                                      const Circumstances& node) {
-  const auto* const base = item.value.at(moment);
-  if (const auto* const rule = node.rules ? node.rules->rule_for(item.value.key) : nullptr) {
-    const auto writes = core::survivors(last_writes(item, moment));
-    if (writes.size() > 1 || (writes.size() == 1 && writes[0] != base && !item.siblings.empty()))
-      return node.rules->read(*rule, writes, moment.time_ms);
+// The values that a conflict rule combines.
+std::vector<const core::Record*> concurrent_values(const Item& item, const Moment& moment,
+                                                   const Circumstances& node,
+                                                   ItemReading& reading) {
+  std::vector<const core::Record*> values, surviving, replaced;
+  bool lacks_context = false;
+  for (const auto* one : writes_at(item, moment) | std::views::values) {
+    const bool survives = core::survives(*one, surviving);
+    if (one->has_context()) (survives ? surviving : replaced).push_back(one);
+    if (!survives) continue;
+    const auto holds_it = [&](const Place& place) {
+      return stamp_of(place.at(moment)) == one->head.stamp;
+    };
+    // A write on a copied disk, or over a corrupt record, replaces a write without knowing what
+    // that one had replaced. The result then depends on the order of arrival.
+    const bool is_disputed = !core::survives(*one, replaced) ||
+                             (lacks_context && std::ranges::none_of(item.siblings, holds_it));
+    reading.is_unknown |= !moment.has(*one) || (is_disputed && one->head.is_live(moment.time_ms));
+    lacks_context |= !one->has_context();
+    check_value(*one, moment, node, reading);
+    if (one->has_value() && moment.has(*one)) values.push_back(one);
   }
-  if (base == nullptr || !base->has_value() || base->head.is_expired(moment.time_ms))
-    return std::nullopt;
-  return *base;
+  return values;
 }
 
 ItemReading read_string(const Item& item, const Moment& moment, const Circumstances& node) {
   ItemReading found;
-  if (auto string = string_at(item, moment, node)) {
+  std::optional<core::Record> string;
+  const auto* const base = item.value.at(moment);
+  if (const auto* const rule = node.rules ? node.rules->rule_for(item.value.key) : nullptr) {
+    string = node.rules->read(*rule, concurrent_values(item, moment, node, found), moment.time_ms);
+  } else if (base != nullptr && base->has_value() && base->head.is_live(moment.time_ms)) {
+    string = *base;
+  }
+  if (string) {
     found.value = {std::move(string->value), 0, string->head.expiry_ms};
     found.newest = rank_of_string;
   }
@@ -104,6 +133,10 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
     if (const auto* one = place.at(moment); one != nullptr && one->has_value()) add(place, *one);
   };
   add_last(item.value);
+  // The TTL of a field ends its increments, even if only the head of that field is left.
+  const auto floor = stamp_of(string.value.at(moment));
+  const auto* const own = item.value.at(moment);
+  const bool has_expired = stamp_of(own) > floor && own->head.is_expired(moment.time_ms);
   std::ranges::for_each(item.ttls, add_last);
   for (const auto& place : item.shares) {
     if (auto record = joined_share(place, moment))
@@ -113,6 +146,7 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
 
   ItemReading found{.last_end_ms = 1};
   const auto admit = [&](const types::Part& part) {
+    if (has_expired && part.field_generation == own->head.stamp) return false;
     const auto end_ms =
         types::earlier_end(string.end_of(part.generation.id, moment), part.generation.deadline_ms);
     if (types::is_over(types::earlier_end(end_ms, part.end_ms), moment.time_ms)) return false;
@@ -120,7 +154,7 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
     found.last_end_ms = types::later_end(found.last_end_ms, end_ms);
     return true;
   };
-  const types::Floors floors{stamp_of(string.value.at(moment))};
+  const types::Floors floors{floor};
   types::Reading reading;
   for (const auto& row : rows)
     reading.add(core::split_element(row.key), row, floors, moment.time_ms, admit);
@@ -146,8 +180,8 @@ const Version* Place::last(core::FunctionRef<bool(const Version&)> counts) const
 void Place::tidy() {
   if (versions.size() < 2) return;
   std::ranges::sort(versions, {}, [](const Version& one) {
-    return std::tuple{one.head.stamp, one.head.amended, -std::to_underlying(one.source),
-                      one.is_bare, one.head.value_hash};
+    return std::tuple{one.head.stamp, one.head.amended,   -std::to_underlying(one.source),
+                      one.is_bare,    !one.has_context(), one.head.value_hash};
   });
   // Two versions of a share can differ in their values alone.
   const auto copies = std::ranges::unique(versions, [](const Version& a, const Version& b) {
@@ -193,7 +227,7 @@ core::Bytes Item::ttl_key(const core::Stamp& generation) const {
 
 const Version* Item::ttl_of(const core::Stamp& generation, const Moment& moment) const {
   const auto* const own = generation.origin ? value.at(moment) : nullptr;
-  if (own != nullptr && own->has_value() && own->head.stamp == generation) return own;
+  if (own != nullptr && !own->head.tombstone && own->head.stamp == generation) return own;
   if (ttls.empty()) return nullptr;
   const auto key = ttl_key(generation);
   const auto place = std::ranges::lower_bound(ttls, key, {}, &Place::key);
@@ -202,7 +236,8 @@ const Version* Item::ttl_of(const core::Stamp& generation, const Moment& moment)
 
 std::uint64_t Item::end_of(const core::Stamp& generation, const Moment& moment) const {
   const auto* const ttl = ttl_of(generation, moment);
-  return ttl != nullptr && ttl->has_value() ? ttl->head.expiry_ms : 0;
+  const bool counts = ttl != nullptr && (ttl->has_value() || ttl == value.at(moment));
+  return counts ? ttl->head.expiry_ms : 0;
 }
 
 ItemReading read_item(const Item& string, const Item& item, const Moment& moment,
@@ -215,27 +250,20 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
       !read_item(string, item, Moment::present(node), node).value)
     return {.is_unknown = true};
   const auto* const version = item.value.at(moment);
-  const auto last_write = std::max(stamp_of(version), stamp_of(string.value.at(moment)));
+  const auto floor = stamp_of(string.value.at(moment));
+  const auto last_write = std::max(stamp_of(version), floor);
   const auto is_missed = [&](const core::Stamp& one) {
     return one > last_write && one.hlc <= *moment.up_to;
   };
-  // Only a later amendment of such a write has come here, so its TTL at this moment is unknown.
-  const auto is_known_amended = [&](const Version& one) {
-    return !one.head.tombstone && is_missed(one.head.stamp);
-  };
-  const auto is_lost = [&](const Place& place) {
-    return place.at(moment) && place.at(moment)->has_lost_value();
-  };
-  found.is_unknown = string.is_damaged || item.is_damaged ||
-                     std::ranges::any_of(item.value.missed, is_missed) ||
-                     std::ranges::any_of(item.value.versions, is_known_amended) ||
-                     std::ranges::any_of(item.siblings, is_lost);
-  if (version != nullptr && version->head.stamp == last_write &&
-      version->head.is_live(moment.time_ms)) {
-    found.is_unknown |= version->has_lost_value();
-    found.has_expired_since = (version->source == Version::Source::successor || version->is_stub) &&
-                              version->head.is_expired(node.now.ms());
-  }
+  found.is_unknown |= string.is_damaged || item.is_damaged ||
+                      std::ranges::any_of(item.value.missed, is_missed) ||
+                      lacks_first_version(item.value, last_write, *moment.up_to) ||
+                      lacks_first_version(string.value, floor, *moment.up_to);
+  if (version != nullptr && version->head.stamp == last_write)
+    check_value(*version, moment, node, found);
+  // Increments or concurrent values have outlived the part that is gone.
+  found.is_unknown |= found.has_expired_since && found.value &&
+                      !types::is_over(found.value->expiry_ms, node.now.ms());
   return found;
 }
 

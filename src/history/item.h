@@ -25,6 +25,7 @@ struct Version : core::Record {
   bool has_value() const {
     return source >= Source::row && !head.tombstone && !is_bare && !is_stub;
   }
+  bool has_context() const { return source >= Source::row || !context.empty(); }
   bool has_lost_value() const { return source >= Source::row && !head.tombstone && is_bare; }
 };
 
@@ -92,8 +93,9 @@ struct ItemReading {
   // Of an element: the first and the last end among the key's generations that it is in.
   std::uint64_t first_end_ms = 0;
   std::uint64_t last_end_ms = 0;
+  // If either is set, `value` may be wrong.
   bool is_unknown = false;
-  bool has_expired_since = false;
+  bool has_expired_since = false;  // Its own TTL has ended it, and its value is purged.
 };
 
 // `string`: that item of the same key, which may be `item` itself.

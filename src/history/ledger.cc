@@ -89,12 +89,12 @@ const Gap* Ledger::gap_at(core::Cut cut, const std::vector<core::NodeId>& writer
   return found == gaps.end() ? nullptr : &*found;
 }
 
-// Numbers of 8 bytes: five fields, the lengths of the four lists, and their entries.
+// Numbers of 8 bytes: six fields, the lengths of the four lists, and their entries.
 core::Bytes Ledger::encode() const {
   core::Bytes bytes;
   const auto put = [&](auto... numbers) { (core::append_little_endian(bytes, numbers, 8), ...); };
-  put(begun.second, void_up_to.value, excluded, readmitted, readmitted_at.second, periods.size(),
-      gaps.size(), points.size(), heard.size());
+  put(begun.second, void_up_to.value, excluded, readmitted, readmitted_at.second, purged.value,
+      periods.size(), gaps.size(), points.size(), heard.size());
   for (const auto& [cuts, step] : periods) put(cuts.first.second, cuts.end.second, step);
   for (const auto& [writer, cuts] : gaps) put(writer.value, cuts.first.second, cuts.end.second);
   for (const auto point : points) put(point.second);
@@ -103,11 +103,12 @@ core::Bytes Ledger::encode() const {
 }
 
 Ledger Ledger::decode(core::BytesView bytes) {
-  if (bytes.size() < 9 * 8) return {};
+  if (bytes.size() < 10 * 8) return {};
   const auto next = [&] { return core::little_endian_at(std::exchange(bytes, bytes.substr(8))); };
   Ledger ledger{{next()}, {next()}, next()};
   ledger.readmitted = next();
   ledger.readmitted_at = {next()};
+  ledger.purged = {next()};
   auto [periods, gaps, points, heard] = std::array{next(), next(), next(), next()};
   if (std::max({periods, gaps, points, heard}) > bytes.size() ||
       bytes.size() != 8 * (3 * (periods + gaps) + points + 2 * heard))

@@ -55,6 +55,7 @@ struct Ledger {
   // A bit for each database that was excluded once, and the first cut that all these have again.
   std::uint64_t readmitted = 0;
   core::Cut readmitted_at{};
+  core::Hlc purged{};  // Deletes up to here may have been purged without a row.
 
   // These return whether the ledger has changed.
   bool add(const Period& period);

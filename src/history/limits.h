@@ -26,7 +26,6 @@ inline constexpr std::uint64_t quiet_ms = 60'000;
 // Beyond these numbers the oldest entries are merged, so the ledger claims less than is true.
 inline constexpr std::size_t periods_max = 32;
 inline constexpr std::size_t gaps_max = 64;
-inline constexpr std::size_t heard_max = 16;
 // Ledger::heard is saved this often, with other changes. After a crash, gaps begin that much
 // earlier.
 inline constexpr std::uint64_t heard_saved_ms = 10'000;

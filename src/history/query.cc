@@ -169,9 +169,11 @@ class PageReader {
                   .expiry_ms = summary.last_end_ms,
                   .is_last = part.is_last};
     const auto add = [&](const Item& item) {
-      if (found.type != types::Type::none && item.type() != found.type) return;
+      if (item.type() < found.type) return;
+      const bool would_hide_rest = found.type != types::Type::none && item.type() != found.type;
       auto reading = read_item(part.string, item, Moment::at(terms_.since()), terms_.node);
-      if (reading.is_unknown) return void(++found.not_kept);
+      if (reading.is_unknown || (reading.has_expired_since && would_hide_rest))
+        return void(++found.not_kept);
       if (reading.has_expired_since) return void(++found.expired_since);
       if (!reading.value) return;
       if (item.is_string()) found.expiry_ms = reading.value->expiry_ms;

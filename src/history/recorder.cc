@@ -34,6 +34,13 @@ bool is_late_ttl(core::BytesView key, const core::RecordHead& head) {
   return core::split_element(key).first_generation().hlc.ms() + 1'100 < head.stamp.hlc.ms();
 }
 
+// Only a join or a restore brings a value that is older than a purge. A copied TTL has the stamp of
+// its value, so it may look older than it is.
+bool may_have_been_deleted(core::BytesView key, const core::RecordHead& head, core::Hlc purged) {
+  return head.stamp.hlc <= purged && !is_delete(head) &&
+         (head.made().hlc <= purged || !core::is_ttl_record(key));
+}
+
 // The value of a share changes under one stamp.
 bool shares_value(const Recorder::Leaving& one) {
   return one.is_stored &&
@@ -44,7 +51,7 @@ bool shares_value(const Recorder::Leaving& one) {
 }
 
 void Recorder::set_now(core::Hlc now, core::Hlc horizon, bool has_room) {
-  now_ = std::max(now_, now);
+  now_ = std::max({now_, now, horizon});
   horizon_ = horizon;
   has_room_ = has_room;
   if (has_room && ledger_.begun == Ledger::never) {
@@ -78,8 +85,9 @@ void Recorder::set_points(std::vector<core::Cut> points) {
 
 void Recorder::begin_again() {
   if (!is_on()) return;
+  ledger_.void_up_to = now_ = std::max(now_, {ledger_.void_up_to.value + 1});
   ledger_.begun = std::max(ledger_.begun, core::cut_of(now_));
-  ledger_.void_up_to = now_;
+  ledger_.purged = {};
   is_changed_ = true;
 }
 
@@ -97,8 +105,10 @@ void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
   const bool is_found = before.presence == ports::Presence::found;
   if (is_found && (!head.tombstone || core::holds(Guard::row_of_delete))) {
     on_replaced({key, before.record, before.value_bytes(), true}, after);
-  } else if (before.presence == ports::Presence::corrupt && head != after) {
-    keep_until_now({key, {{head.stamp}}, 0, false}, Ending::damaged);
+  } else if (before.presence == ports::Presence::corrupt) {
+    if (head != after) keep_until_now({key, {{head.stamp}}, 0, false}, Ending::damaged);
+  } else if (may_have_been_deleted(key, after, ledger_.purged)) {
+    keep_until_now({key, {{after.stamp}}, 0, false}, Ending::damaged);
   }
   if (!is_found && is_late_ttl(key, after)) keep_trace(key, after);
   // A delete that finds no value concerns elements or shares.
@@ -111,11 +121,9 @@ void Recorder::on_received(core::BytesView key, const core::Stamp& before,
   const auto& head = after.head;
   if (!has_history(key)) return;
   if (core::space_of(key) == core::siblings) {
-    // It is purged without a row, and only its context tells which writes it has ended.
-    if (head.tombstone || head.expiry_ms != 0)
-      keep_until_now(
-          {key, {{.stamp = head.stamp, .tombstone = true}, {}, false, after.context}, 0, false},
-          Ending::removed);
+    // Its purge keeps only the head, but the context tells which writes it has replaced.
+    if (core::purgeable_from(head))
+      keep_until_now({key, {head, {}, false, after.context}, 0, false}, Ending::trace);
     return;
   }
   for (const auto& seen : after.context) {
@@ -130,7 +138,7 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
   if (!has_history(key)) return;
   const auto& head = leaving.record.head;
   // Such an arrival is a repetition, and the delete that has ended it may be purged.
-  if (!leaving.is_stored && head.made().hlc <= horizon_) return;
+  if (!leaving.is_stored && head.made().hlc <= ledger_.purged) return;
   // An amended record can lose to a write that was made before the amendment.
   const auto [first, last] = std::minmax(head.made(), successor.made());
   // The row of the last amendment keeps the value for the rows of the earlier ones.
@@ -184,14 +192,25 @@ void Recorder::on_removed(const Leaving& leaving) {
 }
 
 void Recorder::on_purged(core::BytesView key, const core::RecordHead& head, bool has_metadata) {
-  if (!has_history(key)) return;
-  if (has_metadata) keep_trace(key, head);
+  const auto dead_from = core::purgeable_from(head);
+  if (!has_history(key) || !dead_from) return;
+  if (*dead_from > ledger_.purged) {
+    ledger_.purged = std::max(horizon_, *dead_from);
+    is_changed_ = true;
+  }
+  const bool has_expired = !is_delete(head) && !core::is_ttl_record(key);
+  if (has_metadata || core::space_of(key) == core::siblings ||
+      (has_expired && core::is_element(key))) {
+    keep_trace(key, head);
+  } else if (has_expired && core::cut_of(head.made().hlc) != core::cut_of(*dead_from)) {
+    keep({key, {head}, 0, false}, Ending::trace, {}, head.made().hlc, *dead_from);
+  }
   if (is_delete(head)) return;
   if (core::is_ttl_record(key)) {
     if (!core::holds(Guard::row_of_purged_ttl)) return;
     // An undo from any cut of the generation must find the command that has ended it.
     const auto from = std::min(head.stamp.hlc, core::split_element(key).first_generation().hlc);
-    keep({key, {head}, 0, false}, Ending::removed, {}, from, std::max(now_, horizon_));
+    keep({key, {head}, 0, false}, Ending::removed, {}, from, now_);
   } else if (head.is_amended() && has_room_) {
     const Cuts cuts{core::cut_of(head.stamp.hlc), core::cut_of(head.amended.hlc)};
     if (cuts.first == cuts.end && head.stamp.origin == head.amended.origin) return;
@@ -204,8 +223,7 @@ void Recorder::keep_trace(core::BytesView key, const core::RecordHead& head) {
 }
 
 void Recorder::keep_until_now(const Leaving& leaving, Ending ending) {
-  if (has_history(leaving.key))
-    keep(leaving, ending, {}, leaving.record.head.stamp.hlc, std::max(now_, horizon_));
+  if (has_history(leaving.key)) keep(leaving, ending, {}, leaving.record.head.stamp.hlc, now_);
 }
 
 void Recorder::keep(const Leaving& leaving, Ending ending, core::RecordHead successor,

@@ -119,6 +119,15 @@ AnchoredHour AnchoredHour::decode(core::BytesView bytes) {
   return hour;
 }
 
+bool has_stopped_signing(const AnchoredHours& hours, core::Cut since, const std::string& witness) {
+  constexpr std::ptrdiff_t silent_hours = 3;  // The pass for the newest one may still be running.
+  const auto is_missed = [&](const auto& hour) {
+    return hour.first >= since && !hour.second.witnesses.contains(witness);
+  };
+  return std::ssize(hours) >= silent_hours &&
+         std::all_of(std::prev(hours.end(), silent_hours), hours.end(), is_missed);
+}
+
 AnchorMetrics count_hours(const AnchoredHours& hours, core::Cut since, bool computes_roots) {
   AnchorMetrics metrics;
   for (const auto& [cut, hour] : hours) {

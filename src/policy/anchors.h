@@ -99,6 +99,9 @@ struct AnchorMetrics {
 // Fills the first four. If this node `computes_roots`, it misses an hour unless its own root is
 // the confirmed one.
 AnchorMetrics count_hours(const AnchoredHours& hours, core::Cut since, bool computes_roots);
+// Whether this witness has signed none of the last three hours, all of which were due since
+// `since`.
+bool has_stopped_signing(const AnchoredHours& hours, core::Cut since, const std::string& witness);
 
 struct AnchorRequest {
   enum class Kind : std::uint8_t { hours, keys, evidence };

@@ -36,9 +36,16 @@ Measured measure_history(const node::Status& node, core::WallTime first_start) {
   constexpr std::int64_t start_ms_max = 10'000;
   if (!node.history.is_on) return {0, "(the history is off)"};
   const auto first_ms = static_cast<std::int64_t>(node.history.reach.back().second) * 1000;
-  const bool is_whole = first_ms <= node.in_stamps(first_start).ms + start_ms_max;
-  return {.value = std::max<std::int64_t>(static_cast<std::int64_t>(node.hlc.ms()) - first_ms, 0),
-          .about = is_whole ? "(since the first start)" : "",
+  const auto unreadable_ms = static_cast<std::int64_t>(node.history.unreadable_seconds) * 1000;
+  const auto readable_ms = std::max<std::int64_t>(
+      static_cast<std::int64_t>(node.hlc.ms()) - first_ms - unreadable_ms, 0);
+  // A young node cannot make up for a gap, so it passes while most of its past is readable.
+  const bool is_whole = first_ms <= node.in_stamps(first_start).ms + start_ms_max &&
+                        unreadable_ms <= readable_ms + start_ms_max;
+  return {.value = readable_ms,
+          .about = is_whole            ? "(since the first start)"
+                   : unreadable_ms > 0 ? "(without gaps and erased time)"
+                                       : "",
           .is_enough = is_whole};
 }
 

@@ -26,9 +26,9 @@ enum class Ending : std::uint8_t {
   replaced,  // By `successor`, at the same place.
   with_key,  // By a SET or DEL of the whole key. `successor` is a tombstone with that stamp.
   removed,   // Its generation has ended, or it is a TTL record that was purged.
-  trace,     // Only the head of a record that ends other records, and may be purged without a row.
+  trace,     // Only the head of a record that has expired, or that ends other records.
   missed,    // Only the stamp of a write that `successor` has replaced before it arrived here.
-  damaged,   // Only `key` and `end` are known.
+  damaged,   // What the place held before `end` is unknown.
 };
 
 // A record that has left its place.

@@ -9,6 +9,8 @@
 #include <ranges>
 #include <span>
 
+#include "core/function_ref.h"
+#include "store/encoding/conflict_row.h"
 #include "store/encoding/history_row.h"
 #include "store/encoding/key_layout.h"
 #include "store/limits.h"
@@ -78,6 +80,53 @@ void raise_to(std::atomic<core::Hlc>& number, core::Hlc end) {
 
 core::Hlc seconds_before(core::Hlc now, std::uint64_t seconds) {
   return core::Hlc::from_ms(now.ms() - std::min(now.ms(), seconds * 1000));
+}
+
+// Durably writes the entries that `stay` again, so that the files which hold them can be deleted.
+// Returns whether it could read all entries.
+core::Result<bool> write_again(const Database& database, rocksdb::ColumnFamilyHandle* family,
+                               core::FunctionRef<bool(core::BytesView, core::BytesView)> stay) {
+  constexpr std::size_t part_bytes = 256 * 1024;
+  rocksdb::ReadOptions options;
+  options.fill_cache = false;
+  const std::unique_ptr<rocksdb::Iterator> cursor{database.db.NewIterator(options, family)};
+  for (cursor->SeekToFirst(); cursor->Valid();) {
+    std::vector<std::pair<core::Bytes, core::Bytes>> part;
+    for (std::size_t bytes = 0; cursor->Valid() && bytes < part_bytes; cursor->Next()) {
+      if (!stay(view(cursor->key()), view(cursor->value()))) continue;
+      part.emplace_back(view(cursor->key()), view(cursor->value()));
+      bytes += cursor->key().size() + cursor->value().size();
+    }
+    const auto put = [&](rocksdb::WriteBatch& out) {
+      for (const auto& [key, value] : part) out.Put(family, key, value);
+    };
+    if (part.empty()) break;
+    if (auto written = database.write(put, true); !written) return std::unexpected(written.error());
+  }
+  if (cursor->status().ok() || is_damage(cursor->status())) return cursor->status().ok();
+  return failure(cursor->status(), database.path);
+}
+
+core::Result<void> erase_journal(const Database& database, core::Hlc up_to) {
+  rocksdb::ColumnFamilyMetaData found;
+  database.db.GetColumnFamilyMetaData(database.families[conflicts], &found);
+  const auto is_newer = [up_to](core::BytesView key, core::BytesView value) {
+    const auto entry = decode_conflict(key, value);
+    return entry && entry->record.head.made().hlc > up_to;
+  };
+  if (auto kept = write_again(database, database.families[conflicts], is_newer); !kept)
+    return std::unexpected(kept.error());
+  for (const auto& file : std::views::reverse(found.levels.front().files)) {
+    const auto status = database.db.DeleteFile(file.name);
+    if (!status.ok() && !status.IsInvalidArgument()) return failure(status, database.path);
+  }
+  // RocksDB does not delete a file that it is merging, and the result has the same entries.
+  const auto old = std::move(found.levels.front().files);
+  database.db.GetColumnFamilyMetaData(database.families[conflicts], &found);
+  const auto& left = found.levels.front().files;  // The newest first.
+  if (old.empty() || left.empty() || left.back().smallest_seqno > old.front().largest_seqno)
+    return {};
+  return core::fail(core::Errc::unavailable, "the conflict journal is being merged");
 }
 
 }
@@ -156,8 +205,9 @@ ports::RowListing RocksHistory::list(const core::Range& positions, core::Hlc end
     }
     auto listing = builder.take();
     listing.dropped = dropped();
+    const bool is_outdated = instant != nullptr && instant->GetSequenceNumber() < rewritten_at_;
     for (const auto family : row_families) {
-      if (failures[family] == listing_attempts)
+      if (failures[family] == listing_attempts || is_outdated)
         listing.dropped[family] = std::max(listing.dropped[family], latest_end());
     }
     return listing;
@@ -374,6 +424,27 @@ core::Result<void> RocksHistory::drop_all() {
   if (auto measured = kept_.measure(); !measured) return measured;
   for (const auto family : row_families) find_files(family);
   return give_way(~std::uint64_t{0});
+}
+
+core::Result<void> RocksHistory::erase(core::Hlc up_to) {
+  const std::scoped_lock lock{mutex_};
+  if (auto measured = kept_.measure(); !measured) return measured;
+  for (const auto family : row_families) {
+    find_files(family);
+    if (auto done = drop(family, std::min(up_to, latest_end())); !done) return done;
+    auto& files = files_[family];
+    if (files.empty()) continue;
+    const auto is_newer = [up_to](core::BytesView position, core::BytesView) {
+      return end_at(position) > up_to;
+    };
+    const auto has_all = write_again(database_, handle(family), is_newer);
+    if (!has_all) return std::unexpected(has_all.error());
+    rewritten_at_ = database_.db.GetLatestSequenceNumber();
+    // No row that is still needed depends on these files, unless one of them is damaged.
+    for (auto& file : files) file.end = *has_all ? core::Hlc{} : file.end;
+    if (auto done = drop(family, std::ranges::max(files, {}, &File::end).end); !done) return done;
+  }
+  return erase_journal(database_, up_to);
 }
 
 core::Result<void> RocksHistory::forget() {

@@ -120,6 +120,9 @@ class RocksHistory {
   core::Result<bool> trim(const Bounds& bounds, core::Hlc now);
   // Drops all rows that have been flushed, and all values.
   core::Result<void> drop_all();
+  // Deletes the files of the history and of the conflict journal, after writing their entries from
+  // after `up_to` again. `unavailable`: call it again.
+  core::Result<void> erase(core::Hlc up_to);
   // After drop_all(): removes the ledger, and forgets that rows were dropped.
   core::Result<void> forget();
 
@@ -153,6 +156,8 @@ class RocksHistory {
   std::mutex mutex_;                      // Held while files are merged, checked or dropped.
   std::array<std::vector<File>, ports::families> files_;  // The oldest first.
   ports::Dropped synced_{};
+  // Snapshots before this sequence number lack the rows that erase() has written again.
+  std::atomic<std::uint64_t> rewritten_at_{};
 };
 
 }

@@ -147,7 +147,7 @@ struct RocksStore::Inside {
   void retire_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp);
   core::Result<void> write_for_history(const Database::Compose& fill, bool is_synced);
   RocksHistory::Bounds history_bounds() const;
-  core::Result<void> drop_rows();
+  core::Result<void> flush_logs();
   core::Result<void> clear_history();
   core::Result<void> open_history();
   bool may_resume() const;
@@ -737,41 +737,27 @@ core::Result<void> RocksStore::trim_history(core::WallTime now, bool is_undoing)
   return {};
 }
 
-// Blocks. The flush also removes the logs, which hold the newest rows.
-core::Result<void> Inside::drop_rows() {
+// Blocks. Removes the logs, which hold the newest rows.
+core::Result<void> Inside::flush_logs() {
   if (auto flushed = flush_all(); !flushed) return flushed;
   if (want->is_there) return failure(rocksdb::Status::NoSpace(), path);
-  return history->drop_all();
+  return {};
 }
 
-core::Result<void> RocksStore::drop_history_and_journal() {
-  const auto pause = [this] {
-    std::this_thread::sleep_for(room_interval);
-    return !inside_->is_ending;
-  };
+core::Result<void> RocksStore::drop_history_and_journal(core::Hlc up_to) {
   for (;;) {
     if (auto room = inside_->await_room(); !room) return room;
-    auto dropped = inside_->drop_rows();
-    if (dropped) break;
-    if (dropped.error().code != core::Errc::unavailable || !pause()) return dropped;
-  }
-  for (const auto newest = inside_->db->GetLatestSequenceNumber();;) {
-    rocksdb::ColumnFamilyMetaData found;
-    inside_->db->GetColumnFamilyMetaData(inside_->families[conflicts], &found);
-    const auto& files = found.levels.front().files;  // The newest first.
-    if (files.empty() || files.back().smallest_seqno > newest) return {};
-    // RocksDB may be merging the file, or may just have done so.
-    const auto status = files.back().being_compacted
-                            ? rocksdb::Status::InvalidArgument("the journal is being merged")
-                            : inside_->db->DeleteFile(files.back().name);
-    if (!status.ok() && !(status.IsInvalidArgument() && pause()))
-      return failure(status, inside_->path);
+    auto done = inside_->flush_logs();
+    if (done) done = inside_->history->erase(up_to);
+    if (done || done.error().code != core::Errc::unavailable || inside_->is_ending) return done;
+    std::this_thread::sleep_for(room_interval);
   }
 }
 
 // Blocks. Meta::history is empty until this is done, so a start repeats it after a crash.
 core::Result<void> Inside::clear_history() {
-  if (auto dropped = drop_rows(); !dropped) return dropped;
+  if (auto flushed = flush_logs(); !flushed) return flushed;
+  if (auto dropped = history->drop_all(); !dropped) return dropped;
   return history->forget();
 }
 

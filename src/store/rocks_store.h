@@ -103,9 +103,10 @@ class RocksStore final : public ports::Store {
   // `is_undoing`: the size does not count, or the rows of an undo would push out those that it
   // reads.
   core::Result<void> trim_history(core::WallTime now, bool is_undoing = false);
-  // Blocks. Drops all rows, their values, and the conflict journal. Meta::history stays, and
-  // listings report the rows as dropped. Waits while the disk is full. An error is final.
-  core::Result<void> drop_history_and_journal();
+  // Blocks. Removes from the disk the rows that have ended up to this time, their values, and the
+  // lost writes that were made by then. Meta::history stays, and listings report the rows as
+  // dropped. Waits while the disk is full. An error is final.
+  core::Result<void> drop_history_and_journal(core::Hlc up_to);
   MemoryUse memory_use() const;
   // Current and future waits for disk space end with an error, and free_space() ends soon. For the
   // end of the process.

@@ -74,7 +74,7 @@ struct Reader {
     STARLING_ASSERT(is_taken);
   }
   Contents contents() { return contents_of(host); }
-  // Such a value is purged without a row.
+  // Only the head of such a value outlasts its purge.
   bool has_expiring_value() const {
     return std::ranges::any_of(host.tree(), [this](const ports::KeyedRecord& one) {
       return !core::is_ttl_record(one.key) &&
@@ -250,7 +250,7 @@ std::optional<Contents> contents_at(Host& host, core::Cut cut) {
     const auto page = host.read_past(query);
     if (page.is_refused) return std::nullopt;
     for (const auto& part : page.keys) {
-      if (part.not_kept > 0) return std::nullopt;
+      if (part.not_kept + part.expired_since > 0) return std::nullopt;
       found.type = part.type;
       found.expiry_ms = part.expiry_ms;
       found.values.insert(part.values.begin(), part.values.end());
@@ -281,16 +281,16 @@ bool are_cuts_exact(std::uint64_t seed) {
     std::erase_if(received,
                   [&](const auto& one) { return one.record.head.made().hlc > core::end_of(cut); });
     Reader truth{std::move(received), core::end_of(cut)};
-    if (truth.has_expiring_value()) continue;
     for (auto& one : hosts.all) {
       auto found = contents_at(one, cut);
       // The manual: "a past moment shows the TTL of the type that was read".
       if (found && truth.has_two_types()) found->expiry_ms = truth.contents().expiry_ms;
       // A base record that arrives before the elements which it names may have replaced a string.
       const bool may_be_unknown =
-          hosts.is_busy || (truth.contents().type == Type::none &&
-                            std::ranges::contains(one.store.rows, ports::Ending::missed,
-                                                  [](auto& row) { return row.second.ending; }));
+          hosts.is_busy || truth.has_expiring_value() ||
+          (truth.contents().type == Type::none &&
+           std::ranges::contains(one.store.rows, ports::Ending::missed,
+                                 [](auto& row) { return row.second.ending; }));
       if (found ? *found == truth.contents() : may_be_unknown) continue;
       return hosts.fail("cut " + std::to_string(cut.second % 1000),
                         found.value_or(Contents{.expiry_ms = 1}), truth.contents());

@@ -114,6 +114,30 @@ TEST_CASE("runs with history that once broke a promise") {
   }
 }
 
+TEST_CASE("in a large cluster, missed writes leave the earlier past readable") {
+  Fleet fleet{{.hosts = 20, .seed = 1, .has_history = true}};
+  fleet.found(fleet.size());
+  fleet.run_for(3min);
+  auto& host = fleet.host(0);
+  const auto point = core::cut_of(host.node_time());
+  fleet.run_for(2min);
+  fleet.write(0, 0);
+  fleet.run_for(1s);
+  fleet.kill(0);
+  fleet.run_for(10s);
+  const auto away = core::cut_of(fleet.host(1).node_time());
+  fleet.run_for(5s);
+  for (std::size_t writer = 1; writer < fleet.size(); ++writer) fleet.write(writer, writer);
+  fleet.run_for(1min);
+  fleet.start(0);
+  REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 2min));
+  fleet.deliver(0, node::HistoryRules{{point, away}, {}});
+  fleet.run_for(1s);
+  const auto points = host.status().value().history.points;
+  CHECK_FALSE(points.at(0).obstacle);
+  CHECK(points.at(1).obstacle);
+}
+
 TEST_CASE("the promises of anchors are checked") {
   const auto outcome = World{make_plan({.seed = 1, .hosts = 3, .has_history = true}), false}.run();
   CHECK(outcome.violations.empty());

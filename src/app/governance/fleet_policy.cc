@@ -660,7 +660,7 @@ void FleetPolicy::drop_erased_files() {
   if (dropped_for_.at >= all->at || dropped_for_.ends_ms == all->ends_ms) return;
   auto result = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
   is_dropping_ = workers_.submit(
-      [drop = callbacks_.drop_past, result] { *result = drop(); },
+      [drop = callbacks_.drop_past, result, at = all->at] { *result = drop(at); },
       [this, result, drop = DroppedPast{all->at, all->ends_ms}] {
         if (!*result) {
           return callbacks_.notice(

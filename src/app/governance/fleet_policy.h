@@ -38,8 +38,8 @@ class FleetPolicy {
     std::function<void(node::Event)> submit;
     const identity::NodeKey& key;
     std::function<void(const core::Notice&)> notice;
-    // Blocks, on a worker: drops the files of history and conflict journal.
-    std::function<core::Result<void>()> drop_past;
+    // Blocks, on a worker: drops the history and the conflict journal up to this time.
+    std::function<core::Result<void>(core::Hlc)> drop_past;
     std::function<views::Measurements()> measure;
     std::function<core::Now()> now;  // Here and in all arguments, `wall` is node time.
     std::function<core::ClusterId()> cluster;

@@ -172,6 +172,8 @@ struct HistoryStatus {
   std::uint64_t bytes = 0;
   std::size_t gaps = 0;
   std::vector<Point> points{};
+  // Within the reach: the time in gaps, and that before the last erasure of a prefix.
+  std::uint64_t unreadable_seconds = 0;
 };
 
 // See node/roster/readiness_tracker.h.

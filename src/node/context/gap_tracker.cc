@@ -25,6 +25,7 @@ GapTracker::GapTracker(replica::Storage& storage, const replica::Clock& clock, c
   for (const auto& [reading, id] : recorder_.ledger().heard) {
     (id ? writers_[id].heard : heard_of_others_) = reading;
   }
+  caught_up_ = heard_of_others_;
 }
 
 GapTracker::Writer& GapTracker::writer_of(core::NodeId id) {
@@ -40,6 +41,15 @@ GapTracker::Writer& GapTracker::writer_of(core::NodeId id) {
 void GapTracker::note(core::NodeId writer, const Span& span) {
   const auto cuts = cuts_within(span);
   if (cuts.end > recorder_.ledger().begun) recorder_.note_gap({writer, cuts});
+}
+
+// In a large cluster, a member may have been silent for weeks without a proof of that. Writes from
+// before this node last caught up with a neighbour would probably have reached that neighbour.
+void GapTracker::add_hole(Writer& writer, core::Hlc up_to) const {
+  const auto after =
+      is_large_ && up_to > caught_up_ ? std::max(writer.heard, caught_up_) : writer.heard;
+  writer.doubt.add({writer.heard, after});
+  writer.hole.add({after, up_to});
 }
 
 // A link never skips the last version before a full hour.
@@ -60,7 +70,7 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   // show whether it is the first.
   const bool may_be_first =
       message.route == gossip::Route::own ? message.first_sequence == 1 : follows <= caught_up_;
-  (may_be_first ? writer.doubt : writer.hole).add({writer.heard, follows});
+  may_be_first ? writer.doubt.add({writer.heard, follows}) : add_hole(writer, follows);
   // A later message may have overtaken this one on another path.
   const auto certain = writer.doubt.is_empty() ? writer.heard : writer.doubt.after;
   if (message.thinned && newest > certain) {
@@ -106,17 +116,20 @@ void GapTracker::on_missed(const core::Stamp& write, core::Hlc replaced_at) {
   if (stability_.membership_history().find(write.origin) == nullptr) return;
   auto& writer = writer_of(write.origin);
   if (write.hlc > writer.heard) {
-    writer.hole.add({std::exchange(writer.heard, write.hlc), write.hlc});
+    add_hole(writer, write.hlc);
+    writer.heard = write.hlc;
   } else if (!writer.hole.contains(write.hlc)) {
     if (!writer.doubt.contains(write.hlc)) return;
     writer.hole.add(std::exchange(writer.doubt, {}));
   }
   // The write may have replaced others from the span just before the hole.
-  if (writer.doubt.contains(writer.hole.after)) writer.hole.add(std::exchange(writer.doubt, {}));
+  if (!is_large_ && writer.doubt.contains(writer.hole.after))
+    writer.hole.add(std::exchange(writer.doubt, {}));
   note(write.origin, {writer.hole.after, std::max(writer.heard, replaced_at)});
 }
 
 std::vector<core::Stamp> GapTracker::review(bool is_large) {
+  is_large_ = is_large;
   // The members have purged deletes that this node has never seen.
   if (!stability_.is_current()) note({}, {stability_.completeness(), stability_.horizon()});
   std::vector<core::Stamp> heard;
@@ -133,11 +146,7 @@ std::vector<core::Stamp> GapTracker::review(bool is_large) {
     open.add(writer.doubt);
     heard.push_back({open.is_empty() ? writer.heard : open.after, id});
   }
-  std::ranges::sort(heard);
-  if (heard.size() > history::limits::heard_max) {
-    heard.resize(history::limits::heard_max);
-    heard.back().origin = {};
-  }
+  if (is_large) return {core::Stamp{caught_up_, {}}};
   return heard;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
-// Notes the gaps of the history: cuts at which this node may lack a version of a writer for good.
+// Notes the gaps of the history: cuts at which this node knows that it may lack a version of a
+// writer. It cannot detect every missed version, and no promise depends on that.
 //
 //   writes of one member   ● ● ● ● ○ ○ ○ ● ● ● ● │ ● ● ●        ● came as a rumour
 //                                  └hole┘        └ the frontier has passed the hole
@@ -56,6 +57,7 @@ class GapTracker {
   };
 
   Writer& writer_of(core::NodeId id);
+  void add_hole(Writer& writer, core::Hlc up_to) const;
   void on_missed(const core::Stamp& write, core::Hlc replaced_at);
   void note(core::NodeId writer, const Span& span);
   void note_thinned(core::NodeId writer, const Span& span);
@@ -68,6 +70,7 @@ class GapTracker {
   std::map<core::NodeId, Writer> writers_;
   core::Hlc heard_of_others_;  // At the start, for the writers that the ledger does not name.
   core::Hlc caught_up_;        // The highest frontier of another member.
+  bool is_large_ = false;
 };
 
 }

@@ -10,6 +10,21 @@
 namespace starling::node {
 namespace {
 
+std::uint64_t unreadable_seconds(history::Cuts within, const history::Ledger& ledger,
+                                 const std::vector<history::Erasure>& erasures) {
+  std::vector<history::Cuts> spans(1);
+  for (const auto& one : erasures) spans[0].end = std::max(spans[0].end, core::cut_of(one.at));
+  for (const auto& gap : ledger.gaps) spans.push_back(gap.cuts);
+  std::ranges::sort(spans, {}, &history::Cuts::first);
+  std::uint64_t seconds = 0;
+  for (const auto& span : spans) {
+    const auto first = std::max(span.first, within.first);
+    within.first = std::max(first, std::min(span.end, within.end));
+    seconds += within.first.second - first.second;
+  }
+  return seconds;
+}
+
 // Leaves the plans from `count` on to the next page.
 void cut_page(history::Page& page, std::size_t count) {
   if (count == page.plans.size()) return;
@@ -214,6 +229,9 @@ HistoryStatus Past::status() const {
   const auto erased = core::cut_of(history::erased_at(shared_.erasures, ""));
   for (auto& first : status.reach) first = std::max(first, erased);
   for (const auto& gap : recorder.ledger().gaps) status.gaps += gap.cuts.end > status.reach.back();
+  status.unreadable_seconds =
+      unreadable_seconds({status.reach.back(), core::cut_of(shared_.clock.hlc())},
+                         recorder.ledger(), shared_.erasures);
   if (points_.empty()) return status;
   auto node = circumstances();
   node.ledger.excluded = node.ledger.readmitted = 0;  // A point concerns all databases.

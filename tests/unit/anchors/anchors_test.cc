@@ -205,6 +205,17 @@ TEST_CASE("the first anchor is due after seconds, the others a minute after each
   CHECK(schedule.hours_up_to(hour(3), 9) == std::vector{hour(3), hour(2), core::Cut{4000}});
 }
 
+TEST_CASE("a witness that stops signing is noticed, although two others confirm each hour") {
+  policy::AnchoredHours hours;
+  hours[hour(0)].witnesses["c"].root = "root";
+  for (const std::uint64_t at : {1, 2, 3}) {
+    for (const auto* witness : {"a", "b"}) hours[hour(at)].witnesses[witness].root = "root";
+    CHECK(policy::has_stopped_signing(hours, {}, "c") == (at == 3));
+  }
+  CHECK_FALSE(policy::has_stopped_signing(hours, {}, "a"));
+  CHECK_FALSE(policy::has_stopped_signing(hours, hour(2), "c"));
+}
+
 TEST_CASE("the check counts the hours in a row that are not confirmed, or differ here") {
   policy::AnchoredHours hours;
   const auto missed_after = [&](std::string_view roots, const char* own) {

@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include "history/item.h"
 #include "history/query.h"
 #include "history/recorder.h"
 #include "merkle/hash.h"
@@ -217,6 +218,54 @@ TEST_CASE("an erasure hides a value that has expired, but is still stored") {
   strings.erasures = {{"", strings.now}};
   CHECK(strings.state_at(2).keys.at(0).values.empty());
   CHECK(strings.ask(strings.query(Query::Kind::changes, 0)).changes.empty());
+}
+
+TEST_CASE("a value that has expired and was purged is reported, and not taken for absent") {
+  Strings strings;
+  strings.set("k", "session");
+  auto head = strings.store.records.begin()->second.head;
+  head.expiry_ms = core::end_of(second(3)).ms();
+  strings.go_to(6);
+  strings.recorder.on_purged(core::encode_key("k"), head, false);
+  strings.store.records.clear();
+  strings.set("other", "ends the batch");
+  CHECK(strings.state_at(2).keys.at(0).expired_since == 1);
+  CHECK(strings.state_at(3).keys.empty());
+}
+
+TEST_CASE("a value that returns after its delete was purged does not change the past") {
+  Strings strings;
+  strings.set("k", "old");
+  strings.go_to(2);
+  strings.set("k", "");
+  strings.go_to(6);
+  strings.recorder.on_purged(core::encode_key("k"), strings.store.records.begin()->second.head,
+                             false);
+  strings.store.records.clear();
+  strings.now = core::end_of(second(0));
+  strings.set("k", "old");
+  strings.go_to(8);
+  CHECK(strings.state_at(4).keys.at(0).not_kept == 1);
+  CHECK(strings.state_at(7).keys.at(0).values.size() == 1);
+}
+
+TEST_CASE("under a conflict rule, a value is not kept if it depends on the order of arrival") {
+  auto rules = std::make_shared<core::ConflictRules>();
+  rules->by_prefix[""] = {core::ConflictRule::Kind::max};
+  rules->combine = [](const auto&, core::Writes writes) { return std::optional{*writes.back()}; };
+  const auto key = core::encode_key("k");
+  const core::Stamp mark{};
+  const core::Stamp first{{1}, other};
+  for (const bool is_copy : {false, true}) {
+    const auto seen = is_copy ? core::Context{mark} : core::Context{mark, first};
+    Item item{{key}};
+    item.value.versions = {Version{{{first}, "1", false, {mark}}},
+                           Version{{{{{2}, here}}, "2", false, {mark, first}}},
+                           Version{{{{{3}, here}}, "3", false, seen}}};
+    const auto reading = read_item(item, item, Moment::at({9}), {here, {}, {9}, rules});
+    CHECK(reading.is_unknown == is_copy);
+    CHECK((is_copy || reading.value.value().text == "3"));
+  }
 }
 
 TEST_CASE("lifting a max_ttl leaves the history of other databases alone") {

@@ -261,6 +261,12 @@ TEST_CASE_FIXTURE(Members, "refused rumours leave a gap, which ends with their r
   CHECK(value_at(b, before) == "1");
   CHECK(value_at(b, refused) == "(gap)");
   CHECK(value_at(b, after) == "4");
+
+  const auto status = [&] { return b.node.status(b.now).history; };
+  const auto gap = ledger_of(b).gaps.at(0).cuts;
+  CHECK(status().unreadable_seconds == gap.end.second - gap.first.second);
+  b.deliver(HistoryRules{{}, {{core::range_of_prefix("k", 0).begin, core::end_of(after)}}});
+  CHECK(status().unreadable_seconds == after.second - status().reach.back().second);
 }
 
 TEST_CASE_FIXTURE(Members, "damage that a node finds does not end a gap") {

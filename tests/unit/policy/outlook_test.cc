@@ -85,6 +85,10 @@ TEST_CASE("a short history is enough only while it reaches back to the first sta
   status.history.is_on = true;
   CHECK(measure_history(status, {now.ms - hour_ms}).is_enough);
   CHECK_FALSE(measure_history(status, {now.ms - 2 * hour_ms}).is_enough);
+  const auto whole_ms = measure_history(status, now).value.value();
+  status.history.unreadable_seconds = 3000;
+  CHECK(measure_history(status, now).value == whole_ms - 3'000'000);
+  CHECK_FALSE(measure_history(status, {now.ms - hour_ms}).is_enough);
 }
 
 }

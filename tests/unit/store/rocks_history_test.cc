@@ -225,7 +225,7 @@ TEST_CASE("all rows and values can go at once") {
     ports::Batch batch;
     batch.conflicts = {{encode_key("a"), make_value(1, "lost"), make_value(2, "won")}};
     history.write(batch);
-    REQUIRE(history.store->drop_history_and_journal().has_value());
+    REQUIRE(history.store->drop_history_and_journal(core::Hlc::from_ms(3)).has_value());
     CHECK(history.store->snapshot()
               ->list_kept(ports::KeptList::conflicts, {}, {ports::Want::heads, 1, 1})
               ->records.empty());
@@ -239,6 +239,28 @@ TEST_CASE("all rows and values can go at once") {
   CHECK(history.stored_values() == 0);
   CHECK(history.store->read_meta(ports::Meta::history)->has_value() == keeps_ledger);
   CHECK(history.list().dropped[2].ms() == (keeps_ledger ? 3 : 0));
+}
+
+TEST_CASE("an erasure spares later rows and lost writes, even in the same file") {
+  History history;
+  ports::Batch batch;
+  for (const std::uint64_t ms : {2, 8}) {
+    batch.rows.push_back(make_row(encode_key("k"), make_value(ms, "old"), ms + 1, seconds));
+    batch.conflicts.push_back({encode_key("k"), make_value(ms, "lost"), make_value(9, "won")});
+  }
+  history.write(batch);
+  {
+    const auto before = history.store->snapshot();
+    REQUIRE(history.store->drop_history_and_journal(core::Hlc::from_ms(5)).has_value());
+    CHECK(all_rows(*before).dropped[0].ms() == 9);
+  }
+  history.open();
+  CHECK(history.list().rows == std::vector{batch.rows[1]});
+  CHECK(history.list().dropped[0].ms() == 5);
+  const auto journal = history.store->snapshot()->list_kept(ports::KeptList::conflicts, {},
+                                                            {ports::Want::heads, 9, size});
+  REQUIRE(journal->records.size() == 1);
+  CHECK(journal->records[0].record.head == batch.conflicts[1].record.head);
 }
 
 TEST_CASE("a checkpoint contains the history") {
