@@ -639,8 +639,7 @@ void Collection::put_new(Type type, const Element& element, const core::Generati
 
 bool Collection::erase(Type type, core::BytesView name) {
   if (!find(type, name)) return false;
-  // Elements that the type has hidden must not reappear now. In a queue, that is the lesser harm:
-  // the floor would end jobs that are on their way.
+  // Elements that the type has hidden must not reappear now. For lists, see List::erase().
   if (type < Type::list && entry_.has_two_types() && size_of(type) == 1) {
     replace({{.tombstone = true}});
     return true;

@@ -215,8 +215,12 @@ core::Bytes Collection::field_generation_to_write(core::BytesView field) {
 // The generation is that of a string or field value which this node has yet to get. Its TTL cannot
 // be changed here: wherever the value is, its own TTL holds. `known`: the stamp at its place.
 bool Collection::awaits_value(const core::Stamp& generation, const core::Stamp& known) const {
-  const bool is_purged = generation.hlc <= horizon() && storage_.stability.is_current();
-  return generation.origin && generation > known && !is_purged;
+  if (!generation.origin || generation <= known) return false;
+  // Below this bound, a current node lacks only values that were purged or are lost for good.
+  const auto& stability = storage_.stability;
+  const bool is_covered = stability.membership_history().covers(generation.origin, generation.hlc);
+  return !stability.is_current() ||
+         generation.hlc > (is_covered ? stability.completeness() : horizon());
 }
 
 // New stamps for the TTL record at `place` must lie above this.
@@ -270,9 +274,7 @@ void Collection::amend(std::uint64_t expiry_ms) {
   const auto known = base_ ? base_->stamp : core::Stamp{};
   for (const auto& one : std::vector{entry_.counts.generations}) {
     const auto& [id, deadline_ms] = one.generation;
-    if (!one.is_read(now_ms_) || is_of_string(id)) {
-      continue;
-    }
+    if (!one.is_read(now_ms_) || is_of_string(id)) continue;
     if (awaits_value(id, known)) return transaction_.refuse(Refusal::value_in_transit);
     write_ttl(id, types::earlier_end(expiry_ms, deadline_ms));
   }

@@ -13,6 +13,7 @@
 #include "core/prng.h"
 #include "fake_pair.h"
 #include "replica/limits.h"
+#include "replica/write/list.h"
 
 namespace starling::node::collections_test {
 namespace {
@@ -486,6 +487,38 @@ TEST_CASE("a type stays hidden when the winner loses its newest element") {
   }
   hosts.pass(1s);
   CHECK(hosts.read_both() == "hash 1 old=1");
+}
+
+TEST_CASE("a value that a list hides is journaled, and ends with it, unlike items in transit") {
+  for (const bool expires : {false, true}) {
+    Hosts hosts;
+    const auto push = [](FakeHost& host) {
+      rows_for(host, [](auto& key, auto) { replica::List{key}.push(types::ListEnd{}, "job"); });
+    };
+    hosts.partition();
+    if (expires) {
+      hset(hosts.b, "f", "1");
+    } else {
+      hosts.b.set("k", "1");
+      incr(hosts.b, 1);
+    }
+    push(hosts.then(hosts.a));
+    hosts.rejoin();
+    CHECK(hosts.read_both().starts_with("list 1"));
+    CHECK(!hosts.a.store.conflicts.empty());
+    CHECK(!hosts.b.store.conflicts.empty());
+    hosts.partition();
+    if (expires) {
+      expire(hosts.a, 10ms);
+    } else {
+      push(hosts.b);
+      rows_for(hosts.then(hosts.a), [](auto& key, auto) { replica::List{key}.pop({}); });
+    }
+    hosts.pass(1s);
+    CHECK(read(hosts.a) == "none");
+    hosts.rejoin();
+    CHECK(hosts.read_both().starts_with(expires ? "none" : "list 1"));
+  }
 }
 
 TEST_CASE("a write of a field replaces all its expired increments, which a peer may revive") {

@@ -410,6 +410,7 @@ TEST_CASE("a TTL is refused for increments whose value may still arrive") {
     // Only a current node knows that a value below the horizon was deleted.
     CHECK(refusal({0}, {900}, kind) == Refusal::value_in_transit);
     CHECK(!refusal(horizon, {900}, kind));
+    CHECK(!refusal({1003}, {1003}, kind));  // No member has the value.
   }
 }
 
