@@ -237,6 +237,8 @@ void Recorder::keep(const Leaving& leaving, Ending ending, core::RecordHead succ
   const bool is_shared = shares_value(leaving);
   const bool is_bare = is_shared || record.is_bare || record.value.size() < value_bytes;
   successor.value_hash = 0;
+  open_bytes_ +=
+      key.size() + (is_bare ? 0 : record.value.size()) + 2 * core::record_header_bytes_max;
   rows_.push_back(
       {.key = core::Bytes{key},
        .record = {record.head, is_bare ? core::Bytes{} : record.value, is_bare, record.context},
@@ -250,8 +252,7 @@ void Recorder::keep(const Leaving& leaving, Ending ending, core::RecordHead succ
 void Recorder::end_batch(ports::Batch& batch) {
   STARLING_ASSERT(batch.rows.empty());
   STARLING_ASSERT(batch.values_kept.empty());
-  for (const auto& row : rows_)
-    batch.bytes += row.key.size() + row.record.value.size() + 2 * core::record_header_bytes_max;
+  batch.bytes += std::exchange(open_bytes_, 0);
   batch.rows = std::exchange(rows_, {});
   batch.values_kept = std::exchange(values_, {});
   if (batch.records.write_count() > 0 && !ledger_.heard.empty() && now_.ms() >= heard_due_ms_) {

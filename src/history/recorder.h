@@ -70,6 +70,8 @@ class Recorder {
 
   // Moves the rows into the batch, and adds the ledger if it has changed.
   void end_batch(ports::Batch& batch);
+  // The size of the rows that end_batch() will add.
+  std::size_t open_bytes() const { return open_bytes_; }
 
  private:
   bool has_history(core::BytesView key) const;
@@ -86,6 +88,7 @@ class Recorder {
   core::Hlc horizon_;
   bool has_room_ = true;
   std::vector<ports::Row> rows_;
+  std::size_t open_bytes_ = 0;
   std::vector<ports::KeptValue> values_;
 
   std::uint64_t step_seconds_ = 1;

@@ -132,7 +132,8 @@ class RumourTraffic {
     core::Instant heard_backlog_until{};
     core::Instant may_warn_at{};
     core::Instant saturated_until{};
-    core::Hlc missed_delete{};  // See newest_missed().
+    core::Instant repairs_until{};  // A repair has lately used the link.
+    core::Hlc missed_delete{};      // See newest_missed().
   };
 
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it

@@ -544,6 +544,7 @@ ports::Batch RecordTable::take_batch(std::uint64_t batch) {
 
 bool RecordTable::on_written(std::uint64_t batch, std::size_t changes_max) {
   written_ = batch;
+  bytes_stored_ = bytes_written_;
   for (const auto changes = in_flight_.all(); settled_ < changes.size(); ++settled_) {
     if (changes_max-- == 0) return false;
     prefetch_next_entries();

@@ -177,6 +177,8 @@ class RecordTable {
   bool is_missing_in(const core::Range& range) const;
   // Total size of all batches since the start.
   std::uint64_t bytes_written() const { return bytes_written_; }
+  // The part of that which the store has taken.
+  std::uint64_t bytes_stored() const { return bytes_stored_; }
   // The number of elements and of their index entries whose changes are still kept in memory.
   std::size_t changed_elements() const { return open_.listed_count(); }
   const ports::ChangeList& open_changes() const { return batch_.records; }
@@ -254,6 +256,7 @@ class RecordTable {
   std::list<RangeWatch> range_watches_;
   std::function<bool(core::BytesView)> key_watch_;
   KeyWatches client_watches_;
+  std::uint64_t bytes_stored_ = 0;
   std::uint64_t bytes_written_ = 0;
   core::BySpace live_;           // Those of database 0 are not counted, see live_records().
   core::BySpace live_moving_{};  // The amounts that the waiting changes will add.

@@ -186,7 +186,7 @@ bool Storage::on_disk_measured(const DiskMeasured& measured) {
   const bool has_changed = disk.on_measured(measured);
   const bool was_freed = std::exchange(times_freed_, measured.times_freed) != measured.times_freed;
   if (has_changed || was_freed || !disk.is_full()) {
-    bytes_before_allowance_ = records.bytes_written();
+    bytes_before_allowance_ = records.bytes_stored();
   }
   const std::uint64_t to_be_freed = records.tombstones() * limits::record_disk_bytes_least;
   borrowed_bytes_ = disk.is_full() ? std::min(borrowed_bytes_, to_be_freed) : 0;
@@ -204,8 +204,8 @@ bool Storage::is_disk_used_up(std::uint64_t times) const {
 bool Storage::has_room_for(const core::RecordHead& change, std::size_t bytes) const {
   // A value that loses at once can leave two rows of history, unless the disk is tight.
   const std::size_t copies = records.recorder().is_on() && !disk.is_tight() ? 3 : 1;
-  const auto all =
-      records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() + copies * bytes;
+  const auto all = records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() +
+                   records.recorder().open_bytes() + copies * bytes;
   if (admission_of(disk).peer_writes && disk.has_room_for_peers(all)) return true;
   return change.tombstone && (bytes == 0 || all <= disk.free_bytes());
 }

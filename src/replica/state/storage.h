@@ -166,7 +166,7 @@ class Storage {
   std::size_t large_call_bytes_ = 0;
   core::Instant large_call_at_;
   std::uint64_t borrowed_bytes_ = 0;          // See borrow_room(). Purges pay it back.
-  std::uint64_t bytes_before_allowance_ = 0;  // RecordTable::bytes_written() when it began.
+  std::uint64_t bytes_before_allowance_ = 0;  // RecordTable::bytes_stored() when it began.
   std::uint64_t times_freed_ = 0;             // At the last measurement.
 };
 
