@@ -31,6 +31,7 @@
 #include "app/runtime/disk_monitor.h"
 #include "app/runtime/driver.h"
 #include "app/runtime/process.h"
+#include "app/secret_links.h"
 #include "app/shutdown.h"
 #include "merkle/hash.h"
 #include "net/event_loop.h"
@@ -125,6 +126,7 @@ struct Assembly::Inside final : resp::World {
   const std::uint64_t run_id = draw_entropy();
   Supervisor supervisor;
   MemoryTrimmer memory_trimmer{settings.memory_bytes};
+  SecretLinks secret_links{settings, [this] { reload(); }};
   OwnAddress address{settings.peers};
 
   // Destroyed from the last to the first: a part comes after those that it is built from.
@@ -493,6 +495,7 @@ void Assembly::Inside::housekeep() {
   rules->on_time(measured, node_now());
   rules->publish_pops(settings.resp.allow_pops, status, node_now());
   tokens->on_time(loop.now().wall);
+  secret_links.poll(*workers);
   auditor->on_time(measured, loop.now());
   write_audit();
   if (status.is_serving() && !std::exchange(was_serving, true)) {

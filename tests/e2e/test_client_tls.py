@@ -160,6 +160,31 @@ def main(folder):
             for plain in [socket.create_connection((HOST, PORT), timeout=10) for _ in range(40)]:
                 pool.enter_context(context.wrap_socket(plain, server_hostname=HOST))
 
+        with checks.case("a switched link to the secrets needs no reload, as in a volume of Kubernetes"):
+            link = certificate.with_name("current")
+
+            def publish(name):
+                secrets = link.with_name(name)
+                secrets.mkdir()
+                run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-keyout", secrets / "key", "-out", secrets / "crt",
+                    "-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{HOST}")
+                (secrets / "password").touch(0o600)
+                (secrets / "password").write_text(name)
+                (secrets / "link").symlink_to(secrets)
+                (secrets / "link").rename(link)
+
+            def is_in_use():
+                return run(cluster.binary("starling"), "--addr", f"{HOST}:{PORT}", "--password-file", link / "password",
+                           "--cacert", link / "crt", "get", "k").returncode == 0
+
+            publish("the-first-secret")
+            node.stop()
+            node.start(**exposed | {"resp__password_file": f"{link}/password"}, resp__tls=True,
+                       resp__tls_certificate=f"{link}/crt", resp__tls_key=f"{link}/key").wait_ready()
+            assert is_in_use()
+            publish("the-second-secret")
+            wait_until(is_in_use, 30, "the new password and certificate")
+
         with checks.case("a certificate for another host is refused, although its issuer is trusted"):
             run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout",
                 key, "-out", certificate, "-subj", "/CN=printer", "-addext", "subjectAltName=DNS:printer.example")

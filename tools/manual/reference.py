@@ -62,6 +62,7 @@ settings follow this pattern. [`starling.toml`](../../starling.toml) is a sample
 
 `starlingd --print-config` shows each value and its origin, and `starlingd check-config` finds mistakes.
 `systemctl reload starlingd` applies the settings marked *reload*, except that removing the password needs a restart.
+The daemon also reloads by itself when a symbolic link in the path of `password_file`, `acl_file`, `tls_certificate` or `tls_key` changes its target, as with Kubernetes Secrets and certbot.
 """
 METRICS = """\
 Prometheus reads the metrics from `/metrics` on the admin port, by default <http://127.0.0.1:7380/metrics>.
