@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (225343012fc86fb1). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (a9dfc714d94f4b6a). README.md says how to use it.
 ---
 # Source: starling/templates/config.yaml
 # Founders that are listed by hand. They are not in the pod template, so their removal restarts no pod.
@@ -155,7 +155,7 @@ spec:
           hostPath:
             path: /var/lib/starling-kubernetes
             type: DirectoryOrCreate
-        - name: starling-config  # Kubernetes updates these files, so a new token needs no restart.
+        - name: starling-config  # Kubernetes updates these files, so a changed Secret needs no restart.
           projected:
             defaultMode: 0440
             sources:

@@ -1,4 +1,4 @@
-# Generated from the Helm chart by tools/manual/manifests.py (a83aea20d8b2859a). README.md says how to use it.
+# Generated from the Helm chart by tools/manual/manifests.py (6a2ddf44181891ad). README.md says how to use it.
 ---
 # Source: starling/templates/workload.yaml
 apiVersion: policy/v1
@@ -165,7 +165,7 @@ spec:
               - ALL
             readOnlyRootFilesystem: true
       volumes:
-        - name: starling-config  # Kubernetes updates these files, so a new token needs no restart.
+        - name: starling-config  # Kubernetes updates these files, so a changed Secret needs no restart.
           projected:
             defaultMode: 0440
             sources:

@@ -15,13 +15,13 @@ while read line; do echo limit $(cat memory.limit_in_bytes memory.max memory.sta
 UNRECLAIMABLE = ("rss", "anon", "shmem", "dirty", "file_dirty", "writeback", "file_writeback")
 
 
-def start_in(pod, *words):
-    return subprocess.Popen(["kubectl", "exec", "-i", pod.name, "-c", CONTAINER, "--", *words], env=pod.space.env,
+def start_in(pod, *words, container=CONTAINER):
+    return subprocess.Popen(["kubectl", "exec", "-i", pod.name, "-c", container, "--", *words], env=pod.space.env,
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0)
 
 
 @contextlib.contextmanager
-def within_memory(pod, what):
+def within_memory(pod, what, container=CONTAINER):
     """Clean page cache fills any limit and does no harm, so this measures the rest."""
     def sample():
         sampler.stdin.write(b"\n")
@@ -33,7 +33,7 @@ def within_memory(pod, what):
         while not has_ended.wait(0.1):
             samples.append(sample())
 
-    with start_in(pod, "sh", "-c", SAMPLER) as sampler, concurrent.futures.ThreadPoolExecutor() as pool:
+    with start_in(pod, "sh", "-c", SAMPLER, container=container) as sampler, concurrent.futures.ThreadPoolExecutor() as pool:
         samples, has_ended, began = [sample()], threading.Event(), time.monotonic()
         watching = pool.submit(watch)
         try:
@@ -71,21 +71,21 @@ def large_backup(space):
     assert archive.stat().st_size > count * VALUE_BYTES
 
     copy = space.install("copy", {"replicas": 2, "restore": True}, wait=False)
-    restorer = space.pod("copy-restore")
-    restorer.wait_ready()
-    restore = f"kubectl exec -i copy-restore -- starling restore - --data-dir {DATA_DIR}"
+    restorer = copy[0]
+    wait_for(lambda: restorer.exec("ls", "/", container="await-restore"), 180, "the first pod waits for a backup")
+    restore = f"kubectl exec -i copy-0 -c restore -- starling restore - --data-dir {DATA_DIR}"
     done = shell(f"head -c 10000000 backup.tar | {restore}", check=False)
     equal(done.returncode, 2)
     contains(done.stderr, "truncated")
-    equal(restorer.exec("ls", "-A", DATA_DIR).stdout, "")
-    with start_in(restorer, "starling", "restore", "-", "--data-dir", DATA_DIR) as lost, archive.open("rb") as file:
+    equal(restorer.exec("ls", "-A", DATA_DIR, container="restore").stdout, "")
+    assert restorer.exec("starling", "adopt", "--yes", check=False).returncode, "an empty cluster has begun"
+    with start_in(restorer, "starling", "restore", "-", "--data-dir", DATA_DIR, container="restore") as lost, archive.open("rb") as file:
         lost.stdin.write(file.read(1_000_000))
-        wait_for(lambda: restorer.exec("ls", f"{DATA_DIR}/RESTORING"), 60, "the restore has begun")
+        wait_for(lambda: restorer.exec("ls", f"{DATA_DIR}/RESTORING", container="restore"), 60, "the restore has begun")
         lost.kill()
-    with within_memory(restorer, "restore"):
+    with within_memory(restorer, "restore", container="restore"):
         shell(f"{restore} < backup.tar")
 
-    copy.upgrade({"restore": False}, wait=False)
     copy[0].wait_ready()
     copy[0].cli("adopt", "--yes")
     copy[0].cli("token", "add", "/etc/starling/token")
@@ -96,6 +96,10 @@ def large_backup(space):
     with within_memory(copy[0], "diff"):
         contains(copy[0].exec("env", f"REDISCLI_AUTH={password}", "starling", "diff", "redis://shop:7379").stdout, " 0 keys differ")
     equal([pod.restarts() for pod in shop.pods() + copy.pods()], [0] * 4)
+
+    copy.upgrade({"restore": False})
+    space.helm("rollback", "copy", 1, "--wait")
+    copy.wait_rolled_out()
 
     # The restored node is now an ordinary member, which finds the others at new addresses.
     space.kubectl("delete", "pod", "copy-0", "copy-1")

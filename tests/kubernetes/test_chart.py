@@ -98,10 +98,15 @@ def only_founder_lost(space):
 
 @scenario
 def wrong_setting(space):
-    """A mistyped setting stops only one pod, even if another one crashes, and stays removed in later upgrades."""
+    """An upgrade refuses a mistyped setting. Unchecked, it stops only one pod, and stays removed in later upgrades."""
     space.need_local("it kills a daemon")
     shop = space.install("shop", {"replicas": 2})
-    shop.upgrade({"settings": {"resp": {"akc": "durable"}}}, wait=False)
+    mistake = {"settings": {"resp": {"akc": "durable"}}}
+    contains(error_of(shop.upgrade, mistake), "shop-check")
+    contains(space.kubectl("logs", "shop-check").stdout, "no such setting")
+    equal(space.get(shop.workload)["metadata"]["generation"], 1)
+
+    shop.upgrade(mistake, "--no-hooks", wait=False)
     wait_for(lambda: "no such setting" in shop[1].log(), 120, "the new pod names the mistake")
     shop[0].kill()
     wait_for(lambda: shop[0].restarts() and shop[0].is_ready(), 120, "the old pod starts with its own settings")
@@ -145,7 +150,7 @@ def metrics(space):
 
 @scenario
 def own_users(space):
-    """A file of users replaces the default user and its password."""
+    """A file of users replaces the default user and its password. A change of it needs no restart."""
     space.kubectl("create", "secret", "generic", "users", "--from-literal=users.acl=user till on >secret ~cart:* +@all -@admin")
     [pod] = space.install("shop", {"replicas": 1, "clients": {"usersSecret": "users"}})
     equal(space.get("secret", "shop-password", "--ignore-not-found"), None)
@@ -153,3 +158,5 @@ def own_users(space):
         for command, reply in (("GET cart:1", "NOAUTH"), ("AUTH till secret", "OK"), ("SET cart:1 x", "OK"),
                                ("SET price:1 x", "NOPERM"), ("STARLING INVITE", "NOPERM")):
             contains(str(connection.pipeline([command.split()])[0]), reply)
+        space.patch("secret/users", {"stringData": {"users.acl": "user till on >secret ~* +@all -@admin"}})
+        wait_for(lambda: connection.pipeline([("SET", "price:1", "x")]) == ["OK"], 180, "the new permissions")

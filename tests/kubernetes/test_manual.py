@@ -88,7 +88,7 @@ def manual(space):
     page.run("Restore")
     without_archive = page.blocks["Restore"][0].replace("backup.tar", "/dev/null")  # As if pasted: the shell has no -e.
     contains(space.run("bash", "-c", without_archive, cwd=space.folder, check=False).stderr, "nothing was restored")
-    equal(space.get("statefulsets")["items"], [], "a failed restore starts no node")
+    equal(space.pod("restored-0").get()["status"]["phase"], "Pending", "a failed restore starts no node")
     page.run("Restore")
     check_greeting(space.release("restored"), 3)
     equal(page.unused(), dict.fromkeys(OTHER_LAYOUTS, 1), "blocks that are left for the other scenarios")

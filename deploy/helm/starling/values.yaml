@@ -23,7 +23,7 @@ storage:
 # when the cluster exists. Otherwise list the first three pods (for a DaemonSet, hosts), and later set [].
 founders: auto
 
-# Starts no node, but only a pod through which you restore a backup into the first volume.
+# Founds no cluster. The first pod waits until you have restored a backup through its container "restore".
 restore: false
 
 token:

@@ -110,3 +110,38 @@ resp:
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{/* The annotations that "starling.configVolume" turns into files. */}}
+{{- define "starling.configAnnotations" -}}
+# Each pod has its own copy of the settings. In a ConfigMap, a mistake would reach all pods at once.
+starling/settings: | {{- include "starling.toml" . | trim | nindent 2 }}
+{{- if not .Values.clients.usersSecret }}
+starling/users: |
+  user default on {{ if $.Values.application.containers }}nopass {{ end }}~* &* +@all -@admin +config|get +client|list
+{{- end }}
+{{- end }}
+
+{{/* The volume for /etc/starling. */}}
+{{- define "starling.configVolume" -}}
+- name: starling-config  # Kubernetes updates these files, so a changed Secret needs no restart.
+  projected:
+    defaultMode: 0440
+    sources:
+      - downwardAPI:
+          items:
+            - {path: starling.toml, fieldRef: {fieldPath: "metadata.annotations['starling/settings']"}}
+            {{- if not .Values.clients.usersSecret }}
+            - {path: users.acl, fieldRef: {fieldPath: "metadata.annotations['starling/users']"}}
+            {{- end }}
+      - secret: {name: {{ .Values.token.existingSecret | default (print .Release.Name "-token") }}, items: [{key: token, path: token}]}
+      {{- with .Values.clients }}
+      {{- if .usersSecret }}
+      - secret: {name: {{ .usersSecret }}, items: [{key: users.acl, path: users.acl}]}
+      {{- else if not $.Values.application.containers }}
+      - secret: {name: {{ .passwordSecret | default (print $.Release.Name "-password") }}, items: [{key: password, path: password}]}
+      {{- end }}
+      {{- if and .tls (not $.Values.application.containers) }}
+      - secret: {name: {{ .tlsSecret | default (print $.Release.Name "-tls") }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
+      {{- end }}
+      {{- end }}
+{{- end }}

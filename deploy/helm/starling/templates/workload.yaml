@@ -1,4 +1,3 @@
-{{- if not .Values.restore }}
 {{- $isDaemonSet := eq .Values.kind "DaemonSet" }}
 {{- $application := .Values.application.containers }}
 {{- range .Values.application.volumes }}
@@ -28,12 +27,7 @@ spec:
     metadata:
       labels: {{- include "starling.selector" . | nindent 8 }}
       annotations:
-        # Each pod has its own copy of the settings. In a ConfigMap, a mistake would reach all pods at once.
-        starling/settings: | {{- include "starling.toml" . | trim | nindent 10 }}
-        {{- if not .Values.clients.usersSecret }}
-        starling/users: |
-          user default on {{ if $application }}nopass {{ end }}~* &* +@all -@admin +config|get +client|list
-        {{- end }}
+        {{- include "starling.configAnnotations" . | nindent 8 }}
         {{- /* By default, the Cluster Autoscaler never removes a host on which a pod has an emptyDir. */}}
         {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "starling-socket,starling-tmp" }}
         {{- mergeOverwrite $evictable (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
@@ -52,7 +46,7 @@ spec:
             matchLabels: {{- include "starling.selector" . | nindent 14 }}
       {{- end }}
 
-      {{- if or $isDaemonSet $application }}
+      {{- if or $isDaemonSet $application .Values.restore }}
       initContainers:
       {{- end }}
         {{- if $isDaemonSet }}
@@ -69,6 +63,7 @@ spec:
             capabilities: {drop: [ALL], add: [CHOWN]}
           volumeMounts: [{name: data, mountPath: /var/lib/starling}]
         {{- end }}
+        {{- if .Values.restore }}{{ include "starling.restoreContainers" . | nindent 8 }}{{ end }}
         {{- if $application }}{{ include "starling.container" . | nindent 8 }}{{ end }}
       containers:
         {{- $restricted := omit (include "starling.confined" . | fromYaml) "readOnlyRootFilesystem" }}
@@ -84,27 +79,7 @@ spec:
             path: {{ .Values.storage.hostPath | default (printf "/var/lib/starling-%s/%s" .Release.Namespace .Release.Name) }}
             type: DirectoryOrCreate
         {{- end }}
-        - name: starling-config  # Kubernetes updates these files, so a new token needs no restart.
-          projected:
-            defaultMode: 0440
-            sources:
-              - downwardAPI:
-                  items:
-                    - {path: starling.toml, fieldRef: {fieldPath: "metadata.annotations['starling/settings']"}}
-                    {{- if not .Values.clients.usersSecret }}
-                    - {path: users.acl, fieldRef: {fieldPath: "metadata.annotations['starling/users']"}}
-                    {{- end }}
-              - secret: {name: {{ .Values.token.existingSecret | default (print .Release.Name "-token") }}, items: [{key: token, path: token}]}
-              {{- with .Values.clients }}
-              {{- if .usersSecret }}
-              - secret: {name: {{ .usersSecret }}, items: [{key: users.acl, path: users.acl}]}
-              {{- else if not $application }}
-              - secret: {name: {{ .passwordSecret | default (print $.Release.Name "-password") }}, items: [{key: password, path: password}]}
-              {{- end }}
-              {{- if and .tls (not $application) }}
-              - secret: {name: {{ .tlsSecret | default (print $.Release.Name "-tls") }}, items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]}
-              {{- end }}
-              {{- end }}
+        {{- include "starling.configVolume" . | nindent 8 }}
         - {name: starling-socket, emptyDir: {}}  # Clients of the socket are operators: do not share it.
         - {name: starling-tmp, emptyDir: {}}
         {{- with .Values.application.volumes }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -120,5 +95,4 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "starling.selector" . | nindent 6 }}
-{{- end }}
 {{- end }}
