@@ -25,6 +25,7 @@ TARGETS = {
     "frames": "node/replication/ node/roster/ node/overlay/ node/inspect/ node/horizon/ node/clock/ gossip/ reconcile/ membership/ "
               "replica/merge/ wire/ transport/bundle. transport/compression.",
     "records": "wire/record_list. transport/compression.",
+    "archive": "app/data_dir/tar_reader.",
     "proxy": "net/proxy.",
     "stored": "core/record. core/key. core/by_space. store/encoding/stored_record. store/encoding/key_layout. store/encoding/conflict_row. store/listing. "
               "store/set_aside. merkle/saved_leaf. types/key_metadata. types/share. membership/roster. policy/member_report. "

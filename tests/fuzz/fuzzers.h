@@ -5,6 +5,7 @@
 
 namespace starling::fuzz {
 
+void fuzz_archive(std::string_view input);
 void fuzz_commands(std::string_view input);
 void fuzz_frames(std::string_view input);
 void fuzz_lua(std::string_view input);
