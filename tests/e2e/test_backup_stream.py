@@ -122,6 +122,8 @@ def interruptions():
         wait_until(lambda: not os.path.exists(snapshot), 10, "the removal")
     with checks.case("a slow, stalled or vanished reader leaves no snapshot, and disturbs no other"):
         backups = []
+        node.cli("freeze", check=True)
+        equal(node.status()["frozen"], True)
         for _ in range(3):
             backups.append(start("backup", "-", bufsize=0))
             first = backups[-1].stdout.read(1)
@@ -145,6 +147,8 @@ def interruptions():
             restore(late)
         volume.rename(node.folder / "data")
         equal(node.start().wait_running().redis("GET", "photo"), photo)
+    with checks.case("the backup of a frozen node does not freeze the restored one"):
+        equal(node.status()["frozen"], False)
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as name, Cluster(pathlib.Path(name, "c"), 2) as cluster:

@@ -1,5 +1,6 @@
 """Removals and copies that are too large for one call run in parts. Clients see all of them or nothing, also after a kill."""
 import pathlib
+import select
 import sys
 import tempfile
 
@@ -79,6 +80,25 @@ def on_two_nodes(cluster):
         cluster.nodes[0].cli("verify", check=True)
 
 
+def with_pushing_peer(cluster):
+    here, there = (node.connect(120) for node in cluster.nodes)
+
+    def pushes_refused_during(command, key, *arguments):
+        here.pipeline([("RPUSH", key, *["done"] * (SIZE // 3))] * 4 + [("RPUSH", key, "kept"), ("WAIT", 1, 0)])
+        before = cluster.nodes[0].status()["counters"]["rumours_refused"]
+        here.send([(command, key, *arguments)])
+        while not select.select([here.socket], [], [], 0.001)[0]:
+            there.command("RPUSH", key, "new")
+        here.receive()
+        equal(here.command("LINDEX", key, 0), b"kept")
+        return cluster.nodes[0].status()["counters"]["rumours_refused"] - before
+
+    with checks.case("a list takes the items of a peer during a large LREM, but defers them during a large LTRIM"):
+        equal(pushes_refused_during("LREM", "jobs", 0, "done"), 0)
+        # A slow peer can miss one trim.
+        assert any(pushes_refused_during("LTRIM", f"log:{attempt}", SIZE // 3 * 4, -1) for attempt in range(10))
+
+
 def with_long_script(node):
     script = "local n = 0 for i = 1, 10000 do n = n + redis.call('HINCRBY', 'token:' .. i, 'seen', 1) end return n"
     with checks.case("a script increments 10,000 hashes, also when they are on disk"):
@@ -96,4 +116,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         on_two_nodes(pair)
         pair.nodes[1].stop()
         with_long_script(pair.nodes[0])
+    with Cluster(pathlib.Path(folder, "lists"), 2, settings={"memory": "32MiB"}) as pair:
+        checks.nodes = pair.nodes
+        with_pushing_peer(pair)
 checks.end()

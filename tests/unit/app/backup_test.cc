@@ -42,6 +42,27 @@ TEST_CASE("a manifest can be read back, and an invalid one is refused") {
   CHECK(parse_manifest("format 3\ncluster 5\nnode 0\n").error().code == core::Errc::malformed);
 }
 
+TEST_CASE("a manifest cannot send escape sequences to the terminal") {
+  auto hostile = manifest;
+  hostile.name = "a\x1b[2J\x9b";
+  CHECK(parse_manifest(to_text(hostile))->name == "a?[2J?");
+  CHECK_FALSE(parse_manifest("format \x1b[2J\nversion \x1b[2J\n").error().detail.contains('\x1b'));
+}
+
+TEST_CASE("a restore follows no symbolic link, even if the checksum is right") {
+  const testing::TemporaryDirectory home;
+  auto store = store::RocksStore::open({.path = home.file("live")});
+  REQUIRE(store.has_value());
+  give_id(**store, 7);
+  REQUIRE(back_up(**store, home.file("backup"), manifest).has_value());
+  fs::rename(home.file("backup/store/CURRENT"), home.file("secret"));
+  fs::create_symlink(home.file("secret"), home.file("backup/store/CURRENT"));
+  const auto restored = restore(home.file("backup"), home.file("new"));
+  REQUIRE_FALSE(restored.has_value());
+  CHECK(restored.error().detail.contains("symbolic link"));
+  CHECK(fs::is_empty(home.file("new")));
+}
+
 TEST_CASE("a restored store holds the records of the backup and gets a new node id") {
   const testing::TemporaryDirectory home;
   const auto path = [&](const char* name) { return home.file(name); };

@@ -65,6 +65,19 @@ TEST_CASE("most commands need authentication") {
   CHECK(server.ask("GET a") == "_\r\n");
 }
 
+TEST_CASE("RESET renews the time to log in only for a client that was logged in") {
+  FakeServer server{with_password()};
+  const auto connected = server.client->session().unproven_since;
+  server.node.now += 1000;
+  REQUIRE(server.world.now().instant > connected);
+  CHECK(server.ask("RESET") == "+RESET\r\n");
+  CHECK(server.client->session().unproven_since == connected);
+
+  server.ask("AUTH secret");
+  server.ask("RESET");
+  CHECK(server.client->session().unproven_since == server.world.now().instant);
+}
+
 TEST_CASE("before authentication a command may have ten arguments of 16 KiB") {
   FakeServer server{with_password()};
   CHECK(server.say("*11\r\n") == "-ERR Protocol error: unauthenticated multibulk length\r\n");

@@ -33,6 +33,23 @@ TEST_CASE("busy clients share a turn, and one alone has all of it") {
   }
 }
 
+TEST_CASE("slow commands of many connections do not share one turn") {
+  TurnShares shares;
+  TurnShares::Used slow;
+  const TurnShares::Used modest{.turn = 1, .cost = 1};
+  const auto overdue = shares.of_newcomer();
+  for (std::size_t turn = 0; turn <= limits::turns_waited_max; ++turn) shares.begin_turn(3);
+  shares.charge(slow, limits::turn_cost_stalled - 1);
+  CHECK(shares.may_run(modest));
+  CHECK(shares.may_run(overdue));
+
+  shares.charge(slow, 1);
+  CHECK_FALSE(shares.may_run(modest));
+  CHECK_FALSE(shares.may_run(overdue));
+  shares.begin_turn(3);
+  CHECK(shares.may_run(modest));
+}
+
 TEST_CASE("when a turn is used up, only those wait that did much the last time") {
   TurnShares shares;
   std::vector clients(50, shares.of_newcomer());
