@@ -42,7 +42,8 @@ struct Datagram {
   clockLead @10 :UInt64;
   isClockConfirmed @11 :Bool;
   isClockSynchronised @13 :Bool;
-  # All three as in Frame.
+  hasKeptTime @14 :Bool;
+  # All four as in Frame.
   isUnanswered @12 :Bool;
   # The receiver has answered none of the sender's last questions by datagram. So it should send over
   # the link, as the sender does.
@@ -94,6 +95,8 @@ struct Frame {
   # jumped forward. src/stability/clock_rules.h says when the receiver follows `hlc`.
   isClockSynchronised @1 :Bool;
   # The sender's kernel reports its wall clock as synchronised, and `hlc` is within 10 minutes of it.
+  hasKeptTime @30 :Bool;
+  # The sender's time has agreed with the receiver's, and has run without a jump ever since.
 }
 
 struct LinkUse {

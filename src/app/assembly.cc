@@ -482,7 +482,8 @@ void Assembly::Inside::restart_process(const std::string& topic, const std::stri
 void Assembly::Inside::housekeep() {
   if (shutdown->has_begun()) return;
   log.on_time(loop.now());
-  driver->deliver(node::WallClockChecked{net::is_wall_clock_synchronised()});
+  const auto error_bound = net::wall_clock_error_bound();
+  driver->deliver(node::WallClockChecked{error_bound.has_value(), error_bound.value_or(core::Duration{})});
   disk->probe();
   if (address.refresh()) announce_address();
   if (data_dir.copy_identity(node->roster(), *workers))

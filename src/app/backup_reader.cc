@@ -141,7 +141,7 @@ Outlets BackupReader::outlets() {
 
 core::Result<void> BackupReader::serve() {
   driver_->start();
-  submit(node::WallClockChecked{net::is_wall_clock_synchronised()});
+  submit(node::WallClockChecked{net::wall_clock_error_bound().has_value()});
   if (!is_damaged_) loop_.run();
   return is_damaged_ ? damaged_backup() : core::Result<void>{};
 }

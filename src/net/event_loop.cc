@@ -38,10 +38,11 @@ core::Instant read_instant() {
   return core::Instant{std::chrono::seconds{now.tv_sec} + core::Duration{now.tv_nsec}};
 }
 
-bool is_wall_clock_synchronised() {
+std::optional<core::Duration> wall_clock_error_bound() {
   timex query{};
   const int state = adjtimex(&query);
-  return state >= 0 && state != TIME_ERROR;
+  if (state < 0 || state == TIME_ERROR) return std::nullopt;
+  return std::chrono::microseconds{query.maxerror};
 }
 
 struct EventLoop::Inside {

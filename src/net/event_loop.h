@@ -13,6 +13,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 
 #include "core/time.h"
@@ -21,8 +22,8 @@ namespace starling::net {
 
 // The monotonic time, including the time that the host has spent suspended.
 core::Instant read_instant();
-// Whether the kernel reports that NTP or the like keeps the wall clock right; false if unknown.
-bool is_wall_clock_synchronised();
+// The kernel's bound on the error of the wall clock. None unless NTP or the like has synchronised it.
+std::optional<core::Duration> wall_clock_error_bound();
 
 class EventLoop {
  public:

@@ -168,7 +168,7 @@ class Node {
   void on(LocalMeet&& event) { joining_.on_meet(event); }
   void on(LocalLeave&& event) { handover_.on_leave(event); }
   void on(LocalFollowClock&& event) { clock_guard_.on_follow(event); }
-  void on(WallClockChecked&& event) { clock_guard_.set_wall_synchronised(event.is_synchronised); }
+  void on(WallClockChecked&& event) { clock_guard_.on_wall_checked(event); }
   void on(Welcomed&& event) { joining_.on_welcomed(std::move(event)); }
   void on(KeyRotated&& event) { joining_.on_key_rotated(std::move(event)); }
   void on(LocalToken&& event) { joining_.on_token(event); }

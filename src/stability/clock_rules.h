@@ -38,6 +38,7 @@ struct HeardClock {
   bool is_confirmed = false;
   bool is_inviter = false;
   bool is_synchronised = false;  // The reading is near a wall clock that NTP has set.
+  bool has_kept_time = false;    // It once agreed with this node, and has not jumped since.
 };
 
 inline bool are_near(core::Hlc one, core::Hlc other) {
@@ -49,9 +50,14 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
   if (are_near(ours.reading, theirs.reading)) return true;
   if (theirs.reading < ours.reading) return false;
   if (ours.is_joiner && theirs.is_inviter) return true;
-  // NTP outweighs a confirmation, which two hosts with the same wrong date give each other.
+  const bool is_in_range = theirs.reading.ms() - ours.reading.ms() <= limits::clock_catch_up_ms_max;
+  // This node was off or paused. It would have that time if it had kept running.
+  if (theirs.has_kept_time && is_in_range) return true;
+  // NTP outweighs a confirmation, which two hosts with the same wrong date give each other. Only a
+  // joiner accepts the lead that such a date has left behind.
+  const auto claimed = ours.is_joiner ? theirs.wall : theirs.reading;
   const bool is_refuted =
-      ours.is_wall_synchronised && theirs.wall > ours.wall && !are_near(theirs.wall, ours.wall);
+      ours.is_wall_synchronised && claimed > ours.wall && !are_near(claimed, ours.wall);
   // When all hosts boot in the morning, nobody is confirmed, and only NTP tells who is right.
   const bool is_better = theirs.is_synchronised && !ours.is_wall_credible();
   // A confirmed node can be behind, too: its VM was paused, or its neighbour has the same old date.
@@ -60,7 +66,7 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
                                 ? is_better && (theirs.is_confirmed || !ours.has_met_synchronised)
                                 : is_better || theirs.is_confirmed;
   if (!core::meets(core::Guard::ahead_alone, has_evidence && !is_refuted)) return false;
-  return ours.is_joiner || theirs.reading.ms() - ours.reading.ms() <= limits::clock_catch_up_ms_max;
+  return ours.is_joiner || is_in_range;
 }
 
 // Whether this node was ahead alone, and must set aside what it has stamped in the future. Members

@@ -26,6 +26,7 @@ void fields(auto& pass, Is<node::Datagram> auto& datagram) {
   pass(FIELD(ClockLead), datagram.clock.lead_ms);
   pass(FIELD(IsClockConfirmed), datagram.clock.is_confirmed);
   pass(FIELD(IsClockSynchronised), datagram.clock.is_synchronised);
+  pass(FIELD(HasKeptTime), datagram.clock.has_kept_time);
   pass(FIELD(IsUnanswered), datagram.is_unanswered);
   fields(pass, datagram.membership);
   pass.optional(FIELD(Heartbeat), datagram.heartbeat);
@@ -36,6 +37,7 @@ void fields(auto& pass, Is<node::Frame> auto& frame) {
   pass(FIELD(ClockLead), frame.clock.lead_ms);
   pass(FIELD(IsClockConfirmed), frame.clock.is_confirmed);
   pass(FIELD(IsClockSynchronised), frame.clock.is_synchronised);
+  pass(FIELD(HasKeptTime), frame.clock.has_kept_time);
   pass(FIELD(Body), frame.body);
 }
 

@@ -27,16 +27,24 @@ struct HostClock {
   bool has_ntp = false;
   bool is_confirmed = false;
   bool has_met_synchronised = false;
+  std::array<bool, 3> agreed{};  // By host, since the last jump.
 
   friend auto operator<=>(const HostClock&, const HostClock&) = default;
 
   bool is_synchronised() const { return has_ntp && time == wall; }
-  void restart() { is_confirmed = has_met_synchronised = false; }
+  void restart() {
+ is_confirmed = has_met_synchronised = false;
+ agreed = {};
+ }
   void set_date(Date date) {
     wall = date;
+    advance_to(date);
+  }
+  void advance_to(Date date) {
+    if (date > time) agreed = {};
     time = std::max(time, date);
   }
-  void hear(const HostClock& other) {
+  void hear(const HostClock& other, std::size_t sender, std::size_t self) {
     if (!stability::follows({.reading = reading_at(time),
                              .wall = reading_at(wall),
                              .is_confirmed = is_confirmed,
@@ -45,10 +53,12 @@ struct HostClock {
                             {.reading = reading_at(other.time),
                              .wall = reading_at(other.wall),
                              .is_confirmed = other.is_confirmed,
-                             .is_synchronised = other.is_synchronised()})) {
+                             .is_synchronised = other.is_synchronised(),
+ .has_kept_time = other.agreed[self]})) {
       return;
     }
-    time = std::max(time, other.time);
+    advance_to(other.time);
+    agreed[sender] = true;
     is_confirmed = true;
     has_met_synchronised |= other.is_synchronised();
   }
@@ -81,7 +91,7 @@ std::set<Clocks> reachable(const Setting& setting) {
     for (std::size_t who = 0; who < state.size(); ++who) {
       step(who, [](HostClock& host) { host.restart(); });
       for (std::size_t other = 0; other < state.size(); ++other) {
-        if (other != who) step(who, [&](HostClock& host) { host.hear(state[other]); });
+        if (other != who) step(who, [&](HostClock& host) { host.hear(state[other], other, who); });
       }
     }
     step(1, [&](HostClock& host) {
@@ -119,15 +129,14 @@ TEST_CASE("clocks: NTP refutes a wrong date that is confirmed") {
   CHECK(can_pull_office_ahead({.is_confirmed = true, .office_has_ntp = false}));
 }
 
-// This is why a confirmation must not survive a suspend.
-TEST_CASE("clocks, a known limit: NTP does not refute a confirmed lead") {
-  CHECK(can_pull_office_ahead({.is_corrected = true, .is_confirmed = true}));
-  CHECK(can_pull_office_ahead({.is_confirmed = true, .third_has_ntp = false}));
+TEST_CASE("clocks: NTP refutes the lead that a confirmed wrong date has left behind") {
+  CHECK_FALSE(can_pull_office_ahead({.is_corrected = true, .is_confirmed = true}));
+  CHECK_FALSE(can_pull_office_ahead({.is_confirmed = true, .third_has_ntp = false}));
 }
 
 TEST_CASE("clocks: hosts with an old date follow NTP, even if they have confirmed each other") {
   for (auto [office, shop, third] : reachable({.fault = Date::old, .third_has_ntp = false})) {
-    shop.hear(office);
+    shop.hear(office, 0, 1);
     CHECK(shop.time == Date::right);
   }
 }

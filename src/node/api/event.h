@@ -176,6 +176,7 @@ struct LoadMeasured {
 // The daemon delivers this about once a second.
 struct WallClockChecked {
   bool is_synchronised = false;
+  core::Duration error_bound{};  // The kernel raises it every second. Only NTP lowers it.
 };
 
 // The memory that clients' requests and replies use now, or used a moment ago. Zero: negligible.

@@ -25,6 +25,7 @@ struct ClockState {
   std::uint64_t lead_ms = 0;     // How far the reading is ahead of the sender's wall clock.
   bool is_confirmed = false;     // See stability/clock_rules.h.
   bool is_synchronised = false;  // The reading is near a wall clock that NTP has set.
+  bool has_kept_time = false;    // It once agreed with the receiver, and has not jumped since.
   friend bool operator==(const ClockState&, const ClockState&) = default;
 };
 

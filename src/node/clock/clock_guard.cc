@@ -34,8 +34,12 @@ bool ClockGuard::Heard::is_apart() const {
   return far_since && at - *far_since >= limits::clock_apart_after;
 }
 
-void ClockGuard::set_wall_synchronised(bool is_synchronised) {
-  synchronised_at_ = is_synchronised ? std::optional{clock_.present()} : std::nullopt;
+void ClockGuard::on_wall_checked(const WallClockChecked& check) {
+  const auto before = std::exchange(error_bound_, check.error_bound);
+  if (!check.is_synchronised) return synchronised_at_.reset();
+  const auto last = std::exchange(synchronised_at_, clock_.present());
+  const bool has_fallen = last && last->instant >= clock_.resumed_at() && error_bound_ < before;
+  if (!last || has_fallen || error_bound_ == core::Duration{}) ntp_seen_at_ = clock_.instant();
 }
 
 // A check says nothing about a wall clock that has jumped forward since.
@@ -70,7 +74,8 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
                                      .wall = their_wall,
                                      .is_confirmed = state.is_confirmed,
                                      .is_inviter = peer == shared_.options.inviter,
-                                     .is_synchronised = state.is_synchronised};
+                                     .is_synchronised = state.is_synchronised,
+ .has_kept_time = state.has_kept_time};
   if (stability::follows(ours, theirs)) {
     follow(peer, reading);
     has_met_synchronised_ |= state.is_synchronised;
@@ -104,6 +109,8 @@ void ClockGuard::follow(core::NodeId peer, core::Hlc reading) {
     shared_.out.at_once(core::Notice{is_wrong ? core::Severity::warning : core::Severity::info,
                                      "clock", std::move(text)});
   }
+  if (!clock_.is_confirmed() || !are_near(reading, clock_.hlc())) agreed_.clear();
+  agreed_.insert(peer);
   clock_.follow(reading);
   clock_.confirm();
 }
@@ -179,17 +186,22 @@ void ClockGuard::poll() {
 }
 
 void ClockGuard::fill_state(Effects& effects) const {
-  const ClockState state{.lead_ms = clock_.lead_ms(),
-                         .is_confirmed = clock_.is_confirmed(),
-                         .is_synchronised = is_wall_synchronised() &&
-                                            clock_.lead_ms() <= core::limits::clock_follow_ms_max};
+  // After a suspend the date comes from the real-time clock, whatever the kernel still reports.
+  const bool is_synchronised = is_wall_synchronised() && ntp_seen_at_ >= clock_.resumed_at() &&
+                               clock_.lead_ms() <= core::limits::clock_follow_ms_max;
+  const auto state_for = [&](core::NodeId peer) {
+    return ClockState{.lead_ms = clock_.lead_ms(),
+                      .is_confirmed = clock_.is_confirmed(),
+                      .is_synchronised = is_synchronised,
+                      .has_kept_time = clock_.is_confirmed() && agreed_.contains(peer)};
+  };
   for (auto& effect : effects) {
     if (auto* const datagram = std::get_if<SendDatagram>(&effect)) {
       datagram->datagram.hlc = clock_.hlc();
-      datagram->datagram.clock = state;
+      datagram->datagram.clock = state_for(datagram->peer);
     } else if (auto* const frame = std::get_if<SendFrame>(&effect)) {
       frame->frame.hlc = clock_.hlc();
-      frame->frame.clock = state;
+      frame->frame.clock = state_for(frame->peer);
     }
   }
 }

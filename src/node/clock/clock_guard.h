@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "core/id_map.h"
@@ -26,7 +27,7 @@ class ClockGuard {
   void on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state);
   // The sender of an introduction may be no member yet, and its roster may be a little ahead.
   void on_introduced(core::Hlc reading);
-  void set_wall_synchronised(bool is_synchronised);
+  void on_wall_checked(const WallClockChecked& check);
   void on_follow(const LocalFollowClock& request);
   // Drops old readings, and raises or ends the alarm. Call it about once a second.
   void poll();
@@ -64,6 +65,9 @@ class ClockGuard {
   Joining& joining_;
   core::IdMap<Heard> heard_;
   std::optional<core::Now> synchronised_at_;  // The last check, if the wall clock passed it.
+  core::Duration error_bound_{};  // At that check.
+  core::Instant ntp_seen_at_{};  // The last check that has shown an update by NTP.
+  std::set<core::NodeId> agreed_;  // The members that have confirmed node time since its last jump.
   bool has_met_synchronised_ = false;
   bool has_alarm_ = false;
 };

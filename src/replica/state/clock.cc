@@ -31,8 +31,10 @@ void Clock::set_now(core::Now now) {
     is_disputed_ = true;
   }
   // The kernel takes the length of a suspend from the real-time clock, which may be wrong.
-  if (now.instant - before.instant > std::chrono::milliseconds{core::limits::clock_follow_ms_max})
+  if (now.instant - before.instant > std::chrono::milliseconds{core::limits::clock_follow_ms_max}) {
     is_confirmed_ = false;
+    resumed_at_ = now.instant;
+  }
   if (now.wall < before.wall)
     set_back_ms_ += static_cast<std::uint64_t>(before.wall.ms - now.wall.ms);
   set_back_ms_ = std::min(set_back_ms_, lead_ms());

@@ -41,6 +41,8 @@ class Clock {
   // The reading at the first set_now(), and the time since.
   core::Hlc first_reading() const { return *first_reading_; }
   core::Duration uptime() const { return now_.instant - started_at_; }
+  // When the last long suspend ended.
+  core::Instant resumed_at() const { return resumed_at_; }
 
   // ---- stamps: see core::HybridClock ------------------------------------------------------------
   bool is_future(core::Hlc stamp) const { return hybrid_.is_future(stamp); }
@@ -72,6 +74,7 @@ class Clock {
   core::Hlc confirmed_at_;
   core::Now now_;
   core::Instant started_at_;
+  core::Instant resumed_at_{};
   std::optional<core::Hlc> first_reading_;
   std::optional<core::Hlc> first_stamp_;
   std::uint64_t set_back_ms_ = 0;

@@ -43,6 +43,16 @@ Persisted with_lease(core::Hlc lease = {}, core::Hlc confirmed = {}) {
 
 constexpr ClockState confirmed{.is_confirmed = true};
 
+// What the host sends over a new link.
+Frame frame_to_n2(FakeHost& host) {
+  host.frames.clear();
+  host.deliver(LinkDown{{2}, "cut"});
+  host.deliver(LinkUp{{2}, "host-2:1", "n2"});
+  host.pass(1s);
+  REQUIRE_FALSE(host.frames.empty());
+  return host.frames.back().frame;
+}
+
 // A host that hears n2. All offsets are from the true time.
 struct Listener : FakeHost {
   explicit Listener(const Persisted& persisted = with_lease(),
@@ -298,14 +308,7 @@ TEST_CASE("a starting node without NTP follows an unconfirmed member that has it
 
 TEST_CASE("a node reports its time as synchronised only while it is that of the checked clock") {
   Listener host;
-  const auto reports_synchronised = [&] {
-    host.frames.clear();
-    host.deliver(LinkDown{{2}, "cut"});
-    host.deliver(LinkUp{{2}, "host-2:1", "n2"});
-    host.pass(1s);
-    REQUIRE_FALSE(host.frames.empty());
-    return host.frames.back().frame.clock.is_synchronised;
-  };
+  const auto reports_synchronised = [&] { return frame_to_n2(host).clock.is_synchronised; };
   CHECK_FALSE(reports_synchronised());
   host.deliver(WallClockChecked{true});
   CHECK(reports_synchronised());
@@ -324,14 +327,45 @@ TEST_CASE("a node that has just gone back does not follow a member that is still
   CHECK(host.lead() == 0s);
 }
 
-TEST_CASE("a starting node with NTP follows a confirmed lead, but no date that NTP contradicts") {
+TEST_CASE("a starting node with NTP follows no lead but one that it has shared") {
   Listener host;
   host.deliver(WallClockChecked{true});
   host.hear(2h, confirmed);
-  CHECK(host.lead() == 0h);
   host.hear(2h, {.lead_ms = 2 * hour_ms, .is_confirmed = true});
+  CHECK(host.lead() == 0h);
+  host.hear(2h, {.lead_ms = 2 * hour_ms, .is_confirmed = true, .has_kept_time = true});
   CHECK(host.lead() == 2h);
   CHECK(host.has_noticed("although NTP disagrees"));
+}
+
+TEST_CASE("a paused VM follows a member that has kept running, although its kernel reports NTP") {
+  FakePair pair;
+  pair.start();
+  pair.b.deliver(WallClockChecked{true});
+  pair.pass(10s);
+  for (int minute = 0; minute < 20; ++minute) pair.a.pass(1min);
+  pair.b.deliver(FrameReceived{{1}, frame_to_n2(pair.a)});
+  CHECK(pair.b.node.status(pair.b.now).clock_lead_ms > 19 * 60'000);
+}
+
+TEST_CASE("a node has kept the time of a member only until its next jump") {
+  Listener host;
+  CHECK_FALSE(frame_to_n2(host).clock.has_kept_time);
+  host.hear(0s);
+  CHECK(frame_to_n2(host).clock.has_kept_time);
+  SUBCASE("a step") { host.step_wall(1h); }
+  SUBCASE("a suspend") { host.pass(1h); }
+  CHECK_FALSE(frame_to_n2(host).clock.has_kept_time);
+}
+
+TEST_CASE("after a suspend, a node reports NTP only when that has updated the clock again") {
+  Listener host;
+  host.deliver(WallClockChecked{true, 20ms});
+  host.pass(9h);
+  for (const auto bound : {10ms, 10ms, 11ms, 5ms, 6ms}) {
+    host.deliver(WallClockChecked{true, bound});
+    CHECK(frame_to_n2(host).clock.is_synchronised == (bound < 10ms));
+  }
 }
 
 TEST_CASE("a confirmed node without NTP follows a member that is both confirmed and synchronised") {
