@@ -41,14 +41,16 @@ VoucherVerdict judge(const VoucherTerms& voucher, Bearer bearer, const VoucherFa
   if (!voucher.signer) return refused;  // In a roster, the id zero matches any member.
   const bool is_own = voucher.signer == bearer.id;
   // A listed member is not admitted again: that would bring back a key that it has replaced.
-  const bool can_admit =
-      facts.is_signer_member && !is_own && !bearer.is_listed && bearer.id == id_of_key(voucher.key);
+  const bool is_new = !is_own && !bearer.is_listed && bearer.id == id_of_key(voucher.key);
+  const bool can_admit = is_new && facts.is_signer_member;
   switch (voucher.kind) {
     case VoucherKind::key_change:
       if (!is_own) return refused;
       return facts.is_signer_member ? changes_key : needs_earlier;
     case VoucherKind::new_id:
-      return can_admit ? admits : refused;
+      if (!is_new) return refused;
+      if (facts.is_signer_removed) return removed;
+      return can_admit ? admits : needs_earlier;
     // A thief could collect the next two kinds, and use them after its expulsion.
     case VoucherKind::invitation:
       return can_admit && facts.expulsions <= voucher.expulsions ? admits : refused;
@@ -60,13 +62,22 @@ VoucherVerdict judge(const VoucherTerms& voucher, Bearer bearer, const VoucherFa
 
 ProvedKeys follow_vouchers(core::BytesView chain, const core::Bytes& key, Bearer bearer,
                            const std::function<VoucherFacts(const Voucher&)>& facts_of) {
-  std::vector<core::Bytes> keys{key};
-  while (const auto voucher = first_voucher(chain, keys.front())) {
-    const auto verdict = judge(*voucher, bearer, facts_of(*voucher));
-    if (verdict == VoucherVerdict::refused) break;
-    if (verdict == VoucherVerdict::admits) return {std::move(keys), voucher->signer};
-    keys.insert(keys.begin(), voucher->signer_key);
-    if (verdict == VoucherVerdict::changes_key) return {std::move(keys)};
+  using enum VoucherVerdict;
+  ProvedKeys proved{{key}};
+  auto signed_key = key;
+  while (const auto voucher = first_voucher(chain, signed_key)) {
+    const auto facts = facts_of(*voucher);
+    const auto verdict = judge(*voucher, bearer, facts);
+    if (verdict == refused || verdict == removed) return {.is_removed = verdict == removed};
+    // Beyond the bearer's admission, the chain concerns its former ids.
+    if (voucher->kind != VoucherKind::key_change) {
+      if (!proved.inviter) proved.inviter = voucher->signer;
+      bearer = {voucher->signer, facts.is_signer_listed};
+    } else if (!proved.inviter) {
+      proved.keys.insert(proved.keys.begin(), voucher->signer_key);
+    }
+    if (verdict != needs_earlier) return proved;
+    signed_key = voucher->signer_key;
     chain.remove_prefix(voucher_bytes);
   }
   return {};

@@ -53,22 +53,26 @@ struct VoucherFacts {
   bool is_signer_member = false;  // With the key that signed.
   std::uint64_t expulsions = 0;
   bool is_token_revoked = false;
+  bool is_signer_listed = false;  // With any key.
+  bool is_signer_removed = false;
 };
 
 enum class VoucherVerdict : std::uint8_t {
   refused,
   admits,         // The bearer is a new member, and this is its first key.
   changes_key,    // The bearer is a member, and this is its next key.
-  needs_earlier,  // A change of key, which counts if another voucher proves the key that signed.
+  needs_earlier,  // A change of key or id. It counts if another voucher proves the signer's key.
+  removed,  // A new id for the store of a removed member.
 };
 VoucherVerdict judge(const VoucherTerms& voucher, Bearer bearer, const VoucherFacts& facts);
 
 struct ProvedKeys {
   std::vector<core::Bytes> keys{};  // Oldest first. Empty: the chain proves nothing.
   core::NodeId inviter{};           // Zero if the roster has the oldest key.
+  bool is_removed = false;  // The chain claims a former id that was removed.
 };
 // Follows a chain back from the bearer's present `key` to a key that the roster has, or to its
-// admission. The bearer may have changed its key several times since this node last heard of it.
+// admission. The bearer may have changed its key or id several times since this node last heard of it.
 ProvedKeys follow_vouchers(core::BytesView chain, const core::Bytes& key, Bearer bearer,
                            const std::function<VoucherFacts(const Voucher&)>& facts_of);
 

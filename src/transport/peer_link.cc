@@ -442,6 +442,8 @@ Verdict PeerLink::judge(bool may_be_asked) {
   // On the refusal `other_key`, the peer would give up its id.
   if (greeting.trust == PeerTrust::unknown_key && !greeting.is_vouched_for && has_missed_keys())
     greeting.trust = PeerTrust::stranger;
+  if (greeting.trust == PeerTrust::stranger && is_former_id_removed_)
+    greeting.trust = PeerTrust::forgotten;
   greeting.may_be_asked = may_be_asked;
   return terms_.greetings.judge(greeting, loop_.now().instant);
 }
@@ -489,15 +491,18 @@ bool PeerLink::is_vouched_for(PeerTrust trust) {
   if (trust == PeerTrust::member) keys_ = {key};
   if (trust == PeerTrust::member || trust == PeerTrust::forgotten) return false;
   const auto facts_of = [&security = terms_.security](const identity::Voucher& voucher) {
+    const auto signer = security.trust_of(voucher.signer, voucher.signer_key);
     return identity::VoucherFacts{
-        .is_signer_member =
-            security.trust_of(voucher.signer, voucher.signer_key) == PeerTrust::member,
+        .is_signer_member = signer == PeerTrust::member,
         .expulsions = security.expulsions(),
-        .is_token_revoked = security.is_revoked(voucher.token)};
+        .is_token_revoked = security.is_revoked(voucher.token),
+ .is_signer_listed = signer != PeerTrust::stranger,
+ .is_signer_removed = signer == PeerTrust::forgotten};
   };
   const identity::Bearer bearer{.id = peer_.node, .is_listed = trust != PeerTrust::stranger};
   auto proved = identity::follow_vouchers(peer_.voucher, key, bearer, facts_of);
   keys_ = std::move(proved.keys);
+  is_former_id_removed_ = proved.is_removed;
   if (proved.inviter) inviter_ = proved.inviter;
   return !keys_.empty();
 }

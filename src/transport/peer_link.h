@@ -243,6 +243,7 @@ class PeerLink {
   std::vector<core::Bytes> keys_;
   core::NodeId inviter_;
   FrameReader reader_{core::limits::hello_bytes_max};
+  bool is_former_id_removed_ = false;  // According to the peer's vouchers.
   bool awaits_voucher_ = false;  // While confirming: the peer's key is not accepted yet.
   bool awaits_hello_ = false;    // While confirming: `peer_` is from the last connection.
   std::unique_ptr<LinkBuffer> buffer_;

@@ -132,6 +132,24 @@ def moved(a, b, c, _):
     await_members(a, 2)
 
 
+def moved_twice(a, b, c, d):
+    """a member accepts a host that has taken two new ids meanwhile, and tells a copy of a forgotten host of its removal"""
+    b.start().wait_ready().cli("join", a.start().wait_ready().invitation(), check=True)
+    a.cluster.wait_linked([a.name, b.name])
+    kill(a, b)
+    shutil.copytree(b.folder / "data", c.folder / "data")
+    c.start().wait_running().stop()
+    shutil.copytree(c.folder / "data", d.folder / "data")
+    a.start().wait_running()
+    d.start()
+    await_members(a, 4)
+    d.kill()
+    expel(a, b.name)
+    shutil.copytree(b.folder / "data", wipe(c).folder / "data")
+    await_log(c.start(), "it says that this node was forgotten")
+    assert not c.is_ready()
+
+
 def false_seed(a, b, c, d):
     """a member that has missed an expulsion does not enable the expelled host to answer for a new token"""
     form(a, b, c)
@@ -201,7 +219,7 @@ def lost_founder(a, b, c, _):
         node.wait_ready(60)
 
 
-for case in (thief_leaves, thief_stays, rejoined, copied, moved, false_seed, restored, rotation, replaced, lost_founder):
+for case in (thief_leaves, thief_stays, rejoined, copied, moved, moved_twice, false_seed, restored, rotation, replaced, lost_founder):
     if sys.argv[1:] and case.__name__ not in sys.argv:
         continue
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:

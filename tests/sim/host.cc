@@ -272,9 +272,10 @@ std::vector<core::Bytes> Host::accepted_keys(const Host& peer) const {
   if (trust == node::PeerTrust::member) return {theirs.key.hash()};
   if (trust == node::PeerTrust::forgotten) return {};
   const auto facts_of = [&](const identity::Voucher& voucher) {
-    return identity::VoucherFacts{.is_signer_member =
-                                      node.trust_of(voucher.signer, voucher.signer_key) ==
-                                      node::PeerTrust::member};
+    const auto signer = node.trust_of(voucher.signer, voucher.signer_key);
+    return identity::VoucherFacts{.is_signer_member = signer == node::PeerTrust::member,
+ .is_signer_listed = signer != node::PeerTrust::stranger,
+ .is_signer_removed = signer == node::PeerTrust::forgotten};
   };
   const identity::Bearer bearer{.id = peer.id(), .is_listed = trust != node::PeerTrust::stranger};
   return identity::follow_vouchers(theirs.vouchers, theirs.key.hash(), bearer, facts_of).keys;

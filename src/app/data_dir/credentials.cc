@@ -85,6 +85,11 @@ core::Result<identity::NodeKey> key_to_change_to(const fs::path& folder) {
   return next_key(folder);
 }
 
+// Puts a voucher in front of a chain, and drops the oldest ones that do not fit into a hello.
+core::Bytes extended_chain(const core::Bytes& voucher, const core::Bytes& chain) {
+  return (voucher + chain).substr(0, limits::vouchers_max * identity::voucher_bytes);
+}
+
 // Gives the store the id of a new key, for which `old` vouches. Only a store that never had a
 // roster founds a cluster; any other enters its own roster.
 core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
@@ -107,7 +112,7 @@ core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
     auto made =
         identity::make_voucher(*old, {identity::VoucherKind::new_id, stored.id, fresh->hash()});
     if (!made) return std::unexpected(made.error());
-    entry.voucher = *std::move(made);
+    entry.voucher = extended_chain(*made, stored.voucher);
   }
   ports::Batch batch;
   if (is_new) {
@@ -264,12 +269,9 @@ core::Result<Credentials> prepare_rotation(const std::string& data_dir,
   auto vouchers = identity::make_voucher(
       present.key, {identity::VoucherKind::key_change, present.id, fresh->hash()});
   if (!vouchers) return std::unexpected(vouchers.error());
-  constexpr auto bytes_max = limits::vouchers_max * identity::voucher_bytes;
-  *vouchers += present.vouchers;
-  if (vouchers->size() > bytes_max) vouchers->resize(bytes_max);
   auto next = present;
   next.key = *fresh;
-  next.vouchers = *std::move(vouchers);
+  next.vouchers = extended_chain(*vouchers, present.vouchers);
   return next;
 }
 

@@ -246,7 +246,8 @@ TEST_CASE("the verdict on each kind of voucher") {
       {"a missed key", member, {member, true}, {}, {needs_earlier}},
       {"a missed admission", member, {member}, {}, {needs_earlier}},
       {"its own inviter", host, {host}, usual, {changes_key}},
-      {"a signer that is no member", member, {host}, {}},
+      {"a signer that is no member", member, {host}, {}, {refused, needs_earlier}},
+      {"a removed signer", member, {host}, {.is_signer_removed = true}, {refused, removed}},
       {"a replaced first key", member, {host, true}, usual},
       {"a chosen id", member, {third}, usual},
       {"a third member's id", member, {third, true}, usual},
@@ -278,6 +279,7 @@ TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else"
     core::Bytes key;
     bool admits;       // As the new id of `first`.
     bool changes_key;  // Of `root`.
+    core::NodeId former{};  // If set, the chain proves the id of `second` as the next one of this.
   };
   std::vector<Chain> chains;
   for (const auto kind : kinds) {
@@ -293,6 +295,7 @@ TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else"
           chains.push_back({make_voucher(first, {next, id, second}).value() + voucher, second,
                             next == key_change && id == first.id() && kind != key_change,
                             next == key_change && id == root.id() && kind == key_change});
+          if (next == new_id && id == (kind == key_change ? root : first).id()) chains.back().former = id;
         }
       }
     }
@@ -310,14 +313,27 @@ TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else"
     for (const auto id : ids) {
       CHECK(follow_vouchers(chain.vouchers, chain.key, {id}, is_nobody).keys.empty());
       for (const bool is_known : {false, true}) {
-        const bool is_proved = (chain.admits && id == first.id() && !is_known) ||
+        const bool is_next_id = chain.former && id == id_of_key(second) && !is_known;
+        const bool is_proved = is_next_id || (chain.admits && id == first.id() && !is_known) ||
                                (chain.changes_key && id == root.id());
         const auto proved = follow_vouchers(chain.vouchers, chain.key, {id, is_known}, is_root);
         CHECK(proved.keys.empty() != is_proved);
-        CHECK(proved.inviter == (is_proved && chain.admits ? root.id() : core::NodeId{}));
+        const auto inviter = chain.admits ? root.id() : chain.former;
+        CHECK(proved.inviter == (is_proved ? inviter : core::NodeId{}));
+        if (is_next_id) CHECK(proved.keys == std::vector{second});
       }
     }
   }
+}
+
+TEST_CASE("a first key that was replaced proves no new id") {
+  const auto next = sha256("next");
+  const auto chain = *make_voucher(key_b(), {VoucherKind::new_id, key_b().id(), next}) +
+                     *make_voucher(key_a(), {VoucherKind::invitation, key_a().id(), key_b().hash()});
+  const auto facts_of = [](const Voucher& voucher) {
+    return VoucherFacts{.is_signer_member = voucher.signer == key_a().id(), .is_signer_listed = true};
+  };
+  CHECK(follow_vouchers(chain, next, {id_of_key(next)}, facts_of).keys.empty());
 }
 
 TEST_CASE("an application checks the certificate of a node, and shows none") {

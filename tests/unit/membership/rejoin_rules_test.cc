@@ -74,6 +74,17 @@ TEST_CASE("a member does not link to a copy of a host that its operator has remo
   }
 }
 
+TEST_CASE("a copy without a voucher shares the removal of its former id") {
+  const Contact copy{.id = {4}, .key = core::Bytes(32, 'c')};
+  const auto both = plus(Roster{office}, shop);
+  auto theirs = plus(both, copy);
+  auto history = theirs.membership_history();
+  history.add({.id = copy.id, .former = shop.id});
+  REQUIRE(theirs.follow(history));
+  const auto ours = minus(both, shop, forgotten);
+  CHECK_FALSE(may_link_to_inviter({office.id, own_changes, ours, theirs, copy.key}));
+}
+
 TEST_CASE("a node does not rejoin through a host that its operator has removed") {
   const auto both = plus(Roster{office}, shop);
   const auto theirs = minus(both, shop, absent);
