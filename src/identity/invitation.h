@@ -4,6 +4,7 @@
 // gets a voucher (identity/voucher.h), which all other members accept.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -62,7 +63,9 @@ class Passes {
   bool revoke(std::uint64_t id);
   // Ends the passes that one of these hosts has used. Returns the ids of those that were open.
   std::vector<std::uint64_t> end_for(const std::set<core::NodeId>& expelled);
-  void remove_expired(core::WallTime now);
+  // Removes the expired passes for whose hosts `is_listed` is true. The others stay, so that an
+  // operator can still see and revoke them.
+  void remove_expired(core::WallTime now, const std::function<bool(core::NodeId)>& is_listed);
 
   const std::map<std::uint64_t, Entry>& entries() const { return entries_; }
   core::Bytes encode() const;

@@ -219,6 +219,12 @@ void Roster::Shared::add_expulsions(const std::set<Expulsion>& more) {
   while (expulsions.size() > limits::expulsions_max) expulsions.erase(expulsions.begin());
 }
 
+std::size_t Roster::expulsion_count() const {
+  if (expulsions().size() < limits::expulsions_max) return expulsions().size();
+  const auto expelled = std::ranges::count_if(membership_history().intervals(), &stability::MembershipInterval::is_expelled);
+  return limits::expulsions_max + static_cast<std::size_t>(expelled);
+}
+
 void Roster::distrust_tokens() {
   to_change().tokens.revoke_all({});
   add_expulsion({.id = {}, .by = {}, .mark = 1});

@@ -95,6 +95,8 @@ class Roster {
   // Notes who has forgotten a node, unless that is known.
   void add_removal(const Removal& removal) { to_change().add_removals({{removal.id, removal.by}}); }
   const std::set<Expulsion>& expulsions() const { return shared_->expulsions; }
+  // Rises with each expulsion, even when expulsions() has no room for it.
+  std::size_t expulsion_count() const;
   void add_expulsion(const Expulsion& expulsion) { to_change().add_expulsions({expulsion}); }
   // A backup lacks later revocations and expulsions. So this revokes all tokens, and records the
   // expulsion of an unknown host.

@@ -164,6 +164,7 @@ class Node {
   void on(ApprovedTtls&& event) { storage_.max_ttl.set_approved(std::move(event.documents)); }
   void on(LocalCancel&& event);
   void on(LocalAdmin&& event);
+  void on(InvitationRevoked&& event) { joining_.on_invitation_revoked(std::move(event)); }
   void on(LocalForget&& event) { joining_.on_forget(event); }
   void on(LocalMeet&& event) { joining_.on_meet(event); }
   void on(LocalLeave&& event) { handover_.on_leave(event); }

@@ -150,6 +150,18 @@ def moved_twice(a, b, c, d):
     assert not c.is_ready()
 
 
+def unlinked(a, b, *_):
+    """a host that has used an invitation, but has not linked, stays out after the revocation"""
+    line = a.start().wait_ready().invitation()
+    b.start().wait_ready()
+    a.cluster.partition([a.name], [b.name])  # A join dials from 127.0.0.1, and so gets through.
+    contains(b.cli("redis", "STARLING", "JOIN", line, check=True).stdout, "has accepted this node")
+    contains(a.cli("invite", "--revoke", line, check=True).stdout, "are forgotten (1)")
+    a.cluster.heal()
+    await_log(b, "it says that this node was forgotten")
+    equal(a.status()["roster_members"], 1)
+
+
 def false_seed(a, b, c, d):
     """a member that has missed an expulsion does not enable the expelled host to answer for a new token"""
     form(a, b, c)
@@ -219,7 +231,8 @@ def lost_founder(a, b, c, _):
         node.wait_ready(60)
 
 
-for case in (thief_leaves, thief_stays, rejoined, copied, moved, moved_twice, false_seed, restored, rotation, replaced, lost_founder):
+for case in (thief_leaves, thief_stays, rejoined, copied, moved, moved_twice, unlinked, false_seed,
+             restored, rotation, replaced, lost_founder):
     if sys.argv[1:] and case.__name__ not in sys.argv:
         continue
     with tempfile.TemporaryDirectory(prefix="starling-") as folder:

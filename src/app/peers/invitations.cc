@@ -21,7 +21,13 @@ constexpr std::size_t addresses_max = 4;
 // Each member can have one of its own.
 constexpr std::size_t invitations_max = core::limits::roster_members_max;
 
-std::string state_of(const Passes::Entry& entry) {
+// Holds a copy, for the worker.
+auto is_listed_in(const membership::Roster& roster) {
+  return [history = roster.membership_history()](core::NodeId id) { return history.find(id) != nullptr; };
+}
+
+std::string state_of(const Passes::Entry& entry, core::WallTime now) {
+  if (entry.state == Passes::State::open && entry.until < now) return "expired";
   if (entry.state == Passes::State::open) return entry.uses_left > 0 ? "open" : "used";
   return entry.state == Passes::State::revoked ? "revoked" : "ended by expulsion";
 }
@@ -79,8 +85,8 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
   addresses.resize(std::min(addresses.size(), addresses_max));
   identity::Invitation invitation{
       merkle::DigestKey{ours_.secret}.cluster_id(), ours_.key.hash(), {}, std::move(addresses)};
-  auto step = [invitation, uses, valid_for, now = now_()](Passes& passes) mutable -> Outcome {
-    passes.remove_expired(now);
+  auto step = [invitation, uses, valid_for, now = now_(), is_listed = is_listed_in(roster_)](Passes& passes) mutable -> Outcome {
+    passes.remove_expired(now, is_listed);
     if (passes.entries().size() >= invitations_max) {
       return core::fail(core::Errc::over_limit,
                         "this node has too many invitations; starling rotate-key ends them all");
@@ -94,11 +100,11 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
 void Invitations::list(Done done) {
   std::map<core::NodeId, std::string> names;
   for (const auto& [id, member] : roster_.contacts()) names.emplace(id, member.name);
-  auto step = [names = std::move(names), now = now_()](Passes& passes) -> Outcome {
+  auto step = [names = std::move(names), now = now_(), is_listed = is_listed_in(roster_)](Passes& passes) -> Outcome {
     std::vector<views::InvitationRow> rows;
     for (const auto& [id, entry] : passes.entries()) {
-      if (entry.until < now) continue;
-      rows.push_back({id, state_of(entry), entry.until, entry.uses_left});
+      if (entry.until < now && std::ranges::all_of(entry.hosts, is_listed)) continue;
+      rows.push_back({id, state_of(entry, now), entry.until, entry.uses_left});
       for (const auto host : entry.hosts) {
         rows.back().hosts.push_back(names.contains(host) ? names.at(host) : core::to_text(host));
       }
@@ -109,20 +115,25 @@ void Invitations::list(Done done) {
   run(std::move(step), std::move(done));
 }
 
-void Invitations::revoke(std::uint64_t id, Done done) {
-  const auto step = [id](Passes& passes) -> Outcome {
-    const auto name = "invitation " + core::to_hex(id);
-    if (passes.revoke(id))
-      return "the " + name + " is revoked; hosts that have used it stay members";
-    return core::fail(core::Errc::refused,
-                      "this node has no " + name + ": revoke it on the member that made it");
+void Invitations::revoke(std::uint64_t id, std::move_only_function<void(Users)> done) {
+  const auto hosts = std::make_shared<std::vector<core::NodeId>>();  // Filled by the worker.
+  const auto step = [id, hosts](Passes& passes) -> Outcome {
+    if (!passes.revoke(id)) {
+      return core::fail(core::Errc::refused, "this node has no invitation " + core::to_hex(id) + ": revoke it on the member that made it");
+    }
+    const auto& users = passes.entries().at(id).hosts;
+    hosts->assign(users.begin(), users.end());
+    return {};
   };
-  run(step, std::move(done));
+  run(step, [hosts, done = std::move(done)](Outcome outcome) mutable {
+    if (!outcome) return done(std::unexpected(outcome.error()));
+    done(*hosts);
+  });
 }
 
 void Invitations::admit(core::Bytes pass, core::Bytes joiner_key, Done done) {
   auto step = [pass = std::move(pass), joiner_key = std::move(joiner_key), key = ours_.key,
-               id = ours_.id, expulsions = roster_.expulsions().size(),
+               id = ours_.id, expulsions = roster_.expulsion_count(),
                now = now_()](Passes& passes) -> Outcome {
     if (auto fine = passes.use(pass, joiner_key, now); !fine) return std::unexpected(fine.error());
     return identity::make_voucher(key,

@@ -31,9 +31,11 @@ class Invitations {
   // Answers with the line for `starling join`. `addresses`: where a host may reach this node.
   void make(std::uint16_t uses, std::chrono::seconds valid_for, std::vector<std::string> addresses,
             Done done);
-  // Answers with JSON: the invitations that have not expired.
+  // Answers with JSON: the invitations that have not expired, or whose hosts have yet to link.
   void list(Done done);
-  void revoke(std::uint64_t id, Done done);
+  // Answers with the hosts that have used the invitation. Their vouchers are still valid.
+  using Users = core::Result<std::vector<core::NodeId>>;
+  void revoke(std::uint64_t id, std::move_only_function<void(Users)> done);
   // Uses a pass for the host with this key, and answers with a voucher.
   void admit(core::Bytes pass, core::Bytes joiner_key, Done done);
   void on_roster_changed();

@@ -68,7 +68,7 @@ SecurePeers::SecurePeers(net::EventLoop& loop, Credentials credentials, std::str
                     },
                 .answer_token = std::bind_front(&SecurePeers::answer_token, this),
                 .is_revoked = std::bind_front(&SecurePeers::is_revoked, this),
-                .expulsions = [this] { return node_->roster().expulsions().size(); }} {}
+                .expulsions = [this] { return node_->roster().expulsion_count(); }} {}
 
 SecurePeers::~SecurePeers() = default;
 

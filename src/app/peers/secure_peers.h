@@ -90,7 +90,8 @@ class SecurePeers {
   void join_by_token(const std::string& address, const wire::Hello& self, const core::Prng& prng,
                      Joining done);
   // Whether the inviter is in this node's roster, or has signed with this node's token. Its answer
-  // alone proves less: any host that has seen a roster with that token can make it.
+  // alone proves less: any host that has seen a roster with that token can make it. After an
+  // expulsion, the token must also be valid in this node's roster.
   bool recognises_inviter(const Joined& joined) const;
   // Lets a recognised inviter link without a voucher, until this node's roster changes. A node that
   // was away for long may know neither the present members nor those that have vouched for them.

@@ -172,6 +172,14 @@ struct LoadMeasured {
   bool has_clients;
 };
 
+// An operator has revoked an invitation that these hosts had used. The node forgets those that are
+// not in its roster yet, which ends their vouchers. Answered by AdminResult.
+struct InvitationRevoked {
+  ReplyTo reply_to;
+  std::uint64_t invitation = 0;
+  std::vector<core::NodeId> hosts;
+};
+
 // Whether the operating system reports the wall clock as synchronised; false if that is unknown.
 // The daemon delivers this about once a second.
 struct WallClockChecked {
@@ -210,7 +218,7 @@ using Event =
                  PeerRefused, CopyFound, LinkDown, LinkEnded, LinkMoved, FrameReceived, LinkDrained,
                  LinkMeasured, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
                  LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalAwait,
-                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, LocalLeave,
+                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, InvitationRevoked, LocalLeave,
                  LocalToken, LocalMeet, LocalFollowClock, WallClockChecked, Welcomed, KeyRotated,
                  LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish,
                  Listen, LocalPast, HistoryRules, ApprovedTtls>;

@@ -58,6 +58,7 @@ class Joining {
   void on_other_roster(core::NodeId peer);
   // Commands of an operator. Answered by AdminResult when they are carried out.
   void on_forget(const LocalForget& request);
+  void on_invitation_revoked(InvitationRevoked&& event);
   // Removes other members from the roster, ends their links, and logs that. An id that is removed
   // already only gets the stricter reason. The change is durable with this turn's batch. Fails and
   // changes nothing if the list of forgotten ids has no room.

@@ -260,6 +260,38 @@ TEST_CASE("a returning host recognises an unknown inviter only by its signature 
   CHECK(inviter.peers->recognises_inviter(by_roster));  // Its roster has that key.
 }
 
+TEST_CASE("after an expulsion, a token that is only in the settings proves no inviter") {
+  Host thief;
+  REQUIRE(thief.change(Act::add));
+  const auto key = key_of(host_key);
+  membership::Roster roster{membership::Contact{.id = key.id(), .key = key.hash()}};
+  roster.add_expulsion({{7}, key.id(), 1});
+  node::Persisted persisted;
+  persisted.roster = roster.encode();
+  Host host{persisted, host_key};
+  const SecurePeers::Joined joined{key.hash(), thief.answer_to(host_key, proof_of(host.token)), thief.address, key_of(0).hash()};
+  CHECK_FALSE(host.peers->recognises_inviter(joined));
+  REQUIRE(host.change(Act::add));
+  CHECK(host.peers->recognises_inviter(joined));
+}
+
+TEST_CASE("an expulsion ends unused vouchers although forged ones have filled the list") {
+  constexpr auto full = membership::limits::expulsions_max;
+  const auto key = key_of(0);
+  membership::Roster roster{membership::Contact{.id = key.id(), .key = key.hash()}};
+  for (std::uint64_t mark = 0; mark <= full; ++mark) roster.add_expulsion({{7}, key.id(), mark});
+  auto history = roster.membership_history();
+  history.forget({7}, {}, stability::RemovalReason::expelled);
+  REQUIRE(roster.follow(history));
+  node::Persisted persisted;
+  persisted.roster = roster.encode();
+  for (const auto count : {full, full + 1}) {
+    Host member{persisted};
+    const auto voucher = identity::make_voucher(key, {VoucherKind::invitation, key.id(), key_of(host_key).hash(), count});
+    CHECK(member.links_with(*voucher) == (count > full));
+  }
+}
+
 TEST_CASE("a wrong token gets no proof, no report and no roster") {
   Host member;
   REQUIRE(member.change(Act::add));
