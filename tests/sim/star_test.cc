@@ -6,6 +6,7 @@
 #include <chrono>
 #include <format>
 #include <ranges>
+#include <set>
 
 #include "core/key.h"
 #include "node/limits.h"
@@ -260,6 +261,42 @@ TEST_CASE_FIXTURE(Star, "a shop that dies while its office is away is found dead
   fleet.run_for(1min);
   fleet.start(0);
   CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 3min));
+}
+
+TEST_CASE("a shop that dies with both its offices is found dead by offices that never met it") {
+  constexpr std::size_t offices = 12, shop = 15;
+  Fleet fleet{{.hosts = shop + 1, .offices = offices}};
+  fleet.found(shop);
+  fleet.run_for(3min);
+  fleet.invite(shop);
+  const auto members_of = [&](std::size_t host) { return fleet.host(host).status()->members; };
+  std::set<core::NodeId> met;
+  fleet.run_for(1s);
+  fleet.run_until([&] {
+    for (const auto& member : members_of(shop)) {
+      if (member.is_linked) met.insert(member.id);
+    }
+    return false;
+  }, 3min);
+  std::size_t left = offices;
+  for (std::size_t office = 0; office < offices; ++office) {
+    if (!met.contains(fleet.host(office).id())) continue;
+    fleet.lose_power(office);
+    --left;
+  }
+  REQUIRE(left > node::limits::spoke_links);
+  fleet.lose_power(shop);
+  CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive(); }, 4min));
+}
+
+TEST_CASE("a new host that fails its first dial test becomes a hub soon, also on a metered link") {
+  Fleet fleet{{.hosts = 3, .offices = 1, .is_metered = true}};
+  fleet.found(3);
+  fleet.run_for(5s);
+  const auto role = [&] { return fleet.host(2).status()->members.front().role; };
+  REQUIRE(fleet.run_until([&] { return role() == Role::spoke; }, 2min));
+  fleet.network().open_in(2);
+  CHECK(fleet.run_until([&] { return role() == Role::hub; }, 2min));
 }
 
 TEST_CASE_FIXTURE(Star, "a host that dies with its only neighbour is found dead") {

@@ -44,11 +44,12 @@ void DialTests::on_message(core::NodeId peer, DialTest test) {
     can_dial_us_[peer] = test.has_passed;
     may_ask_at_ = {};
     if (test.has_passed) return;
-    const bool is_in_doubt = !shared_.links.is_metered(peer) || members_.self().role == Role::hub ||
+    // A first failure may be due to a DNS name that is still new.
+    is_failure_in_doubt_ = members_.self().role != Role::spoke ||
                              std::ranges::contains(std::views::values(can_dial_us_), true);
     const core::Duration most = limits::futile_dial_pause;
-    repeat_pause_ = is_in_doubt ? std::clamp(4 * repeat_pause_, test_repeated_least, most) : most;
-    repeat_at_ = instant() + repeat_pause_;
+    repeat_pause_ = std::clamp(4 * repeat_pause_, test_repeated_least, most);
+    failed_at_ = instant();
   } else if (!attempts_.contains(peer)) {
     std::set addresses{member->address, shared_.links.met_at(peer)};
     std::erase_if(addresses, [](const auto& one) { return !membership::has_host(one); });
@@ -71,7 +72,7 @@ void DialTests::on_link_down(core::NodeId peer) {
 
 void DialTests::on_address_changed() {
   can_dial_us_.clear();
-  repeat_at_ = {};
+  failed_at_.reset();
   repeat_pause_ = {};
 }
 
@@ -146,7 +147,10 @@ void DialTests::ask() {
 }
 
 bool DialTests::needs_test(core::NodeId peer) const {
-  const bool is_due = instant() >= repeat_at_;
+  // The link of an overloaded host seems metered at first, so the pause is chosen only now.
+  const bool is_futile = !is_failure_in_doubt_ && shared_.links.is_metered(peer);
+  const auto pause = is_futile ? core::Duration{limits::futile_dial_pause} : repeat_pause_;
+  const bool is_due = !failed_at_ || instant() >= *failed_at_ + pause;
   if (const auto result = can_dial_us_.find(peer); result != can_dial_us_.end()) {
     return !result->second && is_due;
   }

@@ -70,7 +70,8 @@ class DialTests {
   std::map<core::NodeId, Attempt> attempts_;
   std::map<core::NodeId, bool> can_dial_us_;  // For linked peers.
   core::Instant may_ask_at_{};
-  core::Instant repeat_at_{};
+  std::optional<core::Instant> failed_at_;  // The last test of this node that has failed.
+  bool is_failure_in_doubt_ = false;
   core::Duration repeat_pause_{};
 };
 

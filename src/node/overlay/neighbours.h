@@ -150,6 +150,7 @@ class Neighbours {
   bool is_worth_dialling(core::NodeId id) const;
   core::Duration skip_time_of(core::NodeId id) const;
   void save_reached();
+  bool would_be_chosen_by(core::NodeId spoke) const;
   void suspect_unwatched(membership::Effects& effects);
 
   Shared& shared_;
