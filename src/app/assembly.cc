@@ -483,7 +483,8 @@ void Assembly::Inside::housekeep() {
   if (shutdown->has_begun()) return;
   log.on_time(loop.now());
   const auto error_bound = net::wall_clock_error_bound();
-  driver->deliver(node::WallClockChecked{error_bound.has_value(), error_bound.value_or(core::Duration{})});
+  driver->deliver(
+      node::WallClockChecked{error_bound.has_value(), error_bound.value_or(core::Duration{})});
   disk->probe();
   if (address.refresh()) announce_address();
   if (data_dir.copy_identity(node->roster(), *workers))

@@ -71,10 +71,11 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::InvitationRe
   auto& invitations = parts_.secure_peers.invitations();
   if (request.act == Act::list) return invitations.list(done);
   if (request.act == Act::revoke) {
-    return invitations.revoke(request.id, [this, answer, done, id = request.id](Invitations::Users hosts) {
-      if (!hosts) return done(std::unexpected(hosts.error()));
-      parts_.driver.deliver(node::InvitationRevoked{{{}, answer}, id, *std::move(hosts)});
-    });
+    return invitations.revoke(
+        request.id, [this, answer, done, id = request.id](Invitations::Users hosts) {
+          if (!hosts) return done(std::unexpected(hosts.error()));
+          parts_.driver.deliver(node::InvitationRevoked{{{}, answer}, id, *std::move(hosts)});
+        });
   }
   // The invited host would wait for ever for a member that is ready.
   if (auto fine = parts_.secure_peers.check_in_cluster(); !fine)

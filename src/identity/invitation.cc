@@ -187,8 +187,11 @@ std::vector<std::uint64_t> Passes::end_for(const std::set<core::NodeId>& expelle
   return ended;
 }
 
-void Passes::remove_expired(core::WallTime now, const std::function<bool(core::NodeId)>& is_listed) {
-  std::erase_if(entries_, [&](const auto& entry) { return entry.second.until < now && std::ranges::all_of(entry.second.hosts, is_listed); });
+void Passes::remove_expired(core::WallTime now,
+                            const std::function<bool(core::NodeId)>& is_listed) {
+  std::erase_if(entries_, [&](const auto& entry) {
+    return entry.second.until < now && std::ranges::all_of(entry.second.hosts, is_listed);
+  });
 }
 
 }

@@ -62,17 +62,18 @@ enum class VoucherVerdict : std::uint8_t {
   admits,         // The bearer is a new member, and this is its first key.
   changes_key,    // The bearer is a member, and this is its next key.
   needs_earlier,  // A change of key or id. It counts if another voucher proves the signer's key.
-  removed,  // A new id for the store of a removed member.
+  removed,        // A new id for the store of a removed member.
 };
 VoucherVerdict judge(const VoucherTerms& voucher, Bearer bearer, const VoucherFacts& facts);
 
 struct ProvedKeys {
   std::vector<core::Bytes> keys{};  // Oldest first. Empty: the chain proves nothing.
   core::NodeId inviter{};           // Zero if the roster has the oldest key.
-  bool is_removed = false;  // The chain claims a former id that was removed.
+  bool is_removed = false;          // The chain claims a former id that was removed.
 };
 // Follows a chain back from the bearer's present `key` to a key that the roster has, or to its
-// admission. The bearer may have changed its key or id several times since this node last heard of it.
+// admission. The bearer may have changed its key or id several times since this node last heard of
+// it.
 ProvedKeys follow_vouchers(core::BytesView chain, const core::Bytes& key, Bearer bearer,
                            const std::function<VoucherFacts(const Voucher&)>& facts_of);
 

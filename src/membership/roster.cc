@@ -221,7 +221,8 @@ void Roster::Shared::add_expulsions(const std::set<Expulsion>& more) {
 
 std::size_t Roster::expulsion_count() const {
   if (expulsions().size() < limits::expulsions_max) return expulsions().size();
-  const auto expelled = std::ranges::count_if(membership_history().intervals(), &stability::MembershipInterval::is_expelled);
+  const auto expelled = std::ranges::count_if(membership_history().intervals(),
+                                              &stability::MembershipInterval::is_expelled);
   return limits::expulsions_max + static_cast<std::size_t>(expelled);
 }
 

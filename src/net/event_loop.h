@@ -22,7 +22,8 @@ namespace starling::net {
 
 // The monotonic time, including the time that the host has spent suspended.
 core::Instant read_instant();
-// The kernel's bound on the error of the wall clock. None unless NTP or the like has synchronised it.
+// The kernel's bound on the error of the wall clock. None unless NTP or the like has synchronised
+// it.
 std::optional<core::Duration> wall_clock_error_bound();
 
 class EventLoop {

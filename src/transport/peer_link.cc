@@ -492,12 +492,11 @@ bool PeerLink::is_vouched_for(PeerTrust trust) {
   if (trust == PeerTrust::member || trust == PeerTrust::forgotten) return false;
   const auto facts_of = [&security = terms_.security](const identity::Voucher& voucher) {
     const auto signer = security.trust_of(voucher.signer, voucher.signer_key);
-    return identity::VoucherFacts{
-        .is_signer_member = signer == PeerTrust::member,
-        .expulsions = security.expulsions(),
-        .is_token_revoked = security.is_revoked(voucher.token),
- .is_signer_listed = signer != PeerTrust::stranger,
- .is_signer_removed = signer == PeerTrust::forgotten};
+    return identity::VoucherFacts{.is_signer_member = signer == PeerTrust::member,
+                                  .expulsions = security.expulsions(),
+                                  .is_token_revoked = security.is_revoked(voucher.token),
+                                  .is_signer_listed = signer != PeerTrust::stranger,
+                                  .is_signer_removed = signer == PeerTrust::forgotten};
   };
   const identity::Bearer bearer{.id = peer_.node, .is_listed = trust != PeerTrust::stranger};
   auto proved = identity::follow_vouchers(peer_.voucher, key, bearer, facts_of);

@@ -244,8 +244,8 @@ class PeerLink {
   core::NodeId inviter_;
   FrameReader reader_{core::limits::hello_bytes_max};
   bool is_former_id_removed_ = false;  // According to the peer's vouchers.
-  bool awaits_voucher_ = false;  // While confirming: the peer's key is not accepted yet.
-  bool awaits_hello_ = false;    // While confirming: `peer_` is from the last connection.
+  bool awaits_voucher_ = false;        // While confirming: the peer's key is not accepted yet.
+  bool awaits_hello_ = false;          // While confirming: `peer_` is from the last connection.
   std::unique_ptr<LinkBuffer> buffer_;
   std::uint64_t link_number_ = 0;  // The link that this connection begins.
   std::uint64_t continues_ = 0;    // The link that our hello has named; zero: none.

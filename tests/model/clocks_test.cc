@@ -33,9 +33,9 @@ struct HostClock {
 
   bool is_synchronised() const { return has_ntp && time == wall; }
   void restart() {
- is_confirmed = has_met_synchronised = false;
- agreed = {};
- }
+    is_confirmed = has_met_synchronised = false;
+    agreed = {};
+  }
   void set_date(Date date) {
     wall = date;
     advance_to(date);
@@ -54,7 +54,7 @@ struct HostClock {
                              .wall = reading_at(other.wall),
                              .is_confirmed = other.is_confirmed,
                              .is_synchronised = other.is_synchronised(),
- .has_kept_time = other.agreed[self]})) {
+                             .has_kept_time = other.agreed[self]})) {
       return;
     }
     advance_to(other.time);

@@ -98,6 +98,7 @@ void Host::skip(core::Duration time) {
   if (!is_up()) return;
   process_->timer_at.reset();
   deliver(node::TimePassed{});
+  report_wall_clock();
 }
 
 // ---- life ---------------------------------------------------------------------------------------
@@ -274,8 +275,8 @@ std::vector<core::Bytes> Host::accepted_keys(const Host& peer) const {
   const auto facts_of = [&](const identity::Voucher& voucher) {
     const auto signer = node.trust_of(voucher.signer, voucher.signer_key);
     return identity::VoucherFacts{.is_signer_member = signer == node::PeerTrust::member,
- .is_signer_listed = signer != node::PeerTrust::stranger,
- .is_signer_removed = signer == node::PeerTrust::forgotten};
+                                  .is_signer_listed = signer != node::PeerTrust::stranger,
+                                  .is_signer_removed = signer == node::PeerTrust::forgotten};
   };
   const identity::Bearer bearer{.id = peer.id(), .is_listed = trust != node::PeerTrust::stranger};
   return identity::follow_vouchers(theirs.vouchers, theirs.key.hash(), bearer, facts_of).keys;

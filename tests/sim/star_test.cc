@@ -272,12 +272,14 @@ TEST_CASE("a shop that dies with both its offices is found dead by offices that 
   const auto members_of = [&](std::size_t host) { return fleet.host(host).status()->members; };
   std::set<core::NodeId> met;
   fleet.run_for(1s);
-  fleet.run_until([&] {
-    for (const auto& member : members_of(shop)) {
-      if (member.is_linked) met.insert(member.id);
-    }
-    return false;
-  }, 3min);
+  fleet.run_until(
+      [&] {
+        for (const auto& member : members_of(shop)) {
+          if (member.is_linked) met.insert(member.id);
+        }
+        return false;
+      },
+      3min);
   std::size_t left = offices;
   for (std::size_t office = 0; office < offices; ++office) {
     if (!met.contains(fleet.host(office).id())) continue;

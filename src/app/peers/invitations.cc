@@ -23,7 +23,9 @@ constexpr std::size_t invitations_max = core::limits::roster_members_max;
 
 // Holds a copy, for the worker.
 auto is_listed_in(const membership::Roster& roster) {
-  return [history = roster.membership_history()](core::NodeId id) { return history.find(id) != nullptr; };
+  return [history = roster.membership_history()](core::NodeId id) {
+    return history.find(id) != nullptr;
+  };
 }
 
 std::string state_of(const Passes::Entry& entry, core::WallTime now) {
@@ -85,7 +87,8 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
   addresses.resize(std::min(addresses.size(), addresses_max));
   identity::Invitation invitation{
       merkle::DigestKey{ours_.secret}.cluster_id(), ours_.key.hash(), {}, std::move(addresses)};
-  auto step = [invitation, uses, valid_for, now = now_(), is_listed = is_listed_in(roster_)](Passes& passes) mutable -> Outcome {
+  auto step = [invitation, uses, valid_for, now = now_(),
+               is_listed = is_listed_in(roster_)](Passes& passes) mutable -> Outcome {
     passes.remove_expired(now, is_listed);
     if (passes.entries().size() >= invitations_max) {
       return core::fail(core::Errc::over_limit,
@@ -100,7 +103,8 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
 void Invitations::list(Done done) {
   std::map<core::NodeId, std::string> names;
   for (const auto& [id, member] : roster_.contacts()) names.emplace(id, member.name);
-  auto step = [names = std::move(names), now = now_(), is_listed = is_listed_in(roster_)](Passes& passes) -> Outcome {
+  auto step = [names = std::move(names), now = now_(),
+               is_listed = is_listed_in(roster_)](Passes& passes) -> Outcome {
     std::vector<views::InvitationRow> rows;
     for (const auto& [id, entry] : passes.entries()) {
       if (entry.until < now && std::ranges::all_of(entry.hosts, is_listed)) continue;
@@ -119,7 +123,8 @@ void Invitations::revoke(std::uint64_t id, std::move_only_function<void(Users)> 
   const auto hosts = std::make_shared<std::vector<core::NodeId>>();  // Filled by the worker.
   const auto step = [id, hosts](Passes& passes) -> Outcome {
     if (!passes.revoke(id)) {
-      return core::fail(core::Errc::refused, "this node has no invitation " + core::to_hex(id) + ": revoke it on the member that made it");
+      return core::fail(core::Errc::refused, "this node has no invitation " + core::to_hex(id) +
+                                                 ": revoke it on the member that made it");
     }
     const auto& users = passes.entries().at(id).hosts;
     hosts->assign(users.begin(), users.end());

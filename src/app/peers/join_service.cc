@@ -173,7 +173,8 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
   if (!parts_.peers.recognises_inviter(joined)) {
     return core::fail(core::Errc::refused,
                       "it does not know the node at " + joined.address +
-                          ", which does not have the same token in its settings, or that token has not been added here since the last expulsion (see starling token add)");
+                          ", which does not have the same token in its settings, or that token has "
+                          "not been added here since the last expulsion (see starling token add)");
   }
   const auto theirs = membership::Roster::decode(joined.welcome.roster);
   if (!theirs) return std::unexpected(theirs.error());

@@ -51,9 +51,11 @@ bool SecurePeers::recognises_inviter(const Joined& joined) const {
   if (node_->trust_of({}, joined.inviter_key) == node::PeerTrust::member) return true;
   // An expelled host may have received the same settings as this node.
   const auto& roster = node_->roster();
-  if (!roster.expulsions().empty() && !roster.tokens().is(token_->id(), membership::TokenState::valid)) return false;
+  if (!roster.expulsions().empty() &&
+      !roster.tokens().is(token_->id(), membership::TokenState::valid))
+    return false;
   const auto statement = inviter_statement(joined.inviter_key, joined.key);
-  return          identity::token_proved_by(joined.welcome.token_signature, statement) == token_->key_hash();
+  return identity::token_proved_by(joined.welcome.token_signature, statement) == token_->key_hash();
 }
 
 void SecurePeers::trust_inviter(const Joined& joined) {

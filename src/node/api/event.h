@@ -218,9 +218,9 @@ using Event =
                  PeerRefused, CopyFound, LinkDown, LinkEnded, LinkMoved, FrameReceived, LinkDrained,
                  LinkMeasured, Written, Synced, StoreRead, DiskMeasured, LocalCall, LocalScan,
                  LocalConflicts, LocalCompare, LocalWhy, LocalSurvey, LocalWait, LocalAwait,
-                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, InvitationRevoked, LocalLeave,
-                 LocalToken, LocalMeet, LocalFollowClock, WallClockChecked, Welcomed, KeyRotated,
-                 LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine, Publish,
-                 Listen, LocalPast, HistoryRules, ApprovedTtls>;
+                 LocalRescue, LocalVerify, LocalCancel, LocalAdmin, LocalForget, InvitationRevoked,
+                 LocalLeave, LocalToken, LocalMeet, LocalFollowClock, WallClockChecked, Welcomed,
+                 KeyRotated, LoadMeasured, ClientsHold, RepairNow, AwaitEquality, Restrict, Combine,
+                 Publish, Listen, LocalPast, HistoryRules, ApprovedTtls>;
 
 }

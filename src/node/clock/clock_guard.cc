@@ -75,7 +75,7 @@ void ClockGuard::on_heard(core::NodeId peer, core::Hlc reading, const ClockState
                                      .is_confirmed = state.is_confirmed,
                                      .is_inviter = peer == shared_.options.inviter,
                                      .is_synchronised = state.is_synchronised,
- .has_kept_time = state.has_kept_time};
+                                     .has_kept_time = state.has_kept_time};
   if (stability::follows(ours, theirs)) {
     follow(peer, reading);
     has_met_synchronised_ |= state.is_synchronised;

@@ -65,8 +65,8 @@ class ClockGuard {
   Joining& joining_;
   core::IdMap<Heard> heard_;
   std::optional<core::Now> synchronised_at_;  // The last check, if the wall clock passed it.
-  core::Duration error_bound_{};  // At that check.
-  core::Instant ntp_seen_at_{};  // The last check that has shown an update by NTP.
+  core::Duration error_bound_{};              // At that check.
+  core::Instant ntp_seen_at_{};               // The last check that has shown an update by NTP.
   std::set<core::NodeId> agreed_;  // The members that have confirmed node time since its last jump.
   bool has_met_synchronised_ = false;
   bool has_alarm_ = false;

@@ -46,7 +46,7 @@ void DialTests::on_message(core::NodeId peer, DialTest test) {
     if (test.has_passed) return;
     // A first failure may be due to a DNS name that is still new.
     is_failure_in_doubt_ = members_.self().role != Role::spoke ||
-                             std::ranges::contains(std::views::values(can_dial_us_), true);
+                           std::ranges::contains(std::views::values(can_dial_us_), true);
     const core::Duration most = limits::futile_dial_pause;
     repeat_pause_ = std::clamp(4 * repeat_pause_, test_repeated_least, most);
     failed_at_ = instant();

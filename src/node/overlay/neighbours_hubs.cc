@@ -197,12 +197,13 @@ bool Neighbours::would_be_chosen_by(core::NodeId spoke) const {
   std::vector<core::NodeId> hubs{hubs_.begin(), hubs_.end()};
   hubs.push_back(shared_.options.id);
   const auto fit = [this](core::NodeId id) { return is_gone(id) ? HubFit::is_gone : HubFit::fits; };
-  return std::ranges::any_of(membership::Rings{spoke, hubs, 1}.choose_in(0, fit),
+  return std::ranges::any_of(
+      membership::Rings{spoke, hubs, 1}.choose_in(0, fit),
       [this](const auto& hub) { return hub.id == shared_.options.id && hub.follows_gone; });
 }
 
-// A spoke may have died while its hubs were away, or with them. This hub expects those that it has met,
-// those that must move to it, and all if there are so few hubs that each spoke links to each.
+// A spoke may have died while its hubs were away, or with them. This hub expects those that it has
+// met, those that must move to it, and all if there are so few hubs that each spoke links to each.
 // In a small cluster any member without a link may have been behind a neighbour that is gone.
 void Neighbours::suspect_unwatched(membership::Effects& effects) {
   const bool is_responsible = is_large_ ? role_ == Role::hub : role_ != Role::spoke;
@@ -212,9 +213,10 @@ void Neighbours::suspect_unwatched(membership::Effects& effects) {
   const auto others =
       std::ranges::count_if(hubs_, [this](core::NodeId id) { return !is_gone(id); });
   for (const auto id : members_.alive_peers()) {
-    const bool is_expected =
-        std::cmp_less(others, limits::spoke_links) || !links_.met_at(id).empty() ||
- (std::cmp_less(others, hubs_.size()) && role_of(id) == Role::spoke && would_be_chosen_by(id));
+    const bool is_expected = std::cmp_less(others, limits::spoke_links) ||
+                             !links_.met_at(id).empty() ||
+                             (std::cmp_less(others, hubs_.size()) && role_of(id) == Role::spoke &&
+                              would_be_chosen_by(id));
     if (!links_.is_up(id) && (!is_large_ || (is_expected && role_of(id) != Role::hub)))
       watched_.emplace(id, instant());
   }

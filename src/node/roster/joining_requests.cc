@@ -222,14 +222,17 @@ void Joining::on_invitation_revoked(InvitationRevoked&& event) {
   auto& hosts = event.hosts;
   std::erase_if(hosts, [&](core::NodeId id) { return history.find(id) != nullptr; });
   auto text = "the invitation " + core::to_hex(event.invitation) + " is revoked; ";
-  if (hosts.empty()) return reply(event.reply_to, true, text + "hosts that have used it stay members");
+  if (hosts.empty())
+    return reply(event.reply_to, true, text + "hosts that have used it stay members");
   const auto refuse = [&](const char* why) {
     reply(event.reply_to, false, text + "hosts that have used it can still join, because " + why);
   };
-  if (!replica_.has_begun() || storage_.is_renewing()) return refuse("this node is starting: try again");
+  if (!replica_.has_begun() || storage_.is_renewing())
+    return refuse("this node is starting: try again");
   // This node has never heard of them, so no horizon has passed a record of theirs.
   for (const auto id : hosts) history.forget(id, {}, RemovalReason::forgotten);
-  if (roster.forgotten_count() + hosts.size() > membership::forgotten_max || !roster.follow(std::move(history)))
+  if (roster.forgotten_count() + hosts.size() > membership::forgotten_max ||
+      !roster.follow(std::move(history)))
     return refuse("the list of forgotten ids is full: run starling rotate-key");
 
   // Every check has passed. From here on nothing can fail.

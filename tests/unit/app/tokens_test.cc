@@ -269,7 +269,8 @@ TEST_CASE("after an expulsion, a token that is only in the settings proves no in
   node::Persisted persisted;
   persisted.roster = roster.encode();
   Host host{persisted, host_key};
-  const SecurePeers::Joined joined{key.hash(), thief.answer_to(host_key, proof_of(host.token)), thief.address, key_of(0).hash()};
+  const SecurePeers::Joined joined{key.hash(), thief.answer_to(host_key, proof_of(host.token)),
+                                   thief.address, key_of(0).hash()};
   CHECK_FALSE(host.peers->recognises_inviter(joined));
   REQUIRE(host.change(Act::add));
   CHECK(host.peers->recognises_inviter(joined));
@@ -287,7 +288,8 @@ TEST_CASE("an expulsion ends unused vouchers although forged ones have filled th
   persisted.roster = roster.encode();
   for (const auto count : {full, full + 1}) {
     Host member{persisted};
-    const auto voucher = identity::make_voucher(key, {VoucherKind::invitation, key.id(), key_of(host_key).hash(), count});
+    const auto voucher = identity::make_voucher(
+        key, {VoucherKind::invitation, key.id(), key_of(host_key).hash(), count});
     CHECK(member.links_with(*voucher) == (count > full));
   }
 }

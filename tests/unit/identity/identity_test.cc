@@ -277,8 +277,8 @@ TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else"
   struct Chain {
     core::Bytes vouchers;
     core::Bytes key;
-    bool admits;       // As the new id of `first`.
-    bool changes_key;  // Of `root`.
+    bool admits;            // As the new id of `first`.
+    bool changes_key;       // Of `root`.
     core::NodeId former{};  // If set, the chain proves the id of `second` as the next one of this.
   };
   std::vector<Chain> chains;
@@ -295,7 +295,8 @@ TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else"
           chains.push_back({make_voucher(first, {next, id, second}).value() + voucher, second,
                             next == key_change && id == first.id() && kind != key_change,
                             next == key_change && id == root.id() && kind == key_change});
-          if (next == new_id && id == (kind == key_change ? root : first).id()) chains.back().former = id;
+          if (next == new_id && id == (kind == key_change ? root : first).id())
+            chains.back().former = id;
         }
       }
     }
@@ -328,10 +329,12 @@ TEST_CASE("vouchers prove a new id or their signer's next key, and nothing else"
 
 TEST_CASE("a first key that was replaced proves no new id") {
   const auto next = sha256("next");
-  const auto chain = *make_voucher(key_b(), {VoucherKind::new_id, key_b().id(), next}) +
-                     *make_voucher(key_a(), {VoucherKind::invitation, key_a().id(), key_b().hash()});
+  const auto chain =
+      *make_voucher(key_b(), {VoucherKind::new_id, key_b().id(), next}) +
+      *make_voucher(key_a(), {VoucherKind::invitation, key_a().id(), key_b().hash()});
   const auto facts_of = [](const Voucher& voucher) {
-    return VoucherFacts{.is_signer_member = voucher.signer == key_a().id(), .is_signer_listed = true};
+    return VoucherFacts{.is_signer_member = voucher.signer == key_a().id(),
+                        .is_signer_listed = true};
   };
   CHECK(follow_vouchers(chain, next, {id_of_key(next)}, facts_of).keys.empty());
 }
