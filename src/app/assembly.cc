@@ -77,6 +77,7 @@ struct Assembly::Inside final : resp::World {
     return node->run(call, loop.now());
   }
   bool is_loading() const override { return node->is_loading(); }
+  std::vector<policy::PopRights> pop_rights_of_others() const override;
   bool has_caught_up() const override {
     return node->has_caught_up() && !secure_peers->credentials().restored_from;
   }
@@ -538,6 +539,18 @@ node::Status Assembly::Inside::status() const {
   auto status = node->status(loop.now());
   status.join_obstacle = seeds->obstacle();
   return status;
+}
+
+std::vector<policy::PopRights> Assembly::Inside::pop_rights_of_others() const {
+  std::vector<policy::PopRights> rights;
+  const auto& published = rules->documents().pops;
+  if (published.empty()) return rights;
+  const auto members = status().members;
+  for (const auto& member : members) {
+    if (member.is_in_roster && !member.is_self && published.contains(member.id))
+      rights.push_back(published.at(member.id));
+  }
+  return rights;
 }
 
 views::Measurements Assembly::Inside::measure() const {

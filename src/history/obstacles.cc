@@ -72,6 +72,7 @@ std::optional<Obstacle> obstacle_to(const Query& query, const Circumstances& nod
   Needs needs{.all_seconds = true, .writers = selection.by};
   if (selection.by == std::vector{node.self}) needs.writers.reset();
   const auto at_end = judge(selection.until, needs, node, reach);
+  if (needs.writers) needs.writers->clear();  // Any member may have written the earlier values.
   needs.all_seconds = !query.selection.by.empty();
   auto at_begin = judge(selection.since, needs, node, reach);
   if (at_begin && at_begin->kind == Obstacle::Kind::beyond_reach && needs.all_seconds) {

@@ -38,7 +38,8 @@ struct Cursor {
     if (query.cursor.starts_with('\0') && query.cursor.size() > sizeof progress) {
       std::memcpy(static_cast<void*>(&cursor.progress), query.cursor.data() + 1, sizeof progress);
       cursor.position.erase(0, 1 + sizeof progress);
-      if (!core::is_encoded_key(cursor.base())) return std::nullopt;
+      if (!core::is_encoded_key(cursor.base()) || !cursor.progress.survey.is_valid())
+        return std::nullopt;
     }
     return query.range.contains(cursor.position) ? std::optional{cursor} : std::nullopt;
   }
@@ -47,7 +48,7 @@ struct Cursor {
 // The undo turns one type of collection into another.
 bool changes_type(const KeySurvey& survey) {
   const auto now = survey.now.type();
-  const auto wanted = survey.wanted.type();
+  const auto wanted = survey.wanted;
   return now != wanted && std::min(now, wanted) > types::Type::string;
 }
 
@@ -127,12 +128,12 @@ class PageReader {
       list_changes(part, query_.selection, terms_.node, page_.changes);
     } else if (pass == 0) {
       survey_key(part, terms_, survey);
-      return !is_undo || survey.first_selected != core::Hlc{};
+      return !is_undo || survey.is_selected;
     } else if (!is_undo) {
       add_state(part, survey.then);
     } else if (pass == 1) {
-      find_wanted_type(part, terms_, survey);
-      const bool is_created = survey.wanted.type() == types::Type::none &&
+      survey_result(part, terms_, survey);
+      const bool is_created = survey.wanted == types::Type::none &&
                               survey.then.type() == types::Type::none &&
                               survey.now.type() != types::Type::none;
       return !is_created || !query_.keeps_created;
@@ -142,9 +143,8 @@ class PageReader {
       // The elements of other types leave in a pass of their own. A key that had two types between
       // two pages would count as a conflict.
       const bool clears = pass == 2;
-      std::erase_if(part.elements, [&](const Item& one) {
-        return (one.type() == survey.wanted.type()) == clears;
-      });
+      std::erase_if(part.elements,
+                    [&](const Item& one) { return (one.type() == survey.wanted) == clears; });
       auto& plan = add_plan(part, survey, cursor);
       if (!clears) return false;
       plan.is_last = plan.ends_string = false;
@@ -221,12 +221,8 @@ core::Result<Page> read_page(const ports::Snapshot& store, const Query& query,
                              const ports::Dropped& dropped) {
   const auto now = core::cut_of(node.now);
   Page page;
-  const UndoTerms terms{node,
-                        query.widened(),
-                        obstacle_to(query, node, node.ledger.reach(dropped, now)).has_value(),
-                        query.keeps_created,
-                        query.is_partial,
-                        query.restores_popped};
+  const UndoTerms terms{node, query,
+                        obstacle_to(query, node, node.ledger.reach(dropped, now)).has_value()};
   Scanner scanner{store, query, node};
   PageReader reader{scanner, query, terms, page};
   cursor.progress.base_bytes == 0 ? reader.read_keys(cursor.position) : reader.read_part(cursor);

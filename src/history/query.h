@@ -2,6 +2,7 @@
 // The questions that the history answers, page by page, and their answers.
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -42,12 +43,14 @@ struct Query {
   std::optional<core::Cut> even_changed_until{};
   // Undo: if the history is incomplete, restores what is kept, but deletes nothing and leaves
   // numbers alone.
-  // If load has thinned out the versions of a deleted item, takes back only its delete.
   bool is_partial = false;
   core::Bytes cursor{};        // Empty, or from an earlier page of the same query.
   bool keeps_created = false;  // Undo: removes no key or element that the selection has created.
   // Undo: also restores the items of lists that were removed one by one. They may be finished jobs.
   bool restores_popped = false;
+  // Undo: whether only another member may pop from this encoded key. This node then restores no
+  // list there, because it may not have heard of a finished job. May be empty; runs on a worker.
+  std::function<bool(core::BytesView)> is_popped_elsewhere{};
 
   Selection widened() const {
     return even_changed_until ? Selection{selection.since, *even_changed_until} : selection;
@@ -149,10 +152,12 @@ struct Restore {
 
 // What has happened to a key, and so what an undo does.
 enum class Outcome : std::uint8_t {
-  unchanged,      // It holds the result already.
-  spared,         // Likewise, but for new elements: see Query::keeps_created.
-  popped,         // Likewise, but for removed items: see Query::restores_popped.
-  changed_since,  // It stays: changes that are not selected have replaced the selected ones.
+  unchanged,         // It holds the result already.
+  spared,            // Likewise, but for new elements: see Query::keeps_created.
+  popped,            // Likewise, but for removed items: see Query::restores_popped.
+  changed_since,     // It stays: changes that are not selected have replaced the selected ones.
+  expired,           // It stays: a TTL that is not selected has passed.
+  popped_elsewhere,  // It stays: see Query::is_popped_elsewhere.
   ttl_changed,
   counted,
   overwritten,

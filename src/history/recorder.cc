@@ -6,6 +6,8 @@
 #include "core/assert.h"
 #include "core/guards.h"
 #include "types/generations.h"
+#include "types/list_position.h"
+#include "types/stream.h"
 
 namespace starling::history {
 namespace {
@@ -39,6 +41,23 @@ bool is_late_ttl(core::BytesView key, const core::RecordHead& head) {
 bool may_have_been_deleted(core::BytesView key, const core::RecordHead& head, core::Hlc purged) {
   return head.stamp.hlc <= purged && !is_delete(head) &&
          (head.made().hlc <= purged || !core::is_ttl_record(key));
+}
+
+// An undo may have restored the element that this tombstone removes, and a worker may have finished
+// it at once. Returns the time from which a further undo must find that out; none: a row shows it.
+std::optional<core::Hlc> job_known_from(core::BytesView key, const core::Stamp& before,
+                                        const core::RecordHead& after) {
+  if (!after.tombstone || !core::is_element(key)) return std::nullopt;
+  const auto split = core::split_element(key);
+  if (split.kind == core::Kind::member || split.kind == core::Kind::scored) {
+    if (core::cut_of(before.hlc) == core::cut_of(after.stamp.hlc)) return before.hlc;
+  } else if (split.kind == core::Kind::item || split.kind == core::Kind::entry) {
+    const auto name = core::unescape(split.escaped);
+    const auto added = split.kind == core::Kind::item ? types::stamp_of_position(name)
+                                                      : types::entry_of_name(name);
+    if (added && *added < after.stamp && *added != before) return added->hlc;
+  }
+  return std::nullopt;
 }
 
 // The value of a share changes under one stamp.
@@ -111,6 +130,8 @@ void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
     keep_until_now({key, {{after.stamp}}, 0, false}, Ending::damaged);
   }
   if (!is_found && is_late_ttl(key, after)) keep_trace(key, after);
+  if (const auto from = job_known_from(key, head.stamp, after); from && has_history(key))
+    return keep({key, {after}, 0, false}, Ending::trace, {}, *from, std::max(now_, horizon_));
   // A delete that finds no value concerns elements or shares.
   if (after.tombstone && (!is_found || head.tombstone) && !core::is_ttl_record(key))
     keep_trace(key, after);

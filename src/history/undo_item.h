@@ -1,9 +1,8 @@
 #pragma once
-// Computes what one string or element would hold without the selected changes, and the write that
-// gets it there: README.md, "Undo".
+// Finds the version that an undo gives back to one string or element, and the write that does so:
+// README.md, "Undo".
 
 #include <optional>
-#include <vector>
 
 #include "history/item.h"
 
@@ -12,59 +11,48 @@ namespace starling::history {
 // The same for all keys of an undo.
 struct UndoTerms {
   const Circumstances& node;
-  Selection selection;
+  const Query& query;
   bool is_incomplete;  // An obstacle concerns all keys: see Query::is_partial.
-  bool keeps_created;
-  bool is_partial;
-  bool restores_popped = false;
+  Selection selection = query.widened();
 
   core::Hlc since() const { return core::end_of(selection.since); }
   bool selects(const Version& version) const {
     return selection.has(version.head.stamp) || selection.has(version.head.amended);
   }
-  // The largest version that is not selected.
-  const Version* staying(const Place& place) const {
-    return place.last([this](const Version& one) { return !selects(one); });
-  }
 };
 
-// A command that has set or removed a TTL.
-struct TtlCommand {
-  core::Hlc at;
-  std::uint64_t end_ms;
-  bool is_selected = false;
-  bool is_creation = false;  // The creation of the key has removed an old TTL.
-  bool prolongs = false;     // It has replaced a TTL that was running, and is not selected.
+// The latest expiries among the values and increments that a key or field has after the undo.
+struct Expiries {
+  static constexpr std::uint64_t none = 1;  // Earlier than any real expiry.
+
+  std::uint64_t of_all = none;
+  std::uint64_t of_old = none;   // Their generation began before the selection.
+  std::uint64_t of_live = none;  // Clients read them now.
+
+  void add(const Expiries& other);
+  // The one TTL that they all get. `later`: from later_ttl(). If that has ended the key or field,
+  // the result has passed.
+  std::uint64_t common(const Version* later, std::uint64_t now_ms) const;
 };
 
-// Appends the commands after `start` that have written this TTL record.
-void add_ttl_commands(const Place& place, core::Hlc start, const Selection& selection,
-                      std::vector<TtlCommand>& commands);
-
-// The TTL of a key or field on a server that gets only some commands.
-struct Lifetime {
-  std::uint64_t end_ms = 0;
-  core::Hlc expired_at{};  // All that was written before has expired.
-
-  // Replays the commands that `count`, in the order of their times, and then lets the time pass.
-  void replay(std::vector<TtlCommand> commands, const Circumstances& node,
-              core::FunctionRef<bool(const TtlCommand&)> count);
-};
+// The last change of the TTL of this key or field, if that is an EXPIRE or PERSIST which was made
+// after `since` and is not selected. Otherwise null. `type`: of the data under the TTL.
+const Version* later_ttl(const Item& owner, types::Type type, const UndoTerms& terms);
 
 struct ItemPlan {
+  Outcome outcome = Outcome::unchanged;
+  std::optional<Value> present{};
   std::optional<Value> wanted{};
-  core::Stamp newest{};  // The last write or increment that stays.
-  Restore restore{};
+  std::optional<Restore> restore{};  // None: the item stays, and `wanted` is `present`.
   std::uint64_t valid_until_ms = 0;
-  bool has_increments = false;  // Selected ones, which `wanted` leaves out.
-  bool is_unknown = false;
-  bool stays_popped = false;  // See Query::restores_popped.
-  bool must_stay = false;     // Others have changed it in a way that cannot be told apart.
+
+  // Of an element: what it shows about the TTL of its key.
+  Expiries key_expiries{};
+  bool has_wrong_key_ttl = false;     // A selected command has changed it.
+  bool has_outlived_key_ttl = false;  // The earlier TTL has passed, but the last one has not.
 };
 
-// `string`: that item of the same key. `collection`: the lifetime of the key's elements without the
-// selected changes; none if these have not affected it.
-ItemPlan plan_item(const Item& string, const Item& item, const std::optional<Lifetime>& collection,
-                   const UndoTerms& terms);
+// `string`: that item of the same key.
+ItemPlan plan_item(const Item& string, const Item& item, const UndoTerms& terms);
 
 }

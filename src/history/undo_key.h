@@ -1,6 +1,6 @@
 #pragma once
-// Plans the undo of one key, in three passes over its parts: what it was and is, which type it
-// would have without the selected changes, and the writes.
+// Plans the undo of one key, in three passes over its parts: what it was and is, which type and TTL
+// it gets, and the writes.
 
 #include "history/undo_item.h"
 
@@ -10,14 +10,24 @@ namespace starling::history {
 struct KeySurvey {
   KeySummary then{};
   KeySummary now{};
-  core::Hlc first_selected{};  // Zero: the key is not selected.
   core::Stamp newest{};
-  TypeCount wanted{};
-  std::uint64_t outcome = 0;  // The largest Outcome of an item.
+  Expiries expiries{};                       // Of the elements.
+  types::Type wanted = types::Type::none;    // The type after the undo.
+  types::Type standing = types::Type::none;  // That of the items which exist before and after it.
+  Outcome outcome = Outcome::unchanged;      // The largest one of an item.
+  std::uint8_t is_selected = 0;
+  std::uint16_t needs_ttl = 0;
+  std::uint16_t has_outlived_ttl = 0;
+
+  // A cursor comes from a client.
+  bool is_valid() const {
+    return std::max(wanted, standing) <= types::Type::stream && outcome <= Outcome::not_kept;
+  }
 };
 
+// The three passes. Each one gets all parts of the key before the next one begins.
 void survey_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey);
-void find_wanted_type(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey);
+void survey_result(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey);
 KeyPlan plan_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey);
 
 }

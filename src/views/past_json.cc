@@ -17,9 +17,10 @@ namespace {
 // In the order of the enumerators.
 constexpr std::array change_names{"written", "deleted", "deleted_with_key", "incremented",
                                   "ttl_changed"};
-constexpr std::array undo_outcome_names{"unchanged",   "spared",  "popped",      "changed_since",
-                                        "ttl_changed", "counted", "overwritten", "recreated",
-                                        "deleted",     "created", "not_kept"};
+constexpr std::array undo_outcome_names{
+    "unchanged",        "spared",      "popped",  "changed_since", "expired",
+    "popped_elsewhere", "ttl_changed", "counted", "overwritten",   "recreated",
+    "deleted",          "created",     "not_kept"};
 constexpr std::array obstacle_names{"bad_cursor",   "excluded", "future",
                                     "beyond_reach", "thinned",  "gap"};
 constexpr std::array hindrance_names{"none", "history_off", "behind", "frozen"};

@@ -119,20 +119,8 @@ constexpr Terms all_terms[] = {
      Basis::past_keys,
      "keys of which a host has taken an older record than it had purged, or one of an ended "
      "generation"},
-    {Exemption::undo_not_kept, "undo_not_kept", all_profiles, "Bounded history", 25,
-     Basis::undone_keys, "keys of an undo for which the node says so"},
-    {Exemption::undo_of_expired, "undo_of_expired", all_profiles, "Expired past", 3,
-     Basis::undone_keys,
-     "keys with a later change that was purged as expired, if it is not selected or was made under "
-     "load"},
-    {Exemption::undo_within_step, "undo_within_step", all_profiles, "History resolution", 2,
-     Basis::undone_keys,
-     "keys that a member which is not selected has changed while the step was above a second"},
-    {Exemption::undo_across_gap, "undo_across_gap", all_profiles, "Missed versions", 3,
-     Basis::undone_keys, "keys of which an undoing host with a gap lacks a version"},
-    {Exemption::undo_of_brief_write, "undo_of_brief_write", all_profiles, "History resolution", 0.2,
-     Basis::undone_keys,
-     "keys that a member which is not selected has written and deleted within one second"},
+    {Exemption::undo_not_kept, "undo_not_kept", all_profiles, "Bounded history", 3,
+     Basis::undone_keys, "keys that an undo reports as uncertain, whether they are wrong or not"},
 
     // Expected failures, with their causes.
     {Exemption::saturated_host, "saturated_host", all_profiles, "KI-51", 1, Basis::hosts,
@@ -168,7 +156,7 @@ constexpr Sample samples[] = {
     {"past cuts", 2'000},
     {"keys at past cuts", 200'000},
     {"undos", 200},
-    {"undone keys", 8'000},
+    {"keys selected for an undo", 8'000},
 };
 
 const Sample& sample_of(Basis basis) { return std::span{samples}[static_cast<std::size_t>(basis)]; }
@@ -230,9 +218,13 @@ std::string Tally::summary() const {
   for (const auto& [exemption, count] : uses_)
     (terms_of(exemption).is_bug() ? bugs : limits) += count;
   return std::format(
-      "{} past cuts and {} undos of {} keys judged, {} cases of limits, {} of known issues, {} "
+      "{} past cuts and {} undos of {} keys judged ({:.2f} % of these not kept), {} cases of "
+      "limits, {} of known issues, {} "
       "ceilings broken",
-      of(Basis::cuts), of(Basis::undos), of(Basis::undone_keys), limits, bugs, broken_ceilings());
+      of(Basis::cuts), of(Basis::undos), of(Basis::undone_keys),
+      100.0 * static_cast<double>(of(Exemption::undo_not_kept)) /
+          static_cast<double>(std::max<std::uint64_t>(of(Basis::undone_keys), 1)),
+      limits, bugs, broken_ceilings());
 }
 
 }

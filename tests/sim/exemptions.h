@@ -54,10 +54,6 @@ enum class Exemption {
   past_of_returned,
   write_before_link,
   undo_not_kept,
-  undo_of_expired,
-  undo_within_step,
-  undo_across_gap,
-  undo_of_brief_write,
   saturated_host,
 };
 

@@ -34,12 +34,6 @@ core::BytesView element_of(core::BytesView place) {
   return types::type_of(split.kind) == Type::string ? split.base : split.element;
 }
 
-Item item_at(core::BytesView place) {
-  if (!core::is_element(place)) return {};
-  const auto split = core::split_element(place);
-  return {types::type_of(split.kind), core::unescape(split.escaped)};
-}
-
 // A key of which only some versions count.
 struct Reader {
   core::BytesView key;
@@ -138,131 +132,12 @@ KeyView view_under_rule(const std::vector<const Version*>& versions, Counts coun
   return view;
 }
 
-// Without TTLs the rule has one result. TTLs that were meant for other data can pass to restored
-// ones, as the manual says. So a part must be there only if none of these TTLs has ended, and may
-// be there only if one has not.
-class UndoJudge {
- public:
-  UndoJudge(core::BytesView key, const Places& places, const UndoOrder& order, Counts stays)
-      : reader_{key, places, stays}, order_{order}, parts_{reader_.writes()} {
-    for (const auto& [place, versions] : places) {
-      if (core::is_share(place)) add_shares(versions);
-    }
-  }
+}
 
-  std::string fault_of(const KeyView& before, const KeyView& after) const {
-    std::set<Type> types;
-    std::map<Item, Writes> allowed;
-    std::map<Item, Writes> needed;
-    std::set<std::uint64_t> ends;
-    for (const auto& part : parts_) {
-      auto possible = ends_for(part);
-      if (*possible.rbegin() <= order_.now_ms) continue;
-      types.insert(part.item.type);
-      allowed[part.item] |= part.amount;
-      if (*possible.begin() > order_.now_ms) needed[part.item] |= part.amount;
-      ends.merge(possible);
-    }
-    if (types.size() > 1 && after == before) return {};
-    for (const auto& [name, amount] : after.values) {
-      const Item item{after.type, name};
-      if (!allowed.contains(item) || (amount & ~allowed[item]) != 0)
-        return "a write counts that is selected, replaced or expired";
-      if (!ends.contains(std::min(after.end_ms, after.end_of(name)))) return "its TTL is wrong";
-      needed[item] &= ~amount;
-    }
-    for (const auto& [item, amount] : needed) {
-      if (amount != 0 && (item.type == after.type || after.type == Type::none))
-        return "a write is missing that is not selected";
-    }
-    return {};
-  }
-
- private:
-  // An increment counts unless it is selected, or was replaced by the time of the last write that
-  // stays. A share begins again only after all of it was replaced.
-  void add_shares(const std::vector<const Version*>& versions) {
-    const auto element = element_of(versions.front()->place);
-    auto start = std::max({core::end_of(order_.selection.since), reader_.stamp_at(element).hlc,
-                           reader_.stamp_at(reader_.key).hlc});
-    // A call that deletes a key and writes it again takes the shares between its two stamps.
-    if (const auto* base = reader_.last(reader_.key); base != nullptr && base->head.tombstone)
-      start = std::max(start, base->head.made().hlc);
-    numbers_.insert(element);
-    Writes gone = 0;
-    std::map<core::Hlc, const Version*> sums;
-    for (const auto* one : versions) {
-      // The write that belongs to a take may have gone to a rescue list.
-      const auto& made = one->head.made();
-      const bool is_only_take =
-          one->taken == one->amount && made.hlc != one->added_at && !order_.selects(made);
-      if (made.hlc <= start || (is_only_take && one == versions.back())) gone |= one->taken;
-      if (one->head.stamp.hlc <= start) {
-        std::erase_if(sums, [&](auto& sum) { return sum.second->head.stamp != one->head.stamp; });
-      }
-      sums.emplace(one->added_at, one);
-    }
-    for (const auto& [added_at, one] : sums) {
-      const auto amount = one->amount & ~std::exchange(gone, gone | one->amount);
-      if (amount != 0 && !order_.selects({added_at, one->head.stamp.origin}))
-        parts_.push_back(reader_.increments(*one, amount, added_at));
-    }
-  }
-
-  std::set<std::uint64_t> ends_for(const Part& part) const {
-    std::set ends{part.end_ms()};
-    const bool is_number = numbers_.contains(part.element);
-    const bool is_element = part.item.type != Type::string;
-    if (part.end_ms() <= order_.since_ms && part.first.hlc <= core::end_of(order_.selection.since))
-      return ends;
-    const auto add = [&](std::uint64_t end_ms) {
-      if (end_ms > order_.since_ms) ends.insert(end_ms);
-    };
-    // A TTL in the past ends its key when it is set.
-    const auto is_after_since = [&](const core::RecordHead& head) {
-      return head.made().hlc > core::end_of(order_.selection.since);
-    };
-    // Without a selected TTL the key would have expired, and this write would have created it
-    // again.
-    const auto has_kept_alive = [&](const Version& one) {
-      return order_.selects(one) && core::is_ttl_record(one.place) && one.head.stamp < part.last;
-    };
-    if (part.end_ms() <= part.last.hlc.ms() && has_version(reader_.places, has_kept_alive))
-      add(no_end);
-    // Without a selected creation, this write would have found the key empty.
-    const auto has_created = [&](const Version& one) {
-      return has_kept_alive(one) && one.head.tombstone &&
-             one.head.kind != core::ChangeKind::write && part.first.hlc > one.head.stamp.hlc;
-    };
-    if (has_version(reader_.places, has_created)) add(no_end);
-    for (const auto& other : parts_) {
-      if (is_element && other.item.type != Type::string)
-        add(std::min(other.key_end_ms, part.own_end_ms));
-      if (other.element == part.element) add(other.end_ms());
-    }
-    for (const auto& [place, versions] : reader_.places) {
-      const bool is_record = core::is_ttl_record(place);
-      const bool is_near = element_of(place) == part.element || element_of(place) == reader_.key;
-      if (is_record ? !is_near || !(is_number || is_element) : place != part.element) continue;
-      for (const auto* one : versions) {
-        const auto& head = one->head;
-        const bool is_of_later_value = head.is_amended() && head.stamp > part.first;
-        if (is_number || ((is_record || is_of_later_value) && !order_.selects(head.made())))
-          add(std::max(end_of(head.expiry_ms), is_after_since(head) ? order_.since_ms + 1 : 0));
-      }
-    }
-    // The manual: "If one of them has ended, later elements come back without a TTL."
-    if (is_element && *ends.begin() < part.end_ms() && *ends.begin() <= part.last.hlc.ms())
-      add(no_end);
-    return ends;
-  }
-
-  Reader reader_;
-  const UndoOrder& order_;
-  std::vector<Part> parts_;
-  std::set<core::BytesView> numbers_;
-};
-
+Item item_at(core::BytesView place) {
+  if (!core::is_element(place)) return {};
+  const auto split = core::split_element(place);
+  return {types::type_of(split.kind), core::unescape(split.escaped)};
 }
 
 KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms,
@@ -299,33 +174,6 @@ void add_answer(KeyView& view, const history::PastKey& answer) {
     if (answer.type != Type::string && value.expiry_ms != 0)
       view.field_ends[types::sub_key_of(name)] = value.expiry_ms;
   }
-}
-
-bool UndoOrder::selects(const core::Stamp& change) const {
-  const auto cut = core::cut_of(change.hlc);
-  return selection.since < cut && cut <= selection.until &&
-         (selection.by.empty() || std::ranges::contains(selection.by, change.origin));
-}
-
-// The second stamp of a TTL record only says who has copied it.
-bool UndoOrder::selects(const Version& version) const {
-  return selects(version.head.stamp) ||
-         (selects(version.head.amended) && !core::is_ttl_record(version.place));
-}
-
-std::string fault_of_undo(core::BytesView key, const Places& places, const UndoOrder& order,
-                          const KeyView& before, const KeyView& after) {
-  const auto stays = [&](const Version& one) { return !order.selects(one); };
-  if (!has_version(places, std::not_fn(stays)))
-    return after == before ? "" : "none of its changes is selected";
-  if (is_ruled(core::Bytes{key})) {
-    const auto since = core::end_of(order.selection.since);
-    if (!has_version(places, [&](auto& one) { return one.head.made().hlc > since && stays(one); }))
-      return after == view_at(key, places, since, order.now_ms) ? "" : "it had another value";
-    if (after == before || after == view_under_rule(places.at(key), stays, order.now_ms, {}))
-      return {};
-  }
-  return UndoJudge{key, places, order, stays}.fault_of(before, after);
 }
 
 bool has_version(const Places& places, Counts fits) {

@@ -1,5 +1,5 @@
 #pragma once
-// What a key read as at a cut, and what an undo must make of it, from all of its versions.
+// What a key read as at a cut, from all of its versions.
 // These functions share no logic with src/history, and know nothing of rows.
 
 #include <set>
@@ -16,19 +16,8 @@ KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std:
 // Adds one part of the node's answer.
 void add_answer(KeyView& view, const history::PastKey& answer);
 
-struct UndoOrder {
-  history::Selection selection;
-  std::uint64_t since_ms;
-  std::uint64_t now_ms;
-
-  bool selects(const core::Stamp& change) const;
-  bool selects(const Version& version) const;
-};
-
-// Empty: the undo may turn `before` into `after`. Otherwise what is wrong with that.
-std::string fault_of_undo(core::BytesView key, const Places& places, const UndoOrder& order,
-                          const KeyView& before, const KeyView& after);
-
+// The string or element to which the record at this place belongs.
+Item item_at(core::BytesView place);
 bool has_version(const Places& places, core::FunctionRef<bool(const Version&)> fits);
 std::string view_text(core::BytesView key, const KeyView& view);
 // A line for each version.

@@ -6,6 +6,7 @@
 
 #include "sim/fleet.h"
 #include "sim/past_laws.h"
+#include "sim/undo_laws.h"
 #include "sim/world.h"
 
 namespace starling::sim::past_test {
@@ -160,9 +161,9 @@ TEST_CASE("the judge of an undo accepts one sum: that of the increments which ar
   for (const auto& one : all) versions.add(one);
   const auto counter = [](Writes sum) { return KeyView{types::Type::string, {{{}, sum}}}; };
   CHECK(view_at(key, versions.of(key), core::end_of({5}), 5'000) == counter(1 + 2 + 8));
-  const UndoOrder order{{{3}, {5}, {{1}}}, 3'000, 9'000};
+  const UndoneKey undone{key, {{3}, {5}, {{1}}}, {{versions.of(key), {}}}, {}, 9'000};
   for (Writes sum = 0; sum < 32; ++sum) {
-    const auto fault = fault_of_undo(key, versions.of(key), order, counter(15), counter(sum));
+    const auto fault = fault_of_undo(undone, counter(15), counter(sum));
     CHECK(fault.empty() == (sum == 1 + 4 + 8));
   }
 }

@@ -39,8 +39,6 @@
 
 namespace starling::sim {
 
-struct UndoOrder;
-
 struct RunStats {
   std::uint64_t acknowledged = 0;
   std::uint64_t refused = 0;
@@ -240,6 +238,9 @@ class World final : private Receiver, private Surroundings {
   void judge_cut(std::size_t host, const node::ListPast::Question& question,
                  const ports::Snapshot& store, const Versions& versions);
   void tell_versions(std::size_t host, core::BytesView key, const Places& places);
+  static core::Cut some_cut(const Versions& versions, const history::Ledger& ledger,
+                            core::Prng& prng);
+  // world_undo.cc
   struct Undo;
   void check_undo();
   void choose_selection(Undo& undo);
@@ -247,9 +248,8 @@ class World final : private Receiver, private Surroundings {
   void run_undo(Undo& undo, std::size_t host, core::Bytes cursor);
   void count_meanwhile(std::size_t host, const core::Bytes& key);
   bool await_undo(Undo& undo);
-  void judge_undo(const Undo& undo, const ports::Listing& held_before,
-                  const ports::Listing& held_after, bool is_repeated);
-  Excuse excuse_for_undo(const Undo& undo, const core::Bytes& key, const UndoOrder& order);
+  void prepare_undo(Undo& undo);
+  void judge_undo(const Undo& undo);
   // world.cc
   bool dials(std::size_t host, const membership::Address& address) const;
   void move(const std::vector<std::size_t>& hosts, bool swap);

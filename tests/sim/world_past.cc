@@ -1,4 +1,4 @@
-// Reads past cuts during the whole run, and undoes a part of the run after the audit.
+// Reads past cuts during the whole run.
 
 #include <algorithm>
 #include <chrono>
@@ -17,21 +17,6 @@ using history::Query;
 
 constexpr std::size_t cuts_per_look = 3;
 constexpr std::size_t draws_max = 40;  // To find a cut or a selection that the node accepts.
-constexpr core::Duration undo_ends_within = 30s;
-// It is added to the counters without TTLs while an undo runs.
-constexpr Writes late_increment = Writes{1} << writes_of_key_max;
-constexpr core::Hlc all_versions{~std::uint64_t{0}};
-
-// A second in which some record was made, or one next to it.
-core::Cut some_cut(const Versions& versions, const history::Ledger& ledger, core::Prng& prng) {
-  if (!ledger.points.empty() && prng.chance(1, 8))
-    return ledger.points[prng.below(ledger.points.size())];
-  const auto any_of = [&](const auto& all) -> const auto& {
-    return *std::next(all.begin(), static_cast<std::ptrdiff_t>(prng.below(all.size())));
-  };
-  const auto* const version = any_of(any_of(any_of(versions.keys).second).second);
-  return {core::cut_of(version->head.made().hlc).second + prng.below(3) - 1};
-}
 
 struct CutAnswer {
   std::map<core::Bytes, KeyView, std::less<>> views;
@@ -56,27 +41,6 @@ std::optional<CutAnswer> read_cut(const ports::Snapshot& store, Query query,
   return answer;
 }
 
-std::map<core::Bytes, KeyView> views_in(const ports::Listing& held, std::uint64_t now_ms) {
-  VersionLog log;
-  log.begin_again(0, {}, held);
-  const auto versions = log.received();
-  std::map<core::Bytes, KeyView> views;
-  for (const auto& [key, places] : versions.keys)
-    views.emplace(key, view_at(key, places, all_versions, now_ms));
-  return views;
-}
-
-bool is_plain_counter(core::BytesView key) {
-  return key.starts_with(core::begin_of_user_keys(core::Bytes{typed_prefix} + "0-"));
-}
-
-// False: the counter lacks it.
-bool take_late_increment(KeyView& view) {
-  if ((view.all() & late_increment) == 0) return false;
-  if ((view.values[{}] -= late_increment) == 0) view = {};
-  return true;
-}
-
 const std::vector<const Version*>& versions_at(const Places& places, core::BytesView place) {
   static const std::vector<const Version*> none;
   const auto found = places.find(core::is_element(place) ? place : core::key_for_users(place));
@@ -85,10 +49,6 @@ const std::vector<const Version*>& versions_at(const Places& places, core::Bytes
 
 bool is_among(const Places& places, const Version& one) {
   return std::ranges::contains(versions_at(places, one.place), one.head, &Version::head);
-}
-
-bool lacks_version(const Places& received, const Places& made) {
-  return has_version(made, [&](const Version& one) { return !is_among(received, one); });
 }
 
 // A version has never reached the host, and the first one that it has in its stead says nothing of
@@ -129,33 +89,21 @@ bool lacks_unsent_write(const Versions& received, const Versions& made, core::By
   });
 }
 
-// Some increment has arrived only in a share that was already replaced.
-bool lacks_increment(const Places& received) {
-  return has_version(received, [&](const Version& share) {
-    return share.taken != 0 && !has_version(received, [&](const Version& one) {
-             return one.place == share.place && one.added_at == share.added_at &&
-                    one.taken != one.amount;
-           });
-  });
-}
-
-// A delete that stays follows a write of the same member in the same second.
-bool has_brief_write(const Places& places, const UndoOrder& order) {
-  return has_version(places, [&](const Version& erase) {
-    const auto& stamp = erase.head.stamp;
-    const auto cut = core::cut_of(stamp.hlc);
-    return erase.head.tombstone && !order.selects(erase) && cut > order.selection.since &&
-           has_version(places, [&](const Version& write) {
-             const auto& written = write.head.stamp;
-             return write.place == erase.place && written.origin == stamp.origin &&
-                    written < stamp && core::cut_of(written.hlc) == cut;
-           });
-  });
-}
-
 }
 
 // ---- cuts ---------------------------------------------------------------------------------------
+
+// A second in which some record was made, or one next to it.
+core::Cut World::some_cut(const Versions& versions, const history::Ledger& ledger,
+                          core::Prng& prng) {
+  if (!ledger.points.empty() && prng.chance(1, 8))
+    return ledger.points[prng.below(ledger.points.size())];
+  const auto any_of = [&](const auto& all) -> const auto& {
+    return *std::next(all.begin(), static_cast<std::ptrdiff_t>(prng.below(all.size())));
+  };
+  const auto* const version = any_of(any_of(any_of(versions.keys).second).second);
+  return {core::cut_of(version->head.made().hlc).second + prng.below(3) - 1};
+}
 
 void World::plan_looks_at_past() {
   const auto some_time = [this] {
@@ -299,211 +247,6 @@ void World::tell_versions(std::size_t host, core::BytesView key, const Places& p
   for (const auto& [cuts, step] : ledger.periods)
     text += std::format(", step {} {}-{}", step, cuts.first.second, cuts.end.second);
   tell(text);
-}
-
-// ---- undo ---------------------------------------------------------------------------------------
-
-struct World::Undo {
-  Query query{Query::Kind::undo, core::range_of_prefix({}), {}};
-  std::vector<std::size_t> hosts;  // Those that accept the selection.
-  std::set<std::size_t> used;
-  std::set<std::size_t> running;
-  std::set<core::Bytes> not_kept;
-  // As they were before the undo:
-  std::vector<VersionLog> logs;
-  std::map<std::size_t, Versions> received;
-  Versions made;
-};
-
-void World::choose_selection(Undo& undo) {
-  for (std::size_t draws = 0; draws < draws_max && undo.hosts.empty(); ++draws) {
-    const auto host = past_.sample(std::ranges::to<std::vector>(past_of_ | std::views::keys), 1)[0];
-    const auto& ledger = past_of_.at(host).first.ledger;
-    if (undo.received[host].keys.empty()) continue;
-    auto& [since, until, by] = undo.query.selection;
-    since = some_cut(undo.received[host], ledger, past_);
-    until = past_.chance(1, 3) ? some_cut(undo.received[host], ledger, past_)
-                               : core::Cut{core::cut_of(past_of_.at(host).first.now).second - 20};
-    by.clear();
-    for (auto members = past_.below(3); members > 0; --members)
-      by.push_back(hosts_[past_.below(hosts_.size())]->id());
-    for (const auto& [each, past] : past_of_) {
-      if (since < until && !history::obstacle_to(undo.query, past.first, past.second))
-        undo.hosts.push_back(each);
-    }
-  }
-  undo.hosts = past_.sample(undo.hosts, undo.hosts.size());
-}
-
-// As `starling undo` does, page by page.
-void World::run_undo(Undo& undo, std::size_t host, core::Bytes cursor) {
-  undo.used.insert(host);
-  undo.running.insert(host);
-  const auto on_page = [this, &undo, host, cursor](const node::LocalReply& reply) {
-    const auto* const answer = std::get_if<node::PastPage>(&reply);
-    // After a restart, the node refuses until it has a link.
-    if (answer == nullptr || !answer->page || answer->page->is_refused)
-      return timeline_.after(500ms, [=, this, &undo] { run_undo(undo, host, cursor); });
-    for (const auto& plan : answer->page->plans) {
-      if (plan.outcome == history::Outcome::not_kept) undo.not_kept.insert(plan.key);
-    }
-    if (!answer->page->cursor.empty()) return run_undo(undo, host, answer->page->cursor);
-    undo.running.erase(host);
-  };
-  auto query = undo.query;
-  query.cursor = std::move(cursor);
-  hosts_[host]->deliver(node::LocalPast{{operator_id, on_page}, std::move(query), true});
-}
-
-bool World::await_undo(Undo& undo) {
-  const auto timeout = timeline_.time() + undo_ends_within;
-  while (!undo.running.empty() && timeline_.time() < timeout)
-    timeline_.run_until(timeline_.time() + 100ms);
-  if (!undo.running.empty()) add({{"an undo ends", "a page is refused, or gets no answer"}});
-  return undo.running.empty() && await_equal().has_value();
-}
-
-void World::count_meanwhile(std::size_t host, const core::Bytes& key) {
-  node::LocalCall call;
-  call.reply_to = hosts_[host]->reply_to(operator_id, ++orders_);
-  call.is_write = call.may_run_again = true;
-  call.body = [key](node::RecordAccess& records) -> core::Bytes {
-    records.collection(key).add(types::Decimal::from_integer(late_increment));
-    return {};
-  };
-  hosts_[host]->deliver(std::move(call));
-}
-
-// On one host, on two at once, or across a power loss. Another host counts meanwhile.
-void World::begin_undo(Undo& undo) {
-  const auto first = undo.hosts.front();
-  run_undo(undo, first, {});
-  if (undo.hosts.size() > 1 && past_.chance(1, 2)) {
-    ++outcome_.stats.undos_at_once;
-    run_undo(undo, undo.hosts[1], {});
-  }
-  for (const auto& key : typed_.book().keys() | std::views::filter(is_plain_counter)) {
-    timeline_.after(1ms * past_.below(20), [=, this] { count_meanwhile(first == 0 ? 1 : 0, key); });
-  }
-  if (plan_.is_calm || !past_.chance(1, 6)) return;
-  timeline_.run_until(timeline_.time() + 1ms * past_.below(20));
-  ++outcome_.stats.undos_interrupted;
-  take_down(first, FaultKind::power_loss);
-  start(first);
-  run_undo(undo, first, {});
-}
-
-void World::check_undo() {
-  past_of_.clear();
-  const auto all = std::ranges::to<std::vector>(std::views::iota(std::size_t{0}, hosts_.size()));
-  for (const auto host : past_.sample(all, 3)) ask_for_past(host);
-  timeline_.run_until(timeline_.time() + 200ms);
-  if (past_of_.empty() || !outcome_.violations.empty()) return;
-
-  Undo undo;
-  for (const auto& host : hosts_) undo.logs.push_back(host->versions());
-  for (const auto host : past_of_ | std::views::keys)
-    undo.received[host] = undo.logs[host].received();
-  choose_selection(undo);
-  if (undo.hosts.empty()) return;
-  for (const auto& log : undo.logs) log.add_own(undo.made);
-  const auto first = undo.hosts.front();
-  if (!knows_all_writes()) undo.made = undo.received[first];
-  // Otherwise the rows of the undo would push out those that it needs.
-  for (auto& host : hosts_) host->set_history_bytes_max(HistoryKnobs{}.bytes_max);
-
-  const auto& selection = undo.query.selection;
-  auto text = std::format("undo from {} to {} on host {}, by", selection.since.second,
-                          selection.until.second, first);
-  for (const auto member : selection.by) text += " " + core::to_text(member);
-  tell(selection.by.empty() ? text + " all" : text);
-  const auto before = hosts_[first]->everything();
-  begin_undo(undo);
-  if (!await_undo(undo)) return;
-  const auto after = hosts_[first]->everything();
-  judge_undo(undo, before, after, false);
-  check_final_roots();
-
-  tell(std::format("the same undo on host {}", undo.hosts.back()));
-  run_undo(undo, undo.hosts.back(), {});
-  if (!await_undo(undo)) return;
-  judge_undo(undo, after, hosts_[first]->everything(), true);
-  for (const auto host : all) add(check_metadata(host, stored_on(host)));
-  outcome_.tally.add(Basis::undos, 1);
-}
-
-void World::judge_undo(const Undo& undo, const ports::Listing& held_before,
-                       const ports::Listing& held_after, bool is_repeated) {
-  const auto first = undo.hosts.front();
-  const auto& selection = undo.query.selection;
-  const UndoOrder order{selection, core::end_of(selection.since).ms(),
-                        hosts_[first]->node_time().ms()};
-  auto before = views_in(held_before, order.now_ms);
-  auto after = views_in(held_after, order.now_ms);
-  for (const auto key : undo.made.keys | std::views::keys) after.try_emplace(core::Bytes{key});
-  for (auto& [key, view] : after) {
-    const auto& places = undo.made.of(key);
-    std::string fault;
-    if (is_repeated || !undo.query.range.contains(key)) {
-      if (view != before[key]) fault = "it must not change";
-    } else if (is_plain_counter(key) && !take_late_increment(view)) {
-      add({{"each increment counts once", text_of_key(key) + " has lost one during an undo"}});
-    } else {
-      fault = fault_of_undo(key, places, order, before[key], view);
-      outcome_.tally.add(Basis::undone_keys, view != before[key]);
-    }
-    if (fault.empty()) continue;
-    const auto excuse = excuse_for_undo(undo, key, order);
-    add({{is_repeated ? "a second undo changes nothing" : "an undo follows its rule",
-          std::format("{} was {}, and is {}: {}", text_of_key(key), view_text(key, before[key]),
-                      view_text(key, view), fault),
-          excuse}});
-    if (!excuse) tell_versions(is_repeated ? undo.hosts.back() : first, key, places);
-  }
-}
-
-Excuse World::excuse_for_undo(const Undo& undo, const core::Bytes& key, const UndoOrder& order) {
-  if (undo.not_kept.contains(key)) return Exemption::undo_not_kept;
-  const auto& places = undo.made.of(key);
-  for (const auto host : undo.used) {
-    const auto& ledger = past_of_.at(host).first.ledger;
-    const auto& received = undo.received.at(host).of(key);
-    const auto expired = undo.logs[host].expired();
-    const auto has_staying = [&](const auto& fits) {
-      return has_version(places, [&](const Version& one) {
-        const auto cut = core::cut_of(one.head.made().hlc);
-        return !order.selects(one.head.made()) && cut > order.selection.since && fits(one, cut);
-      });
-    };
-    if (has_staying([&](auto& one, auto) { return expired.contains(one.head.made()); }))
-      return Exemption::undo_of_expired;
-    // Under load, such a write may have left no row either.
-    const auto is_traceless = [&](const Version& one) {
-      return order.selects(one) && expired.contains(one.head.made()) &&
-             ledger.step_at(core::cut_of(one.head.stamp.hlc)) > 1;
-    };
-    if (has_version(places, is_traceless)) return Exemption::undo_of_expired;
-    if (!order.selection.by.empty() &&
-        has_staying([&](auto&, auto cut) { return ledger.step_at(cut) > 1; }))
-      return Exemption::undo_within_step;
-    const auto ends_later = [&](auto& gap) { return gap.cuts.end > order.selection.since; };
-    if (std::ranges::any_of(ledger.gaps, ends_later) &&
-        (lacks_version(received, places) || lacks_version(places, received) ||
-         lacks_increment(received)))
-      return Exemption::undo_across_gap;
-    if (lacks_loser(received, places, all_versions, rumoured_[host]) ||
-        lacks_loser(places, received, all_versions, {}))
-      return Exemption::unheard_loser;
-    const auto is_from_outside = [&](const Version& one) {
-      return !is_among(received, one) &&
-             !std::ranges::contains(past_of_.at(host).first.members, one.head.made().origin);
-    };
-    if (lacks_unsent_write(undo.received.at(host), undo.made, key) ||
-        has_version(places, is_from_outside))
-      return Exemption::write_before_link;
-    if (may_change_ids() && undo.logs[host].has_returned(key)) return Exemption::past_of_returned;
-  }
-  return excuse_if(has_brief_write(places, order), Exemption::undo_of_brief_write);
 }
 
 }

@@ -41,7 +41,13 @@ KeyUndo::Outcome KeyUndo::perform() {
     restore.key == key_ ? restore_string(restore, end_ms) : restore_element(restore, end_ms);
   }
   const auto is_wrong = [&](const types::LiveGeneration& one) {
-    return one.is_read(now_ms_) && one.end_ms() != expiry_ms;
+    if (!one.is_read(now_ms_)) return false;
+    if (one.end_ms() != expiry_ms) return true;
+    // A selected TTL must not stay, or a further undo would take it back.
+    const auto ttl = entry_.has_ttl_records
+                         ? collection_.head_at(core::encode_key_ttl(key_, one.generation.id))
+                         : std::nullopt;
+    return ttl && selection_.has(ttl->stamp);
   };
   if (expiry_ms && std::ranges::any_of(entry_.counts.generations, is_wrong))
     collection_.amend(*expiry_ms);

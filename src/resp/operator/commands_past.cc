@@ -40,6 +40,18 @@ struct PastOptions {
   bool lists = false;
 };
 
+// See history::Query::is_popped_elsewhere.
+std::function<bool(core::BytesView)> make_queue_filter(const Service& service) {
+  return [own = service.settings.pops,
+          others = service.world.pop_rights_of_others()](core::BytesView encoded) {
+    const auto key = core::decode_key(encoded);
+    const auto covers = [&](const policy::PopRights& rights) {
+      return key && rights.covers(core::space_of(encoded), *key);
+    };
+    return !covers(own) && std::ranges::any_of(others, covers);
+  };
+}
+
 class PastOperation final : public AskingOperation {
  public:
   PastOperation(Caller caller, history::Query::Kind kind, const PastOptions& options)
@@ -53,7 +65,8 @@ class PastOperation final : public AskingOperation {
                options.is_partial,
                options.cursor,
                options.keeps_created,
-               options.restores_popped},
+               options.restores_popped,
+               make_queue_filter(service_)},
         writes_{kind == history::Query::Kind::undo && !options.is_dry_run},
         lists_{options.lists} {}
 

@@ -107,7 +107,7 @@ TEST_CASE(
   CHECK(strings.recorder.step_seconds() == 1);
 }
 
-TEST_CASE("under load, a partial undo brings back the last value of a busy key") {
+TEST_CASE("under load, a busy key comes back only from a kept cut") {
   Strings strings{3};
   for (std::uint64_t at = 100; at <= 115; ++at) {
     strings.go_to(at);
@@ -117,8 +117,7 @@ TEST_CASE("under load, a partial undo brings back the last value of a busy key")
   strings.go_to(116);
   auto query = strings.query(Query::Kind::undo, 115);
   CHECK(strings.ask(query).plans.at(0).outcome == Outcome::not_kept);
-  query.is_partial = true;
-  CHECK(strings.ask(query).plans.at(0).restores.at(0).payload == "115");
+  CHECK(strings.undo_since(110).plans.at(0).restores.at(0).payload == "109");
 }
 
 TEST_CASE("a burst does not thin out its own rows, but lasting load raises the step") {
@@ -174,13 +173,14 @@ TEST_CASE("after a tight disk, only a partial undo runs, and it deletes nothing"
   CHECK(plans.at(1).outcome == Outcome::deleted);
 }
 
-TEST_CASE("a gap refuses an undo only at a bound, and only for its writer") {
+TEST_CASE("a gap refuses an undo only at a bound, and not that of this node's changes") {
   Strings strings;
   strings.recorder.note_gap({other, {second(3), second(6)}});
   strings.go_to(9);
   CHECK(strings.undo_since(3).obstacle->earlier == second(2));
   CHECK(strings.state_at(5).obstacle->later == second(6));
   CHECK_FALSE(strings.undo_since(2).is_refused);
+  CHECK(strings.undo_since(3, {core::NodeId{3}}).is_refused);
   CHECK_FALSE(strings.undo_since(3, {here}).is_refused);
 }
 
@@ -289,19 +289,6 @@ TEST_CASE("an undo can spare the keys that were created") {
   CHECK(strings.ask(query).plans.size() == 2);
   query.keeps_created = true;
   CHECK(strings.ask(query).plans.size() == 1);
-}
-
-TEST_CASE("a field is not restored if its key was deleted in a gap of a third member") {
-  Strings strings;
-  const core::Stamp written{{strings.now.value + 1}, here};
-  strings.store.records[types::element_key(core::encode_key("k"), core::Kind::field, "f")] = {
-      {written}, types::element_value({{written.hlc, {}}}, "f", "stale")};
-  strings.go_to(5);
-  strings.set("k", "", other);
-  strings.go_to(6);
-  CHECK(strings.undo_since(2, {other}).plans.at(0).outcome == Outcome::deleted);
-  strings.recorder.note_gap({{3}, {second(3), second(6)}});
-  CHECK(strings.undo_since(2, {other}).plans.at(0).outcome == Outcome::not_kept);
 }
 
 TEST_CASE("the first TTL of an old collection shows among the changes") {

@@ -34,6 +34,9 @@ constexpr UndoRow undo_rows[] = {
     {"ttl_changed", "TTL changed", "would get the earlier TTL", "got the earlier TTL"},
     {"created", "created", "would be DELETED; --keep-created spares them", "deleted"},
     {"changed_since", "changed again since", "left alone; --even-changed includes them", nullptr},
+    {"expired", "earlier TTL has passed", "left alone; get --at shows the earlier values", nullptr},
+    {"popped_elsewhere", "queues of another member",
+     "NOT restored; run this command on the member with allow_pops", nullptr},
     {"spared", "got new elements", "these stay, because of --keep-created", nullptr},
     {"popped", "items popped or removed", "left alone; --popped brings them back", nullptr},
     {"unchanged", "as before", "nothing to do", nullptr},
@@ -48,6 +51,7 @@ struct UndoTotals {
   long double surplus = 0;
   std::uint64_t written_until_ms = 0;
   std::vector<std::string> not_kept{};
+  bool skips_queues = false;
   bool removes_items = false;  // From lists. Only --popped takes that back.
 
   void add(const Json& page) {
@@ -60,6 +64,7 @@ struct UndoTotals {
     }
     keys_read += number_field(page, "keys_read");
     elements += number_field(counts, "elements");
+    skips_queues |= number_field(counts, "popped_elsewhere") > 0;
     removes_items |= is_true(counts, "removes_items");
     surplus += std::strtold(text_field(counts, "surplus").c_str(), nullptr);
     written_until_ms = std::max(written_until_ms, number_field(page, "written_until_ms"));
@@ -215,8 +220,8 @@ class UndoRun {
   }
 
   Exit verdict() const {
-    return totals_.not_kept.empty() && lost_writes_ == 0 && past_.obstacle().is_null() ? Exit::yes
-                                                                                       : Exit::no;
+    const bool is_complete = totals_.not_kept.empty() && !totals_.skips_queues;
+    return is_complete && lost_writes_ == 0 && past_.obstacle().is_null() ? Exit::yes : Exit::no;
   }
 
   std::string command_for(const Selection& selection) const {
@@ -305,7 +310,9 @@ class UndoRun {
       output_.note("the history of " + escaped(past_.name_of(selection_.by[0])) +
                    " may have more: run the same command there");
     if (!totals_.not_kept.empty() && !command_.is_partial)
-      output_.note("if busy keys were deleted under load, --partial brings back their last values");
+      output_.note(
+          "under load, busy keys are kept only at full minutes or hours: try these for --since and "
+          "--until");
     if (command_.keeps_created)
       output_.note(
           "keys, fields and members that were created in this period stay. If they are wrong, too, "

@@ -1,0 +1,188 @@
+#include "sim/undo_laws.h"
+
+#include <algorithm>
+#include <ranges>
+
+#include "sim/past_laws.h"
+#include "sim/sibling_book.h"
+
+namespace starling::sim {
+namespace {
+
+// The writes that may count after the undo, and those that must, by the versions of one host.
+class UndoBounds {
+ public:
+  UndoBounds(const UndoneKey& undone, const UndoneKey::Host& host) : undone_{undone}, host_{host} {
+    for (const auto& [place, versions] : host.received) {
+      if (core::is_ttl_record(place)) continue;
+      core::is_share(place) ? add_share(place) : add_writes(place);
+    }
+  }
+
+  std::map<Item, Writes> allowed;
+  std::map<Item, Writes> needed;
+
+ private:
+  enum class Fate : std::uint8_t { expired, either, lives };
+
+  std::span<const Version* const> at(core::BytesView place) const {
+    const auto found = host_.received.find(place);
+    return found == host_.received.end() ? std::span<const Version* const>{} : found->second;
+  }
+
+  // The last write or delete of an element or its key that is not selected.
+  core::Stamp last_write(core::BytesView element, bool must_be_shown) const {
+    core::Stamp last;
+    for (const auto place : {element, undone_.key}) {
+      for (const auto* one : at(place)) {
+        const auto& head = one->head;
+        if (selection_.has(head.stamp) || (head.tombstone && selection_.has(head.amended)))
+          continue;
+        if (!must_be_shown || head.stamp.hlc <= since_ || host_.shown.contains(head.made()))
+          last = std::max(last, head.stamp);
+      }
+    }
+    return last;
+  }
+
+  // Data live by the last TTL that is not selected. If their key was created after `since`, the
+  // very last one may apply instead.
+  Fate fate_of(core::BytesView owner, const core::Stamp& generation, bool is_value = false) const {
+    const auto record = owner == undone_.key ? core::encode_key_ttl(owner, generation)
+                                             : core::encode_field_ttl(owner, generation);
+    bool is_new = !is_value && generation.hlc > since_;
+    bool was_created = false;
+    bool by_staying = true;
+    bool by_last = true;
+    for (const auto* one : at(is_value ? owner : core::BytesView{record})) {
+      const auto& head = one->head;
+      if (is_value && head.stamp != generation) continue;
+      by_last = !head.is_expired(undone_.now_ms);
+      if (head.kind == core::ChangeKind::creation && head.stamp.hlc > since_) {
+        is_new = was_created = true;
+      } else if (!selection_.has(is_value ? head.made() : head.stamp)) {
+        by_staying = by_last;
+      }
+    }
+    if (is_new && (by_staying != by_last)) return Fate::either;
+    return by_staying ? Fate::lives : was_created ? Fate::either : Fate::expired;
+  }
+
+  void add(core::BytesView place, Fate fate, Writes may, Writes must) {
+    if (fate != Fate::expired) allowed[item_at(place)] |= may;
+    if (fate == Fate::lives) needed[item_at(place)] |= must;
+  }
+
+  void add_writes(core::BytesView place) {
+    const auto last_shown = last_write(place, true);
+    const auto last = last_write(place, false);
+    for (const auto* one : at(place)) {
+      const auto& stamp = one->head.stamp;
+      if (one->head.tombstone || selection_.has(stamp) || stamp < last_shown) continue;
+      auto fate = fate_of(place, stamp, true);
+      if (place != undone_.key) fate = std::min(fate, fate_of(undone_.key, one->generation));
+      add(place, fate, one->amount, stamp == last && last == last_shown ? one->amount : 0);
+    }
+  }
+
+  // An increment counts unless it is selected, or the last write that stays has replaced it.
+  void add_share(core::BytesView place) {
+    const auto split = core::split_element(place);
+    const auto element = split.kind == core::Kind::number ? undone_.key : split.element;
+    const auto start = std::max(since_, last_write(element, true).hlc);
+    const auto written = last_write(element, false).hlc;
+    const bool is_selected = selection_.has(split.owner()) && start <= until_;
+    Writes all = 0, read = 0, replaced = 0, taken = 0;
+    Writes by_since = 0, read_by_since = 0, by_until = 0, read_by_until = 0;
+    for (const auto* one : at(place)) {
+      const auto gain = one->amount & ~one->taken;
+      all |= one->amount;
+      read |= gain;
+      taken |= one->taken;
+      if (one->head.made().hlc <= start) replaced |= one->taken;
+      if (one->added_at <= since_) by_since |= one->amount, read_by_since |= gain;
+      if (one->added_at <= until_) by_until |= one->amount, read_by_until |= gain;
+    }
+    auto fate = fate_of(undone_.key, split.generation().id);
+    if (split.kind == core::Kind::field)
+      fate = std::min(fate, fate_of(element, split.first_generation()));
+    auto must = read & ~replaced & ~(is_selected ? by_until & ~read_by_since : 0);
+    // A write after `since` replaces older increments that it has taken, or has found expired.
+    if (written > since_ && at(place).front()->head.stamp.hlc <= written) {
+      const auto has_ended = [&](const Version& one) {
+        return core::is_ttl_record(one.place) && one.head.is_expired(written.ms());
+      };
+      must &= has_version(host_.received, has_ended) ? 0 : ~taken;
+    }
+    add(place, fate, all & ~replaced & ~(is_selected ? read_by_until & ~by_since : 0), must);
+  }
+
+  const UndoneKey& undone_;
+  const UndoneKey::Host& host_;
+  const history::Selection& selection_ = undone_.selection;
+  const core::Hlc since_ = core::end_of(selection_.since);
+  const core::Hlc until_ = core::end_of(selection_.until);
+};
+
+Writes writes_of_item(const KeyView& view, const Item& item) {
+  return view.type == item.type && view.values.contains(item.name) ? view.values.at(item.name) : 0;
+}
+
+// `may_leave`: a host has reported a reason to leave items as they are.
+std::string fault_of_values(const UndoneKey& undone, const KeyView& before, const KeyView& after,
+                            bool may_leave) {
+  // Hosts with different versions may each decide some items.
+  UndoBounds first{undone, undone.hosts.front()};
+  UndoBounds second{undone, undone.hosts.back()};
+  for (const auto& [name, writes] : after.values) {
+    const Item item{after.type, name};
+    const bool is_left = before.type > after.type || writes == writes_of_item(before, item);
+    if ((writes & ~(first.allowed[item] | second.allowed[item])) != 0 && !(may_leave && is_left))
+      return "a write counts that is selected, replaced or expired";
+  }
+  for (const auto& [item, writes] : first.needed) {
+    const auto had = writes_of_item(before, item);
+    const auto has = writes_of_item(after, item);
+    const bool is_hidden = item.type < after.type && had == 0;
+    if ((writes & second.needed[item] & ~has) != 0 && !is_hidden && !(may_leave && has == had))
+      return "a write is missing that is not selected";
+  }
+  return {};
+}
+
+}
+
+std::string fault_of_undo(const UndoneKey& undone, const KeyView& before, const KeyView& after) {
+  using enum history::Outcome;
+  const auto& [key, selection, hosts, outcomes, now_ms, began_ms] = undone;
+  const auto since = core::end_of(selection.since);
+  bool has_selected = false;
+  bool has_others = false;
+  std::set<types::Type> types;
+  std::set ends{no_end};
+  for (const auto& host : hosts) {
+    for (const auto* one : host.received | std::views::values | std::views::join) {
+      for (const auto& change :
+           {one->head.stamp, one->head.amended, {one->added_at, one->head.stamp.origin}})
+        (selection.has(change) ? has_selected : has_others) |= change.hlc > since;
+      if (one->amount != 0) types.insert(item_at(one->place).type);
+      if (one->head.expiry_ms != 0) ends.insert(one->head.expiry_ms);
+    }
+  }
+  if (!has_selected) return after == before ? "" : "none of its changes is selected";
+  if (!ends.contains(after.end_ms)) return "no client has set this TTL";
+  if (*ends.lower_bound(began_ms) <= now_ms) return {};  // The undo may have run on either side.
+
+  const bool may_leave =
+      outcomes.contains(not_kept) ||
+      (after == before && ((outcomes.contains(expired) && *ends.begin() <= now_ms) ||
+                           (outcomes.contains(changed_since) && types.size() > 1)));
+  const auto then = view_at(key, hosts.front().received, since, now_ms);
+  const bool is_agreed = then == view_at(key, hosts.back().received, since, now_ms);
+  if (!has_others && !may_leave && is_agreed && after != then)
+    return "all changes are selected, and it was " + view_text(key, then);
+  if (!is_ruled(core::Bytes{key})) return fault_of_values(undone, before, after, may_leave);
+  return after == before || after == then || !is_agreed ? "" : "it had another value";
+}
+
+}
