@@ -377,6 +377,20 @@ def five():
             cluster.heal()
             cluster.wait_equal()
             equal([send(node, ["GET sold", "HGET stock tea"]) for node in nodes], [[b"120", b"120"]] * 5)
+        with checks.case("only the member that may pop restores a queue, so a finished job does not return"):
+            restart(b, **{"resp.allow_pops": ["jobs"]})
+            send(a, ["RPUSH jobs 1 2", "WAIT 4 0"])
+            since = moment(*nodes)
+            send(a, ["DEL jobs", "WAIT 4 0"])
+            line = f"undo jobs --since {since} --until {moment(*nodes)} --by {a.name}"
+            wait_until(lambda: a.cli(*line.split(), "--dry-run").returncode == 1, 30, "the right to pop is published")
+            contains(run(a, line + " --yes", 1), "on the member with allow_pops")
+            equal(a.redis("LLEN", "jobs"), 0)
+            run(b, line + " --yes")
+            send(b, ["LPOP jobs", "WAIT 4 0"])
+            for node in a, b:
+                run(node, line + " --yes")
+                equal(node.redis("LRANGE", "jobs", 0, -1), [b"2"])
         with checks.case("undo warns of a member that is away, and that member refuses a time in its gap"):
             e.stop()
             wait_until(lambda: a.members()[e.name]["state"] != "alive", 60, "the member is away")

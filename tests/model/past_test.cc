@@ -17,6 +17,7 @@
 #include "support/bare_replica.h"
 #include "support/guards.h"
 #include "types/generations.h"
+#include "types/list_position.h"
 
 namespace starling::model::past {
 namespace {
@@ -551,6 +552,67 @@ TEST_CASE("past: a value comes back with its own TTL if the mistake has the same
       CHECK(contents_of(hosts.all[0]).expiry_ms == end_ms);
     }
   }
+}
+
+TEST_CASE("past: a repeated undo does not return a job that was finished at once") {
+  for (const auto type : {Type::list, Type::zset, Type::set}) {
+    Hosts hosts{1};
+    const auto name = *types::position_between({}, {}, {hosts.hlc(), {1}}, types::ListEnd::right);
+    hosts.pass(2);
+    hosts.run(0, {Act::put, type, name, {}});
+    hosts.settle();
+    const auto since = hosts.next_cut();
+    hosts.pass(2);
+    hosts.run(0, {Act::remove_key, type, "", {}});
+    hosts.settle();
+    const history::Selection selection{since, hosts.next_cut()};
+    hosts.pass(2);
+    REQUIRE(undo(hosts, 0, selection));
+    hosts.deliver(1);
+    REQUIRE(hosts.run(0, {Act::erase, type, name, {}}));
+    hosts.settle();
+    const auto writes = hosts.written.size();
+    for (const std::size_t at : {0, 1, 2}) undo(hosts, at, selection);
+    CHECK(hosts.written.size() == writes);
+  }
+}
+
+TEST_CASE("past: a counter whose earlier TTL has passed does not come back in part") {
+  Hosts hosts{1};
+  hosts.next_cut();
+  hosts.run(0, {Act::add, Type::string, "", {"1"}});
+  hosts.run(0, {Act::expire, Type::string, "", {.expiry_ms = hosts.hlc().ms() + 2500}});
+  const auto since = hosts.next_cut();
+  hosts.pass(2);
+  hosts.deliver(1);
+  hosts.run(1, {Act::expire, Type::string, "", {}});
+  hosts.deliver(0);
+  for (const std::uint64_t pause : {1300, 400}) {
+    hosts.pass(pause);
+    hosts.run(0, {Act::add, Type::string, "", {"10"}});
+  }
+  hosts.deliver(1);
+  hosts.run(1, {Act::remove_key, Type::string, "", {}});
+  hosts.deliver(0);
+  CHECK(undo(hosts, 0, {since, hosts.next_cut(), {{2}}}));
+  CHECK(contents_of(hosts.all[0]).values.empty());
+}
+
+TEST_CASE("past: undo restores an element that a late TTL had revived") {
+  Hosts hosts{1};
+  hosts.run(0, {Act::put, Type::set, "x", {}});
+  hosts.settle();
+  hosts.run(0, {Act::expire, Type::set, "", {.expiry_ms = hosts.hlc().ms() + 50}});
+  hosts.pass(100);
+  const auto since = hosts.next_cut();
+  hosts.pass(2);
+  hosts.run(2, {Act::expire, Type::set, "", {.expiry_ms = hosts.hlc().ms() + 900'000}});
+  hosts.settle();
+  hosts.pass(2);
+  REQUIRE(hosts.run(1, {Act::remove_key, Type::set, "", {}}));
+  hosts.settle();
+  CHECK(undo(hosts, 0, {since, hosts.next_cut(), {{2}}}));
+  CHECK(contents_of(hosts.all[0]).values.contains("x"));
 }
 
 TEST_CASE("past: each rule is needed") {
