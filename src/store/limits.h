@@ -21,6 +21,8 @@ inline constexpr std::uint64_t disk_to_delete_bytes = 16 * 1024 * 1024;
 // The bytes of values that a worker reads for many keys in one step. Beyond this limit it reads
 // only heads.
 inline constexpr std::size_t fetch_bytes_max = 8 * 1024 * 1024;
+// The keys of one listing of the purge index. Only keys of several hundred bytes reach this.
+inline constexpr std::size_t purge_listing_bytes_max = 512 * 1024;
 
 // The history never takes more of the disk.
 inline constexpr std::uint64_t history_disk_percent = 5;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/assert.h"
+#include "store/limits.h"
 
 namespace starling::store {
 
@@ -73,12 +74,13 @@ bool PurgeListingBuilder::has_room(const core::PurgePoint& entry) {
     listing_.next = entry.hlc;
     return false;
   }
-  return seen_ == 0 || seen_ < entries_max_;
+  return seen_ == 0 || (seen_ < entries_max_ && key_bytes_ < limits::purge_listing_bytes_max);
 }
 
 void PurgeListingBuilder::add(core::PurgePoint entry, const std::optional<PurgeValue>& value) {
   STARLING_ASSERT(listing_.covered < entry);
   ++seen_;
+  key_bytes_ += entry.key.size();
   if (value && core::purgeable_from(value->head) == entry.hlc) {
     listing_.records.push_back({entry.key, value->head, value->value_bytes});
   }

@@ -67,6 +67,7 @@ class PurgeListingBuilder {
   core::Hlc up_to_;
   std::size_t entries_max_;
   std::size_t seen_ = 0;
+  std::size_t key_bytes_ = 0;
   ports::PurgeListing listing_;
 };
 

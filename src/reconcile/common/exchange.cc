@@ -165,6 +165,7 @@ std::vector<Pushes::Offer> Pushes::take_batch() {
   const auto end = offers_.begin() + static_cast<std::ptrdiff_t>(next_batch().records);
   std::vector<Offer> batch{std::move_iterator{offers_.begin()}, std::move_iterator{end}};
   offers_.erase(offers_.begin(), end);
+  for (const auto& offer : batch) key_bytes_ -= offer.key.size();
   return batch;
 }
 
@@ -191,6 +192,7 @@ std::vector<ports::KeyedRecord> Pushes::fit(std::vector<ports::KeyedRecord> reco
     ++count;
   }
   for (auto i = count; i < records.size(); ++i) {
+    key_bytes_ += records[i].key.size();
     offers_.push_front({std::move(records[i].key), records[i].record.value.size(), round});
   }
   records.resize(count);

@@ -93,7 +93,10 @@ class Pushes {
     std::optional<core::RecordHead> theirs{};  // If it is known: ours is pushed only if it wins.
   };
 
-  void offer(Offer offer) { offers_.push_back(std::move(offer)); }
+  void offer(Offer offer) {
+    key_bytes_ += offer.key.size();
+    offers_.push_back(std::move(offer));
+  }
   // Returns at least one offer, if there is any.
   std::vector<Offer> take_batch();
   bool has_full_batch() const { return next_batch().records < offers_.size(); }
@@ -103,6 +106,7 @@ class Pushes {
   std::vector<ports::KeyedRecord> fit(std::vector<ports::KeyedRecord> records, std::uint64_t round);
 
   std::size_t waiting() const { return offers_.size(); }
+  std::size_t waiting_key_bytes() const { return key_bytes_; }
   void set_batch_bytes(std::size_t bytes) { batch_bytes_ = bytes; }
 
  private:
@@ -113,6 +117,7 @@ class Pushes {
   Extent next_batch() const;
 
   std::deque<Offer> offers_;
+  std::size_t key_bytes_ = 0;
   std::size_t batch_bytes_ = core::limits::batch_bytes_max;
 };
 

@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "core/limits.h"
 #include "reconcile/limits.h"
 
 namespace starling::reconcile {
@@ -12,16 +13,22 @@ using core::Errc;
 using core::fail;
 
 void Offers::offer(merkle::KeyHead head, std::uint64_t round, bool is_there) {
+  key_bytes_ += head.key.size();
   waiting_.push_back({std::move(head), round, is_there});
 }
 
-bool Offers::has_full_batch() const { return waiting_.size() >= limits::offer_heads_max; }
+bool Offers::has_full_batch() const {
+  return waiting_.size() >= limits::offer_heads_max || key_bytes_ >= core::limits::batch_bytes_max;
+}
 
 // In key order, so that the responder can read neighbouring keys together.
 std::optional<Offer> Offers::take_question(std::uint32_t request) {
   if (waiting_.empty()) return std::nullopt;
   Question question;
-  while (!waiting_.empty() && question.offered.size() < limits::offer_heads_max) {
+  const auto bytes_before = key_bytes_;
+  while (!waiting_.empty() && question.offered.size() < limits::offer_heads_max &&
+         bytes_before - key_bytes_ < core::limits::batch_bytes_max) {
+    key_bytes_ -= waiting_.front().head.key.size();
     question.round = std::max(question.round, waiting_.front().round + 1);
     question.offered.push_back(std::move(waiting_.front()));
     waiting_.pop_front();

@@ -33,6 +33,7 @@ class Offers {
 
   bool has_full_batch() const;
   std::size_t waiting() const { return waiting_.size(); }
+  std::size_t waiting_key_bytes() const { return key_bytes_; }
   std::size_t in_flight() const { return questions_.size(); }
   bool is_done() const { return waiting_.empty() && questions_.empty(); }
   std::uint64_t rounds() const { return rounds_; }
@@ -49,6 +50,7 @@ class Offers {
   };
 
   std::deque<Offered> waiting_;
+  std::size_t key_bytes_ = 0;
   std::map<std::uint32_t, Question> questions_;
   std::uint64_t rounds_ = 0;
 };

@@ -20,6 +20,8 @@ using HeldSide = HeldReplacements::Side;
 // Listing pauses while this many leaves or keys wait to be processed.
 constexpr std::size_t leaves_waiting_max = 256;
 constexpr std::size_t keys_waiting_max = 16 * 1024;
+// Long keys reach this limit first. Some queue has a full batch then, so the session goes on.
+constexpr std::size_t waiting_key_bytes_max = 8 * core::limits::batch_bytes_max;
 // From a repair that a node without room takes whole.
 constexpr std::size_t records_without_room_max = 256;
 
@@ -199,7 +201,9 @@ core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& eff
   on_answer(now);
   for (auto& key : answer->wanted) {
     // Keys beyond the limit are left to the next session.
-    if (want_last_.size() < keys_waiting_max) want_last_.insert(std::move(key));
+    if (want_last_.size() < keys_waiting_max &&
+        want_last_.size() * key.size() < waiting_key_bytes_max)
+      want_last_.insert(std::move(key));
   }
   for (auto& key : answer->unreadable) {
     pushes_.offer({.key = std::move(key), .is_unreadable_there = true});
@@ -264,7 +268,8 @@ bool Session::may_spend(std::uint64_t bytes, core::Instant now) {
 }
 
 bool Session::has_enough_waiting() const {
-  return pulls_.keys_waiting() + pushes_.waiting() + offers_.waiting() >= keys_waiting_max;
+  return pulls_.keys_waiting() + pushes_.waiting() + offers_.waiting() >= keys_waiting_max ||
+         pushes_.waiting_key_bytes() + offers_.waiting_key_bytes() >= waiting_key_bytes_max;
 }
 
 bool Session::may_list() const {
