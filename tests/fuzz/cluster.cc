@@ -14,6 +14,7 @@ constexpr std::uint64_t tick_ms = 500;
 constexpr std::uint64_t ticks_in_line_max = 16;  // A longer time passes in larger steps.
 constexpr std::uint64_t pass_ms_max = 40ULL * 24 * 3600 * 1000;
 constexpr int ticks_awaited_max = 1200;
+constexpr int parts_awaited_max = 20'000;  // A node that refuses writes never finishes.
 constexpr int turns_at_one_time_max = 20'000;
 
 }
@@ -28,6 +29,8 @@ Cluster::Cluster(std::span<const Line> lines, resp::RespSettings settings)
   Line size;
   for (const auto& line : lines) {
     if (line[0] == "!cluster") size = line;
+    if (line[0] != "!parts") continue;
+    settings_.part_bytes = settings_.unsplit_bytes = line.number(1) % resp::limits::part_bytes;
   }
   const auto running = std::clamp<std::uint64_t>(size.number(1), 1, 3);
   membership::RosterContents members;
@@ -221,6 +224,10 @@ void Cluster::heal() {
       host.process->disconnect(client);
     }
     ask(host, {{"STARLING", "THAW"}});
+    for (int left = parts_awaited_max; left > 0 && host.process && host.process->has_split_call;
+         --left) {
+      pass(1);
+    }
   }
   pass(tick_ms);
 }

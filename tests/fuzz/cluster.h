@@ -33,12 +33,14 @@ class Cluster {
   void run(const Line& line);
   // Runs turns and carries messages until nothing is left to do at the present time.
   void settle();
+  // Advances the clocks in one step. A split call runs one part.
+  void pass(std::uint64_t ms);
   void stop(Host& host);
   void start(Host& host);
   // Delivers the frame through the codec. False: the codec has refused it.
   bool carry(core::NodeId from, core::NodeId to, const node::Frame& frame);
 
-  // Disconnects all clients, and ends partitions, stalls and freezes.
+  // Disconnects all clients, and ends partitions, stalls and freezes. Lets split calls finish.
   void heal();
   // Runs STARLING VERIFY on every host. Returns the first reply that reports damage.
   std::optional<std::string> find_damage(bool repairs = false);
@@ -56,7 +58,6 @@ class Cluster {
   void unlink(core::NodeId a, core::NodeId b);
   void unlink(Host& host);
   bool carry_messages(Process& from);
-  void pass(std::uint64_t ms);
   // None: the process has ended meanwhile.
   std::optional<std::string> ask(Host& host, const Line& command);
   void run_on_process(Process& process, const Line& line);

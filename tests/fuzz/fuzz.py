@@ -22,6 +22,7 @@ RESULTS = pathlib.Path("build/fuzzing")
 TARGETS = {
     "lua": "resp/lua/",
     "commands": "resp/data/ resp/server/ resp/operator/ resp/dispatch/ node/calls/ replica/write/ types/",
+    "parts": "node/calls/ resp/dispatch/parts. resp/data/commands_copy.",
     "frames": "node/replication/ node/roster/ node/overlay/ node/inspect/ node/horizon/ node/clock/ gossip/ reconcile/ membership/ "
               "replica/merge/ wire/ transport/bundle. transport/compression.",
     "records": "wire/record_list. transport/compression.",

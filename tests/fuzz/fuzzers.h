@@ -9,6 +9,7 @@ void fuzz_archive(std::string_view input);
 void fuzz_commands(std::string_view input);
 void fuzz_frames(std::string_view input);
 void fuzz_lua(std::string_view input);
+void fuzz_parts(std::string_view input);
 void fuzz_proxy(std::string_view input);
 void fuzz_records(std::string_view input);
 void fuzz_resp(std::string_view input);

@@ -14,7 +14,7 @@ namespace starling::fuzz {
 namespace {
 
 // Host 3 has neither a cache nor a sketch, so that both ways to read and to repair are used.
-node::NodeOptions options_of(core::NodeId id) {
+node::NodeOptions options_of(core::NodeId id, const resp::RespSettings& settings) {
   node::NodeOptions options;
   options.id = id;
   options.name = name_of_host(id);
@@ -24,7 +24,9 @@ node::NodeOptions options_of(core::NodeId id) {
   options.sketch_cells = id.value == 3 ? 0 : 64;
   options.horizon_step_seconds = 2;
   options.window = stability::no_window;
-  options.call_time_per_turn = core::Duration::max();  // Real time must not change a run.
+  // Real time must not change a run, so either each slow call uses up its turn, or none does.
+  const bool takes_turns = id.value == 3 && settings.part_bytes < resp::limits::part_bytes;
+  options.call_time_per_turn = takes_turns ? core::Duration{} : core::Duration::max();
   return options;
 }
 
@@ -39,13 +41,15 @@ Process::Process(ports::Store& store, const app::Identity& identity, const core:
       store_{store},
       now_{now},
       service_{settings, *this, *this},
-      node_{options_of(id), identity.persisted, store, core::Prng{id.value}} {
+      node_{options_of(id, settings), identity.persisted, store, core::Prng{id.value}} {
   service_.dice = core::Prng{id.value};
   service_.on_reply = [this](node::ClientId client, std::uint64_t ticket, node::LocalReply reply) {
     if (auto* connection = connection_of(client)) connection->on_reply(ticket, std::move(reply));
   };
-  node_.resume_split_call(
-      [this](core::BytesView plan) { return resp::body_of_parts(service_, plan); });
+  node_.resume_split_call([this](core::BytesView plan) {
+    has_split_call = true;
+    return resp::body_of_parts(service_, plan);
+  });
   node_.start(now_);
 }
 
@@ -80,6 +84,9 @@ template <typename Effect>
 void Process::perform(Effect& effect) {
   if constexpr (std::is_same_v<Effect, node::WriteBatch>) {
     if (checks_key_metadata) testing::check_key_metadata(effect.changes);
+    for (const auto& [name, value] : effect.changes.meta) {
+      if (name == ports::Meta::split_call) has_split_call = !value.empty();
+    }
     store_.write_patiently(effect.changes).value();
     from_store_.emplace_back(node::Written{effect.batch});
   } else if constexpr (std::is_same_v<Effect, node::SyncStore>) {

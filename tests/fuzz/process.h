@@ -40,6 +40,7 @@ class Process final : resp::World, resp::Administration {
 
   const core::NodeId id;
   bool is_disk_stalled = false;  // The answers of the store wait.
+  bool has_split_call = false;   // The store has the plan of one.
   bool wants_restart = false;
   bool checks_key_metadata = true;
   std::vector<node::SendFrame> frames;
