@@ -101,7 +101,7 @@ Bytes encode_key(BytesView user_key, Space space) {
   return encoded;
 }
 
-void encode_key(BytesView user_key, Space space, Bytes& encoded) {
+[[gnu::flatten]] void encode_key(BytesView user_key, Space space, Bytes& encoded) {
   constexpr std::array end{'\0', terminator, kind_string};
   if (user_key.contains('\0')) {
     encode_begin(user_key, space, encoded);

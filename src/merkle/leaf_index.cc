@@ -59,7 +59,7 @@ std::uint64_t head_of(core::BytesView bytes) {
 }
 
 // The first child holds every key below the second child.
-std::size_t LeafIndex::Node::search(core::BytesView key) const {
+[[gnu::flatten]] std::size_t LeafIndex::Node::search(core::BytesView key) const {
   const auto order = key.substr(0, common.size()).compare(common);
   if (order != 0) return order < 0 ? 0 : heads.size();
   const auto sought = head_of(key.substr(common.size()));

@@ -39,14 +39,17 @@ constexpr std::size_t bytes_copied_per_cost = 2048;
 constexpr std::size_t steps_per_cost = 400;  // Of scripts.
 constexpr std::size_t rows_per_cost = 32;
 
+// Its keys and rows show what it costs.
+bool is_work_counted(const Command& command) {
+  return !command.has(flag_script) && std::holds_alternative<DataHandler>(command.handler);
+}
+
 // The cost of work that nothing counts, such as compiling a script or comparing patterns.
 std::size_t cost_of_time(const Command& command, std::uint64_t microseconds) {
   constexpr std::uint64_t microseconds_min = 1'000;
   constexpr std::uint64_t microseconds_per_cost = 3;
   if (microseconds < microseconds_min) return 0;
-  const bool is_counted =
-      !command.has(flag_script) && std::holds_alternative<DataHandler>(command.handler);
-  return is_counted ? 0 : microseconds / microseconds_per_cost;
+  return is_work_counted(command) ? 0 : microseconds / microseconds_per_cost;
 }
 
 std::size_t cost_of_reply(const Command& command, std::size_t bytes) {
@@ -108,7 +111,7 @@ bool tells_of_subscription(core::BytesView reply, const Command* command) {
 
 // A command without keys counts as one with a single key.
 std::size_t keys_or_one(const Request& request) {
-  return std::max<std::size_t>(1, count_keys(request));
+  return request.arguments.size() <= 2 ? 1 : std::max<std::size_t>(1, count_keys(request));
 }
 
 // A read waits until the writes that it shows are in the store. A write without a stamp may have
@@ -191,6 +194,11 @@ void Connection::keep(core::BytesView bytes) {
 // Executes commands from the front of `bytes` until the connection is blocked or must wait.
 void Connection::consume(core::BytesView& bytes) {
   command_began_ = std::chrono::steady_clock::now();
+  execute_all(bytes);
+  count_time();
+}
+
+void Connection::execute_all(core::BytesView& bytes) {
   core::BytesView ahead;
   std::size_t commands_prefetched = 0;
   while (can_execute()) {
@@ -224,7 +232,7 @@ void Connection::consume(core::BytesView& bytes) {
 
 // Tells the node which records the command at the front of `ahead` will probably use, and moves
 // past it. A wrong guess does no harm. False: no whole command is there.
-bool Connection::prefetch_next(core::BytesView& ahead) {
+[[gnu::flatten]] bool Connection::prefetch_next(core::BytesView& ahead) {
   if (!session_.is_authenticated) return false;
   std::array<core::BytesView, 4> words;
   const auto count = pass_command(ahead, words);
@@ -249,7 +257,7 @@ const Command* Connection::command_called(core::BytesView name) const {
                                                                          : find_command(name);
 }
 
-bool Connection::can_execute() const {
+[[gnu::flatten]] bool Connection::can_execute() const {
   if (session_.is_closing || blocked_by_ != 0 || !service_.turn_shares.may_run(used_)) return false;
   if (waiter_ || awaits_subscribers()) return false;
   const auto waiting = output_bytes();
@@ -327,6 +335,7 @@ void Connection::execute(Arguments arguments) {
   std::string complaint;
   const auto* command = resolve(arguments, complaint);
   if (!complaint.empty()) return refuse_unresolved(command, arguments, std::move(complaint));
+  if (command != untimed_) count_time();
   session_.last_command = command;
   Request request{command, std::move(arguments), session_.protocol,
                   service_.settings.value_bytes_max, session_.database};
@@ -375,10 +384,17 @@ void Connection::execute(Arguments arguments) {
   // Replies leave, and clients that hold too much are closed, only at the end of the turn.
   if (service_.buffered_bytes > service_.settings.budget().overdraft())
     service_.turn_shares.charge(used_, limits::turn_cost_stalled);
-  auto& statistics = service_.statistics_of(*command);
-  ++statistics.calls;
+  ++service_.statistics_of(*command).calls;
+  // Reading the clock stalls the processor, so repetitions of one command are timed together.
+  untimed_ = command;
+  if (!is_work_counted(*command)) count_time();
+}
+
+void Connection::count_time() {
+  const auto* const command = std::exchange(untimed_, nullptr);
+  if (command == nullptr) return;
   const auto microseconds = microseconds_since(command_began_);
-  statistics.microseconds += microseconds;
+  service_.statistics_of(*command).microseconds += microseconds;
   if (const auto cost = cost_of_time(*command, microseconds); cost > 0)
     service_.turn_shares.charge(used_, cost);
 }
@@ -447,6 +463,7 @@ bool Connection::is_operator() const {
 }
 
 void Connection::reject(const Command* command, core::BytesView complaint) {
+  count_time();
   service_.turn_shares.charge(used_, 1);
   if (session_.transaction) session_.transaction->is_doomed = true;
   session_.has_opted = false;
@@ -541,7 +558,7 @@ bool Connection::must_wait_for_memory(ports::Want want) const {
 
 // Most commands find their records in memory. So the call refers to the request and writes into the
 // output, and gets copies of its own only if it must wait.
-void Connection::run_command(Request& request, const Caller& caller) {
+[[gnu::flatten]] void Connection::run_command(Request& request, const Caller& caller) {
   auto& call = service_.call;
   static_cast<node::CallTerms&>(call) = terms_of(request, session_.ack);
   const bool is_write = call.is_write;

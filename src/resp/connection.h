@@ -146,6 +146,9 @@ class Connection {
   std::size_t answer_bytes() const;
   ParserLimits parser_limits() const;
   void consume(core::BytesView& bytes);
+  void execute_all(core::BytesView& bytes);
+  // Attributes the time since `command_began_` to `untimed_`.
+  void count_time();
   bool prefetch_next(core::BytesView& ahead);
   const Command* command_called(core::BytesView name) const;
   void keep(core::BytesView bytes);
@@ -211,7 +214,8 @@ class Connection {
   std::size_t filled_ = 0;  // Bytes in slots.
   std::size_t undelivered_ = 0;
   std::size_t running_bytes_ = 0;  // The size of the blocking command's arguments.
-  std::chrono::steady_clock::time_point command_began_;  // When the previous command ended.
+  std::chrono::steady_clock::time_point command_began_;  // When the last timed command ended.
+  const Command* untimed_ = nullptr;                     // Has run since then, perhaps many times.
   TurnShares::Used used_;
 };
 

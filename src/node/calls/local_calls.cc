@@ -77,7 +77,7 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
   return std::nullopt;
 }
 
-LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
+[[gnu::flatten]] LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
   if (call.must_wait || must_be_throttled(call)) return Outcome::postponed;
   if (call.is_write &&
       (paused() > 0 || replica_.must_pause() || (!call.asks_first && refusal_now(call)))) {

@@ -92,7 +92,8 @@ void RecentRecords::prefetch(std::uint64_t hash, Lane lane) {
   __builtin_prefetch(&next.blocks[Set::places / 2]);
 }
 
-bool RecentRecords::find(const HashedKey& hashed, ports::Want want, ports::ReadResult& result) {
+[[gnu::flatten]] bool RecentRecords::find(const HashedKey& hashed, ports::Want want,
+                                          ports::ReadResult& result) {
   if (sets_.empty()) return false;
   const auto& [hash, key] = hashed;
   auto& set = set_of(hash);
@@ -123,7 +124,8 @@ bool RecentRecords::find(const HashedKey& hashed, ports::Want want, ports::ReadR
   return true;
 }
 
-void RecentRecords::keep(const HashedKey& hashed, const ports::ReadResult& stored) {
+[[gnu::flatten]] void RecentRecords::keep(const HashedKey& hashed,
+                                          const ports::ReadResult& stored) {
   if (sets_.empty()) return;
   const auto& [hash, key] = hashed;
   const auto& [presence, record, bytes_left_out] = stored;

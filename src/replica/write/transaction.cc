@@ -95,7 +95,7 @@ const Transaction::Slots& Transaction::slots_by_key() {
   return by_key_;
 }
 
-Transaction::Slot* Transaction::find(core::BytesView key) {
+[[gnu::flatten]] Transaction::Slot* Transaction::find(core::BytesView key) {
   if (last_ == nullptr || last_->pin.key() == key) return last_;
   if (slots_.size() > few_slots) {
     const auto at = slots_by_key().find(key);

@@ -238,6 +238,12 @@ void check_rights(RightsCheck check, core::Space database) {
   if (needs.further != nullptr) needs.further(check);
 }
 
+// Then only the command itself can be denied.
+bool reaches_everything(const User& user) {
+  return user.readable.matches_all() && user.writable.matches_all() &&
+         user.channels.matches_all() && user.databases.all();
+}
+
 const Command* row_called(CommandWords words, const RespSettings& settings, const Command* guess) {
   const bool is_guessed = guess != nullptr && core::equals_ignoring_case(words[0], guess->name);
   const auto* const row = is_guessed ? guess : find_command(words[0]);
@@ -273,7 +279,8 @@ Lookup look_up(std::span<const core::Bytes> words, const RespSettings& settings,
                core::Space database, const Command* guess) {
   Lookup found{row_called(words, settings, guess)};
   found.has_arity = found.command != nullptr && found.command->takes(words.size());
-  if (found.has_arity && user != nullptr)
+  if (!found.has_arity || user == nullptr) return found;
+  if (!reaches_everything(*user) || !user->commands[found.command->index])
     check_rights({*user, *found.command, words, found.denial}, database);
   return found;
 }

@@ -50,7 +50,7 @@ const core::Record* DataCall::find_string(std::size_t index) {
   return record;
 }
 
-const core::Record* DataCall::find(std::size_t index) {
+[[gnu::flatten]] const core::Record* DataCall::find(std::size_t index) {
   const auto* record = find_string(index);
   has_wrong_type |=
       record == nullptr && with_key(index, [this](core::BytesView at) {

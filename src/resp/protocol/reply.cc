@@ -14,9 +14,11 @@ constexpr std::size_t line_bytes_max = 24;
 // Writes a line with a type and a number: at most line_bytes_max. Returns its end.
 char* put_line(char* out, char type, std::int64_t number) {
   *out++ = type;
-  if (number >= 0 && number < 100) {  // Most are.
-    if (number >= 10) *out++ = static_cast<char>('0' + number / 10);
-    *out++ = static_cast<char>('0' + number % 10);
+  if (number >= 0 && number < 1000) {  // Most are.
+    const auto small = static_cast<unsigned>(number);
+    if (small >= 100) *out++ = static_cast<char>('0' + small / 100);
+    if (small >= 10) *out++ = static_cast<char>('0' + small / 10 % 10);
+    *out++ = static_cast<char>('0' + small % 10);
   } else {
     out = std::to_chars(out, out + line_bytes_max - 3, number).ptr;
   }
@@ -33,7 +35,7 @@ bool Reply::takes(std::size_t bytes) {
   return fits;
 }
 
-void Reply::simple(core::BytesView text) {
+[[gnu::flatten]] void Reply::simple(core::BytesView text) {
   if (!takes(text.size())) return;
   const auto before = out_.size();
   out_.resize_and_overwrite(before + text.size() + 3, [&](char* out, std::size_t bytes) {
@@ -61,7 +63,7 @@ void Reply::number(double value) {
   out_ += "\r\n";
 }
 
-void Reply::bulk(core::BytesView bytes) {
+[[gnu::flatten]] void Reply::bulk(core::BytesView bytes) {
   if (!takes(bytes.size())) return;
   const auto before = out_.size();
   const auto write = [&](char* out, std::size_t) {

@@ -120,7 +120,7 @@ RespParser::Outcome RespParser::next(core::BytesView& input, const ParserLimits&
 }
 
 // Most commands arrive whole and are small. The steps below read all others.
-bool RespParser::take_whole(core::BytesView& input, const ParserLimits& limits) {
+[[gnu::flatten]] bool RespParser::take_whole(core::BytesView& input, const ParserLimits& limits) {
   if (state_ != State::between || !partial_line_.empty()) return false;
   auto rest = input;
   std::size_t taken = 0;
@@ -133,7 +133,7 @@ bool RespParser::take_whole(core::BytesView& input, const ParserLimits& limits) 
   };
   if (limits.is_trusted && pass_whole(rest, take) &&
       input.size() - rest.size() <= limits.command_bytes_max) {
-    arguments_.resize(taken);
+    if (taken < arguments_.size()) arguments_.resize(taken);
     input = rest;
     return true;
   }
@@ -280,7 +280,7 @@ Arguments RespParser::take_arguments() {
   return std::exchange(arguments_, {});
 }
 
-void RespParser::reuse(Arguments used) {
+[[gnu::flatten]] void RespParser::reuse(Arguments used) {
   constexpr std::size_t kept_bytes_max = 128;  // Of each.
   const auto is_small = [](const core::Bytes& one) { return one.capacity() <= kept_bytes_max; };
   if (used.size() <= usual_arguments && std::ranges::all_of(used, is_small)) {
@@ -313,7 +313,8 @@ std::size_t RespParser::bytes_to_come() const {
   return is_kept ? payload_left_ - crlf_bytes : 0;
 }
 
-std::size_t pass_command(core::BytesView& input, std::span<core::BytesView> first) {
+[[gnu::flatten]] std::size_t pass_command(core::BytesView& input,
+                                          std::span<core::BytesView> first) {
   auto rest = input;
   std::size_t count = 0;
   const auto note = [&](core::BytesView word) {
