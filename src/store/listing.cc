@@ -106,7 +106,9 @@ void PurgeCounter::add(core::PurgePoint entry, const std::optional<PurgeValue>& 
     return;
   }
   ++count_.passed;
-  if (count_.passed_keys.size() < keys_max_) count_.passed_keys.push_back(std::move(entry.key));
+  passed_bytes_ += entry.key.size();
+  if (count_.passed_keys.size() < keys_max_ && passed_bytes_ <= limits::fetch_bytes_max)
+    count_.passed_keys.push_back(std::move(entry.key));
 }
 
 }

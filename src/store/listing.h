@@ -83,6 +83,7 @@ class PurgeCounter {
  private:
   core::Hlc horizon_;
   std::size_t keys_max_;
+  std::uint64_t passed_bytes_ = 0;
   ports::PurgeCount count_;
 };
 
