@@ -102,23 +102,9 @@ constexpr Terms all_terms[] = {
      Basis::hosts, "repairs without a fault that move nothing but tombstones of elements"},
     {Exemption::correction_while_joining, "correction_while_joining", all_profiles, "KI-95", 10,
      Basis::hosts, "corrections without a fault while the hosts of a large cluster join"},
-    {Exemption::expired_past, "expired_past", all_profiles, "Expired past", 3, Basis::past_keys,
-     "keys at a cut that lack exactly the versions which their host has purged as expired, or has "
-     "got as stubs"},
-    {Exemption::past_not_kept, "past_not_kept", all_profiles, "Bounded history", 0.3,
-     Basis::past_keys, "keys at a cut for which the node says so"},
-    {Exemption::unheard_loser, "unheard_loser", all_profiles, "Missed versions", 0.2,
+    {Exemption::past_not_kept, "past_not_kept", all_profiles, "Bounded history", 1,
      Basis::past_keys,
-     "keys that are right by the versions of their host, which lacks one that its successor had "
-     "not seen"},
-    {Exemption::write_before_link, "write_before_link", all_profiles, "Missed versions", 0.05,
-     Basis::past_keys,
-     "keys of which a host lacks a version and all that its writer made between it and a start, or "
-     "a version from outside"},
-    {Exemption::past_of_returned, "past_of_returned", accident_and_overlapping, "Revised past", 0.1,
-     Basis::past_keys,
-     "keys of which a host has taken an older record than it had purged, or one of an ended "
-     "generation"},
+     "keys at a cut that the node reports as uncertain, whether they are wrong or not"},
     {Exemption::undo_not_kept, "undo_not_kept", all_profiles, "Bounded history", 3,
      Basis::undone_keys, "keys that an undo reports as uncertain, whether they are wrong or not"},
 
@@ -134,8 +120,7 @@ constexpr Exemption only_beyond_window[] = {
     Exemption::ttl_of_forgotten_host, Exemption::removed_outside,
     Exemption::confirmed_by_copy,     Exemption::deleted_meanwhile,
     Exemption::ttl_from_outside,      Exemption::write_before_catching_up,
-    Exemption::gap_after_join,        Exemption::extended_ttl,
-    Exemption::past_of_returned};
+    Exemption::gap_after_join,        Exemption::extended_ttl};
 
 struct Sample {
   std::string_view name;
@@ -147,6 +132,7 @@ constexpr Sample samples[] = {
     {"hosts", 800},
     {"calls", 300'000},
     {"writes", 200'000},
+    {"keys at past cuts that have expired since", 0},
     {"commands on typed keys", 20'000},
     {"removed records", 50'000},
     {"journal entries", 20'000},
@@ -217,14 +203,17 @@ std::string Tally::summary() const {
   std::uint64_t bugs = 0;
   for (const auto& [exemption, count] : uses_)
     (terms_of(exemption).is_bug() ? bugs : limits) += count;
+  const auto percent = [this](std::uint64_t count, Basis basis) {
+    return 100.0 * static_cast<double>(count) /
+           static_cast<double>(std::max<std::uint64_t>(of(basis), 1));
+  };
   return std::format(
-      "{} past cuts and {} undos of {} keys judged ({:.2f} % of these not kept), {} cases of "
-      "limits, {} of known issues, {} "
+      "{} past cuts ({:.2f} % of their keys uncertain, {:.2f} % expired since) and {} undos of {} "
+      "keys judged ({:.2f} % of these not kept), {} cases of limits, {} of known issues, {} "
       "ceilings broken",
-      of(Basis::cuts), of(Basis::undos), of(Basis::undone_keys),
-      100.0 * static_cast<double>(of(Exemption::undo_not_kept)) /
-          static_cast<double>(std::max<std::uint64_t>(of(Basis::undone_keys), 1)),
-      limits, bugs, broken_ceilings());
+      of(Basis::cuts), percent(of(Exemption::past_not_kept), Basis::past_keys),
+      percent(of(Basis::expired_keys), Basis::past_keys), of(Basis::undos), of(Basis::undone_keys),
+      percent(of(Exemption::undo_not_kept), Basis::undone_keys), limits, bugs, broken_ceilings());
 }
 
 }

@@ -48,11 +48,7 @@ enum class Exemption {
   repair_after_new_key,
   repair_after_delete,
   correction_while_joining,
-  expired_past,
   past_not_kept,
-  unheard_loser,
-  past_of_returned,
-  write_before_link,
   undo_not_kept,
   saturated_host,
 };
@@ -75,6 +71,7 @@ enum class Basis {
   delete_entries,
   cuts,
   past_keys,
+  expired_keys,
   undos,
   undone_keys,
 };

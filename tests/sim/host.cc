@@ -478,23 +478,15 @@ void Host::perform(node::WriteBatch&& effect) {
 void Host::log_versions(const ports::Batch& changes) {
   if (!knobs_.history.is_on) return;
   for (const auto& [meta, bytes] : changes.meta) {
-    if (meta != ports::Meta::history) continue;
-    follow_ledger(bytes);
-    // Several batches can give up records within one millisecond.
-    const auto is_given_up = [&](const ports::Removal& one) {
-      return !core::is_element(one.key) && !core::purgeable_from(one.before) &&
-             !std::ranges::contains(changes.rows, one.key, &ports::Row::key) &&
-             core::space_of(one.key) < core::databases;
-    };
-    if (versions_.begun_again_at() != core::Hlc{} &&
-        std::ranges::any_of(changes.removals, is_given_up))
-      versions_.begin_again(disk_.written(), versions_.begun_again_at(), everything());
+    if (meta == ports::Meta::history) follow_ledger(bytes);
   }
-  versions_.on_batch(disk_.written(), changes, lives_);
+  versions_.on_batch(disk_.written(), changes, node_time());
 }
 
 void Host::follow_ledger(core::BytesView ledger) {
-  const auto at = history::Ledger::decode(ledger).void_up_to;
+  const auto decoded = history::Ledger::decode(ledger);
+  versions_.on_ledger(decoded);
+  const auto at = decoded.void_up_to;
   if (at != versions_.begun_again_at()) versions_.begin_again(disk_.written(), at, everything());
 }
 

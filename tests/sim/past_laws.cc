@@ -63,13 +63,11 @@ struct Reader {
     return ttl ? end_of(ttl->head.expiry_ms) : no_end;
   }
 
-  std::vector<Part> writes(const std::set<core::Stamp>& forgotten = {}) const {
+  std::vector<Part> writes() const {
     std::vector<Part> parts;
     for (const auto& [place, versions] : places) {
       const auto* const one = element_of(place) == place ? last(place) : nullptr;
-      if (one == nullptr || one->head.tombstone || one->head.stamp < stamp_at(key) ||
-          forgotten.contains(one->head.made()))
-        continue;
+      if (one == nullptr || one->head.tombstone || one->head.stamp < stamp_at(key)) continue;
       const auto& stamp = one->head.stamp;
       const auto* whole = one;  // An amendment may have come without the value.
       for (const auto* other : versions) {
@@ -114,15 +112,17 @@ KeyView view_of_parts(std::vector<Part> parts, std::uint64_t now_ms) {
   return view;
 }
 
-// The rule of conflict_rules() takes the oldest of the writes that no other one has replaced.
-KeyView view_under_rule(const std::vector<const Version*>& versions, Counts counts,
-                        std::uint64_t now_ms, const std::set<core::Stamp>& forgotten) {
+// The rule of conflict_rules() takes the oldest of the writes that the node has kept, and that no
+// surviving one has replaced. sibling_book checks which writes it must keep.
+KeyView view_under_rule(const std::vector<const Version*>& versions, core::Hlc up_to,
+                        std::uint64_t now_ms) {
   std::vector<const core::Record*> later;
   KeyView view;
   for (const auto* one : versions | std::views::reverse) {
-    if (!counts(*one)) continue;
-    if (core::survives(*one, later) && one->head.is_live(now_ms) &&
-        !forgotten.contains(one->head.made())) {
+    const bool is_outdated = !later.empty() && later.back()->head.stamp == one->head.stamp;
+    if (one->head.made().hlc > up_to || is_outdated || !core::survives(*one, later)) continue;
+    if (one->head.is_amended() && one->left_at <= up_to) continue;
+    if (one->head.is_live(now_ms) && one->left_at > up_to) {
       view = {Type::string,
               {{{}, one->amount}},
               std::max(view.values.empty() ? 0 : view.end_ms, end_of(one->head.expiry_ms))};
@@ -140,13 +140,12 @@ Item item_at(core::BytesView place) {
   return {types::type_of(split.kind), core::unescape(split.escaped)};
 }
 
-KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms,
-                const std::set<core::Stamp>& forgotten) {
+KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms) {
   const auto counts = [&](const Version& one) { return one.head.made().hlc <= up_to; };
   if (!places.empty() && is_ruled(core::Bytes{key}))
-    return view_under_rule(places.at(key), counts, now_ms, forgotten);
+    return view_under_rule(places.at(key), up_to, now_ms);
   const Reader reader{key, places, counts};
-  auto parts = reader.writes(forgotten);
+  auto parts = reader.writes();
   for (const auto& [place, versions] : places) {
     const auto* const last = core::is_share(place) ? reader.last(place) : nullptr;
     if (last == nullptr) continue;

@@ -2,7 +2,6 @@
 // What a key read as at a cut, from all of its versions.
 // These functions share no logic with src/history, and know nothing of rows.
 
-#include <set>
 #include <string>
 
 #include "history/query.h"
@@ -10,9 +9,7 @@
 
 namespace starling::sim {
 
-// The writes and amendments in `forgotten` count as deletes.
-KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms,
-                const std::set<core::Stamp>& forgotten = {});
+KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms);
 // Adds one part of the node's answer.
 void add_answer(KeyView& view, const history::PastKey& answer);
 

@@ -50,7 +50,6 @@ void add(Sum& sum, const Outcome& outcome) {
   all.typed_commands += one.typed_commands;
   all.typed_reads_judged += one.typed_reads_judged;
   all.elements += one.elements;
-  all.cuts_of_writers += one.cuts_of_writers;
   all.cuts_under_load += one.cuts_under_load;
   all.cuts_beyond_seconds += one.cuts_beyond_seconds;
   all.undos_at_once += one.undos_at_once;
@@ -117,7 +116,6 @@ TEST_CASE("140 clusters of four hosts keep all promises and reach every rare pat
   CHECK(sum.tally.of(Basis::cuts) > 1'000);
   CHECK(sum.tally.of(Basis::undos) > 80);
   CHECK(sum.tally.of(Basis::undone_keys) > 1'000);
-  CHECK(sum.stats.cuts_of_writers > 200);
   CHECK(sum.stats.cuts_under_load > 5);
   CHECK(sum.stats.cuts_beyond_seconds > 0);
   CHECK(sum.stats.undos_at_once > 10);

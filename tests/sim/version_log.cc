@@ -2,21 +2,12 @@
 
 #include <algorithm>
 #include <charconv>
+#include <ranges>
 
 #include "merkle/hash.h"
-#include "support/writes.h"
-#include "types/stub.h"
+#include "sim/sibling_book.h"
 
 namespace starling::sim {
-namespace {
-
-bool continues_generation(const Version& one, const Version& ttl) {
-  return core::is_ttl_record(ttl.place) && !ttl.head.tombstone &&
-         (one.place == ttl.place ||
-          one.generation == core::split_element(ttl.place).first_generation());
-}
-
-}
 
 Writes amount_of(core::BytesView key, types::Type type, core::BytesView text, double score) {
   if (!is_typed(key)) return merkle::value_hash(text);
@@ -28,9 +19,7 @@ Writes amount_of(core::BytesView key, types::Type type, core::BytesView text, do
 }
 
 Version::Version(core::BytesView key, const core::Record& record)
-    : core::Record{record.head, {}, false, record.context},
-      place{key},
-      is_stub{types::is_stub(key, record)} {
+    : core::Record{record.head, {}, false, record.context}, place{key} {
   if (!is_typed(key)) amount = head.value_hash;
   if (!is_typed(key) || record.value.empty()) return;
   if (!core::is_element(key)) {
@@ -59,7 +48,8 @@ void Versions::add(const Version& version) {
   const auto next = std::ranges::lower_bound(known, version.head, {}, &Version::head);
   if (next == known.end() || (*next)->head != version.head) {
     known.insert(next, &version);
-  } else if ((*next)->amount == 0) {
+  } else if (std::pair{version.amount != 0, version.left_at} >
+             std::pair{(*next)->amount != 0, (*next)->left_at}) {
     *next = &version;
   }
 }
@@ -70,84 +60,104 @@ const Places& Versions::of(core::BytesView key) const {
   return found == keys.end() ? none : found->second;
 }
 
-// A record that arrives and loses is never stored: only its row shows that the node has taken it.
-// Such a row is checked when a cut is compared with the versions of the writers.
-void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, std::uint64_t process) {
-  for (const auto& change : testing::writes_of(changes)) {
-    entries_.push_back({batch, {change.key, change.after}});
-    entries_.back().version.is_own = change.is_ours;
-    entries_.back().version.process = process;
-    entries_.back().version.is_new = !change.before;
+std::vector<VersionLog::Entry>& VersionLog::entries_of(core::BytesView place) {
+  return entries_[core::Bytes{core::key_for_users(place)}];
+}
+
+VersionLog::Entry& VersionLog::add(core::BytesView place, const core::Record& record) {
+  return entries_of(place).emplace_back(Version{place, record}, begins_.size(), last_reading,
+                                        batch_);
+}
+
+// Only conflict rules need to know this.
+void VersionLog::leave(core::BytesView place, core::Hlc at) {
+  if (!is_ruled(core::Bytes{place})) return;
+  for (auto& one : entries_of(place)) {
+    if (one.version.place != place || one.version.left_at != last_reading) continue;
+    one.version.left_at = at;
+    one.left_in = batch_;
   }
+}
+
+// The record that this change removes goes with all that it had ended.
+void VersionLog::forget(const ports::Change& change, core::Hlc at) {
+  for (auto& one : entries_of(change.key)) {
+    const auto& version = one.version;
+    const auto& place = version.place;
+    const bool is_ended = core::is_element(place)
+                              ? change.before && version.head.stamp < change.before->stamp &&
+                                    !core::is_share(place) && !core::is_ttl_record(place)
+                              : version.left_at <= at;
+    if (one.gone_at > at && (place == change.key || (is_ended && !core::is_element(change.key)))) {
+      one.gone_at = at;
+      one.gone_in = batch_;
+    }
+  }
+}
+
+void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, core::Hlc now) {
+  using enum ports::Change::Kind;
+  using ports::Ending;
+  batch_ = batch;
+  std::set<core::BytesView> dated;
   for (const auto& row : changes.rows) {
-    const bool is_only_context =
-        core::space_of(row.key) == core::siblings && row.ending == ports::Ending::removed;
-    if (row.ending < ports::Ending::trace && !is_only_context && row.end > begun_again_at())
-      entries_.push_back({batch, {row.key, row.record}});
+    if (row.ending <= Ending::with_key) {
+      // A record that arrives and loses is never stored, so only its row has its value and context.
+      if (row.end > begun_again_at()) add(row.key, row.record).version.left_at = row.end;
+    } else if (row.ending != Ending::missed) {
+      removed_at_[row.key] = std::max(removed_at_[row.key], row.end);
+      dated.insert(row.key);
+    }
   }
-  for (const auto& [key, head] : changes.removals) {
-    if (core::purgeable_from(head)) removed_.push_back({batch, {key, {head}}});
+  for (const auto& change : changes.records.all()) {
+    const core::Bytes place{change.key};
+    if (change.is_derived()) continue;
+    const bool is_lost = change.is_before_corrupt && change.before != change.after;
+    if (is_lost || (change.kind == removal && !change.after.stamp.origin)) {
+      const bool is_purge =
+          !is_lost && core::purgeable_from(*change.before).value_or(last_reading) <= purged_;
+      forget(change,
+             is_purge || dated.contains(place) ? std::max(purged_, removed_at_[place]) : now);
+    }
+    if (change.kind == write || change.kind == withdrawn) {
+      leave(place, change.after.made().hlc);
+      add(place, change.record());
+    } else if (change.kind == loser && !is_typed(place) && !is_ruled(place) &&
+               change.after.made().hlc > purged_) {
+      add(place, {change.after});  // Its head is enough, so this shows a missing row.
+    }
   }
 }
 
 void VersionLog::begin_again(std::uint64_t batch, core::Hlc at, const ports::Listing& held) {
-  begins_.push_back({batch, at, entries_.size()});
-  for (const auto& one : held.records) entries_.push_back({batch, {one.key, one.record}});
+  begins_.push_back({batch_ = batch, at});
+  for (const auto& one : held.records) add(one.key, one.record);
 }
 
 void VersionLog::on_power_loss(std::uint64_t batches_left) {
   const auto is_lost = [&](const auto& one) { return one.batch > batches_left; };
-  std::erase_if(entries_, is_lost);
-  std::erase_if(removed_, is_lost);
   std::erase_if(begins_, is_lost);
+  for (auto& entries : entries_ | std::views::values) {
+    std::erase_if(entries, is_lost);
+    for (auto& one : entries) {
+      if (one.left_in > batches_left) one.version.left_at = last_reading;
+      if (one.gone_in > batches_left) one.gone_at = last_reading;
+    }
+  }
 }
 
 void VersionLog::on_copied() {
-  for (auto& one : entries_) one.batch = 0;
-  for (auto& one : removed_) one.batch = 0;
+  for (auto& one : entries_ | std::views::values | std::views::join)
+    one.batch = one.left_in = one.gone_in = 0;
   for (auto& one : begins_) one.batch = 0;
 }
 
-Versions VersionLog::received() const {
+Versions VersionLog::received(core::Hlc up_to) const {
   Versions versions;
-  for (auto at = begins_.empty() ? 0 : begins_.back().entry; at < entries_.size(); ++at)
-    versions.add(entries_[at].version);
+  for (const auto& one : entries_ | std::views::values | std::views::join) {
+    if (one.begins == begins_.size() && one.gone_at > up_to) versions.add(one.version);
+  }
   return versions;
-}
-
-void VersionLog::add_own(Versions& made) const {
-  for (const auto& [batch, version] : entries_) {
-    if (version.is_own) made.add(version);
-  }
-}
-
-std::set<core::Stamp> VersionLog::expired() const {
-  std::set<core::Stamp> changes;
-  for (const auto& [batch, version] : entries_) {
-    if (version.is_stub) changes.insert(version.head.made());
-  }
-  for (const auto& [batch, version] : removed_) {
-    if (!version.head.tombstone && !core::is_share(version.place) &&
-        !core::is_ttl_record(version.place))
-      changes.insert(version.head.made());
-  }
-  return changes;
-}
-
-bool VersionLog::has_returned(core::BytesView key) const {
-  return std::ranges::any_of(removed_, [&](const Entry& purged) {
-    return core::key_for_users(purged.version.place) == key &&
-           std::ranges::any_of(entries_, [&](const Entry& taken) {
-             // New increments can join a share that is still stored.
-             const bool adds = core::is_share(taken.version.place) &&
-                               taken.version.amount != taken.version.taken &&
-                               continues_generation(taken.version, purged.version);
-             return taken.batch > purged.batch && (taken.version.is_new || adds) &&
-                    core::key_for_users(taken.version.place) == key &&
-                    (taken.version.head.stamp.hlc <= core::purgeable_from(purged.version.head) ||
-                     continues_generation(taken.version, purged.version));
-           });
-  });
 }
 
 }

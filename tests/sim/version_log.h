@@ -6,10 +6,13 @@
 #include <map>
 #include <vector>
 
+#include "history/ledger.h"
 #include "ports/store.h"
 #include "sim/type_book.h"
 
 namespace starling::sim {
+
+inline constexpr core::Hlc last_reading{~std::uint64_t{0}};
 
 // A record whose value is reduced to numbers.
 struct Version : core::Record {
@@ -19,11 +22,8 @@ struct Version : core::Record {
   Writes amount = 0;  // See amount_of(). Of a share: its sum.
   Writes taken = 0;
   core::Hlc added_at{};
-  std::uint64_t process = 0;  // Of the host that has stored it.
-  core::Stamp generation{};   // Of the key.
-  bool is_own = false;        // This disk has it from its writer.
-  bool is_new = false;        // Its place was empty.
-  bool is_stub = false;
+  core::Stamp generation{};          // Of the key.
+  core::Hlc left_at = last_reading;  // When another version took its place, by the stamps.
 };
 
 // The writes in the value of a typed key, or the hash of any other value. A member of a set is 1.
@@ -41,7 +41,9 @@ struct Versions {
 class VersionLog {
  public:
   // `batch` is the number that store::Disk has given it.
-  void on_batch(std::uint64_t batch, const ports::Batch& changes, std::uint64_t process);
+  void on_batch(std::uint64_t batch, const ports::Batch& changes, core::Hlc now);
+  // Call it at each start, and before a batch that has a ledger.
+  void on_ledger(const history::Ledger& ledger) { purged_ = ledger.purged; }
   // The node has given up records, and with them its past up to `at`. It holds these now.
   void begin_again(std::uint64_t batch, core::Hlc at, const ports::Listing& held);
   void on_power_loss(std::uint64_t batches_left);
@@ -49,28 +51,35 @@ class VersionLog {
   void on_copied();
 
   core::Hlc begun_again_at() const { return begins_.empty() ? core::Hlc{} : begins_.back().at; }
-  Versions received() const;
-  void add_own(Versions& made) const;
-  // The strings and fields that were purged because they had expired, or that arrived as stubs.
-  std::set<core::Stamp> expired() const;
-  // The disk has taken a record of this key that is older than one which it had purged, or one of a
-  // generation that had ended.
-  bool has_returned(core::BytesView key) const;
+  // Leaves out the versions that the disk had purged or lost by `up_to`. That changes what a key
+  // reads as only after corruption, or if a join brings back what these versions had ended.
+  Versions received(core::Hlc up_to = {}) const;
 
  private:
   struct Entry {
-    std::uint64_t batch;
     Version version;
+    std::size_t begins = 0;  // How often the log had begun again.
+    core::Hlc gone_at = last_reading;
+    // The batches that have added it, and have set `left_at` and `gone_at`.
+    std::uint64_t batch = 0;
+    std::uint64_t left_in = 0;
+    std::uint64_t gone_in = 0;
   };
   struct Begin {
     std::uint64_t batch;
     core::Hlc at;
-    std::size_t entry;
   };
 
-  std::vector<Entry> entries_;
-  std::vector<Entry> removed_;
-  std::vector<Begin> begins_;
-};
+  std::vector<Entry>& entries_of(core::BytesView place);
+  Entry& add(core::BytesView place, const core::Record& record);
+  void leave(core::BytesView place, core::Hlc at);
+  void forget(const ports::Change& change, core::Hlc at);
 
+  std::map<core::Bytes, std::vector<Entry>> entries_;  // By base record.
+  std::vector<Begin> begins_;
+  // By place: the node's own reading of when it last removed a record without a successor.
+  std::map<core::Bytes, core::Hlc> removed_at_;
+  std::uint64_t batch_ = 0;
+  core::Hlc purged_;
+};
 }

@@ -6,6 +6,7 @@
 #include "anchors/evidence.h"
 #include "anchors/leaf.h"
 #include "merkle/hash.h"
+#include "sim/past_laws.h"
 
 namespace starling::sim {
 namespace {
@@ -54,20 +55,6 @@ anchors::Source source_of(const Witnesses::Look& look, const ports::Store& table
   return {std::make_unique<JoinedSnapshot>(look.store, tables), look.node, {1}, "secret"};
 }
 
-std::string versions_up_to(const Places& places, core::Cut hour) {
-  std::set<std::string> all;
-  for (const auto* one : places | std::views::values | std::views::join) {
-    const auto& head = one->head;
-    if (head.made().hlc > core::end_of(hour)) continue;
-    auto text = one->place;
-    for (const auto number :
-         {head.stamp.hlc.value, head.stamp.origin.value, head.amended.hlc.value, head.value_hash})
-      text += core::little_endian(number);
-    all.insert(std::move(text));
-  }
-  return std::ranges::to<std::string>(all | std::views::join);
-}
-
 }
 
 std::vector<Violation> Witnesses::look_at(const Look& look) {
@@ -82,7 +69,7 @@ std::vector<Violation> Witnesses::look_at(const Look& look) {
   }
   while (hours.size() > hours_per_look) hours.erase(hours.begin());
   for (const auto hour : hours) {
-    compare(look, received, hour);
+    compare(look, look.log.received(core::end_of(hour)), hour);
     sign(look, hour);
   }
   find_roots(look);
@@ -105,8 +92,9 @@ void Witnesses::compare(const Look& look, const Versions& received, core::Cut ho
   for (const auto& [key, places] : received.keys) {
     if (!range.contains(key)) continue;
     const auto& own = found[core::Bytes{key}];
+    const auto lasting = view_at(key, places, core::end_of(hour), no_end - 1);
     const auto [first, is_new] =
-        items_.try_emplace({hour, core::Bytes{key}, versions_up_to(places, hour)}, look.host, own);
+        items_.try_emplace({core::Bytes{key}, lasting.type, lasting.values}, look.host, own);
     keys_compared += !is_new;
     const auto& [other, theirs] = first->second;
     if (own == theirs) continue;

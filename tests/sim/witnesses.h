@@ -39,8 +39,9 @@ class Witnesses {
   identity::NodeKey key_ = identity::NodeKey::make().value();
   std::map<std::size_t, store::Disk> disks_;
   std::map<std::size_t, std::vector<core::Cut>> signed_;
-  // By hour, key, and the versions that were received: the first host with these, and its items.
-  std::map<std::tuple<core::Cut, core::Bytes, std::string>, std::pair<std::size_t, std::string>>
+  // By key, and what lasts of it by the received versions: the first such host, and its items.
+  std::map<std::tuple<core::Bytes, types::Type, std::map<core::Bytes, Writes>>,
+           std::pair<std::size_t, std::string>>
       items_;
   std::vector<Violation> broken_;
 };

@@ -276,7 +276,6 @@ void World::take_down(std::size_t host, FaultKind how) {
   links_[host].clear();
   dials_[host].clear();
   correctors_.erase(host);
-  rumoured_.erase(host);
   clients_.on_host_down(host, left, has_lost_power);
   typed_.on_host_down(host, left);
   network_.host_down(host, !has_lost_power);
@@ -735,7 +734,6 @@ void World::on_frame(std::size_t to, std::size_t from, const core::Bytes& bytes)
   if (const auto* rumours = std::get_if<gossip::Rumours>(&frame->body)) {
     siblings_.on_received(to, *rumours->records);
     typed_.book().on_received(to, *rumours->records);
-    for (const auto& one : *rumours->records) rumoured_[to].push_back(one.record.head.made());
   }
   const auto sender = linked_as(to, from);
   if (sender) at(to).deliver(node::FrameReceived{sender, std::move(*frame)});

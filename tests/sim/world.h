@@ -72,7 +72,6 @@ struct RunStats {
   std::uint64_t clock_commands = 0;       // How often the operator ran `starling clock follow`.
   std::uint64_t anchored_keys = 0;        // Compared with another reading of the same versions.
   std::uint64_t roots_found = 0;          // Signed roots, after a power loss.
-  std::uint64_t cuts_of_writers = 0;      // Past cuts that were judged by all versions ever made.
   std::uint64_t cuts_under_load = 0;      // At a step above a second.
   std::uint64_t cuts_beyond_seconds = 0;  // Their host had dropped the rows of those seconds.
   std::uint64_t undos_at_once = 0;
@@ -234,7 +233,6 @@ class World final : private Receiver, private Surroundings {
   // world_past.cc
   void plan_looks_at_past();
   void ask_for_past(std::size_t host);
-  bool knows_all_writes() const;
   void judge_cut(std::size_t host, const node::ListPast::Question& question,
                  const ports::Snapshot& store, const Versions& versions);
   void tell_versions(std::size_t host, core::BytesView key, const Places& places);
@@ -390,9 +388,7 @@ class World final : private Receiver, private Surroundings {
   // By host: as of its last answer.
   std::map<std::size_t, std::pair<history::Circumstances, history::Reach>> past_of_;
   bool is_audited_ = false;
-  bool has_skipped_time_ = false;  // To the nodes that is a suspend, even in a calm plan.
-  // By host: the changes whose rumours its process has got.
-  std::map<std::size_t, std::vector<core::Stamp>> rumoured_;
+  bool has_skipped_time_ = false;     // To the nodes that is a suspend, even in a calm plan.
   std::deque<core::Bytes> recorded_;  // The newest datagrams, as an attacker saw them.
   std::uint64_t orders_ = 1'000'000;  // Tickets.
   std::map<std::size_t, policy::Corrector> correctors_;  // Of the hosts that run.
