@@ -99,10 +99,7 @@ ItemReading read_string(const Item& item, const Moment& moment, const Circumstan
   } else if (base != nullptr && base->has_value() && base->head.is_live(moment.time_ms)) {
     string = *base;
   }
-  if (string) {
-    found.value = {std::move(string->value), 0, string->head.expiry_ms};
-    found.newest = rank_of_string;
-  }
+  if (string) found.value = {std::move(string->value), 0, string->head.expiry_ms};
   std::optional<types::Decimal> gain;
   for (const auto& place : item.shares) {
     const auto record = joined_share(place, moment);
@@ -114,7 +111,6 @@ ItemReading read_string(const Item& item, const Moment& moment, const Circumstan
     if (types::is_over(end_ms, moment.time_ms)) continue;
     if (!found.value) found.value = {"0", 0, end_ms};
     found.value->expiry_ms = types::later_end(found.value->expiry_ms, end_ms);
-    found.newest = std::max(found.newest, {share->added_at, record->head.stamp.origin});
     gain = gain.value_or(types::Decimal{}) + share->amount.decimal;
   }
   if (auto sum = gain ? types::sum_of(found.value->text, *gain) : std::nullopt)
@@ -150,7 +146,6 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
     const auto end_ms =
         types::earlier_end(string.end_of(part.generation.id, moment), part.generation.deadline_ms);
     if (types::is_over(types::earlier_end(end_ms, part.end_ms), moment.time_ms)) return false;
-    found.first_end_ms = types::earlier_end(found.first_end_ms, end_ms);
     found.last_end_ms = types::later_end(found.last_end_ms, end_ms);
     return true;
   };
@@ -160,7 +155,6 @@ ItemReading read_element(const Item& string, const Item& item, const Moment& mom
     reading.add(core::split_element(row.key), row, floors, moment.time_ms, admit);
   if (!reading.is_live) return {};
 
-  found.newest = reading.newest;
   found.value = {{}, reading.score, reading.expiry_ms};
   if (item.type() == Type::set || item.type() == Type::zset) return found;
   auto sum = reading.gain ? types::sum_of(reading.payload, *reading.gain) : std::nullopt;
@@ -225,19 +219,14 @@ core::Bytes Item::ttl_key(const core::Stamp& generation) const {
                      : core::encode_field_ttl(value.key, generation);
 }
 
-const Version* Item::ttl_of(const core::Stamp& generation, const Moment& moment) const {
+std::uint64_t Item::end_of(const core::Stamp& generation, const Moment& moment) const {
   const auto* const own = generation.origin ? value.at(moment) : nullptr;
-  if (own != nullptr && !own->head.tombstone && own->head.stamp == generation) return own;
-  if (ttls.empty()) return nullptr;
+  if (own != nullptr && own->head.stamp == generation) return own->head.expiry_ms;
+  if (ttls.empty()) return 0;
   const auto key = ttl_key(generation);
   const auto place = std::ranges::lower_bound(ttls, key, {}, &Place::key);
-  return place != ttls.end() && place->key == key ? place->at(moment) : nullptr;
-}
-
-std::uint64_t Item::end_of(const core::Stamp& generation, const Moment& moment) const {
-  const auto* const ttl = ttl_of(generation, moment);
-  const bool counts = ttl != nullptr && (ttl->has_value() || ttl == value.at(moment));
-  return counts ? ttl->head.expiry_ms : 0;
+  const auto* const ttl = place != ttls.end() && place->key == key ? place->at(moment) : nullptr;
+  return ttl != nullptr && ttl->has_value() ? ttl->head.expiry_ms : 0;
 }
 
 ItemReading read_item(const Item& string, const Item& item, const Moment& moment,
@@ -276,29 +265,18 @@ std::optional<Value> preview_of(const std::optional<Value>& value) {
   return Value{value->text.substr(0, limits::preview_bytes), value->score, value->expiry_ms};
 }
 
-void TypeCount::add(Type type, const core::Stamp& written) {
-  auto& known = newest[std::to_underlying(type)];
-  known = std::max(known, written);
-}
-
-Type TypeCount::type() const {
-  auto last = newest.size() - 1;
-  while (last > 0 && newest[last] == core::Stamp{}) --last;
-  return static_cast<Type>(last);
-}
-
-bool TypeCount::has_two() const {
-  return std::ssize(newest) - std::ranges::count(newest, core::Stamp{}) > 1;
+// A cursor comes from a client, and may have any number.
+Type KeySummary::type() const {
+  return static_cast<Type>(std::min<std::uint64_t>(highest_type, std::to_underlying(Type::stream)));
 }
 
 void KeySummary::add(const Item& item, const ItemReading& reading) {
   if (!reading.value) return;
-  TypeCount::add(item.type(), reading.newest);
-  if (item.is_string()) return;
-  const bool is_first = elements++ == 0;
-  first_end_ms = types::earlier_end(first_end_ms, reading.first_end_ms);
-  last_end_ms = is_first ? reading.last_end_ms : types::later_end(last_end_ms, reading.last_end_ms);
-  oldest = is_first ? reading.newest.hlc : std::min(oldest, reading.newest.hlc);
+  if (!item.is_string()) {
+    last_end_ms = type() > Type::string ? types::later_end(last_end_ms, reading.last_end_ms)
+                                        : reading.last_end_ms;
+  }
+  highest_type = std::to_underlying(std::max(type(), item.type()));
 }
 
 }

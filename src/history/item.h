@@ -19,8 +19,7 @@ struct Version : core::Record {
   };
 
   Source source = Source::row;
-  core::Stamp replaced_by{};  // The write that its row names as the successor.
-  bool is_stub = false;       // It had expired when it arrived: types/stub.h.
+  bool is_stub = false;  // It had expired when it arrived: types/stub.h.
 
   bool has_value() const {
     return source >= Source::row && !head.tombstone && !is_bare && !is_stub;
@@ -45,7 +44,6 @@ struct Place {
   core::Bytes key;
   std::vector<Version> versions{};    // In merge order.
   std::vector<core::Stamp> missed{};  // Writes that may never have come here.
-  bool is_abridged = false;           // There were too many versions to hold them all.
 
   // The largest version that `counts`, or that is there at the moment. Null: there is none.
   const Version* last(core::FunctionRef<bool(const Version&)> counts) const;
@@ -65,16 +63,14 @@ struct Item {
   std::vector<Place> ttls{};    // The TTL records of the key, or of the field. In key order.
   std::vector<Place> shares{};  // In key order.
   std::vector<Place> siblings{};
-  bool is_damaged = false;     // Versions are missing: unreadable, erased, or too many.
-  core::Hlc first_selected{};  // By Query::selection; zero: no change of the item is.
+  bool is_damaged = false;   // Versions are missing: unreadable, erased, or too many.
+  bool is_selected = false;  // Query::selection has one of its changes.
   core::Stamp newest{};
 
   bool is_string() const { return !core::is_element(value.key); }
   types::Type type() const;
   core::Bytes name() const;
   core::Bytes ttl_key(const core::Stamp& generation) const;
-  // The version that has the TTL of this generation: the value itself, or a TTL record.
-  const Version* ttl_of(const core::Stamp& generation, const Moment& moment) const;
   // 0: it never ends.
   std::uint64_t end_of(const core::Stamp& generation, const Moment& moment) const;
 };
@@ -89,9 +85,7 @@ struct KeyPart {
 
 struct ItemReading {
   std::optional<Value> value{};
-  core::Stamp newest{};  // The last write or increment that counts.
-  // Of an element: the first and the last end among the key's generations that it is in.
-  std::uint64_t first_end_ms = 0;
+  // Of an element: the last end among the key's generations that it is in.
   std::uint64_t last_end_ms = 0;
   // If either is set, `value` may be wrong.
   bool is_unknown = false;
@@ -107,25 +101,12 @@ types::Share share_in(const Place& place, const Version& version);
 
 std::optional<Value> preview_of(const std::optional<Value>& value);
 
-// Stands for the stamp of a string: any live element or share decides the type before it.
-inline constexpr core::Stamp rank_of_string{{1}, {}};
-
-// Finds the type of a key from its live items: see types::Type.
-struct TypeCount {
-  std::array<core::Stamp, std::to_underlying(types::Type::stream) + 1> newest{};  // By type.
-
-  void add(types::Type type, const core::Stamp& written);
-  types::Type type() const;
-  bool has_two() const;
-};
-
 // The type and TTL of a key at one moment.
-struct KeySummary : TypeCount {
-  std::uint64_t elements = 0;
-  std::uint64_t first_end_ms = 0;  // As in ItemReading.
-  std::uint64_t last_end_ms = 0;
-  core::Hlc oldest{};  // The element that has been unchanged for longest.
+struct KeySummary {
+  std::uint64_t highest_type = 0;  // Among the live items. It is this wide for the cursor.
+  std::uint64_t last_end_ms = 0;   // As in ItemReading.
 
+  types::Type type() const;
   void add(const Item& item, const ItemReading& reading);
 };
 

@@ -24,20 +24,20 @@ class LastingReader {
   }
 
  private:
-  using Found = core::FunctionRef<void(LastingItem&&, const core::Stamp& written)>;
+  using Found = core::FunctionRef<void(LastingItem&&)>;
 
   // The type of a key is known only at its end. So a key that exceeds a page is read twice.
   void read_key(const core::Bytes& base, const core::Bytes& end) {
-    TypeCount types;
+    auto type = types::Type::none;
     std::size_t bytes = 0;
     held_.clear();
-    read_items(base, [&](LastingItem&& item, const core::Stamp& written) {
-      types.add(item.type, written);
+    read_items(base, [&](LastingItem&& item) {
+      type = std::max(type, item.type);
       if (bytes > limits::page_bytes) return held_.clear();
       bytes += sizeof item + item.position.size() + item.name.size() + item.value.text.size();
       held_.push_back(std::move(item));
     });
-    const auto give = [&, type = types.type()](const LastingItem& item, auto&&...) {
+    const auto give = [&](const LastingItem& item) {
       if (item.type == type && !is_stopped_) visitor_.take(item);
     };
     for (const auto& item : held_) give(item);
@@ -52,9 +52,8 @@ class LastingReader {
       auto reading = read_item(part.string, item, moment_, node_);
       has_unknown_ |= reading.is_unknown;
       if (!reading.value) return;
-      found(
-          {ports::position_of(item.value.key), item.type(), item.name(), *std::move(reading.value)},
-          reading.newest);
+      found({ports::position_of(item.value.key), item.type(), item.name(),
+             *std::move(reading.value)});
     };
     while (!is_stopped_ && scanner_.base() == base) {
       scanner_.read_into(part);

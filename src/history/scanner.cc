@@ -194,15 +194,11 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
   const auto push = [&](core::Record record, From source) {
     const auto& head = record.head;
     item.newest = std::max(item.newest, head.made());
-    for (const auto& change : {head.stamp, head.amended}) {
-      if (selection.has(change) &&
-          (item.first_selected == core::Hlc{} || change.hlc < item.first_selected))
-        item.first_selected = change.hlc;
-    }
+    item.is_selected |= selection.has(head.stamp) || selection.has(head.amended);
     const bool is_stub = source >= From::row && types::is_stub(place.key, record);
     if (head.stamp.hlc <= core::end_of(last_cut))
       place.versions.push_back({std::move(record), source,
-                                source == From::row ? row.successor.stamp : core::Stamp{},
+
                                 is_stub});
   };
   const bool is_present = row.end == core::Hlc{};
@@ -274,7 +270,6 @@ void Scanner::thin_out(Place& place) const {
       needed.push_back(std::move(one));
   }
   std::ranges::reverse(needed);
-  place.is_abridged |= needed.size() < versions.size();
   versions = std::move(needed);
 }
 

@@ -116,7 +116,7 @@ void survey_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) 
     survey.now.add(item, read_item(part.string, item, Moment::present(terms.node), terms.node));
     survey.newest = std::max(survey.newest, item.newest);
     // A row that cannot be read may be that of a selected change.
-    if (item.is_damaged || item.first_selected != core::Hlc{}) survey.is_selected = 1;
+    if (item.is_damaged || item.is_selected) survey.is_selected = 1;
   };
   if (part.is_first) add(part.string);
   std::ranges::for_each(part.elements, add);
