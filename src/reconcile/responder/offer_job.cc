@@ -29,9 +29,11 @@ core::Result<void> OfferJob::check(const Offer& offer) {
 
 // Keys of the same leaf share one listing.
 OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::RepairTerms& terms)
-    : index_{index}, offer_{std::move(offer)} {
+    : index_{index}, offer_{std::move(offer)}, terms_{terms} {
   core::Range range;
   for (const auto& [key, head] : offer_.heads) {
+    if (core::is_element(key) && !core::is_share(key))
+      elements_[core::Bytes{core::key_for_users(key)}].push_back(keeps_.size());
     keeps_.push_back(!terms.may_decide_on(head));
     const core::Range extended{range.begin, key + '\0'};
     if (!range.is_empty() && !index_.top_level(extended)) {
@@ -42,6 +44,8 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
     range = {key, key + '\0'};
   }
   if (!range.is_empty()) listings_.add(std::move(range));
+  // Last, so that they show a delete which removes an element meanwhile.
+  for (const auto& [base, places] : elements_) listings_.add({base, base + '\0'});
 }
 
 void OfferJob::take_answers(core::Instant) {
@@ -50,7 +54,11 @@ void OfferJob::take_answers(core::Instant) {
 
 void OfferJob::take_chunk(const ports::Listing& listing) {
   for (const auto& [key, record, bytes] : listing.records) {
-    if (!index_.has_passed(key, record.head)) keep(key, &record.head);
+    if (index_.has_passed(key, record.head)) continue;
+    keep(key, &record.head);
+    const auto ended = elements_.find(key);
+    if (ended == elements_.end() || terms_.may_decide_on(record.head)) continue;
+    for (const auto place : ended->second) keeps_[place] = true;
   }
   // A record that we hold but cannot read must not make the peer drop its copy. An older version
   // is no copy: we would refuse it in every repair. Without our stamp, any version may be an older

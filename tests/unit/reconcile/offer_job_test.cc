@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "core/key.h"
 #include "reconcile/limits.h"
 #include "unit/reconcile/fixture.h"
 
@@ -47,6 +48,16 @@ TEST_CASE("records above the horizon always stay") {
   const merkle::KeyHead above{numbered_key(51), testing::tombstone(1001, 1).head};
   OfferJob job{ours.index(), {.heads = {at, above}}, {.horizon = {1000}, .are_we_current = true}};
   CHECK(leaving(job, ours) == std::vector<std::uint32_t>{0});
+}
+
+TEST_CASE("an element stays if a record of its key from above the horizon is going to end it") {
+  const Filled ours{3};
+  const merkle::KeyHead element{core::encode_element(numbered_key(1), core::Kind::field, "f"),
+                                testing::tombstone(1, 9).head};
+  OfferJob recent{ours.index(), {.heads = {element}}, {.horizon = {1}, .are_we_current = true}};
+  CHECK(leaving(recent, ours).empty());
+  OfferJob passed{ours.index(), {.heads = {element}}, above_all};
+  CHECK(leaving(passed, ours) == std::vector<std::uint32_t>{0});
 }
 
 TEST_CASE("only records up to the horizon leave the peer's tree") {
