@@ -276,6 +276,11 @@ void bitpos(DataCall& call) {
   const auto bit = integer_at(call, 2);
   if (!bit) return;
   if (*bit != 0 && *bit != 1) return call.reply.error("ERR The bit argument must be 1 or 0.");
+  // Unlike for BITCOUNT, Redis checks the unit before the end of the range.
+  if (call.arguments() == 6 && !is_word_at(call, 5, "bit") && !is_word_at(call, 5, "byte")) {
+    if (integer_at(call, 3)) call.reply.error(texts::syntax);
+    return;
+  }
   const auto range = bit_range_at(call, 3);
   if (!range) return;
   const auto* const record = call.find(1);

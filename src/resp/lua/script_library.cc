@@ -850,6 +850,7 @@ int call_command(lua_State* lua, bool raises) {
   work.spend(lua, reply.size() / bytes_per_step);
   auto encoded = reply.view();
   const bool has_failed = encoded.starts_with('-');
+  lua_settop(lua, 0);  // The arguments may fill the whole stack.
   push_reply(lua, encoded);
   if (!raises || !has_failed) return 1;
   luaL_where(lua, 1);
