@@ -229,6 +229,7 @@ MemberStatus Node::status_of(const membership::Member& member) const {
     row.equal_at = peer->equal_at;
     row.differs = peer->differs;
     if (peer->differs) row.differs_since = peer->differs_since;
+    if (peer->differs && !peer->unmatched.empty()) row.differs_until = peer->unmatched.back().cut;
   }
   if (!row.is_linked && !member.is_gone()) row.version.release = member.release;
   row.site = member.site;

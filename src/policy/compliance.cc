@@ -18,14 +18,18 @@ std::int64_t ms_of(core::Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
 
-// Roots are compared only now and then, so a difference counts from when it was first seen. After a
-// break in the comparisons, it counts from when the next one was due.
+// Roots are compared only now and then, and not at all while a new roster spreads. So a difference
+// counts from when it was first seen until it was last seen. The time by which a comparison is
+// overdue counts, too.
 std::int64_t unequal_ms(const MemberStatus& member, core::WallTime now) {
   if (!member.differs) return 0;
   const auto equal = member.equal_at->second;
   const auto since =
       std::clamp(member.differs_since.second, equal, equal + gossip::limits::quiet_heartbeat_cuts);
-  return std::max<std::int64_t>(now.ms - static_cast<std::int64_t>(since) * 1000, 0);
+  const auto seen_ms = static_cast<std::int64_t>(member.differs_until.second) * 1000;
+  const auto due_ms = now.ms - std::int64_t{gossip::limits::quiet_heartbeat_cuts} * 1000;
+  const auto until_ms = seen_ms == 0 ? now.ms : std::max(seen_ms, due_ms);
+  return std::max<std::int64_t>(until_ms - static_cast<std::int64_t>(since) * 1000, 0);
 }
 
 Measured staleness_to(const MemberStatus& member, core::WallTime now) {

@@ -463,6 +463,18 @@ TEST_CASE_TEMPLATE("the conflict journal lists the newest loser first, and each 
   CHECK(rest->rest.empty());
 }
 
+TEST_CASE_TEMPLATE("long keys end a listing of the purge index early", Home, MemoryHome,
+                   RocksHome) {
+  Home home;
+  for (int i = 0; i < 100; ++i)
+    write(home.store(),
+          {make_change(std::to_string(i) + std::string(4000, '\0'), make_tombstone(1))});
+  const auto first = list_purgeable(home.store(), {}, core::Hlc::from_ms(2));
+  CHECK_FALSE(first.is_complete);
+  const auto rest = list_purgeable(home.store(), first.covered, core::Hlc::from_ms(2));
+  CHECK(first.records.size() + rest.records.size() == 100);
+}
+
 TEST_CASE_TEMPLATE("the purge index is counted without reading any record", Home, MemoryHome,
                    RocksHome) {
   Home home;

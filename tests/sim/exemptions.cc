@@ -100,8 +100,6 @@ constexpr Terms all_terms[] = {
      Basis::hosts, "repairs without a fault while keys change"},
     {Exemption::repair_after_delete, "repair_after_delete", all_profiles, "Extra repairs", 5,
      Basis::hosts, "repairs without a fault that move nothing but tombstones of elements"},
-    {Exemption::correction_while_joining, "correction_while_joining", all_profiles, "KI-95", 10,
-     Basis::hosts, "corrections without a fault while the hosts of a large cluster join"},
     {Exemption::past_not_kept, "past_not_kept", all_profiles, "Bounded history", 1,
      Basis::past_keys,
      "keys at a cut that the node reports as uncertain, whether they are wrong or not"},

@@ -47,7 +47,6 @@ enum class Exemption {
   admitted_by_stolen_key,
   repair_after_new_key,
   repair_after_delete,
-  correction_while_joining,
   past_not_kept,
   undo_not_kept,
   saturated_host,

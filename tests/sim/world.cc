@@ -540,10 +540,8 @@ void World::keep_rules() {
       ++outcome_.stats.corrections;
       tell(std::format("host {} corrects: {}, because of {}", host, policy::name_of(act.correction),
                        act.before));
-      const bool is_joining = is_large() && timeline_.time() < began_ + plan_.settled_after();
       if (!plan_.is_calm || has_skipped_time_) continue;
-      add({{"no correction without a fault", act.before,
-            excuse_if(is_joining, Exemption::correction_while_joining)}});
+      add({{"no correction without a fault", act.before}});
     }
   }
   timeline_.after(policy::cycle, [this] { keep_rules(); });

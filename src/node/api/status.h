@@ -123,6 +123,7 @@ struct MemberStatus {
   std::optional<core::Cut> equal_at{};      // The newest cut up to which both hold the same.
   bool differs = false;                     // Its newest comparable root differed from ours.
   core::Cut differs_since{};                // The first cut of that difference; zero: unknown.
+  core::Cut differs_until{};                // The last cut at which it was seen; likewise.
   std::optional<std::int64_t> offset_ms{};  // Its wall clock minus ours.
   std::optional<std::int64_t> apart_ms{};   // Its node time minus ours, if neither follows.
   core::NodeId inviter{};                   // The member that vouched for it; zero: none.

@@ -111,6 +111,19 @@ TEST_CASE("staleness counts from the first unequal comparison, unless comparison
   }
 }
 
+TEST_CASE("staleness counts until the last unequal comparison, unless the next one is overdue") {
+  for (const auto& [first_ago, is_stale] : {std::pair{40U, false}, {60U, true}}) {
+    Kept kept;
+    kept.cycle();
+    auto& peer = kept.status.members[1];
+    peer.differs = true;
+    peer.differs_since = {std::uint64_t{noon_ms} / 1000 - first_ago};
+    peer.differs_until = {peer.differs_since.second + 25};
+    peer.equal_at = core::Cut{peer.differs_since.second - 1};
+    CHECK(kept.cycle().empty() != is_stale);
+  }
+}
+
 TEST_CASE("rules that are removed bind no more") {
   Kept kept;
   auto strict = specification();

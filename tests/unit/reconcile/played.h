@@ -14,7 +14,8 @@ namespace starling::testing {
 inline constexpr core::NodeId peer{9};
 
 struct Played {
-  explicit Played(std::uint64_t records = 3)
+  explicit Played(std::uint64_t records = 3) : Played{numbered_records(records)} {}
+  explicit Played(const Records& records)
       : ours{records},
         session{{.id = {5}, .peer = peer, .cut = ours.basis().cut},
                 {ours.index(), local_state, present_cut, nullptr},

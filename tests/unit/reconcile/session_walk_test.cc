@@ -162,8 +162,14 @@ TEST_CASE(
 }
 
 TEST_CASE("of the records that an empty peer lacks, only some wait to be sent at a time") {
-  constexpr std::size_t records = 100'000;
-  Played one{records};
+  testing::Records stored;
+  SUBCASE("many keys") { stored = testing::numbered_records(100'000); }
+  SUBCASE("long keys") {
+    for (const auto& [key, record] : testing::numbered_records(1'500))
+      stored[core::encode_key(key + std::string(4000, '\0'))] = record;
+  }
+  const auto records = stored.size();
+  Played one{stored};
   one.start();
   one.answer_probe(Verdict::differ);
   one.answer_list({});
