@@ -255,9 +255,11 @@ struct RespServer::Inside {
     const auto& options = *service.tracking.options_of(id);
     const bool is_redirected = options.redirect.value != 0;
     auto* target = is_redirected ? find(options.redirect.value) : nullptr;
-    // A target that has logged in as another user counts as gone.
+    // A target that is closing, or has logged in as another user, counts as gone.
     const auto user = service.sessions.at(id)->user_name();
-    if (target != nullptr && target->connection.session().user_name() != user) target = nullptr;
+    if (target != nullptr && (target->is_finishing || target->connection.session().is_closing ||
+                              target->connection.session().user_name() != user))
+      target = nullptr;
     auto& client = target != nullptr ? *target : *find(id.value);
     const auto& session = client.connection.session();
     const bool takes_messages =

@@ -108,6 +108,14 @@ def modes(node):
             wait_until(lambda: b"broken_redirect" in client.command("CLIENT", "TRACKINGINFO")[b"flags"], 30, "the end of the listener")
             node.redis("SET", "s", 1)
             equal(client.receive(), [b"tracking-redir-broken", number])
+    with checks.case("a listener has gone with its QUIT, even while its socket is open"), node.connect() as listener:
+        number = listener.command("CLIENT", "ID")
+        with tracking(node, "REDIRECT", number) as client:
+            client.command("GET", "r")
+            listener.command("QUIT")
+            assert b"broken_redirect" in client.command("CLIENT", "TRACKINGINFO")[b"flags"]
+            node.redis("SET", "r", 2)
+            equal(client.receive(), [b"tracking-redir-broken", number])
 
 
 def limits(node):

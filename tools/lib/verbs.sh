@@ -22,7 +22,7 @@ tools/dev [--preset asan|tsan] VERB [ARGUMENTS]
                             run the suite contract, golden, model, mutants, property or sim, with options of doctest
   test manifests            check deploy/kubernetes against the schemas of Kubernetes, from PyPI
   test clients              run libraries, job queues and servers that use Redis, from PyPI and Debian
-  test valkey [UNIT...]     run tests of Valkey, such as pubsub, against a node and against redis-server
+  test valkey [UNIT...]     run tests of Valkey, such as pubsub, against a node
   test kubernetes [SCENARIO...]
                             run the Helm chart on a local Kubernetes, or on yours with --context NAME
                             --image NAME:TAG (--list, --small, --keep)

@@ -51,6 +51,7 @@ its row says, or is **refused** with an error. Try one with `starling redis COMM
 - A database with a [maximum TTL](../applications/expiry.md) limits every TTL.
 - A node refuses writes while its disk is almost full, or a rule of the fleet forbids them.
 - Fields and members come in the byte order of their names, not in the order of insertion or of numbers.
+- Numbers cannot be hexadecimal. Where Redis leaves the choice open, as with `COUNT … ANY`, a node may return other members.
 - An expiry must lie before the year 10889.
 - Over TCP, an inline command ends the connection if it is unknown, has the wrong number of arguments, or has control bytes.
 - The commands of Sentinel and Cluster exist only [with their settings](../applications/clients.md#sentinel-cluster-and-health-checks).

@@ -159,7 +159,8 @@ void client_trackinginfo(Caller caller, const Request& request, Reply& reply) {
   if (caller.session.has_opted)
     flags.push_back(mode == TrackingMode::opt_in ? "caching-yes" : "caching-no");
   if (skips_own_writes) flags.push_back("noloop");
-  if (redirect.value != 0 && !caller.service.sessions.contains(redirect))
+  const auto& sessions = caller.service.sessions;
+  if (redirect.value != 0 && (!sessions.contains(redirect) || sessions.at(redirect)->is_closing))
     flags.push_back("broken_redirect");
   reply.map(3);
   reply.field("flags").set(flags.size());

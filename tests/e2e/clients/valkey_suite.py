@@ -1,101 +1,67 @@
-"""Valkey's own tests, against a node and against a redis-server that refuses the same commands.
+"""Valkey's own tests, against a node.
 
     valkey_suite.py SOURCE [UNIT...]     SOURCE: Valkey's unpacked source; tools/dev test valkey gets it
 
-Fails if the node passes less than 95 % of the tests of a unit that redis-server passes. Names all that it does not pass.
+valkey_differences.toml names the tests that meet a documented difference. Every other test must pass. The named ones are
+skipped, because a failed test leaves clients behind that disturb later tests.
 """
-import contextlib
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
+import time
+import tomllib
 
-TOP = pathlib.Path(__file__).resolve().parents[3]
-sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/bench")]
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parents[2] / "tools/harness"))
 from cluster import Cluster  # noqa: E402
-from redis_compare import redis_server  # noqa: E402
-from resp import Connection  # noqa: E402
 
-UNITS = ("type/string", "type/incr", "type/hash", "type/set", "type/zset", "geo", "expire", "keyspace", "scan", "multi", "pubsub",
-         "scripting", "tracking", "bitops", "bitfield", "type/list", "type/list-3", "type/stream", "type/stream-cgroups")
-SHARE_LEAST = 0.95
-# By redis-server; by a node, which also refuses CONFIG SET of most settings.
-REFUSAL = re.compile(r"^\[err\]: (.*) in tests/.*\n.*(?:has no permissions to run|' is not supported: |"
-                     r"cannot be set: settings)", re.MULTILINE)
+DIFFERENCES = tomllib.loads((HERE / "valkey_differences.toml").read_text())
+# The timeout only ends a hang. One test of `scan` makes 60,000 round trips, and two of `geo` compute 580,000 distances in Tcl.
 OPTIONS = ("--singledb", "--durable", "--ignore-encoding", "--ignore-digest", "--no-latency", "--clients", "1",
-           "--timeout", "30", "--tags", "-needs:debug -needs:repl -needs:save -slow")
-ENCODING = r"(?:hash|z?set|list)-(?:max|compress)-[a-z-]+"
-
-
-@contextlib.contextmanager
-def starling():
-    with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
-            Cluster(pathlib.Path(folder, "c"), 1, settings={"resp.allow_flush": True, "resp.allow_pops": [""]}) as cluster:
-        yield cluster.nodes[0].redis_port
-
-
-@contextlib.contextmanager
-def redis_with_only(commands):
-    with tempfile.TemporaryDirectory(prefix="starling-") as folder, redis_server(pathlib.Path(folder, "r")) as (port, _):
-        with Connection(port) as client:
-            refused = set(client.command("COMMAND", "LIST")) - commands
-            client.command("ACL", "SETUSER", "default", *(b"-" + name for name in refused))
-        yield port
-
-
-def passed(source, unit, server, refused):
-    """(the names of the tests that pass, the output)
-
-    A test that meets a refused command is added to `refused`. A test that waits for ever has failed. Both leave clients
-    behind that disturb later tests, so the unit begins again without them."""
-    stuck = set()
-    while True:
-        skipped = [word for name in refused | stuck for word in ("--skiptest", name)]
-        with server() as port:
-            text = subprocess.run(["tclsh", "tests/test_helper.tcl", "--host", "127.0.0.1", "--port", str(port), *OPTIONS,
-                                   "--single", f"unit/{unit}", *skipped], cwd=source, capture_output=True, text=True,
-                                  errors="replace", env={"PATH": "/usr/bin"}).stdout
-        if more := set(REFUSAL.findall(text)) - refused:
-            refused |= more
-        elif more := set(re.findall(r"\(IN PROGRESS\) (.*)", text)) - stuck:
-            stuck |= more
-        else:
-            return set(re.findall(r"^\[ok\]: (.*) \(\d+ ms\)$", text, re.MULTILINE)), text
-
-
-def main():
-    source = pathlib.Path(sys.argv[1])
-    # Each test of scripts also runs as a FUNCTION, which is refused, and under names that only Valkey has.
-    scripting = source / "tests/unit/scripting.tcl"
-    scripting.write_text(scripting.read_text().replace("is_eval {0 1}", "is_eval {1}").replace("{server redis}", "{redis}"))
-    lists = source / "tests/unit/type/list.tcl"
-    lists.write_text(lists.read_text().replace('[list save ""]', "{}"))  # A node has no snapshots to switch off.
+           "--timeout", "600", "--tags", "-needs:debug -needs:repl -needs:save -slow")
+SETTINGS = {"resp.allow_flush": True, "resp.allow_pops": [""], "resp.value_max": "4MiB"}
+ENCODING = r"(?:(?:hash|z?set|list)-(?:max|compress)-[a-z-]+)"
+# Changes to the tests' setup: a pattern, and its replacement.
+ADAPTATIONS = (
+    # Each test of scripts also runs as a FUNCTION, which is refused, and under a second name of the library.
+    (r"is_eval \{0 1\}", "is_eval {1}"), (r"\{server redis\}", "{redis}"),
+    (r'\[list save ""\]', "{}"),  # A node has no snapshots to switch off.
+    (r"r config set tracking-table-max-keys 1000000", ""),  # It only restores a default.
     # Many tests run once for each encoding of a type. A node has only one, and refuses the settings that choose it.
-    for path in (source / "tests/unit").rglob("*.tcl"):
-        path.write_bytes(re.sub(rf'\b(r config set|config_get_set|config_set) (?={ENCODING})|^ +"{ENCODING}" -?\d+$'.encode(),
-                                lambda found: b"list " if found[1] else b"", path.read_bytes(),
-                                flags=re.MULTILINE))
-    with starling() as port, Connection(port) as client:
-        commands = {row[0] for command in client.command("COMMAND") for row in (command, *command[9])}
-    missed = []
-    for unit in sys.argv[2:] or UNITS:
-        refused = set()
-        theirs, _ = passed(source, unit, lambda: redis_with_only(commands), refused)
-        ours, text = passed(source, unit, starling, refused)
-        theirs -= refused
-        print(f"{unit}: {len(ours & theirs)} of the {len(theirs)} tests that redis-server passes; {len(refused)} more need "
-              "refused commands", flush=True)
-        for name in sorted(theirs - ours):
-            why = re.search(rf"^\[err\]: {re.escape(name)} in .*\n(.*)", text, re.MULTILINE)
-            print(f"    {name}: {why[1][:200] if why else 'not finished'}")
-        for line in re.findall(r"^\[exception\].*", text, re.MULTILINE):
-            print(f"    {line}")
-        print("    left out:", "; ".join(sorted(refused)) or "none", flush=True)
-        if not len(ours & theirs) >= SHARE_LEAST * len(theirs) > 0:
-            missed.append(f"{unit} ({len(ours & theirs)} of {len(theirs)})")
-    print(f"units below {SHARE_LEAST:.0%}:", ", ".join(missed) or "none")
-    sys.exit(bool(missed))
+    (rf"\b(r config set|config_get_set|config_set) (?={ENCODING})", "list "), (rf'^ +"{ENCODING}" -?\d+$', ""))
 
 
-main()
+def output_of(source, unit, skipped):
+    with tempfile.TemporaryDirectory(prefix="starling-") as name, Cluster(pathlib.Path(name, "c"), 1, settings=SETTINGS) as cluster:
+        path = shutil.copytree(source / "tests", pathlib.Path(name, "tests")) / f"unit/{unit}.tcl"
+        text = path.read_text("latin-1")
+        for pattern, replacement in ADAPTATIONS:
+            text = re.sub(pattern, replacement, text, flags=re.MULTILINE)
+        path.write_text(text, "latin-1")
+        return subprocess.run(
+            ["tclsh", "tests/test_helper.tcl", "--host", "127.0.0.1", "--port", str(cluster.nodes[0].redis_port), *OPTIONS,
+             "--single", f"unit/{unit}", *(word for test in skipped for word in ("--skiptest", test))],
+            cwd=name, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", env={"PATH": "/usr/bin"}).stdout
+
+
+def passes(source, unit):
+    began, listed = time.monotonic(), [test for tests in DIFFERENCES.get(unit, {}).values() for test in tests]
+    text = output_of(source, unit, listed)
+    passed = text.count("\n[ok]: ")
+    failures = [f"{test}: {why}" for test, why in re.findall(r"^\[err\]: (.*) in tests/.*\n(.*)", text, re.MULTILINE)]
+    failures += re.findall(r"^\[exception\].*|\(IN PROGRESS\) .*", text, re.MULTILINE)
+    failures += [f"{test}: it is listed as a difference, but was not reached" for test in listed if f"[skip]: {test}\n" not in text]
+    if not failures and not (passed and "All tests passed without errors" in text):
+        failures.append(f"the unit did not run to its end: {text[-200:]}")
+    print(f"{unit}: {passed} passed, {len(failures)} failed, {len(listed)} known differences ({time.monotonic() - began:.0f} s)",
+          *(failure[:300] for failure in failures), sep="\n    ", flush=True)
+    return not failures
+
+
+if __name__ == "__main__":
+    failed = [unit for unit in sys.argv[2:] or DIFFERENCES if not passes(pathlib.Path(sys.argv[1]), unit)]
+    print("units with failures:", ", ".join(failed) or "none")
+    sys.exit(bool(failed))

@@ -32,6 +32,14 @@ TEST_CASE("a lock is released only by its owner") {
   CHECK(server.ask("GET lock") == "$-1\r\n");
 }
 
+TEST_CASE("the arguments of a command may fill the stack of Lua") {
+  FakeServer server;
+  CHECK(eval(server,
+             "local a = {} for i = 1, 7999 do a[i] = 'k' end "
+             "return redis.call('exists', 'k', unpack(a))",
+             {"k"}) == ":0\r\n");
+}
+
 TEST_CASE("values travel between Lua and Redis as Redis does it") {
   FakeServer server;
   CHECK(eval(server, "return 3.99") == ":3\r\n");
