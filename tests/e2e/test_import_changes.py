@@ -11,7 +11,7 @@ import time
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(TOP / "tools/harness"), str(TOP / "tools/bench")]
-from checks import Checks, contains, equal  # noqa: E402
+from checks import IS_SANITIZED, Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from redis_compare import redis_server  # noqa: E402
 from resp import Connection, ReplyError  # noqa: E402
@@ -119,7 +119,7 @@ def run(node, client, port, server, file):
         send(server, [("HSET", "large", field, bytes(2000)) for field in range(20_000)])
         imported(url)
         send(server, "HSET large 7 new; HDEL large 8")
-        said = imported(url, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, (64 << 20, 64 << 20)))
+        said = imported(url, preexec_fn=lambda: IS_SANITIZED or resource.setrlimit(resource.RLIMIT_AS, (64 << 20, 64 << 20)))
         equal((said["bytes"] < 150, client.command("HMGET", "large", 7, 8)), (True, [b"new", None]))
 
 

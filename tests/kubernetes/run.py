@@ -38,6 +38,7 @@ def read_options():
     parser.add_argument("--image", metavar="NAME:TAG", help="test this image instead of building one")
     parser.add_argument("--small", action="store_true", help="use less data and fewer repetitions")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="for scenarios with random faults")
+    parser.add_argument("--minutes", type=float, metavar="N", help="shuffle the scenarios, and begin none after this time")
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="run the scenarios of N files side by side")
     parser.add_argument("--keep", action="store_true", help="keep the namespaces and the local cluster")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)  # The cluster is up and reachable.
@@ -72,7 +73,7 @@ def run_scenario(name, options):
     return "passed"
 
 
-def run_side_by_side(names, options):
+def run_side_by_side(names, options, has_time):
     """Each scenario gets its own process. Those of one file run in turn, so they may use the same ports and addresses."""
     command = [sys.executable, __file__, "--inside", f"--image={options.image}", f"--seed={options.seed}"]
     command += [f"--{flag}" for flag in ("small", "keep") if getattr(options, flag)]
@@ -85,7 +86,8 @@ def run_side_by_side(names, options):
         return {0: "passed", EXIT_SKIPPED: "skipped"}.get(done.returncode, "failed")
 
     def run_file(module):
-        return [run_in_process(name) for name in names if SCENARIOS[name].__module__ == module and not is_over.is_set()]
+        return [run_in_process(name) for name in names
+                if SCENARIOS[name].__module__ == module and has_time() and not is_over.is_set()]
 
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         try:
@@ -97,9 +99,16 @@ def run_side_by_side(names, options):
 def run_scenarios(options):
     options.image = options.image or DEV_IMAGE
     names = options.scenarios or list(SCENARIOS)
-    results = collections.Counter(
-        run_side_by_side(names, options) if options.jobs > 1 else [run_scenario(name, options) for name in names])
-    print(", ".join(f"{results[result]} {result}" for result in ("passed", "failed", "skipped")))
+    began = time.monotonic()
+    if options.minutes:
+        random.Random(options.seed).shuffle(names)
+
+    def has_time():
+        return not options.minutes or time.monotonic() - began < 60 * options.minutes
+
+    results = collections.Counter(run_side_by_side(names, options, has_time) if options.jobs > 1 else
+                                  [run_scenario(name, options) for name in names if has_time()])
+    print(", ".join(f"{results[result]} {result}" for result in ("passed", "failed", "skipped")), "of", len(names))
     return 1 if results["failed"] else 0 if results["passed"] else EXIT_SKIPPED
 
 

@@ -52,6 +52,7 @@ not_sanitized='costly_inputs memory memory_by_command small_memory
 # soak_steps PART MINUTES: prints its steps. Lists are shuffled, so that short runs take different ones.
 soak_steps() {
   each() { awk "BEGIN { printf \"%.2f\", $1 / $2 }"; }
+  times_over() { awk "BEGIN { print int($1 * $2 + 0.999) }"; }
   case $1 in
     model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*,in a chain*'|" |
       sed '1a tools/dev test suite model --test-suite=long' ;;
@@ -86,13 +87,13 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     month) for run in 0 1 2; do echo "tools/dev chaos month --seed $((seed + run))"; done ;;
     apps | walk) echo "tools/dev chaos $1 --seed $seed --minutes $2" ;;
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;
-    kubernetes) echo "tools/dev test kubernetes --seed $seed${minutes:+ --small}${STARLING_KUBERNETES_OPTIONS:+ $STARLING_KUBERNETES_OPTIONS}" ;;
+    kubernetes) echo "tools/dev test kubernetes --seed $seed${minutes:+ --small --minutes $2}${STARLING_KUBERNETES_OPTIONS:+ $STARLING_KUBERNETES_OPTIONS}" ;;
     valkey) echo "tools/dev test valkey" ;;
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
-    counters) echo "tools/dev test e2e counters --restarts 1000" ;;
+    counters) echo "tools/dev test e2e counters --restarts $(times_over "$2" 100)" ;;
     streams) echo "tools/dev test e2e streams --entries 100000" ;;
     diff) echo "tools/dev test e2e diff --commands 100000 --seed $seed" ;;
-    founding) echo "tools/dev test e2e founding --runs 10 --seed $seed" ;;
+    founding) echo "tools/dev test e2e founding --runs $(times_over "$2" 3.3) --seed $seed" ;;
     upgrade) echo "tools/dev test e2e upgrade --under-load" ;;
     memory)
       for clients in 1 100; do
