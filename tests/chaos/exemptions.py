@@ -30,7 +30,6 @@ CLOCK_ORDER = Exemption("clock order", 0.01, "reads", "Clock order")
 IN_PARTS = Exemption("in parts", 0.01, "reads", "No order across keys")
 # The plan "storm" keeps all nodes down for most of its time.
 OWN_FAULT = Exemption("own fault", 0.9, "operations", "Refused writes", grows_with_load=True)
-LATE_REPAIR = Exemption("late repair", 0.2, "heals", "KI-56")
 
 ALL = [value for value in list(globals().values()) if isinstance(value, Exemption)]
 

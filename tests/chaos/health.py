@@ -12,7 +12,6 @@ from history import NEVER
 CONVERGED_WITHIN = 5.0  # Seconds after a heal, without the time to transfer records.
 REPAIR_RATE = 2000  # Records per second: a low estimate, so that the time limit is never too short.
 MEMORY_MAX = 256 * 1024 * 1024  # For a node with less than a million small records.
-RECONNECTED_WITHIN = 25.0  # Seconds more after a fault that has dropped packets.
 CHECKED_WITHIN = 120  # Seconds for `starling check --all` under writes. network.md: "`check` can need `--within 2m`".
 PURGED_WITHIN = 150.0  # Seconds: five steps of the horizon.
 ANSWERED_WITHIN = 5.0  # Seconds.
@@ -26,7 +25,6 @@ LOCAL_FAULTS = {"kill", "storm", "pause", "disk_full", "wipe", "put_back", "rest
                 "upgrade", "roll_out", "slow", "forget"}
 # Only these faults let their nodes put writes on a rescue list.
 RESCUING_FAULTS = {"forget", "put_back", "restore", "clone", "wipe", "corrupt_sst"}
-DROPPING_FAULTS = {"halves", "one_way", "isolate", "bridge", "ring", "flap", "slow", "loss", "forget"}
 
 
 def check(report):
@@ -68,8 +66,6 @@ def check_convergence(report, agreements):
             continue
         if any(heal.at < pause.at < at <= pause.at + limit for pause in history.events_of("paused")):
             report.add("slow", f"equal only when the clients had stopped writing, {after}")
-        elif DROPPING_FAULTS.intersection(heal.fault.split()) and at - heal.at <= limit + RECONNECTED_WITHIN:
-            report.excuse(exemptions.LATE_REPAIR, heal)
         else:
             report.add("slow", f"equal {at - heal.at:.1f} s {after}, the limit is {limit:.1f} s")
     report.figures["convergence, s"] = took

@@ -40,7 +40,7 @@ class Nodes(Case):
 
     def test_equal_late_after_dropped_packets(self):
         self.h.heal(took=8, fault="halves")
-        self.passes(exemptions.LATE_REPAIR)
+        self.finds("slow")
 
     def test_equal_only_when_the_writes_pause(self):
         self.h.heal(took=33)

@@ -587,7 +587,7 @@ TEST_CASE("a link that is three quarters busy catches up while the writes go on"
   write_for(10min);
   const auto repaired = fleet.records_repaired;
   write_for(1min);
-  CHECK(fleet.records_repaired - repaired < 30);  // Of 240. Some repairs go on (KI-152).
+  CHECK(fleet.records_repaired - repaired < 30);  // Of 240. The link still works in rounds.
   CHECK(star.holds(2, key - 40));
 }
 
