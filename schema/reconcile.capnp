@@ -146,7 +146,7 @@ struct ProbeReply {
   givesOnly @9 :Bool;
   # The responder gives records, but asks not to be given any: another repair is bringing it many.
   takesDeletesOnly @10 :Bool;
-  # The responder's disk is nearly full: give it tombstones, and no other records.
+  # The responder's disk is nearly full: give it tombstones, and other records only if they are few.
   sketch @11 :SketchOpening;
   # Instead of the opening division, if the probe has offered it. The responder is current, and sets
   # neither givesOnly nor takesDeletesOnly.

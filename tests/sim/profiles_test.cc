@@ -194,6 +194,13 @@ TEST_CASE("a host of a large cluster finds the others, although all have moved w
   CHECK(outcome.violations.empty());
 }
 
+TEST_CASE("the history of many conflicts does not fill a disk beyond recovery") {
+  const auto outcome =
+      World{make_plan({.seed = 81800050, .hosts = 9, .profile = Profile::ordinary}), false}.run();
+  INFO(outcome.text(), outcome.plan.command());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("a host joins with data of its own") {
   const auto outcome = run(Profile::accident, {{FaultKind::join_with_data, 4s, 12s, {2}}});
   INFO(outcome.text());

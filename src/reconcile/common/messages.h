@@ -113,7 +113,7 @@ struct ProbeReply {
   bool is_current = false;
   // Asks the initiator to fetch records only: another repair is bringing the responder many.
   bool gives_only = false;
-  // Asks for no records but deletes: the responder's disk has no room for others.
+  // Asks for deletes, and for other records only if they are few: the responder's disk is tight.
   bool takes_deletes_only = false;
   std::optional<SketchOpening> sketch{};  // Instead of the opening division.
   std::uint32_t differences = 0;          // Estimated from the tallies; 0 without them.

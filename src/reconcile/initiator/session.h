@@ -180,6 +180,7 @@ class Session {
     return context_.local_state.has_room ? options_.outline_records : 0;
   }
   bool has_room_for_what_waits() const;
+  void give_if_few(Pushes::Offer offer);
   std::size_t credit() const;
   bool has_all_moved() const;
   bool is_complete(Outcome outcome) const;
@@ -236,6 +237,7 @@ class Session {
   std::size_t merging_ = 0;
   std::size_t leaving_ = 0;
   std::set<core::Bytes> want_last_;  // Keys whose records left our tree; the peer's are wanted.
+  std::vector<Pushes::Offer> give_last_;  // For a peer without room, unless they become many.
   std::uint32_t requests_ = 0;
   std::size_t awaited_ = 0;  // Questions that the peer has not answered yet.
   std::size_t probes_ = 0;

@@ -24,6 +24,8 @@ constexpr std::size_t keys_waiting_max = 16 * 1024;
 constexpr std::size_t waiting_key_bytes_max = 8 * core::limits::batch_bytes_max;
 // From a repair that a node without room takes whole.
 constexpr std::size_t records_without_room_max = 256;
+// Larger values are not pushed to such a node, which may refuse them in every repair.
+constexpr std::size_t value_without_room_bytes_max = 4 * 1024;
 
 }
 
@@ -82,20 +84,31 @@ void Session::take(Differing differing, std::uint64_t round) {
   auto& [ours, ahead] = differing;
   ++stats_.keys_differ;
   if (ahead == Ahead::theirs || fetches_only_) return;
-  if (gives_deletes_only_ && !ours.head.tombstone) {
-    if (core::is_element(ours.key)) replacements_.give_up(HeldSide::ours);
-    ++kept_back_;
-    return;
-  }
   const bool amends_theirs = ahead == Ahead::both && ours.head.is_amended() && !ours.is_left_out;
   if (terms_.may_give(ours.head) || amends_theirs) {
-    pushes_.offer({std::move(ours.key), ours.value_bytes, round});
+    Pushes::Offer offer{std::move(ours.key), ours.value_bytes, round};
+    if (gives_deletes_only_ && !ours.head.tombstone) return give_if_few(std::move(offer));
+    pushes_.offer(std::move(offer));
   } else if (terms_.may_drop()) {
     is_withheld_ = true;
     offers_.offer({std::move(ours.key), ours.head}, round, ahead != Ahead::only_ours);
   } else {
     ++kept_back_;
   }
+}
+
+// A peer without room would fetch a few records itself: see has_room_for_what_waits(). But it may
+// never open a repair, because this node is behind, or always asks first.
+void Session::give_if_few(Pushes::Offer offer) {
+  const auto leave_out = [this](const Pushes::Offer& one) {
+    if (core::is_element(one.key)) replacements_.give_up(HeldSide::ours);
+  };
+  if (++kept_back_ > records_without_room_max) {
+    std::ranges::for_each(std::exchange(give_last_, {}), leave_out);
+  } else if (offer.bytes <= value_without_room_bytes_max) {
+    return give_last_.push_back(std::move(offer));
+  }
+  leave_out(offer);
 }
 
 // ---- the exchange -----------------------------------------------------------------------------
@@ -248,6 +261,10 @@ void Session::pump(core::Instant now, Effects& effects) {
   fetch_offers(now, effects);
   ask_what_leaves(now, effects);
   if (state_ != State::walking || !has_all_moved()) return;
+  if (!give_last_.empty()) {
+    for (auto& offer : std::exchange(give_last_, {})) pushes_.offer(std::move(offer));
+    return fetch_offers(now, effects);
+  }
   if (!want_last_.empty()) {
     want_what_is_left();
     ask_records(now, effects);

@@ -194,5 +194,21 @@ TEST_CASE("deletes let full disks take the last records that their purge needs")
   CHECK(answer(pair.a.get("of b")) == "v");
 }
 
+TEST_CASE("a repair pushes a few records to a tight disk, but no backlog") {
+  for (const auto missed : {10U, 300U}) {
+    FakePair pair;
+    pair.start();
+    pair.b.deliver(LocalAdmin{pair.b.make_reply_to(900), LocalAdmin::Act::freeze});
+    for (auto i = 0U; i < missed; ++i) pair.a.set(std::to_string(i), "v");
+    pair.b.deliver(DiskMeasured{
+        .free_bytes = 15'000'000, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
+    pair.pass(5s);
+    pair.b.deliver(LocalAdmin{pair.b.make_reply_to(901), LocalAdmin::Act::thaw});
+    pair.a.deliver(RepairNow{{2}});
+    pair.pass(100ms, 20ms);
+    CHECK(pair.b.node.status(pair.b.now).live_records[0] == (missed == 10 ? missed : 0));
+  }
+}
+
 }
 }

@@ -207,7 +207,7 @@ TEST_CASE("a node without room asks for deletes only, and gets nothing else") {
   CHECK_FALSE(sent<Pull>(few.effects).at(0).deletes_only);
 }
 
-TEST_CASE("a peer without room is given deletes only") {
+TEST_CASE("a peer without room is given deletes first") {
   Played one;
   const auto deleted = numbered_key(1);
   one.ours.side.store.at(deleted).head.tombstone = true;
