@@ -74,7 +74,7 @@ def run(hosts, checks):
             for number, host in enumerate(hosts, 1):
                 move(host, None)
                 host.run("ip", "address", "add", f"fd00::{number}/64", "dev", "eth0", "nodad")
-                host.stop()
+                host.stop(signal.SIGKILL)
                 host.start()
             for host in rest:
                 host.cli("meet", "[fd00::1]:7381", "--yes", check=True)

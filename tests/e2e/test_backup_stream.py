@@ -16,6 +16,7 @@ sys.path.append(str(TOP / "tools/harness"))
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 from procedures import code_of  # noqa: E402
+from resp import Connection  # noqa: E402
 
 PIPE, TROUBLE, NOBODY = subprocess.PIPE, 2, 65534
 checks = Checks()
@@ -116,7 +117,7 @@ def bad_archives():
 
 def interruptions():
     with checks.case("the snapshot ends with the connection that has asked for it"):
-        with node.connect() as client:
+        with Connection(node.socket_path) as client:
             snapshot = client.command("STARLING", "BACKUP")
             assert os.path.exists(snapshot)
         wait_until(lambda: not os.path.exists(snapshot), 10, "the removal")
