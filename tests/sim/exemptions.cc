@@ -130,7 +130,6 @@ constexpr Sample samples[] = {
     {"hosts", 800},
     {"calls", 300'000},
     {"writes", 200'000},
-    {"keys at past cuts that have expired since", 0},
     {"commands on typed keys", 20'000},
     {"removed records", 50'000},
     {"journal entries", 20'000},
@@ -139,6 +138,7 @@ constexpr Sample samples[] = {
     {"journal entries of deleted elements", 1'000},
     {"past cuts", 2'000},
     {"keys at past cuts", 200'000},
+    {"keys at past cuts that have expired since", 0},
     {"undos", 200},
     {"keys selected for an undo", 8'000},
 };

@@ -16,10 +16,7 @@ using Counts = core::FunctionRef<bool(const Version&)>;
 // A write, or the increments of one share.
 struct Part {
   Item item;
-  core::BytesView element;  // Its place; that of the base record for a string or counter.
   Writes amount;
-  core::Stamp first;
-  core::Stamp last;
   std::uint64_t key_end_ms;
   std::uint64_t own_end_ms = no_end;  // Of a field.
 
@@ -73,8 +70,7 @@ struct Reader {
       for (const auto* other : versions) {
         if (other->head.stamp == stamp && other->amount != 0) whole = other;
       }
-      Part part{item_at(place), place, whole->amount, stamp, stamp, end_of(one->head.expiry_ms)};
-      if (place == key) part.last = {};  // Any element or increment decides the type before it.
+      Part part{item_at(place), whole->amount, end_of(one->head.expiry_ms)};
       if (place != key)
         part.own_end_ms = std::exchange(part.key_end_ms, end_in(key, whole->generation));
       parts.push_back(std::move(part));
@@ -82,15 +78,10 @@ struct Reader {
     return parts;
   }
 
-  Part increments(const Version& share, Writes amount, core::Hlc added_at) const {
+  Part increments(const Version& share, Writes amount) const {
     const auto split = core::split_element(share.place);
     return {
-        item_at(share.place),
-        element_of(share.place),
-        amount,
-        share.head.stamp,
-        {added_at, share.head.stamp.origin},
-        end_in(key, split.generation().id),
+        item_at(share.place), amount, end_in(key, split.generation().id),
         split.kind == core::Kind::field ? end_in(split.element, split.first_generation()) : no_end};
   }
 };
@@ -98,7 +89,8 @@ struct Reader {
 KeyView view_of_parts(std::vector<Part> parts, std::uint64_t now_ms) {
   std::erase_if(parts, [&](const Part& part) { return part.end_ms() <= now_ms; });
   if (parts.empty()) return {};
-  KeyView view{.type = std::ranges::max(parts, {}, &Part::last).item.type, .end_ms = 0};
+  KeyView view{.type = Type::none, .end_ms = 0};
+  for (const auto& part : parts) view.type = std::max(view.type, part.item.type);
   for (const auto& part : parts) {
     // Collections of all types share their generations.
     if ((part.item.type == Type::string) == (view.type == Type::string))
@@ -149,17 +141,15 @@ KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std:
   for (const auto& [place, versions] : places) {
     const auto* const last = core::is_share(place) ? reader.last(place) : nullptr;
     if (last == nullptr) continue;
-    const auto* sum = last;
     Writes added = 0;  // After a disk was put back, no version may contain all others.
     Writes taken = 0;
     for (const auto* one : versions) {
       if (one->head.stamp != last->head.stamp || !counts(*one)) continue;
-      if (one->added_at > sum->added_at) sum = one;
       added |= one->amount;
       taken |= one->taken;
     }
     if (const auto gain = added & ~taken; gain != 0)
-      parts.push_back(reader.increments(*last, gain, sum->added_at));
+      parts.push_back(reader.increments(*last, gain));
   }
   return view_of_parts(std::move(parts), now_ms);
 }
