@@ -482,6 +482,14 @@ std::list<RecordTable::RangeWatch>::iterator RecordTable::watch_range(const core
 
 RangeCache::Runs RecordTable::fill_range(std::list<RangeWatch>::iterator watch,
                                          const ports::Listing& listing) {
+  // A good copy that is in use hides the corruption from reads of its key. Walks must see the same
+  // record, or a later change would subtract an element that was never counted.
+  for (const auto& key : listing.corrupt) {
+    const auto* const entry = find(key);
+    if (entry != nullptr && core::is_element(key) &&
+        entry->stored.presence == ports::Presence::found && entry->stored.bytes_left_out == 0)
+      watch->changes.insert_or_assign(key, row_of(key, entry->stored));
+  }
   auto runs = ranges_.fill(listing, watch->changes);
   range_watches_.erase(watch);
   return runs;

@@ -441,6 +441,21 @@ TEST_CASE("a dropped element invalidates its key metadata before any waiting ope
   CHECK(size.value() == 0);
 }
 
+TEST_CASE("a walk sees a corrupt element for as long as reads see its good copy") {
+  Bare host{horizon};
+  auto& records = host.replica.storage.records;
+  const auto field = types::element_key(the_key, core::Kind::field, "f");
+  host.merge_element(field, types::element_value({.id = {{1001}, {}}}, "f", "v"), {1002},
+                     session_terms(horizon, true, true));
+  const auto in_use = records.pin(field, ports::Want::values);
+  host.store.corrupt.insert(field);
+  const auto range = types::range_of_element(field);
+  const auto listing = host.store.list(host.store.records, range, {ports::Want::values, 10, 1000});
+  REQUIRE(listing.corrupt.size() == 1);
+  CHECK(records.fill_range(records.watch_range(range), listing).at(0)->count == 1);
+  records.unpin(in_use.value());
+}
+
 TEST_CASE("observers learn once that a record was dropped") {
   for (const bool is_observed : {true, false}) {
     Bare behind{{0}};
