@@ -17,7 +17,7 @@ constexpr std::uint64_t parts_steps_max = 60;  // For one input.
 constexpr int parts_turns_max = 5'000;         // For one step.
 
 // The keys of a type are its letter and 0 or 1. In these commands, K is one of them and O the
-// other. N is a number, I an index, V one of a few values, and T the next stream id. Words in
+// other. N is a number, I an index, and V one of a few values. Words in
 // brackets are repeated.
 struct KeyFamily {
   char letter;
@@ -54,16 +54,28 @@ const std::vector<KeyFamily> key_families = {
      "hdel K marker"},
     {'s', "sadd K [ mN]", "smembers K", {"srem K mN mN"}, "sadd K marker", "srem K marker"},
     {'x',
-     "[xadd K T f V\n]",
+     "[xadd K * f N\n]",
      "xrange K - +",
-     {"xtrim K maxlen N", "xtrim K maxlen 1", "xadd K maxlen 2 T f V",
+     {"xtrim K maxlen N", "xtrim K maxlen 1", "xadd K maxlen 2 * f N",
       "xgroup create K g 0\nxreadgroup group g c streams K >", "xgroup delconsumer K g c"}}};
 
 const std::vector<std::string_view> key_replacements = {"rename K O", "renamenx K O",
                                                         "copy K O replace", "del O\ncopy K O",
                                                         "move K 1\nselect 1\nmove K 0\nselect 0"};
-const std::vector<std::string_view> key_extras = {"incr n", "expireat K 19000000N0", "persist K",
+const std::vector<std::string_view> key_extras = {"incr n", "expireat K 19N5555555", "persist K",
                                                   "eval 'return redis.call(\"incr\", \"n\")' 1 n"};
+
+// Stream ids depend on node time, and so do their lengths and the last digits of an expiry.
+std::string without_times(std::string_view replies) {
+  std::string text;
+  for (const auto line : core::split(replies, '\n')) {
+    const bool is_id = line.starts_with("18") && line.contains('-');
+    if (!is_id && (!line.starts_with('$') || line.starts_with("$-"))) {
+      text += line.starts_with(":19") ? line.substr(0, 6) : line;
+    }
+  }
+  return text;
+}
 
 class PartsRun {
  public:
@@ -84,9 +96,10 @@ class PartsRun {
   struct Step {
     const KeyFamily& family;
     std::string commands{};
+    std::string reads{};
     bool replaces = false;  // It may remove a peer's marker.
+    bool allows_marker = false;
     bool has_marker = false;
-    bool is_marker_tried = false;
     bool has_writer = true;  // These two clients still wait for their replies.
     bool has_reader = false;
     bool has_lost_power = false;
@@ -95,7 +108,7 @@ class PartsRun {
   const auto& any_of(const auto& all) { return all[dice_.below(all.size())]; }
   std::string expand(std::string_view pattern, const KeyFamily& family, std::uint64_t key);
   Step make_step();
-  std::string reads_of(const KeyFamily& family);
+  std::string reads_of(const KeyFamily& family, bool with_ttls);
   Process& process() { return *subject_.selected().process; }
   void direct(std::string_view line) { subject_.run(lines_of(line).at(0)); }
   void disturb(Step& step);
@@ -112,7 +125,6 @@ class PartsRun {
   Cluster subject_;
   Cluster reference_;
   std::string host_;  // Selects the host under test. Host 2 is its peer.
-  std::uint64_t stream_ids_ = 0;
   std::uint64_t splits_ = 0;
 };
 
@@ -132,7 +144,7 @@ std::string PartsRun::expand(std::string_view pattern, const KeyFamily& family, 
     } else if (sign == 'V') {
       text += std::to_string(dice_.below(3));
     } else {
-      text += sign == 'T' ? std::to_string(++stream_ids_) + "-1" : std::string{sign};
+      text += sign;
     }
   }
   return text;
@@ -151,12 +163,15 @@ PartsRun::Step PartsRun::make_step() {
     step.commands += expand(pattern, step.family, dice_.below(2)) + "\n";
   }
   if (lines_of(step.commands).size() > 1) step.commands = "multi\n" + step.commands + "exec";
+  // A marker can create a key or keep it alive, and so decides whether it has a TTL afterwards.
+  step.allows_marker = !step.family.add_marker.empty() && dice_.below(3) > 0;
+  step.reads = reads_of(step.family, !step.allows_marker);
   return step;
 }
 
 // One transaction that reads everything that a step can change.
-std::string PartsRun::reads_of(const KeyFamily& family) {
-  const auto one = std::string{family.read} + "\nexpiretime K\n";
+std::string PartsRun::reads_of(const KeyFamily& family, bool with_ttls) {
+  const auto one = std::string{family.read} + (with_ttls ? "\nexpiretime K\n" : "\n");
   return "multi\nget n\n" + expand(one, family, 0) + expand(one, family, 1) + "exec";
 }
 
@@ -175,7 +190,7 @@ std::string PartsRun::await(Cluster& cluster, Client client, const std::string& 
     expect(turns < parts_turns_max, "a node answers", commands);
     cluster.pass(1);
   }
-  return heard;
+  return without_times(heard);
 }
 
 void PartsRun::step() {
@@ -183,7 +198,7 @@ void PartsRun::step() {
   const auto fill = expand(step.family.fill, step.family, dice_.below(2));
   expect(ask(subject_, fill) == ask(reference_, fill), "parts do not change a reply", fill);
   subject_.pass(20);  // A power loss must not take back the earlier steps.
-  const auto reads = reads_of(step.family);
+  const auto& reads = step.reads;
   const auto before = ask(reference_, reads);
   const auto reply = ask(reference_, step.commands);
   const auto after = ask(reference_, reads);
@@ -208,6 +223,10 @@ void PartsRun::step() {
   if (step.has_marker) remove_marker(step);
   if (step.has_lost_power && ask(subject_, reads) == before) ask(subject_, step.commands);
   expect(ask(subject_, reads) == after, "all parts take effect, once each", step.commands);
+  if (!step.has_marker) return;
+  const auto persist = expand("persist K\npersist O", step.family, 0);
+  ask(subject_, persist);
+  ask(reference_, persist);
 }
 
 void PartsRun::disturb(Step& step) {
@@ -223,15 +242,14 @@ void PartsRun::disturb(Step& step) {
     direct("!stall 1");
     direct("!pass 1000");
     direct("!stall 0");
-  } else if (choice < 7) {
-    if (!std::exchange(step.is_marker_tried, true)) add_marker(step);
-  } else if (choice < 12 && !std::exchange(step.has_reader, true)) {
-    send(subject_, reader, reads_of(step.family));
+  } else if (choice < 10) {
+    if (step.allows_marker && !step.has_marker) add_marker(step);
+  } else if (choice < 15 && !std::exchange(step.has_reader, true)) {
+    send(subject_, reader, step.reads);
   }
 }
 
 void PartsRun::add_marker(Step& step) {
-  if (step.family.add_marker.empty()) return;
   direct("!host 2");
   ask(subject_, expand(step.family.add_marker, step.family, dice_.below(2)));
   direct(host_);
@@ -252,9 +270,10 @@ void PartsRun::remove_marker(const Step& step) {
 void PartsRun::finish() {
   subject_.heal();
   subject_.expect_convergence();
+  direct("!pass 8000");  // Repaired stream entries show only after a comparison of roots.
   direct("!host 2");
   for (const auto& family : key_families) {
-    const auto reads = reads_of(family);
+    const auto reads = reads_of(family, true);
     expect(ask(subject_, reads) == ask(reference_, reads), "peers get the same result", reads);
   }
   const auto damage = subject_.find_damage();
