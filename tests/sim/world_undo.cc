@@ -27,7 +27,7 @@ std::map<core::Bytes, KeyView> views_in(const ports::Listing& held, std::uint64_
   for (const auto& one : held.records) versions.add(records.emplace_back(one.key, one.record));
   std::map<core::Bytes, KeyView> views;
   for (const auto& [key, places] : versions.keys)
-    views.emplace(key, view_at(key, places, {~std::uint64_t{0}}, now_ms));
+    views.emplace(key, view_at(key, places, core::end_of(history::Ledger::never), now_ms));
   return views;
 }
 
@@ -70,7 +70,7 @@ void World::prepare_undo(Undo& undo) {
   undo.began_ms = any->node_time().ms();
   undo.held = any->everything();
   for (const auto host : past_of_ | std::views::keys) {
-    undo.received[host] = (undo.logs[host] = hosts_[host]->versions()).received();
+    undo.received[host] = (undo.logs[host] = hosts_[host]->versions()).received(core::end_of(undo.query.selection.since));
     const auto show = [&](core::BytesView place, const core::RecordHead& head) {
       undo.shown[host][core::Bytes{core::key_for_users(place)}].insert(head.made());
     };
@@ -176,6 +176,7 @@ void World::check_undo() {
   prepare_undo(undo);
   choose_selection(undo);
   if (undo.hosts.empty()) return;
+  prepare_undo(undo);  // Now without the versions that were gone at `since`.
   // Otherwise the rows of the undo would push out those that it needs.
   for (auto& host : hosts_) host->set_history_bytes_max(HistoryKnobs{}.bytes_max);
 
