@@ -421,7 +421,12 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
       (wins ? bytes_to_store(record, stored) : 0) + copies_of_loser * loser.value.size();
   const bool has_room =
       storage_.has_room_for(record.head, bytes) && !is_burden(storage_, key, stored);
-  if (!has_room && !borrow_room(work, key.size() + bytes)) {
+  const auto growth = [&, replaced = wins ? stored.value_bytes() : 0] {
+    // Until the next compaction, a replaced value may use the reserve, as a deleted one does.
+    const bool fits = storage_.has_room_for({.tombstone = true}, bytes);
+    return key.size() + bytes - (fits ? std::min<std::size_t>(bytes, replaced) : 0);
+  };
+  if (!has_room && !borrow_room(work, growth())) {
     ++work.merged.refused;  // Repair brings it when there is space again.
     return false;
   }

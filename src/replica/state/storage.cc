@@ -188,8 +188,7 @@ bool Storage::on_disk_measured(const DiskMeasured& measured) {
   if (has_changed || was_freed || !disk.is_full()) {
     bytes_before_allowance_ = records.bytes_stored();
   }
-  const std::uint64_t to_be_freed = records.tombstones() * limits::record_disk_bytes_least;
-  borrowed_bytes_ = disk.is_full() ? std::min(borrowed_bytes_, to_be_freed) : 0;
+  borrowed_bytes_ = disk.is_full() ? std::min(borrowed_bytes_, bytes_to_purge()) : 0;
   const auto step = disk.is_tight() ? std::min(options.horizon_step_seconds,
                                                limits::horizon_step_seconds_if_tight)
                                     : options.horizon_step_seconds;
@@ -210,11 +209,14 @@ bool Storage::has_room_for(const core::RecordHead& change, std::size_t bytes) co
   return change.tombstone && (bytes == 0 || all <= disk.free_bytes());
 }
 
+std::uint64_t Storage::bytes_to_purge() const {
+  return records.tombstones() * limits::record_disk_bytes_least + records.dead().expired_bytes();
+}
+
 bool Storage::borrow_room(std::size_t bytes) {
   const auto debt = borrowed_bytes_ + bytes + limits::record_disk_bytes_least;
   if (!disk.is_full() || disk.is_out_of_room() ||
-      debt > disk.free_bytes() / limits::borrowed_share ||
-      debt > records.tombstones() * limits::record_disk_bytes_least)
+      debt > disk.free_bytes() / limits::borrowed_share || debt > bytes_to_purge())
     return false;
   borrowed_bytes_ = debt;
   return true;

@@ -121,7 +121,7 @@ class Storage {
   // `bytes`: the values that the change stores, including a loser in the journal or as a sibling.
   bool has_room_for(const core::RecordHead& change, std::size_t bytes) const;
   // Grants a repair room for a record of `bytes` that has_room_for() denies, against the space that
-  // the stored tombstones will free. Their purge needs the records that this node lacks.
+  // tombstones and expired values will free. Their purge needs the records that this node lacks.
   bool borrow_room(std::size_t bytes);
   // `bytes` is the memory that client buffers use now. The caches shrink to make room for it.
   void on_clients_hold(std::size_t bytes);
@@ -146,6 +146,7 @@ class Storage {
   std::set<core::Bytes, std::less<>> isolated_keys;
 
  private:
+  std::uint64_t bytes_to_purge() const;
   void fetch(std::vector<core::Bytes> keys, ports::Want want);
   // Reads a key again that a listing or read() has found corrupt.
   void look_again(const core::Bytes& key);

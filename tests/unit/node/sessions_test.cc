@@ -179,6 +179,9 @@ TEST_CASE("deletes let full disks take the last records that their purge needs")
   for (int i = 0; i < 100; ++i) pair.a.set(std::to_string(i), "v");
   pair.pass(3s);
   pair.partition();
+  SUBCASE("new keys") {}
+  SUBCASE("a large value loses a conflict") { pair.b.set("of a", std::string(50'000, 'v')); }
+  pair.pass(1s);
   pair.a.set("of a", "v");
   pair.b.set("of b", "v");
   for (auto* host : {&pair.a, &pair.b}) {
@@ -187,7 +190,7 @@ TEST_CASE("deletes let full disks take the last records that their purge needs")
   }
   pair.link();
   pair.pass(10s);
-  CHECK(answer(pair.b.get("of a")) == "(none)");
+  CHECK(answer(pair.b.get("of a")) != "v");
   for (int i = 0; i < 100; ++i) pair.a.del(std::to_string(i));
   pair.pass(20s);
   CHECK(answer(pair.b.get("of a")) == "v");
