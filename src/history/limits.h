@@ -9,6 +9,10 @@ namespace starling::history::limits {
 // Older rows are not listed, so an erasure need not be remembered for longer.
 inline constexpr std::uint64_t age_seconds_max = 30 * 86'400;
 
+// An undo takes a first TTL as part of the creation of its key if it follows within this time. A
+// generation is named by the start of its second, which leaves the client at least one more.
+inline constexpr std::uint64_t first_ttl_within_ms = 2000;
+
 // ---- the step
 // ------------------------------------------------------------------------------------
 

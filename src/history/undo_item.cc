@@ -163,8 +163,8 @@ class ItemPlanner {
     plan_.restore = std::move(restore_);
   }
 
-  // For data that were written into a generation of `owner` at `written`. A generation that began
-  // after `since` keeps its TTL: a rate limiter must not become immortal.
+  // For data that were written into a generation of `owner` at `written`. If the selection has
+  // created it with a TTL, it keeps its TTLs: a rate limiter must not become immortal.
   GenerationTtl ttl_of(const Item& owner, const core::Stamp& generation, core::Hlc written) const {
     if (&owner == &item_ && write_ != nullptr && generation == written_) {
       const auto* const last =
@@ -176,14 +176,20 @@ class ItemPlanner {
     const auto key = owner.ttl_key(generation);
     const auto place = std::ranges::lower_bound(owner.ttls, key, {}, &Place::key);
     if (place == owner.ttls.end() || place->key != key) return ttl;
+    auto created = generation.hlc;
+    bool keeps_selected = false;
     for (const auto& one : place->versions) {
       const auto& head = one.head;
-      // Creating the key again removes the TTL, but not for the data from before.
-      const bool creates =
-          head.kind == core::ChangeKind::creation && head.stamp.hlc > terms_.since();
-      if (creates && head.stamp.hlc <= written) ttl.is_old = false;
-      if (creates ? head.stamp.hlc <= written : !ttl.is_old || !selection_.has(head.stamp))
-        ttl.wanted_ms = head.expiry_ms;
+      if (head.kind != core::ChangeKind::creation || head.stamp.hlc <= terms_.since()) {
+        keeps_selected |= !ttl.is_old && ttl.wanted_ms == 0 && selection_.has(head.stamp) &&
+                          head.stamp.hlc.ms() < created.ms() + limits::first_ttl_within_ms;
+        if (keeps_selected || !selection_.has(head.stamp)) ttl.wanted_ms = head.expiry_ms;
+      } else if (head.stamp.hlc <= written) {
+        // Creating the key again removes the TTL, but not for the data from before.
+        ttl = {.wanted_ms = head.expiry_ms, .is_old = false};
+        created = head.stamp.hlc;
+        keeps_selected = false;
+      }
       ttl.actual_ms = head.expiry_ms;
       ttl.is_wrong = selection_.has(head.stamp) && ttl.actual_ms != ttl.wanted_ms;
     }

@@ -236,6 +236,7 @@ class Hosts {
   core::Prng dice;
   const Type type = any_type();
   const bool is_busy = dice.chance(1, 8);  // The step grows at once.
+  bool has_left_expired = false;  // An undo has reported that.
   Records written;
   std::deque<Host> all;
 };
@@ -351,6 +352,7 @@ bool undo(Hosts& hosts, std::size_t at, const history::Selection& selection) {
     const auto page = hosts.all[at].read_past(query);
     REQUIRE_FALSE(page.is_refused);
     for (const auto& plan : page.plans) {
+      hosts.has_left_expired |= plan.outcome == history::Outcome::expired;
       is_kept &= plan.outcome != history::Outcome::not_kept;
       if (plan.has_writes())
         hosts.call(at, [&](Collection& key) { replica::KeyUndo{key, plan, selection}.perform(); });
@@ -365,14 +367,23 @@ bool is_undo_exact(std::uint64_t seed) {
   Hosts hosts{seed};
   auto& dice = hosts.dice;
   Server server;
+  bool has_short_ttl = false;
+  bool has_later_write = false;  // It is right, and may have replaced increments after `since`.
   const auto run = [&](std::size_t at, Command command, bool is_mistake) {
     const bool may_be_short =
         command.act == Act::expire && dice.chance(1, 4) && server.values.size() == 1;
-    if (!is_mistake && command.value.expiry_ms != 0 && !may_be_short)
-      command.value.expiry_ms += 3'600'000;
+    const bool sets_ttl = command.act == Act::expire || command.act == Act::expire_field;
+    // A TTL that comes with the creation of a key or value is not undone.
+    const auto delay_ms = is_mistake && sets_ttl ? history::limits::first_ttl_within_ms : 0;
+    hosts.pass(delay_ms);
+    if (command.value.expiry_ms != 0)
+      command.value.expiry_ms += (is_mistake ? sets_ttl : may_be_short) ? delay_ms : 3'600'000;
+    has_short_ttl |= !is_mistake && may_be_short;
     server.pass_to(hosts.hlc().ms());
     if (server.is_beyond_promise(command, is_mistake, hosts.hlc().ms())) return;
-    if (hosts.run(at, command) && !is_mistake) server.run(command);
+    if (!hosts.run(at, command) || is_mistake) return;
+    server.run(command);
+    has_later_write |= !sets_ttl && command.act != Act::add;
   };
   const auto play = [&](std::uint64_t commands, bool has_mistakes) {
     for (; commands > 0; --commands) {
@@ -390,6 +401,7 @@ bool is_undo_exact(std::uint64_t seed) {
     }
   };
   play(dice.below(6), false);
+  has_later_write = false;
   const auto since = hosts.next_cut();
   play(1 + dice.below(8), true);
   const history::Selection selection{since, hosts.next_cut(), {{mistaken_host + 1}}};
@@ -398,7 +410,9 @@ bool is_undo_exact(std::uint64_t seed) {
   for (const std::size_t at : {0, 2}) hosts.deliver(at);
   for (const std::size_t at : {0, 2}) {
     hosts.pause();
-    if (!undo(hosts, at, selection)) return hosts.is_busy || hosts.fail("not kept", {}, server);
+    if (!undo(hosts, at, selection))
+      return hosts.is_busy || has_later_write || hosts.fail("not kept", {}, server);
+    if (has_short_ttl && hosts.has_left_expired) return true;
     auto count = hosts.any_command(hosts.type);
     hosts.pass(2);
     if (count.act == Act::add) run(at, count, false);
@@ -435,7 +449,7 @@ TEST_CASE("past: after undo, a key holds what it would without the mistakes") {
     CHECK(is_undo_exact(seed));
 }
 
-TEST_CASE("past: a sliding TTL keeps the increments from before a mistake alive") {
+TEST_CASE("past: a sliding TTL keeps the increments from before a mistake alive, unless it is a field's") {
   using enum Act;
   // 4,000 renewals are more versions than a scanner holds.
   for (const auto& [type, renewal, mistake, seconds] :
@@ -461,7 +475,9 @@ TEST_CASE("past: a sliding TTL keeps the increments from before a mistake alive"
     const history::Selection selection{since, hosts.next_cut()};
     count(seconds);
     CHECK(undo(hosts, 0, selection));
-    CHECK(contents_of(hosts.all[0]).values[name].text == std::to_string(4 + seconds));
+    // A field that is created again gets a new generation, so the old one is not renewed.
+    const int earlier = renewal == expire ? 4 : 0;
+    CHECK(contents_of(hosts.all[0]).values[name].text == std::to_string(earlier + seconds));
   }
 }
 

@@ -94,7 +94,10 @@ void World::choose_selection(Undo& undo) {
     by.clear();
     for (auto members = past_.below(3); members > 0; --members)
       by.push_back(hosts_[past_.below(hosts_.size())]->id());
+    // Under load, the manual advises a kept second. Others lack the values of busy keys.
+    const bool takes_any_second = past_.chance(1, 8);
     for (const auto& [each, past] : past_of_) {
+      if (!takes_any_second && !past.first.ledger.has_rows_of(since, {})) continue;
       if (since < until && !history::obstacle_to(undo.query, past.first, past.second))
         undo.hosts.push_back(each);
     }
