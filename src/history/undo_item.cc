@@ -125,8 +125,8 @@ class ItemPlanner {
       return then.value == present_.value ? Outcome::unchanged : Outcome::changed_since;
     }
     if (wanted && !terms_.query.restores_popped && is_popped()) return Outcome::popped;
-    // The outcomes of other elements must not hide a field that keeps a wrong value.
-    if (reason_to_leave_ == Outcome::expired && present_.value && !item_.is_string())
+    // The outcomes of other elements must not hide a field that is left alone.
+    if (reason_to_leave_ == Outcome::expired && !item_.is_string())
       return Outcome::not_kept;
     if (reason_to_leave_ != Outcome::unchanged) return reason_to_leave_;
     if (lacks_write() || (terms_.is_incomplete && (!item_.shares.empty() || !wanted)))
@@ -402,7 +402,8 @@ void Expiries::add(const Expiries& other) {
 }
 
 std::uint64_t Expiries::common(const Version* later, std::uint64_t now_ms) const {
-  if (later != nullptr && (of_live == none || !later->head.is_expired(now_ms)))
+  // A TTL that has passed says nothing about data that live, or that may be younger than its end.
+  if (later != nullptr && (!later->head.is_expired(now_ms) || (of_live == none && of_old != none)))
     return types::later_end(later->head.expiry_ms, of_live);
   return of_old != none && core::holds(core::Guard::undo_ttl_of_recreated) ? of_old : of_all;
 }

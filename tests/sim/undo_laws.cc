@@ -165,6 +165,12 @@ std::string fault_of_undo(const UndoneKey& undone, const KeyView& before, const 
       for (const auto& change :
            {one->head.stamp, one->head.amended, {one->added_at, one->head.stamp.origin}})
         (selection.has(change) ? has_selected : has_others) |= change.hlc > since;
+      // An earlier increment that has arrived only within a later version is in no past cut.
+      const auto shows_it = [&](const Version& other) {
+        return other.added_at == one->added_at && other.head.made().hlc <= since;
+      };
+      has_others |= core::is_share(one->place) && one->added_at <= since &&
+                    !has_version(host.received, shows_it);
       if (one->amount != 0) types.insert(item_at(one->place).type);
       if (one->head.expiry_ms != 0) ends.insert(one->head.expiry_ms);
     }
