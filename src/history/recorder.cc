@@ -214,7 +214,8 @@ void Recorder::on_removed(const Leaving& leaving) {
 
 void Recorder::on_purged(core::BytesView key, const core::RecordHead& head, bool has_metadata) {
   const auto dead_from = core::purgeable_from(head);
-  if (!has_history(key) || !dead_from) return;
+  // A live record leaves only for the rescue list: see begin_again().
+  if (!has_history(key) || !dead_from || *dead_from > now_) return;
   if (*dead_from > ledger_.purged) {
     ledger_.purged = std::max(horizon_, *dead_from);
     is_changed_ = true;

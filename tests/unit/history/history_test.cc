@@ -233,6 +233,15 @@ TEST_CASE("a value that has expired and was purged is reported, and not taken fo
   CHECK(strings.state_at(3).keys.empty());
 }
 
+TEST_CASE("a value that is set aside before its expiry leaves no row") {
+  Strings strings;
+  strings.recorder.on_purged(
+      core::encode_key("k"),
+      {.stamp = {strings.now, here}, .expiry_ms = core::end_of(second(9)).ms()}, false);
+  strings.set("other", "ends the batch");
+  CHECK(strings.store.rows.empty());
+}
+
 TEST_CASE("a value that returns after its delete was purged does not change the past") {
   Strings strings;
   strings.set("k", "old");
