@@ -165,7 +165,7 @@ class World {
     const Commands bit = 1U << log_.size();
     auto made = describe(step, item, before);
     auto written = host.call([&](auto& key, auto&) { run_command(item, made, bit, key); });
-    if (written.empty())
+    if (written.empty() && step.act != Act::remove)  // That may name an absent field.
       return require(made.end_ms != 0 && is_concurrent_, "a command is refused without reason");
     for (auto& record : written) {
       rumours_.push_back({std::move(record), log_.size()});
