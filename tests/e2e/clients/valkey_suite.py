@@ -19,7 +19,7 @@ sys.path.append(str(HERE.parents[2] / "tools/harness"))
 from cluster import Cluster  # noqa: E402
 
 DIFFERENCES = tomllib.loads((HERE / "valkey_differences.toml").read_text())
-# The timeout only ends a hang. One test of `scan` makes 60,000 round trips, and two of `geo` compute 580,000 distances in Tcl.
+# The timeout only ends a hang. One test of `scan` makes 60,000 round trips, and two of `geo` write 580,000 members each.
 OPTIONS = ("--singledb", "--durable", "--ignore-encoding", "--ignore-digest", "--no-latency", "--clients", "1",
            "--timeout", "600", "--tags", "-needs:debug -needs:repl -needs:save -slow")
 SETTINGS = {"resp.allow_flush": True, "resp.allow_pops": [""], "resp.value_max": "4MiB"}
