@@ -81,7 +81,7 @@ inline constexpr int reservation_sending_seconds = 2;
 inline constexpr int reservation_waiting_seconds = 3;
 // A write pauses for seconds under load. A client that has closed its sending side gets this time.
 inline constexpr auto half_closed_timeout = 10s;
-// The memory of OpenSSL for one client, during its handshake and afterwards. Measured with peers
+// The memory of OpenSSL for one client, during its handshake and afterwards. Estimated for peers
 // that stop in the middle of their largest message.
 inline constexpr std::size_t tls_handshake_bytes = 128 * 1024;
 inline constexpr std::size_t tls_session_bytes = 48 * 1024;
