@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import pathlib
 import re
+import signal
 import socket
 import sys
 import tempfile
@@ -85,4 +86,17 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
         client.pipeline([("MULTI",), *[("SET", "k", bytes(10_000))] * 820])
         cluster.nodes[0].redis("SET", "other", LARGE)
         equal(len(client.command("EXEC")), 820)
+    with checks.case("other clients are served between slow scripts that have waited for the disk"), contextlib.ExitStack() as stack:
+        node = cluster.nodes[0]
+        node.redis("SET", "cold", bytes(5000))
+        node.stop()
+        node.start().wait_ready()
+        clients = [stack.enter_context(Connection(port, 60)) for _ in range(8)]
+        for client in clients:
+            client.command("INCR", "served")
+        node.kill(signal.SIGSTOP)  # So all scripts wait for one read.
+        for client in clients:
+            client.send([("EVAL", "for i = 1, 4e6 do end return redis.call('GET', 'served')", 1, "cold"), ("INCR", "served")])
+        node.kill(signal.SIGCONT)
+        assert len({client.receive() for client in clients}) > 2
 checks.end()
