@@ -457,5 +457,38 @@ TEST_CASE("under a conflict rule, only what nobody had seen or set aside is lost
   CHECK(book.check({{ruled, value_at(at(1), 1)}}, {}).empty());
 }
 
+TEST_CASE("under a conflict rule, only a synced copy saves a write from a lost disk") {
+  const auto ruled = core::encode_key("key-2");
+  const auto record = value_at(at(1), 1);
+  SiblingBook book;
+  book.on_batch(0, batch_of(ruled, record));
+  book.on_batch(1, batch_of(ruled, record));
+  book.on_disk_lost(0, {});
+  book.on_start(1, {{ruled, record}});
+  CHECK(broken(book.check({}, {})) == Names{"rules see what no other write had seen"});
+  book.on_start(1, {});
+  CHECK(broken(book.check({}, {})) == Names{"lost_disk"});
+}
+
+TEST_CASE("under a conflict rule, a loss is blamed on the winner that removed the write") {
+  const auto ruled = core::encode_key("key-2");
+  const auto loser = value_at(at(1), 1);
+  const auto place = core::encode_sibling(ruled, at(1).origin);
+  const auto beaten_by = [&](const core::Stamp& winner, ports::Batch batch) {
+    auto& entry = batch.conflicts.emplace_back();
+    entry.key = ruled;
+    entry.record = loser;
+    entry.winner = value_at(winner, 2);
+    return batch;
+  };
+  ports::Batch removal;
+  removal.removals.push_back({place, loser.head});
+  SiblingBook book;
+  book.on_batch(0, beaten_by(at(2), batch_of(place, loser)));
+  book.on_batch(0, beaten_by(at(3), removal));
+  book.on_batch(1, beaten_by(at(4), {}));
+  CHECK(book.check({}, {}).at(0).other == at(3));
+}
+
 }
 }

@@ -61,8 +61,11 @@ ports::Batch without_ruled_keys(ports::Batch batch) {
 }
 
 void SiblingBook::on_start(std::size_t host, const Contents& contents) {
-  held_[host].clear();
+  const auto before = std::exchange(held_[host], {});
   for (const auto& [key, record] : contents) held_[host][key] = record.head.stamp;
+  // A copy that was never synced could not save a write whose other disk was lost.
+  for (const auto& [place, stamp] : before)
+    on_copy_lost({core::Bytes{core::key_for_users(place)}, stamp});
 }
 
 void SiblingBook::on_received(std::size_t host, std::span<const ports::KeyedRecord> records) {
@@ -82,11 +85,6 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
                     ? held
                     : std::map<core::Bytes, core::Stamp>{};
   for (const auto& removal : batch.removals) held.erase(removal.key);
-  for (const auto& conflict : batch.conflicts) {
-    if (!is_ruled(conflict.key)) continue;
-    // The first winner is the cause. Other hosts may meet only a successor of it.
-    journaled_.try_emplace({conflict.key, conflict.record.head.stamp}, conflict.winner.head.stamp);
-  }
   for (const auto& change : testing::writes_of(batch)) {
     const core::Bytes key{core::key_for_users(change.key)};
     if (!is_ruled(key)) continue;
@@ -126,16 +124,35 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
       spread_.insert(write);
     held[change.key] = head.stamp;
   }
+  note_winners(host, batch);
+}
+
+// The cause of a loss is the first winner that removes the write, rather than keeping it as a
+// sibling. Other hosts may meet only a successor of that winner.
+void SiblingBook::note_winners(std::size_t host, const ports::Batch& batch) {
+  for (const auto& conflict : batch.conflicts) {
+    const Write loser{conflict.key, conflict.record.head.stamp};
+    if (!is_ruled(conflict.key) || removed_.contains(loser)) continue;
+    journaled_[loser] = conflict.winner.head.stamp;
+    if (!holds(host, loser)) removed_.insert(loser);
+  }
+}
+
+bool SiblingBook::holds(std::size_t host, const Write& write) const {
+  return std::ranges::contains(held_.at(host) | std::views::values, write.second);
+}
+
+void SiblingBook::on_copy_lost(const Write& write) {
+  const auto has_copy = [&](std::size_t host) { return holds(host, write); };
+  if (on_lost_disks_.contains(write) && std::ranges::none_of(held_ | std::views::keys, has_copy))
+    lost_.insert(write);
 }
 
 void SiblingBook::on_disk_lost(std::size_t host, std::set<Write> set_aside) {
   lost_.merge(set_aside);
   for (const auto& [place, stamp] : std::exchange(held_[host], {})) {
-    const auto holds = [&](const auto& other) {
-      return std::ranges::contains(other.second | std::views::values, stamp);
-    };
-    if (is_ruled(place) && std::ranges::none_of(held_, holds))
-      lost_.emplace(core::key_for_users(place), stamp);
+    if (is_ruled(place))
+      on_copy_lost(*on_lost_disks_.emplace(core::key_for_users(place), stamp).first);
   }
 }
 

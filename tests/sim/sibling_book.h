@@ -51,6 +51,10 @@ class SiblingBook {
   std::uint64_t siblings() const { return siblings_; }
 
  private:
+  void note_winners(std::size_t host, const ports::Batch& batch);
+  bool holds(std::size_t host, const Write& write) const;
+  void on_copy_lost(const Write& write);
+
   // By host, then by place: the record's own key or that of a sibling.
   std::map<std::size_t, std::map<core::Bytes, core::Stamp>> held_;
   std::map<std::size_t, std::set<Write>> received_;
@@ -58,7 +62,9 @@ class SiblingBook {
   std::set<Write> spread_;                       // Values for ever that another host has taken.
   std::map<Write, std::size_t> writers_;
   std::set<Write> rotten_;
-  std::set<Write> lost_;                    // With a disk.
+  std::set<Write> on_lost_disks_;
+  std::set<Write> lost_;                    // Those of them that no other disk had synced.
+  std::set<Write> removed_;                 // Journaled, and not kept as siblings.
   std::map<Write, core::Stamp> journaled_;  // Loser to winner.
   std::uint64_t siblings_ = 0;
 };
