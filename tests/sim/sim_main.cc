@@ -168,7 +168,8 @@ bool run(starling::sim::PlanOptions options, const Series& series) {
             ? !outcome.counted.empty()
             : !series.shown.empty() && outcome.tally.text().contains(series.shown);
     if (outcome.violations.empty() && runs_max > 1 && !series.has_story && !is_shown) continue;
-    std::fputs((plan.text() + outcome.text() + repeat).c_str(), stdout);
+    const auto report = plan.text() + outcome.text() + repeat;  // Values may contain zero bytes.
+    std::fwrite(report.data(), 1, report.size(), stdout);
   }
   crash_report.clear();
   const bool has_ceilings = options.profile != starling::sim::Profile::overlapping;
