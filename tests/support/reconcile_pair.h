@@ -124,8 +124,10 @@ class Side {
         listing.covered.end = at->first;
         break;
       }
-      listing.records.push_back({at->first, has_value ? at->second : core::Record{at->second.head},
-                                 at->second.value.size()});
+      listing.records.push_back(
+          {at->first,
+           has_value ? at->second : core::Record{at->second.head, {}, false, at->second.context},
+           at->second.value.size()});
     }
     return listing;
   }

@@ -3,10 +3,25 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/context.h"
 #include "core/key.h"
+#include "reconcile/common/exchange.h"
 #include "reconcile/limits.h"
 
 namespace starling::reconcile {
+namespace {
+
+// Whether the peer will remove the offered record when it merges ours: the base record or a
+// sibling of the same key. After a wrong yes, the peer would stay behind for good.
+bool will_remove(core::BytesView key, const core::Record& ours, const merkle::KeyHead& offered) {
+  if (!core::is_element(offered.key)) return core::replaces(ours, offered.head.stamp);
+  // A delete amends shares, and leaves TTL records and tombstones to the horizon.
+  return core::space_of(key) != core::siblings && !core::is_share(offered.key) &&
+         !core::is_ttl_record(offered.key) && !offered.head.tombstone &&
+         offered.head.stamp <= ours.head.stamp;
+}
+
+}
 
 using core::Errc;
 using core::fail;
@@ -32,8 +47,8 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
     : index_{index}, offer_{std::move(offer)}, terms_{terms} {
   core::Range range;
   for (const auto& [key, head] : offer_.heads) {
-    if (core::is_element(key) && !core::is_share(key))
-      elements_[core::Bytes{core::key_for_users(key)}].push_back(keeps_.size());
+    if (is_removable(key))
+      removable_[core::Bytes{core::key_for_users(key)}].push_back(keeps_.size());
     keeps_.push_back(!terms.may_decide_on(head));
     const core::Range extended{range.begin, key + '\0'};
     if (!range.is_empty() && !index_.top_level(extended)) {
@@ -45,7 +60,13 @@ OfferJob::OfferJob(const merkle::Index& index, Offer offer, const stability::Rep
   }
   if (!range.is_empty()) listings_.add(std::move(range));
   // Last, so that they show a delete which removes an element meanwhile.
-  for (const auto& [base, places] : elements_) listings_.add({base, base + '\0'});
+  for (const auto& [base, places] : removable_) {
+    listings_.add({base, base + '\0'});
+    // Siblings sort before elements.
+    if (!core::is_element(offer_.heads[places.front()].key))
+      listings_.add(
+          {core::encode_sibling(base, {}), core::encode_sibling(base, {~std::uint64_t{0}}) + '\0'});
+  }
 }
 
 void OfferJob::take_answers(core::Instant) {
@@ -56,9 +77,12 @@ void OfferJob::take_chunk(const ports::Listing& listing) {
   for (const auto& [key, record, bytes] : listing.records) {
     if (index_.has_passed(key, record.head)) continue;
     keep(key, &record.head);
-    const auto ended = elements_.find(key);
-    if (ended == elements_.end() || terms_.may_decide_on(record.head)) continue;
-    for (const auto place : ended->second) keeps_[place] = true;
+    if (core::is_element(key)) continue;
+    const auto offered = removable_.find(core::key_for_users(key));
+    if (offered == removable_.end() || terms_.may_decide_on(record.head)) continue;
+    for (const auto place : offered->second) {
+      if (will_remove(key, record, offer_.heads[place])) keeps_[place] = true;
+    }
   }
   // A record that we hold but cannot read must not make the peer drop its copy. An older version
   // is no copy: we would refuse it in every repair. Without our stamp, any version may be an older

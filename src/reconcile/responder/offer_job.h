@@ -1,11 +1,12 @@
 #pragma once
 // Answers one Offer of a peer that is behind: this node is current and decides which of the offered
 // records leave the peer's tree. Records that our tree leaves out count as absent, because every
-// member knows of their deletion. An element stays if our record of its key is above the horizon:
-// the peer will get that record, which ends the element without the rescue list.
+// member knows of their deletion. An element or sibling stays if a record from above the horizon
+// has removed it here: the peer will get that record, and needs no rescue list.
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <vector>
 
@@ -35,7 +36,8 @@ class OfferJob {
   const merkle::Index& index_;
   Offer offer_;
   stability::RepairTerms terms_;
-  std::map<core::Bytes, std::vector<std::size_t>> elements_;  // Indexes of heads, by base key.
+  // The indexes of the offered elements and siblings, by base key.
+  std::map<core::Bytes, std::vector<std::size_t>, std::less<>> removable_;
   std::vector<bool> keeps_;                // For each head: whether it stays in the peer's tree.
   std::vector<std::uint32_t> unreadable_;  // Indexes of heads.
   Listings listings_;

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "core/context.h"
 #include "core/key.h"
 #include "reconcile/limits.h"
 #include "unit/reconcile/fixture.h"
@@ -53,11 +54,45 @@ TEST_CASE("records above the horizon always stay") {
 TEST_CASE("an element stays if a record of its key from above the horizon is going to end it") {
   const Filled ours{3};
   const merkle::KeyHead element{core::encode_element(numbered_key(1), core::Kind::field, "f"),
-                                testing::tombstone(1, 9).head};
+                                {.stamp = {{1}, {9}}}};
   OfferJob recent{ours.index(), {.heads = {element}}, {.horizon = {1}, .are_we_current = true}};
   CHECK(leaving(recent, ours).empty());
   OfferJob passed{ours.index(), {.heads = {element}}, above_all};
   CHECK(leaving(passed, ours) == std::vector<std::uint32_t>{0});
+}
+
+TEST_CASE("a recent record of their key ends no TTL record and no share, so these leave") {
+  const Filled ours{3};
+  const auto base = numbered_key(1);
+  const core::Stamp old{{1}, {9}};
+  const auto share =
+      core::encode_share(core::encode_element(base, core::Kind::number, ""), {}, {9}, 0);
+  OfferJob job{
+      ours.index(),
+      {.heads = {{core::encode_key_ttl(base, old), {.stamp = old}}, {share, {.stamp = old}}}},
+      {.horizon = {1}, .are_we_current = true}};
+  CHECK(leaving(job, ours) == std::vector<std::uint32_t>{0, 1});
+}
+
+TEST_CASE("a sibling stays only if a write from above the horizon has seen it") {
+  const auto base = numbered_key(1);
+  const auto seen = testing::value_record(5, 8, "seen");
+  const auto unseen = testing::value_record(6, 9, "unseen");
+  const auto sibling = core::encode_sibling(base, {2});
+  for (const auto& witness : {base, sibling}) {
+    testing::Records records;
+    records[base] = testing::value_record(30, 1, "newest");
+    records[sibling] = testing::value_record(20, 2, "concurrent");
+    for (auto& [key, record] : records)
+      record.context = core::context_under_rule({}, {}, record.head.stamp.origin);
+    core::add_to(records[witness].context, seen.head.stamp);
+    const Filled ours{records};
+    OfferJob job{ours.index(),
+                 {.heads = {{core::encode_sibling(base, {8}), seen.head},
+                            {core::encode_sibling(base, {9}), unseen.head}}},
+                 {.horizon = {10}, .are_we_current = true}};
+    CHECK(leaving(job, ours) == std::vector<std::uint32_t>{1});
+  }
 }
 
 TEST_CASE("only records up to the horizon leave the peer's tree") {
