@@ -23,7 +23,7 @@ enum class Guard : std::uint8_t {
   brought_merges,     // Above the horizon, records from before their writer joined merge, too.
   // ---- what is known to be complete
   roster_restart,       // A new roster lowers the frontiers and acknowledgements that it outdates.
-  kept_up_to_since,     // They stay at most up to the `since` of each newcomer.
+  kept_up_to_since,     // Acknowledgements stay at most up to the `since` of each newcomer.
   uncovered_lowers,     // A record from before its writer's `since` lowers the frontiers.
   durable_frontiers,    // Only data that survives power loss counts for a frontier.
   same_horizon,         // Roots are compared only under one horizon and one roster.

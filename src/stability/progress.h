@@ -23,12 +23,15 @@ struct Progress {
     friend bool operator==(const Member&, const Member&) = default;
   };
 
+  // Nothing above `spread` is purged before all members have acknowledged `spreads_until`.
+  core::Cut spread{};
+  core::Cut spreads_until{};
   std::uint64_t roster_hash = 0;  // The rest is void under any other roster.
   core::Cut rests_on{};           // The frontiers rest on records up to this cut.
   Settling::Round settling{};
   std::vector<Member> members{};  // In roster order. The node's own entry is zero.
 
-  // 40 bytes, and 16 for each member.
+  // 56 bytes, and 16 for each member.
   core::Bytes encode() const;
   // None if `bytes` is empty or has an impossible length.
   static std::optional<Progress> decode(core::BytesView bytes);

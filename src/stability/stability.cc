@@ -8,6 +8,23 @@
 #include "core/id_map.h"
 
 namespace starling::stability {
+namespace {
+
+// `spreads_until_` while the node has yet to cover all members.
+constexpr core::Cut until_covered{~std::uint64_t{0}};
+
+// If the `since` of a member is raised, this node may already hold records that lie below the new
+// one. They have not lowered its frontiers.
+core::Cut least_raised_since(const MembershipHistory& former, const MembershipHistory& next) {
+  core::Cut least{~std::uint64_t{0}};
+  for (const auto& before : former.intervals()) {
+    if (next.find(before.id)->since != before.since)
+      least = std::min(least, core::Cut{before.since.ms() / 1000});
+  }
+  return least;
+}
+
+}
 
 void Stability::set_membership_history(MembershipHistory membership_history) {
   const auto hash = membership_history.hash();
@@ -22,8 +39,9 @@ void Stability::set_membership_history(MembershipHistory membership_history) {
   core::Cut kept{since.value_or(core::Hlc{}).ms() / 1000};
   const bool is_limited = !since || core::holds(core::Guard::kept_up_to_since);
   if (!is_limited || !core::holds(core::Guard::roster_restart)) kept = {~std::uint64_t{0}};
-  const auto frontier_max = core::holds(core::Guard::roster_restart)
-                                ? std::min(kept, least_frontier_of_removed(former))
+  const auto frontier_max = since && core::holds(core::Guard::roster_restart)
+                                ? std::min(least_raised_since(former, membership_history_),
+                                           least_frontier_of_removed(former))
                                 : kept;
   spread_ = std::min(spread_, kept);
 
@@ -119,16 +137,15 @@ bool Stability::lower_frontiers_if_late(const core::Stamp& made) {
   if (!made.origin) return false;  // Each member computes the amendment of a max_ttl itself.
   if (made.hlc == core::Hlc{}) return false;
   const core::Cut below{core::cut_of(made.hlc).second - 1};
-  const bool is_passed = made.hlc <= horizon_;
+  bool begins_to_wait = false;
   if (membership_history_.covers(made.origin, made.hlc)) {
     // Current members can differ for now. A node that follows one no longer equals the others.
-    if (!is_passed || !is_join_open() || highest_frontier_ <= below) return false;
-  } else if (is_passed && is_current()) {
-    // This node may have given the replaced value to a joiner that others had covered before.
-    spreads_until_ = core::Cut{own_cut_.second + core::limits::cuts_kept};
+    if (made.hlc > horizon_ || !is_join_open() || highest_frontier_ <= below) return false;
+  } else {
+    begins_to_wait = std::exchange(spreads_until_, until_covered) != until_covered;
   }
   ++revision_;
-  if (std::max(highest_frontier_, spread_) <= below) return false;
+  if (std::max(highest_frontier_, spread_) <= below) return begins_to_wait;
   spread_ = std::min(spread_, below);
   for (auto& member : members_) {
     if (member.id != self_) member.frontier = std::min(member.frontier, below);
@@ -139,7 +156,13 @@ bool Stability::lower_frontiers_if_late(const core::Stamp& made) {
 }
 
 bool Stability::resume(const Progress& saved) {
-  if (saved.roster_hash != roster_hash_ || saved.members.size() != members_.size()) return false;
+  const bool is_of_roster =
+      saved.roster_hash == roster_hash_ && saved.members.size() == members_.size();
+  if (saved.spreads_until != core::Cut{}) {
+    spread_ = saved.spread;
+    spreads_until_ = is_of_roster ? saved.spreads_until : until_covered;
+  }
+  if (!is_of_roster) return false;
   for (std::size_t i = 0; i < members_.size(); ++i) {
     raise_frontier(members_[i], saved.members[i].frontier, saved.rests_on);
     raise_acknowledged(members_[i], saved.members[i].acknowledged);
@@ -149,8 +172,15 @@ bool Stability::resume(const Progress& saved) {
   return true;
 }
 
+Progress Stability::least_progress() const {
+  if (!spreads_until_) return {};
+  return {.spread = spread_, .spreads_until = *spreads_until_};
+}
+
 Progress Stability::progress() const {
-  Progress progress{.roster_hash = roster_hash_, .rests_on = oldest_passed_on_};
+  auto progress = least_progress();
+  progress.roster_hash = roster_hash_;
+  progress.rests_on = oldest_passed_on_;
   for (const auto& raise : raises_) progress.rests_on = std::max(progress.rests_on, raise.rests_on);
   for (const auto& member : members_) {
     progress.members.push_back(
@@ -234,7 +264,9 @@ void Stability::review() {
     acknowledgement_ = least_frontier_.cut;
     if (find(self_) != nullptr) acknowledgement_ = std::min(acknowledgement_, own_cut_);
   }
-  if (spreads_until_ <= acknowledgement_) spreads_until_.reset();
+  if (spreads_until_ == until_covered && core::end_of(acknowledgement_) >= latest_since_)
+    spreads_until_ = core::Cut{own_cut_.second + 1};
+  if (spreads_until_ <= least_acknowledgement()) spreads_until_.reset();
   if (!spreads_until_) spread_ = std::max(spread_, acknowledgement_);
   completeness_ = std::max(completeness_, core::end_of(acknowledgement_));
   if (members_.size() > 1) acknowledged_ = std::max(acknowledged_, core::end_of(acknowledgement_));

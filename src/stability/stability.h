@@ -40,9 +40,9 @@ class Stability {
       : self_{self}, step_seconds_{step_seconds}, horizon_{horizon}, completeness_{completeness} {}
 
   // ---- events ---------------------------------------------------------------------------------
-  // Puts a membership history in force. Frontiers and acknowledgements stay valid up to
-  // joined_since(), and frontiers also only up to that of each removed member. If our own interval
-  // now begins later, this node has become a joiner, and completeness is reset.
+  // Puts a membership history in force. Acknowledgements stay valid up to joined_since(). Frontiers
+  // stay valid up to that of each removed member, and up to each `since` that is raised. If our own
+  // interval now begins later, this node has become a joiner, and completeness is reset.
   void set_membership_history(MembershipHistory membership_history);
   // Our root at this cut survives power loss.
   void on_own_cut(core::Cut cut);
@@ -61,7 +61,7 @@ class Stability {
   // This node has stored a record that was made with this stamp. If that lies before its writer
   // joined, the frontiers that outlived the join tell nothing about the record: they fall below it.
   // While a join is open, so they do for any record below the horizon, also one that is set aside.
-  // Returns true if one has fallen. A saved Progress must then be erased in the record's batch.
+  // Returns true if the saved Progress must be replaced by least_progress(), in the record's batch.
   bool on_stored(const core::Stamp& made) {
     return made.hlc <= latest_since_ && lower_frontiers_if_late(made);
   }
@@ -74,7 +74,7 @@ class Stability {
   // The largest acknowledgement that this store gave before this start.
   void recall_acknowledged(core::Hlc acknowledged) { acknowledged_ = acknowledged; }
   // Takes over the frontiers and acknowledgements that an earlier process saved in this store.
-  // Returns false, and changes nothing, if they belong to another roster.
+  // Returns false if they belong to another roster. The wait for late records continues anyway.
   bool resume(const Progress& saved);
   // The horizon is durable and in force. It never goes back.
   void set_horizon(core::Hlc horizon);
@@ -105,6 +105,8 @@ class Stability {
   core::Hlc must_be_complete_to() const;
   // The beginning of our own membership interval.
   core::Hlc since() const;
+  // The largest `since` of all intervals.
+  core::Hlc latest_since() const { return latest_since_; }
   // Whether this node holds everything at or below the horizon that any member holds. If not, it is
   // behind.
   bool is_current() const { return completeness_ >= must_be_complete_to(); }
@@ -115,14 +117,15 @@ class Stability {
   }
   // Whether this process has covered some member, by a repair or by equal roots, at a later cut.
   bool has_covered_one_after(core::Hlc reading) const { return covered_one_ > reading; }
-  // Whether this node has yet to cover all members since it heard of the last join. Until then, a
-  // member that had not heard of it may have moved the horizon past records of the joiner.
+  // Whether this node has yet to become complete beyond the last join. A member that had not heard
+  // of that join may have moved the horizon past records of the joiner.
   bool is_join_open() const { return completeness_ <= latest_since_; }
   // Whether a current node may lack this record from below the horizon, without having lost it: a
   // joiner has brought the record, or this node has joined through a member that lacked it.
   bool may_arrive_late(const core::Stamp& made) const {
-    return is_join_open() &&
-           (made.hlc <= since() || !membership_history_.covers(made.origin, made.hlc));
+    if (membership_history_.covers(made.origin, made.hlc))
+      return is_join_open() && made.hlc <= since();
+    return horizon_ <= latest_since_;
   }
   // Dead records above this reading stay in the store: a member may still hold what they replace.
   core::Hlc spread_up_to() const {
@@ -165,6 +168,8 @@ class Stability {
   core::Cut covered_with(core::NodeId id) const;
   // What resume() needs. The caller adds `settling`.
   Progress progress() const;
+  // The part of it that no restart may lose.
+  Progress least_progress() const;
   // The known acknowledgement of each member, in roster order. Our own entry is limited to
   // `at_most`. The list may be sent once it is durable.
   std::vector<core::Cut> acknowledgements(core::Cut at_most = {~std::uint64_t{0}}) const;
@@ -242,10 +247,11 @@ class Stability {
   core::Cut acknowledgement_;
   // The largest acknowledgement of this process, lowered by the records that joiners have brought.
   core::Cut spread_;
-  // Such a record has come from below the horizon. `spread_` stays until this cut is acknowledged.
+  // After such a record, `spread_` stays until all members have acknowledged this cut. It is chosen
+  // when this node has covered them, because a joiner may take the replaced value until then.
   std::optional<core::Cut> spreads_until_;
-  core::Hlc held_;          // All members of this roster held everything up to here.
-  core::Hlc latest_since_;  // The largest `since` of all intervals.
+  core::Hlc held_;  // All members of this roster held everything up to here.
+  core::Hlc latest_since_;
   std::map<core::NodeId, core::Hlc> held_with_forgotten_;  // Their last Member::held.
   std::uint64_t collection_ = 0;
   std::uint64_t revision_ = 0;

@@ -196,7 +196,7 @@ void Cluster::power_loss(Host& host, bool resumes) {
   }
   const auto before = host.stability;
   restart(host, before.membership_history(), before.horizon(), before.completeness());
-  if (resumes) host.stability.resume(before.progress());
+  host.stability.resume(resumes ? before.progress() : before.least_progress());
 }
 
 void Cluster::restart(Host& host, const stability::MembershipHistory& membership_history,

@@ -143,6 +143,10 @@ class Coder {
     for (const auto cut : stability.acknowledgements()) {
       count(static_cast<std::size_t>(number_of(cut)));
     }
+    // The cut that a wait has chosen is left out, so that it begins again. Walks have it.
+    const auto wait = stability.least_progress();
+    if (count(wait.spreads_until != core::Cut{}) != 0)
+      count(static_cast<std::size_t>(number_of(wait.spread)));
   }
   void read_stability(Host& host) {
     stability::MembershipHistory membership_history;
@@ -167,6 +171,8 @@ class Coder {
     for (const auto id : ids) {
       host.stability.on_acknowledged(id, hash, cut_of(static_cast<int>(count(0))));
     }
+    if (count(0) != 0)
+      host.stability.resume({.spread = cut_of(static_cast<int>(count(0))), .spreads_until = {1}});
   }
 
   std::string& bytes_;

@@ -116,6 +116,35 @@ TEST_CASE("a joiner's delete that the horizon has passed is kept until it has sp
   CHECK_MESSAGE(replay(bounds, way).empty(), tell(bounds, way));
 }
 
+// Host 3 equals host 1. Then it follows host 0, which has not got the delete yet.
+TEST_CASE("a passed delete is kept while a joiner may have taken the deleted value") {
+  using enum Action::Kind;
+  const Bounds bounds{.hosts = 4, .is_durable = true, .before = horizon_passes_a_joiner};
+  std::vector<Action> way{{meet, 0, 1},      {meet, 1, 2},     {meet, 1, 3},      {tick_all},
+                          {heartbeat, 3, 1}, {repair, 0, 3},   {heartbeat, 0, 3}, {inherit},
+                          {repair, 1, 0},    {repair, 1, 2},   {heartbeat, 0, 1}, {heartbeat, 2, 1},
+                          {heartbeat, 1, 0}, {heartbeat, 1, 2}};
+  SUBCASE("its holders go on") {}
+  SUBCASE("its holders restart") {
+    way.insert(way.end(), {{power_loss, 0, 1}, {power_loss, 1}, {power_loss, 2}});
+  }
+  way.insert(way.end(), {{purge, 0}, {purge, 1}, {purge, 2}, {repair, 3, 1}});
+  CHECK_MESSAGE(replay(bounds, way).empty(), tell(bounds, way));
+}
+
+TEST_CASE("a join keeps the frontier of a member that is away") {
+  using enum Action::Kind;
+  Cluster cluster{4, 3};
+  for (const auto action : std::vector<Action>{{tick_all},
+                                               {heartbeat, 1, 0},
+                                               {meet, 0, 3},
+                                               {meet, 0, 2},
+                                               {heartbeat, 2, 0},
+                                               {heartbeat, 3, 0}})
+    cluster.apply(action);
+  CHECK(cluster.hosts()[0].stability.acknowledgement() == cut_of(1));
+}
+
 TEST_CASE("a removal keeps the acknowledgement of a member that is away") {
   using enum Action::Kind;
   Cluster cluster{3, 3};

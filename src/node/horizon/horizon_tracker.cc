@@ -32,6 +32,7 @@ void HorizonTracker::resume(core::BytesView saved) {
   const auto progress = stability::Progress::decode(saved);
   if (progress && storage_.stability.resume(*progress))
     settling_ = {progress->settling, storage_.stability.collection()};
+  apply();
 }
 
 void HorizonTracker::on_equal(core::NodeId peer, core::Cut cut, std::vector<core::Cut> frontier) {
@@ -169,7 +170,12 @@ void HorizonTracker::persist_completeness() {
   // If only other members need it, go no further than they did. Otherwise members would follow each
   // other for ever.
   if (!has_use_of_its_own()) reached = std::min(reached, told_by_others_);
-  if (is_persisting_ || storage_.stability.step_below(reached) <= durable_completeness_) return;
+  // If the reach of this node stayed just below that of another member, that one would raise the
+  // `since` of every newcomer, and each time this node would lose its frontiers.
+  const auto since = storage_.stability.latest_since();
+  const auto useful =
+      std::max(storage_.stability.step_below(reached), since <= reached ? since : core::Hlc{});
+  if (is_persisting_ || useful <= durable_completeness_) return;
   is_persisting_ = true;
   told_ = reached;
   const auto acknowledged = storage_.stability.acknowledged();

@@ -133,7 +133,8 @@ bool have_equal_payloads(const core::ElementKey& key, const core::Record& a,
 // were corrected only later, a crash could leave them together with a record that they ignore.
 void account_for_stored(Storage& storage, LocalWriter& writer, const core::Stamp& made) {
   if (storage.stability.on_stored(made))
-    storage.records.write_meta(ports::Meta::purge_progress, {});
+    storage.records.write_meta(ports::Meta::purge_progress,
+                               storage.stability.least_progress().encode());
   // The record's sender may have been forgotten. But rumours still reach a node that has just
   // handed over, and must not void that.
   if (writer.departure() != Refusal::left && writer.departure() != Refusal::not_running)

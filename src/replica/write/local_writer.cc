@@ -131,7 +131,7 @@ void LocalWriter::set_aside(const core::Bytes& key, const core::RecordHead& head
   auto record = stored.record;
   if (!records_.remove(key, head, stored.value_bytes())) return;
   if (storage_.stability.on_stored(head.made()))
-    records_.write_meta(ports::Meta::purge_progress, {});
+    records_.write_meta(ports::Meta::purge_progress, stability_.least_progress().encode());
   storage_.note_dropped(key);
   if (core::space_of(key) != core::documents) records_.recorder().begin_again();
   if (core::space_of(key) == core::documents) {

@@ -71,17 +71,16 @@ TEST_CASE("deletes are purged although some member is always away and hosts keep
   delete_one("first");
   fleet.pass(long_enough, 1s);
 
-  auto* absent = &fleet.b;
-  auto* next = &fleet.c;
-  fleet.send_away(*absent);
+  fleet.send_away(fleet.b);
+  fleet.send_away(fleet.c);
   delete_one("k");
   for (std::uint64_t day = 0; day < 6; ++day) {
-    fleet.pass(30s, 1s);
+    auto& shop = day % 2 == 0 ? fleet.b : fleet.c;
     fleet.add(newcomers.emplace_back(4 + day, std::vector<std::uint64_t>{1, 2, 3}));
-    fleet.pass(100s, 1s);
-    fleet.send_away(*next);
-    fleet.bring_back(*absent);
-    std::swap(absent, next);
+    fleet.pass(30s, 1s);
+    fleet.bring_back(shop);
+    fleet.pass(70s, 1s);
+    fleet.send_away(shop);
   }
   CHECK(status(fleet.a).roster_members == 9);
   CHECK(status(fleet.a).tombstones == 0);
@@ -149,7 +148,6 @@ struct PassedJoiner : testing::FakeTrio {
 
 TEST_CASE_FIXTURE(PassedJoiner, "a joiner's records spread although a horizon has passed them") {
   joiner.set("brought", "v");
-  std::uint64_t false_alarms_max = 0;
   SUBCASE("the delete of a string") {
     a.set("k", "v");
     pass(3s);
@@ -164,13 +162,12 @@ TEST_CASE_FIXTURE(PassedJoiner, "a joiner's records spread although a horizon ha
   SUBCASE("the delete of a hash") {
     write_hash();
     joiner.del("k");
-    false_alarms_max = 2;  // KI-202
   }
   join(b, a);  // If probes cross, the repair of the host with the lower id continues.
   for (auto* host : {&a, &b, &c, &joiner}) {
     CHECK(answer(host->get("brought")) == "v");
     CHECK(host->store.records.size() == 1);
-    CHECK(status(*host).counters.lost_below_horizon <= false_alarms_max);
+    CHECK(status(*host).counters.lost_below_horizon == 0);
   }
 }
 

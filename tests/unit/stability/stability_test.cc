@@ -141,13 +141,13 @@ TEST_CASE("an acknowledgement for another roster is ignored") {
   CHECK(stability.next_horizon() == Hlc{});
 }
 
-TEST_CASE("a new first member resets frontiers, but not completeness") {
+TEST_CASE("a new first member resets acknowledgements, but not completeness") {
   auto stability = of_three();
   hear_all(stability, {95});
   stability.set_membership_history(membership_history_of({us, ann, bob, NodeId{4}}));
   CHECK(stability.acknowledgement() == Cut{0});
   CHECK(stability.next_horizon() == Hlc{});
-  CHECK(stability.frontier() == std::vector<Cut>{{95}, {0}, {0}, {0}});
+  CHECK(stability.acknowledgements() == std::vector<Cut>{{0}, {0}, {0}, {0}});
   CHECK(stability.completeness() == end_of({95}));
 }
 
@@ -169,8 +169,9 @@ struct Joined {
   std::uint64_t collection = stability.collection();
 };
 
-TEST_CASE_FIXTURE(Joined, "a join keeps what is known of the others, up to the newcomer's since") {
-  CHECK(stability.frontier() == std::vector<Cut>{{95}, {70}, {70}, {0}});
+TEST_CASE_FIXTURE(Joined,
+                  "a join keeps frontiers, and acknowledgements up to the newcomer's since") {
+  CHECK(stability.frontier() == std::vector<Cut>{{95}, {95}, {95}, {0}});
   CHECK(stability.acknowledgements() == std::vector<Cut>{{0}, {70}, {70}, {0}});
   CHECK(stability.collection() == collection);
   CHECK(stability.next_horizon() == Hlc{});
@@ -211,7 +212,15 @@ TEST_CASE_FIXTURE(Joined, "only a record that the joiner brings delays the purge
     CHECK(stability.spread_up_to() == end_of({49}));
     stability.on_equal(member, {95}, {});
   }
-  CHECK(stability.spread_up_to() == end_of({95}));
+  stability.on_own_cut({96});
+  for (const auto member : {newcomer, ann, bob}) {
+    stability.on_equal(member, {96}, {});
+    stability.on_acknowledged(member, members.hash(), {95});
+    CHECK(stability.spread_up_to() == end_of({49}));
+    stability.on_acknowledged(member, members.hash(), {96});
+  }
+  CHECK(stability.spread_up_to() == end_of({96}));
+  stability.set_horizon(end_of({90}));
   CHECK_FALSE(stability.may_arrive_late(brought));
 }
 
@@ -229,7 +238,7 @@ TEST_CASE_FIXTURE(Joined, "a record from before its writer joined lowers the fro
   const auto revision = stability.revision();
   stability.on_stored({end_of({50}), ann});
   stability.on_stored({Hlc{end_of({70}).value + 1}, newcomer});
-  CHECK(stability.frontier_of(bob) == Cut{70});
+  CHECK(stability.frontier_of(bob) == Cut{95});
   CHECK(stability.revision() == revision);
 
   stability.on_stored({end_of({70}), newcomer});
