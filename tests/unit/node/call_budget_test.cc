@@ -68,7 +68,7 @@ TEST_CASE("a jump over the changes of the same call counts them as work, and is 
   FakeHost host{options};
   host.start();
   const auto jump_after_changes = [&](int times) {
-    return host.call({k}, true, [times](RecordAccess& records) {
+    host.call({k}, true, [times](RecordAccess& records) {
       auto& set = records.collection(k);
       for (int i = 1000; i < 2000; ++i) set.put(types::Type::set, {std::to_string(i)});
       set.erase(types::Type::set, "1000");
@@ -77,6 +77,8 @@ TEST_CASE("a jump over the changes of the same call counts them as work, and is 
         set.each(types::Type::set, {}, 990, [&](auto& one) { return (found = one.name).empty(); });
       return found;
     });
+    host.pass(1s);
+    return host.reply_to(host.tickets);
   };
   CHECK(answer(jump_after_changes(1)) == "1991");
   CHECK(answer(jump_after_changes(1)) == "1991");
