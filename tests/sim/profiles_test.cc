@@ -201,6 +201,20 @@ TEST_CASE("the history of many conflicts does not fill a disk beyond recovery") 
   CHECK(outcome.violations.empty());
 }
 
+TEST_CASE("a large cluster unites again after all addresses have changed during a partition") {
+  for (const auto kind : {FaultKind::late_addresses, FaultKind::other_addresses}) {
+    auto plan =
+        plan_with(Profile::ordinary, {{FaultKind::halves, 8s, 20s, {0, 1, 2, 3, 4}},
+                                      {kind, 9s, 2s, {0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 0, true}});
+    plan.hosts = 10;
+    plan.trouble = 30s;
+    plan.knobs.think_time = 2s;
+    const auto outcome = World{plan, false}.run();
+    INFO(outcome.text());
+    CHECK(outcome.violations.empty());
+  }
+}
+
 TEST_CASE("a host joins with data of its own") {
   const auto outcome = run(Profile::accident, {{FaultKind::join_with_data, 4s, 12s, {2}}});
   INFO(outcome.text());

@@ -29,7 +29,8 @@ class Discovery {
   // The references outlive this.
   Discovery(Outgoing& out, Links& links, core::Prng prng) : out_{out}, links_{links}, prng_{prng} {}
 
-  // Schedules a beacon soon: after a start, a lost link, a change of address, or a new member.
+  // Schedules a beacon soon: after a start, a lost link, a change of address, or a new or dead
+  // member.
   void hurry(core::Instant now);
   void on_beacon(const membership::Address& from, bool misses_member, core::Instant now);
 

@@ -28,6 +28,19 @@ bool Neighbours::is_remote_spoke(core::NodeId id) const {
   return role_ != Role::spoke && role_of(id) == Role::spoke;
 }
 
+bool Neighbours::is_first_of_minority() const {
+  if (roster_ == nullptr || role_ == Role::spoke) return false;
+  std::size_t alive = 1;
+  std::size_t missing = 0;
+  for (const auto id : roster_->ids()) {
+    if (id == shared_.options.id || role_of(id) == Role::spoke) continue;
+    const bool is_alive = members_.members().find(id) != nullptr && !is_gone(id);
+    if (is_alive && id < shared_.options.id) return false;
+    ++(is_alive ? alive : missing);
+  }
+  return alive <= missing;
+}
+
 bool Neighbours::seems_meshed() const {
   if (role_ != Role::unknown || !hubs_.empty()) return false;
   if (is_large_ || std::ranges::any_of(linked_, [this](auto id) { return links_.is_metered(id); }))

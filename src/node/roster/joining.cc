@@ -117,9 +117,10 @@ void Joining::on_address_changed() {
   if (replica_.has_begun()) commit();
 }
 
-// In a large cluster one link that leads out is enough: its claims have the other addresses.
+// In a large cluster one link that leads out is enough: its claims have the other addresses. But
+// if all addresses have changed during a partition, each part knows only its own.
 bool Joining::misses_member() const {
-  if (is_large()) return neighbours_.isolated_since().has_value();
+  if (is_large()) return neighbours_.isolated_since() || neighbours_.is_first_of_minority();
   const auto is_missing = [this](const auto& member) {
     return member.first != options_.id && !links_.is_up(member.first);
   };
@@ -559,6 +560,7 @@ void Joining::drop_member(core::NodeId id, bool closes_link) {
 void Joining::on_changed(const membership::Changed& change) {
   const auto* member = members_.members().find(change.id);
   if (member == nullptr) return;
+  if (is_large() && member->is_gone()) discovery_.hurry(clock_.instant());
   const bool is_news = rosters_.newest().set_contact({member->id, member->name, member->address});
   if (is_news && replica_.has_begun()) commit_soon();
   // A member that has left will be back: most of them restart. It may have no way to this node, so
