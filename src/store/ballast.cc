@@ -1,6 +1,8 @@
 #include "store/ballast.h"
 
 #include <fcntl.h>
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -18,6 +20,64 @@ constexpr std::uint64_t room_to_take = 4;    // Multiple of its size that must b
 
 fs::path file_in(const std::string& directory) { return fs::path{directory} / "ballast"; }
 
+constexpr std::uint64_t disk_block_bytes = 4 * 1024;
+// A log has many small appends, and each allocation is a system call.
+constexpr std::uint64_t log_allocation_bytes = 256 * 1024;
+
+std::uint64_t rounded_up_to(std::uint64_t bytes, std::uint64_t step) { return (bytes + step - 1) / step * step; }
+
+// Allocates the space before each append, because an append that has failed cannot be repeated.
+class BorrowingFile final : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  BorrowingFile(std::unique_ptr<rocksdb::FSWritableFile> file, const Ballast& ballast, std::uint64_t step)
+      : FSWritableFileOwnerWrapper{std::move(file)}, ballast_{ballast}, step_{step} {}
+
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options, rocksdb::IODebugContext* context) override {
+    size_ += data.size();
+    if (size_ > allocated_) {
+      const auto more = rounded_up_to(size_, step_) - allocated_;
+      // If that fails for good, so does the append.
+      while (target()->Allocate(allocated_, more, options, context).IsNoSpace()) {
+        if (!ballast_.lend(more)) break;
+      }
+      allocated_ += more;
+    }
+    return target()->Append(data, options, context);
+  }
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options, const rocksdb::DataVerificationInfo&, rocksdb::IODebugContext* context) override {
+    return Append(data, options, context);
+  }
+
+ private:
+  const Ballast& ballast_;
+  const std::uint64_t step_;
+  std::uint64_t size_ = 0;
+  std::uint64_t allocated_ = 0;
+};
+
+class BorrowingFileSystem final : public rocksdb::FileSystemWrapper {
+ public:
+  BorrowingFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base, const Ballast& ballast)
+      : FileSystemWrapper{base}, ballast_{ballast} {}
+  const char* Name() const override { return "BorrowingFileSystem"; }
+
+  rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options, std::unique_ptr<rocksdb::FSWritableFile>* result, rocksdb::IODebugContext* context) override {
+    auto status = target()->NewWritableFile(name, options, result, context);
+    if (!status.ok() || !ballast_.is_beside(name)) return status;
+    const auto step = name.ends_with(".log") ? log_allocation_bytes : disk_block_bytes;
+    *result = std::make_unique<BorrowingFile>(std::move(*result), ballast_, step);
+    return status;
+  }
+  rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options, rocksdb::IODebugContext* context) override {
+    auto status = target()->DeleteFile(name, options, context);
+    ballast_.take_back();
+    return status;
+  }
+
+ private:
+  const Ballast& ballast_;
+};
+
 }
 
 Ballast::Ballast(const std::string& directory) : directory_{directory} {}
@@ -29,25 +89,61 @@ DiskUse Ballast::measure() const {
   return {.free_bytes = space.available, .total_bytes = space.capacity};
 }
 
-void Ballast::take() const {
-  const auto path = file_in(directory_);
+std::uint64_t Ballast::full_bytes() const { return std::min(measure().total_bytes / share_of_disk, ballast_bytes_max); }
+
+std::uint64_t Ballast::bytes() const {
   std::error_code error;
-  if (fs::exists(path, error)) return;
-  const auto disk = measure();
-  const auto bytes = std::min(disk.total_bytes / share_of_disk, ballast_bytes_max);
-  if (disk.free_bytes < room_to_take * bytes) return;
-  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (file < 0) return;
-  // Reserves blocks; a sparse file would not help. If the file system cannot reserve, there is no
-  // ballast.
-  const bool is_taken = ::posix_fallocate(file, 0, static_cast<off_t>(bytes)) == 0;
+  const auto size = fs::file_size(file_in(directory_), error);
+  return error ? 0 : size;
+}
+
+std::uint64_t Ballast::lent_bytes() const {
+  std::error_code error;
+  const auto size = fs::file_size(file_in(directory_), error);
+  return error ? 0 : std::max<std::uint64_t>(full_bytes(), size) - size;
+}
+
+bool Ballast::is_beside(const std::string& file) const {
+  return file_in(fs::path{file}.parent_path()) == file_in(directory_);
+}
+
+// Reserves blocks; a sparse file would not help.
+bool Ballast::grow_to(std::uint64_t size) const {
+  const int file = ::open(file_in(directory_).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  if (file < 0) return false;
+  const bool has_grown = ::posix_fallocate(file, 0, static_cast<off_t>(size)) == 0;
   ::close(file);
-  if (!is_taken) drop();
+  return has_grown;
+}
+
+// If the file system cannot reserve, there is no ballast.
+void Ballast::take() const {
+  const std::scoped_lock lock{resizing_};
+  const auto full = full_bytes();
+  if (bytes() < full && measure().free_bytes >= room_to_take * full && !grow_to(full)) drop();
+}
+
+bool Ballast::lend(std::uint64_t wanted) const {
+  const std::scoped_lock lock{resizing_};
+  const auto size = bytes();
+  std::error_code error;
+  fs::resize_file(file_in(directory_), size - std::min(size, wanted), error);
+  return size > 0 && !error;
+}
+
+void Ballast::take_back() const {
+  const std::scoped_lock lock{resizing_};
+  const auto more = std::min(lent_bytes(), measure().free_bytes);
+  if (more > 0) grow_to(bytes() + more);
 }
 
 bool Ballast::drop() const {
   std::error_code error;
   return fs::remove(file_in(directory_), error);
+}
+
+std::unique_ptr<rocksdb::Env> with_ballast(rocksdb::Env& env, const Ballast& ballast) {
+  return rocksdb::NewCompositeEnv(std::make_shared<BorrowingFileSystem>(env.GetFileSystem(), ballast));
 }
 
 }

@@ -1,11 +1,18 @@
 #pragma once
-// A file that reserves some disk space. Deleting it lets a flush or a start finish when the disk is
-// full.
+// A file that reserves some disk space, so that a write, a flush or a start can finish on a full
+// disk. Another program may take every byte that becomes free. So the store borrows only what its
+// next write needs, and returns the space of the files that it deletes.
 
 #include <cstdint>
+#include <memory>
+#include <mutex>
 #include <string>
 
 #include "ports/history.h"
+
+namespace rocksdb {
+class Env;
+}
 
 namespace starling::store {
 
@@ -29,13 +36,29 @@ class Ballast {
 
   // Leaves `is_out_of_room` unset, which only the store knows.
   DiskUse measure() const;
-  // Blocks. Creates the file if it is missing and the disk has several times its size free.
+  // Blocks. Gives the file its full size, if the disk has several times as much free.
   void take() const;
   // Blocks. Deletes the file; false if there was none.
   bool drop() const;
+  // Blocks. Shrinks the file by up to `bytes`; false if nothing is left.
+  bool lend(std::uint64_t bytes) const;
+  // Blocks. Grows a file that has lent space as far as the disk allows.
+  void take_back() const;
+  // The present size of the file, and the part of its full size that it has lent.
+  std::uint64_t bytes() const;
+  std::uint64_t lent_bytes() const;
+  // Whether that file is in the same directory, and so on the same disk.
+  bool is_beside(const std::string& file) const;
 
  private:
+  std::uint64_t full_bytes() const;
+  bool grow_to(std::uint64_t size) const;
+
   std::string directory_;
+  mutable std::mutex resizing_;
 };
+
+// Wraps `env` so that the files beside `ballast` borrow from it. Both must outlive the result.
+std::unique_ptr<rocksdb::Env> with_ballast(rocksdb::Env& env, const Ballast& ballast);
 
 }

@@ -114,11 +114,11 @@ struct RocksStore::Inside {
   const std::uint64_t history_bytes;
   const std::uint64_t free_bytes_min;
   std::atomic<std::chrono::steady_clock::time_point> resumes_since{};  // Zero: it does not.
-  // Null if a test has given its own files.
+  // These two are null if a test has given its own files.
   const std::unique_ptr<rocksdb::Env> env_of_reads =
       env == rocksdb::Env::Default() ? with_cached_reads(*env) : nullptr;
-  const std::unique_ptr<rocksdb::Env> env_of_db =
-      with_logs_ahead(env_of_reads ? *env_of_reads : *env);
+  const std::unique_ptr<rocksdb::Env> env_of_writes = env_of_reads ? with_ballast(*env_of_reads, ballast) : nullptr;
+  const std::unique_ptr<rocksdb::Env> env_of_db = with_logs_ahead(env_of_writes ? *env_of_writes : *env);
   std::size_t cached_reads_left = 0;  // In this turn of the loop.
   std::unique_ptr<rocksdb::DB> db;
   std::vector<rocksdb::ColumnFamilyHandle*> families;  // By Family.
@@ -152,6 +152,7 @@ struct RocksStore::Inside {
   core::Result<void> open_history();
   bool may_resume() const;
   std::uint64_t free_bytes() const;
+  std::uint64_t log_bytes() const;
   rocksdb::Status resume();
   bool is_stuck(const DiskUse& use) const;
   std::uint64_t needed_bytes() const;
@@ -463,10 +464,15 @@ bool Inside::may_resume() const {
   return free_bytes() >= room_to_resume;
 }
 
-// More than enough if the file system does not tell.
+// With the ballast. More than enough if the file system does not tell.
 std::uint64_t Inside::free_bytes() const {
   std::uint64_t bytes = 0;
-  return env->GetFreeSpace(path, &bytes).ok() ? bytes : std::numeric_limits<std::uint64_t>::max();
+  return env->GetFreeSpace(path, &bytes).ok() ? bytes + ballast.bytes() : std::numeric_limits<std::uint64_t>::max();
+}
+
+std::uint64_t Inside::log_bytes() const {
+  std::unique_ptr<rocksdb::WalFile> log;
+  return db->GetCurrentWalFile(&log).ok() ? log->SizeFileBytes() : 0;
 }
 
 rocksdb::Status Inside::resume() {
@@ -584,7 +590,9 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
                               rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &unmerged);
   const bool has_records = (is_urgent ? inside_->stale_records > 0 : inside_->is_much_stale()) ||
                            unmerged >= unmerged_files_max;
-  if (!has_values && !has_records) return {};
+  // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
+  const bool has_long_log = inside_->ballast.lent_bytes() > 0 && inside_->log_bytes() >= room_to_resume;
+  if (!has_values && !has_records && !has_long_log) return {};
   const auto stale_values = inside_->stale_values.exchange(0);
   const auto stale_records = has_records ? inside_->stale_records.exchange(0) : 0;
   if (auto flushed = inside_->flush_all(); !flushed) return flushed;
@@ -691,7 +699,6 @@ void RocksStore::stop_waiting() {
 
 // See Database::write. Unlike a batch of the node, this write does not wait for space.
 core::Result<void> Inside::write_for_history(const Database::Compose& fill, bool is_synced) {
-  if (free_bytes() < room_to_resume) ballast.drop();
   const std::scoped_lock lock{writing};
   const auto has_room = [this] { return !want->is_there && free_bytes() >= room_to_resume; };
   if (has_room()) {

@@ -158,6 +158,23 @@ def purge_on_full_disk(cluster, disk):
     equal((b.redis("DBSIZE"), b.metrics()["starling_disk_full"]), (900, 1))
 
 
+def greedy_neighbour(cluster, disk):
+    """Another program takes every byte that becomes free."""
+    b = cluster["b"]
+    b.redis("SET", "kept", 1)
+    ballast = disk.folder / "ballast"
+    wait_until(ballast.exists, 10, "the ballast")
+    size = ballast.stat().st_size
+    for _ in range(3):
+        b.kill()
+        disk.fill()
+        b.start()
+        wait_until(lambda: not missing_or_down(b, {"kept": b"1"}), 10, "a start on a full disk")
+        disk.fill()
+        equal(b.redis("KEYS", "*"), [b"kept"])
+    equal(ballast.stat().st_size > size * 3 // 4, True, "most of the ballast is left")
+
+
 def missing_or_down(node, values):
     try:
         return missing(node, values)
@@ -179,6 +196,7 @@ def on_small_disk(story, *arguments):
 
 
 def main():
+    on_small_disk(greedy_neighbour, 2)
     on_small_disk(purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"})
     writes = on_small_disk(play, 2)
     print(f"{writes} acknowledged writes, none lost; the node reported the full disk, served reads, restarted and recovered")

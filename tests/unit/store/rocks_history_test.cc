@@ -35,7 +35,7 @@ struct History {
   void open() {
     store.reset();
     store = open_or_salvage(options, [](std::uint64_t) {}).value().store;
-    REQUIRE(unmark_damaged(options.path).has_value());
+    if (is_marked_damaged(options.path)) REQUIRE(unmark_damaged(options.path).has_value());
   }
   void write(ports::Batch batch) {
     batch.meta.emplace_back(ports::Meta::history, "a ledger");
