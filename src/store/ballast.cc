@@ -24,15 +24,19 @@ constexpr std::uint64_t disk_block_bytes = 4 * 1024;
 // A log has many small appends, and each allocation is a system call.
 constexpr std::uint64_t log_allocation_bytes = 256 * 1024;
 
-std::uint64_t rounded_up_to(std::uint64_t bytes, std::uint64_t step) { return (bytes + step - 1) / step * step; }
+std::uint64_t rounded_up_to(std::uint64_t bytes, std::uint64_t step) {
+  return (bytes + step - 1) / step * step;
+}
 
 // Allocates the space before each append, because an append that has failed cannot be repeated.
 class BorrowingFile final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  BorrowingFile(std::unique_ptr<rocksdb::FSWritableFile> file, const Ballast& ballast, std::uint64_t step)
+  BorrowingFile(std::unique_ptr<rocksdb::FSWritableFile> file, const Ballast& ballast,
+                std::uint64_t step)
       : FSWritableFileOwnerWrapper{std::move(file)}, ballast_{ballast}, step_{step} {}
 
-  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options, rocksdb::IODebugContext* context) override {
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                           rocksdb::IODebugContext* context) override {
     size_ += data.size();
     if (size_ > allocated_) {
       const auto more = rounded_up_to(size_, step_) - allocated_;
@@ -44,7 +48,9 @@ class BorrowingFile final : public rocksdb::FSWritableFileOwnerWrapper {
     }
     return target()->Append(data, options, context);
   }
-  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options, const rocksdb::DataVerificationInfo&, rocksdb::IODebugContext* context) override {
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                           const rocksdb::DataVerificationInfo&,
+                           rocksdb::IODebugContext* context) override {
     return Append(data, options, context);
   }
 
@@ -61,14 +67,17 @@ class BorrowingFileSystem final : public rocksdb::FileSystemWrapper {
       : FileSystemWrapper{base}, ballast_{ballast} {}
   const char* Name() const override { return "BorrowingFileSystem"; }
 
-  rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options, std::unique_ptr<rocksdb::FSWritableFile>* result, rocksdb::IODebugContext* context) override {
+  rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
+                                    std::unique_ptr<rocksdb::FSWritableFile>* result,
+                                    rocksdb::IODebugContext* context) override {
     auto status = target()->NewWritableFile(name, options, result, context);
     if (!status.ok() || !ballast_.is_beside(name)) return status;
     const auto step = name.ends_with(".log") ? log_allocation_bytes : disk_block_bytes;
     *result = std::make_unique<BorrowingFile>(std::move(*result), ballast_, step);
     return status;
   }
-  rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options, rocksdb::IODebugContext* context) override {
+  rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* context) override {
     auto status = target()->DeleteFile(name, options, context);
     ballast_.take_back();
     return status;
@@ -89,7 +98,9 @@ DiskUse Ballast::measure() const {
   return {.free_bytes = space.available, .total_bytes = space.capacity};
 }
 
-std::uint64_t Ballast::full_bytes() const { return std::min(measure().total_bytes / share_of_disk, ballast_bytes_max); }
+std::uint64_t Ballast::full_bytes() const {
+  return std::min(measure().total_bytes / share_of_disk, ballast_bytes_max);
+}
 
 std::uint64_t Ballast::bytes() const {
   std::error_code error;
@@ -143,7 +154,8 @@ bool Ballast::drop() const {
 }
 
 std::unique_ptr<rocksdb::Env> with_ballast(rocksdb::Env& env, const Ballast& ballast) {
-  return rocksdb::NewCompositeEnv(std::make_shared<BorrowingFileSystem>(env.GetFileSystem(), ballast));
+  return rocksdb::NewCompositeEnv(
+      std::make_shared<BorrowingFileSystem>(env.GetFileSystem(), ballast));
 }
 
 }

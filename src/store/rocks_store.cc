@@ -117,8 +117,10 @@ struct RocksStore::Inside {
   // These two are null if a test has given its own files.
   const std::unique_ptr<rocksdb::Env> env_of_reads =
       env == rocksdb::Env::Default() ? with_cached_reads(*env) : nullptr;
-  const std::unique_ptr<rocksdb::Env> env_of_writes = env_of_reads ? with_ballast(*env_of_reads, ballast) : nullptr;
-  const std::unique_ptr<rocksdb::Env> env_of_db = with_logs_ahead(env_of_writes ? *env_of_writes : *env);
+  const std::unique_ptr<rocksdb::Env> env_of_writes =
+      env_of_reads ? with_ballast(*env_of_reads, ballast) : nullptr;
+  const std::unique_ptr<rocksdb::Env> env_of_db =
+      with_logs_ahead(env_of_writes ? *env_of_writes : *env);
   std::size_t cached_reads_left = 0;  // In this turn of the loop.
   std::unique_ptr<rocksdb::DB> db;
   std::vector<rocksdb::ColumnFamilyHandle*> families;  // By Family.
@@ -467,7 +469,8 @@ bool Inside::may_resume() const {
 // With the ballast. More than enough if the file system does not tell.
 std::uint64_t Inside::free_bytes() const {
   std::uint64_t bytes = 0;
-  return env->GetFreeSpace(path, &bytes).ok() ? bytes + ballast.bytes() : std::numeric_limits<std::uint64_t>::max();
+  return env->GetFreeSpace(path, &bytes).ok() ? bytes + ballast.bytes()
+                                              : std::numeric_limits<std::uint64_t>::max();
 }
 
 std::uint64_t Inside::log_bytes() const {
@@ -591,7 +594,8 @@ core::Result<void> RocksStore::free_space(bool is_urgent) {
   const bool has_records = (is_urgent ? inside_->stale_records > 0 : inside_->is_much_stale()) ||
                            unmerged >= unmerged_files_max;
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
-  const bool has_long_log = inside_->ballast.lent_bytes() > 0 && inside_->log_bytes() >= room_to_resume;
+  const bool has_long_log =
+      inside_->ballast.lent_bytes() > 0 && inside_->log_bytes() >= room_to_resume;
   if (!has_values && !has_records && !has_long_log) return {};
   const auto stale_values = inside_->stale_values.exchange(0);
   const auto stale_records = has_records ? inside_->stale_records.exchange(0) : 0;
