@@ -131,7 +131,7 @@ void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
   }
   if (!is_found && is_late_ttl(key, after)) keep_trace(key, after);
   if (const auto from = job_known_from(key, head.stamp, after); from && has_history(key))
-    return keep({key, {after}, 0, false}, Ending::trace, {}, *from, std::max(now_, horizon_));
+    return keep({key, {after}, 0, false}, Ending::trace, {}, *from, now_);
   // A delete that finds no value concerns elements or shares.
   if (after.tombstone && (!is_found || head.tombstone) && !core::is_ttl_record(key))
     keep_trace(key, after);

@@ -55,11 +55,12 @@ KeyUndo::Outcome KeyUndo::perform() {
 }
 
 bool KeyUndo::has_newer_type() const {
-  const auto type = entry_.winning_type();
   const bool writes_base = !plan_.restores.empty() && plan_.restores.front().key == key_;
   const auto written = writes_base ? types::Type::string : plan_.type;
-  if (type == types::Type::none || written == types::Type::none || type == written) return false;
-  return stays(entry_.of(type).newest, plan_.newest_seen);
+  if (written == types::Type::none) return false;
+  return std::ranges::any_of(entry_.counts.types, [&](const auto& one) {
+    return &one != &entry_.of(written) && one.count > 0 && stays(one.newest, plan_.newest_seen);
+  });
 }
 
 // Whether an EXPIRE or PERSIST has written this TTL record since the plan was made.
