@@ -60,13 +60,16 @@ struct Increments {
 
 // The TTL of one generation.
 struct GenerationTtl {
+  core::Hlc written{};  // When the data in question went into it.
   std::uint64_t actual_ms = 0;
   std::uint64_t wanted_ms = 0;
   bool is_old = true;     // See Expiries::of_old.
   bool is_wrong = false;  // A selected command makes the difference.
 
   Expiries expiries(bool is_live) const {
-    return {wanted_ms, is_old ? wanted_ms : Expiries::none, is_live ? wanted_ms : Expiries::none};
+    const auto end_if = [this](bool applies) { return applies ? wanted_ms : Expiries::none; };
+    return {wanted_ms, end_if(is_old), end_if(is_old && is_live), end_if(!is_live),
+            is_live ? ever : written};
   }
 };
 
@@ -102,7 +105,7 @@ class ItemPlanner {
     }
     left_.add_to(value, type_);
     if (value && has_own_ttl()) {
-      value->expiry_ms = expiries_.common(later_ttl(item_, type_, terms_), now_.time_ms);
+      value->expiry_ms = expiries_.common(later_ttl(item_, type_, written_, terms_), now_.time_ms);
       if (is_over(value->expiry_ms)) leave(Outcome::expired);
     }
 
@@ -126,8 +129,7 @@ class ItemPlanner {
     }
     if (wanted && !terms_.query.restores_popped && is_popped()) return Outcome::popped;
     // The outcomes of other elements must not hide a field that is left alone.
-    if (reason_to_leave_ == Outcome::expired && !item_.is_string())
-      return Outcome::not_kept;
+    if (reason_to_leave_ == Outcome::expired && !item_.is_string()) return Outcome::not_kept;
     if (reason_to_leave_ != Outcome::unchanged) return reason_to_leave_;
     if (lacks_write() || (terms_.is_incomplete && (!item_.shares.empty() || !wanted)))
       return Outcome::not_kept;
@@ -169,10 +171,10 @@ class ItemPlanner {
     if (&owner == &item_ && write_ != nullptr && generation == written_) {
       const auto* const last =
           item_.value.last([&](const Version& one) { return one.head.stamp == generation; });
-      return {last->head.expiry_ms, write_->head.expiry_ms, true,
+      return {written, last->head.expiry_ms, write_->head.expiry_ms, true,
               last->head.expiry_ms != write_->head.expiry_ms};
     }
-    GenerationTtl ttl{.is_old = generation.hlc <= terms_.since()};
+    GenerationTtl ttl{.written = written, .is_old = generation.hlc <= terms_.since()};
     const auto key = owner.ttl_key(generation);
     const auto place = std::ranges::lower_bound(owner.ttls, key, {}, &Place::key);
     if (place == owner.ttls.end() || place->key != key) return ttl;
@@ -186,7 +188,7 @@ class ItemPlanner {
         if (keeps_selected || !selection_.has(head.stamp)) ttl.wanted_ms = head.expiry_ms;
       } else if (head.stamp.hlc <= written) {
         // Creating the key again removes the TTL, but not for the data from before.
-        ttl = {.wanted_ms = head.expiry_ms, .is_old = false};
+        ttl = {.written = written, .wanted_ms = head.expiry_ms, .is_old = false};
         created = head.stamp.hlc;
         keeps_selected = false;
       }
@@ -398,34 +400,41 @@ class ItemPlanner {
 
 void Expiries::add(const Expiries& other) {
   *this = {types::later_end(of_all, other.of_all), types::later_end(of_old, other.of_old),
-           types::later_end(of_live, other.of_live)};
+           types::later_end(of_lasting, other.of_lasting), types::later_end(of_gone, other.of_gone),
+           std::min(oldest_gone, other.oldest_gone)};
 }
 
 std::uint64_t Expiries::common(const Version* later, std::uint64_t now_ms) const {
-  // A TTL that has passed says nothing about data that live, or that may be younger than its end.
-  if (later != nullptr && (!later->head.is_expired(now_ms) || (of_live == none && of_old != none)))
-    return types::later_end(later->head.expiry_ms, of_live);
-  return of_old != none && core::holds(core::Guard::undo_ttl_of_recreated) ? of_old : of_all;
+  if (later != nullptr) {
+    const auto& head = later->head;
+    if (!head.is_expired(now_ms)) return types::later_end(head.expiry_ms, of_lasting);
+    if (oldest_gone < head.made().hlc) return head.expiry_ms;
+  }
+  if (!core::holds(core::Guard::undo_ttl_of_recreated)) return of_all;
+  return of_old != none ? of_old : of_gone != none ? of_gone : of_all;
 }
 
-const Version* later_ttl(const Item& owner, types::Type type, const UndoTerms& terms) {
+const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp& written,
+                         const UndoTerms& terms) {
   const bool is_of_collection = owner.is_string() && type != types::Type::string;
   const Version* command = nullptr;
-  core::Stamp newest;
-  if (!owner.value.versions.empty()) {
-    const auto& last = owner.value.versions.back();
-    if (!is_of_collection && last.head.kind == core::ChangeKind::ttl_change) command = &last;
-    newest = command ? last.head.amended : last.head.stamp;
+  auto newest = written;
+  const auto look_at = [&](const Version& one, const core::Stamp& generation,
+                           const core::Stamp& at) {
+    const bool creates = one.head.kind == core::ChangeKind::creation;
+    const bool is_of_other_value = generation.origin && (is_of_collection || generation < written);
+    if (at <= newest || is_of_other_value || (terms.selection.has(at) && !creates)) return;
+    newest = at;
+    command = creates ? nullptr : &one;
+  };
+  for (const auto& one : owner.value.versions) {
+    if (!one.head.tombstone) look_at(one, one.head.stamp, one.head.amended);
   }
   for (const auto& place : owner.ttls) {
-    const auto& last = place.versions.back();
-    if (last.head.stamp <= newest ||
-        (is_of_collection && core::split_element(place.key).first_generation().origin))
-      continue;
-    newest = last.head.stamp;
-    command = last.head.kind == core::ChangeKind::creation ? nullptr : &last;
+    const auto generation = core::split_element(place.key).first_generation();
+    for (const auto& one : place.versions) look_at(one, generation, one.head.stamp);
   }
-  return newest.hlc > terms.since() && !terms.selection.has(newest) ? command : nullptr;
+  return newest.hlc > terms.since() ? command : nullptr;
 }
 
 ItemPlan plan_item(const Item& string, const Item& item, const UndoTerms& terms) {

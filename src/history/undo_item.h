@@ -26,8 +26,10 @@ struct Expiries {
   static constexpr std::uint64_t none = 1;  // Earlier than any real expiry.
 
   std::uint64_t of_all = none;
-  std::uint64_t of_old = none;   // Their generation began before the selection.
-  std::uint64_t of_live = none;  // Clients read them now.
+  std::uint64_t of_old = none;      // Their generation began before the selection.
+  std::uint64_t of_lasting = none;  // Likewise, and clients still read them.
+  std::uint64_t of_gone = none;     // The undo brings them back.
+  core::Hlc oldest_gone = core::end_of(Ledger::never);  // The first write among these.
 
   void add(const Expiries& other);
   // The one TTL that they all get. `later`: from later_ttl(). If that has ended the key or field,
@@ -35,9 +37,10 @@ struct Expiries {
   std::uint64_t common(const Version* later, std::uint64_t now_ms) const;
 };
 
-// The last change of the TTL of this key or field, if that is an EXPIRE or PERSIST which was made
-// after `since` and is not selected. Otherwise null. `type`: of the data under the TTL.
-const Version* later_ttl(const Item& owner, types::Type type, const UndoTerms& terms);
+// The last EXPIRE or PERSIST of this key or field that is not selected, and was made after `since`,
+// `written` and the last creation. Null: there is none. `type`: of the data under the TTL.
+const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp& written,
+                         const UndoTerms& terms);
 
 struct ItemPlan {
   Outcome outcome = Outcome::unchanged;

@@ -50,7 +50,9 @@ class KeyPlanner {
 
   std::optional<std::uint64_t> collection_expiry() const {
     if (plan_.type <= types::Type::string || !survey_.needs_ttl) return std::nullopt;
-    const auto* const later = later_ttl(part_.string, plan_.type, terms_);
+    const auto* const floor = part_.string.value.last(
+        [this](const Version& one) { return !terms_.selection.has(one.head.stamp); });
+    const auto* const later = later_ttl(part_.string, plan_.type, stamp_of(floor), terms_);
     // A client has set it since the survey, or an earlier page of this undo.
     if (later != nullptr && later->head.stamp > survey_.newest) return later->head.expiry_ms;
     return survey_.expiries.common(later, terms_.node.now.ms());

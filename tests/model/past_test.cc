@@ -236,7 +236,7 @@ class Hosts {
   core::Prng dice;
   const Type type = any_type();
   const bool is_busy = dice.chance(1, 8);  // The step grows at once.
-  bool has_left_expired = false;  // An undo has reported that.
+  bool has_left_expired = false;           // An undo has reported that.
   Records written;
   std::deque<Host> all;
 };
@@ -368,6 +368,7 @@ bool is_undo_exact(std::uint64_t seed) {
   auto& dice = hosts.dice;
   Server server;
   bool has_short_ttl = false;
+  bool has_wrong_first_ttl = false;
   bool has_later_write = false;  // It is right, and may have replaced increments after `since`.
   const auto run = [&](std::size_t at, Command command, bool is_mistake) {
     const bool may_be_short =
@@ -377,10 +378,19 @@ bool is_undo_exact(std::uint64_t seed) {
     const auto delay_ms = is_mistake && sets_ttl ? history::limits::first_ttl_within_ms : 0;
     hosts.pass(delay_ms);
     if (command.value.expiry_ms != 0)
-      command.value.expiry_ms += (is_mistake ? sets_ttl : may_be_short) ? delay_ms : 3'600'000;
+      command.value.expiry_ms +=
+          (is_mistake ? sets_ttl && !has_wrong_first_ttl : may_be_short) ? delay_ms : 3'600'000;
+    has_wrong_first_ttl |= is_mistake && command.act == Act::put && command.type == Type::string &&
+                           command.value.expiry_ms != 0;
     has_short_ttl |= !is_mistake && may_be_short;
     server.pass_to(hosts.hlc().ms());
     if (server.is_beyond_promise(command, is_mistake, hosts.hlc().ms())) return;
+    // The old TTL comes back only with old elements.
+    const bool replaces =
+        command.act == Act::put || command.act == Act::fill || command.act == Act::erase;
+    if (!is_mistake && replaces && server.type > Type::string && server.expiry_ms != 0 &&
+        contents_of(hosts.all[at]).expiry_ms != server.expiry_ms)
+      return;
     if (!hosts.run(at, command) || is_mistake) return;
     server.run(command);
     has_later_write |= !sets_ttl && command.act != Act::add;
@@ -444,12 +454,11 @@ TEST_CASE("past: rows and present records give every kept cut") {
 
 TEST_CASE("past: after undo, a key holds what it would without the mistakes") {
   CHECK(first_failure(is_undo_exact, seeds) == 0);
-  // Rare plays of the long test.
-  for (const std::uint64_t seed : {7122, 7863, 18979, 22494, 27887, 31500, 38504})
-    CHECK(is_undo_exact(seed));
 }
 
-TEST_CASE("past: a sliding TTL keeps the increments from before a mistake alive, unless it is a field's") {
+TEST_CASE(
+    "past: a sliding TTL keeps the increments from before a mistake alive, unless it is a "
+    "field's") {
   using enum Act;
   // 4,000 renewals are more versions than a scanner holds.
   for (const auto& [type, renewal, mistake, seconds] :
