@@ -101,7 +101,7 @@ def next_second():
 
 def past(a, folder):
     run(a, "RPUSH p:jobs 1 2 3 4", "XADD p:log * n 1", "XADD p:log * n 2", "XGROUP CREATE p:log g 0", "XGROUP CREATECONSUMER p:log g w",
-        "XADD p:empty MAXLEN 0 * n 1")
+        "XGROUP CREATE p:log unused 0", "XADD p:empty MAXLEN 0 * n 1")
     before = next_second()
     run(a, "LPOP p:jobs", "LREM p:jobs 1 3", "DEL p:jobs p:empty", "XTRIM p:log MAXLEN 0", "RPUSH p:new job")
     undo = f"undo --prefix p: --since {before} --until {next_second()} --yes"

@@ -111,6 +111,17 @@ void TypeBook::ran(std::size_t host, std::span<const CommandResult> results) {
   }
 }
 
+void TypeBook::dropped(std::size_t host) {
+  lacking_value_[host] = std::ranges::any_of(calls_[host], [&](const Entry* command) {
+    auto& key = keys_.at(command->key);
+    const auto is_missing = [&](const Entry& write) {
+      return write.act == Act::put && write.item == command->item &&
+             (key.is_corrupt || write.stamp > key.stamps[host][command->place]);
+    };
+    return command->act == Act::expire && std::ranges::any_of(key.entries, is_missing);
+  });
+}
+
 void TypeBook::note_knowledge(Key& key, Entry& command) {
   const auto host = command.host;
   const auto& values = command.before.values;

@@ -94,6 +94,10 @@ class TypeBook {
   void begin(std::size_t host, const std::vector<Command>& commands);
   // The body has run; it may run again.
   void ran(std::size_t host, std::span<const CommandResult> results);
+  // The body has run, but that run is dropped.
+  void dropped(std::size_t host);
+  // Whether the last dropped run changed the TTL of a value that had not reached the host.
+  bool has_lacked_value(std::size_t host) const { return lacking_value_[host]; }
   void acknowledged(std::size_t host, node::Ack level);
   void refused(std::size_t host);
   void on_read(std::size_t host, const core::Bytes& key, const KeyView& view, std::uint64_t now_ms);
@@ -224,6 +228,7 @@ class TypeBook {
   std::uint64_t reads_judged_ = 0;
   std::uint64_t latest_ms_ = 0;  // That any clock has shown.
   Hosts behind_;
+  Hosts lacking_value_;
   bool has_accidents_ = true;
   bool is_within_window_ = false;
   bool are_all_equal_ = false;

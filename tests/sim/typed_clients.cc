@@ -203,7 +203,7 @@ void TypedClients::run(std::size_t host, node::RecordAccess& records,
     result.has_run = perform(records, command, result.before, ttl_ms ? result.end_ms : 0);
     result.after = view_of(host, records, command.key);
   }
-  if (!records.lacks_records()) book_.ran(host, results);
+  records.lacks_records() ? book_.dropped(host) : book_.ran(host, results);
 }
 
 // Reads the key in all ways that there are.

@@ -41,6 +41,7 @@ class TypedClients {
   void on_host_down(std::size_t host, std::uint64_t batches_left);
 
   TypeBook& book() { return book_; }
+  const TypeBook& book() const { return book_; }
   const std::map<std::size_t, Snapshot>& snapshots() const { return snapshots_; }  // By host.
   std::map<std::size_t, Snapshot> take_snapshots() { return std::exchange(snapshots_, {}); }
   std::uint64_t refused() const { return refused_; }

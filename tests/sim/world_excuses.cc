@@ -63,7 +63,7 @@ bool World::may_change_ids() const {
          });
 }
 
-// No fault of the network or of a clock is a reason.
+// No fault of the network or of a clock is a reason, unless it has delayed the value of a counter.
 Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
   const auto has = [this](FaultKind kind) {
     return std::ranges::contains(plan_.faults, kind, &Fault::kind);
@@ -86,6 +86,8 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
       return refused_if(stopping_.contains(host));
     case corrupt:
       return refused_if(!rotten_.empty());
+    case value_in_transit:
+      return refused_if(typed_.book().has_lacked_value(host));
     case disk_full:
       return refused_if(has(FaultKind::full_disks));
     case overloaded:

@@ -11,6 +11,7 @@
 namespace starling::cli {
 namespace {
 
+constexpr std::string_view free_group_prefix = "free-group:";
 constexpr unsigned past_databases = 16;
 // A printed command can name the end of a second that has not passed yet, also on another member.
 constexpr std::uint64_t near_future_ms = 2000;
@@ -27,8 +28,9 @@ std::vector<std::pair<const char*, std::string>> ranges_of(const KeyScope& scope
   return ranges;
 }
 
-// Converts expiry times from node time to the wall clock, as PEXPIRETIME does.
-PastPart past_part_of(const Json& object, std::uint64_t lead_ms) {
+// Converts expiry times from node time to the wall clock, as PEXPIRETIME does. `groups` has the
+// groups in the earlier parts of this key.
+PastPart past_part_of(const Json& object, std::uint64_t lead_ms, std::set<std::string>& groups) {
   const auto expiry_of = [lead_ms](const Json& one) {
     const auto ms = number_field(one, "expiry");
     return ms == 0 ? std::nullopt : std::optional{ms - std::min(ms - 1, lead_ms)};
@@ -43,9 +45,15 @@ PastPart past_part_of(const Json& object, std::uint64_t lead_ms) {
     found.content.elements.push_back({bytes_field(value, "element").value_or(""),
                                       bytes_field(value, "value").value_or(""), expiry_of(value)});
     auto& element = found.content.elements.back();
-    // The history has no positions of groups.
-    if (found.content.type == &stream_type && is_group(element)) element.value = '0';
+    if (found.content.type != &stream_type) continue;
+    // A group can be stored twice: with an owner, and without one.
+    if (element.name.starts_with(free_group_prefix))
+      element.name = std::string{group_prefix} + element.name.substr(free_group_prefix.size());
+    if (!is_group(element)) continue;
+    element.value = '0';  // The history has no positions of groups.
+    if (!groups.insert(element.name).second) found.content.elements.pop_back();
   }
+  if (is_true(object, "last")) groups.clear();
   return found;
 }
 
@@ -235,10 +243,12 @@ Outcome<void> Past::read_at(const std::string& at, const KeyScope& scope,
   const auto ms = time_of("--at", at);
   if (!ms) return std::unexpected(ms.error());
   if (auto waited = wait_for(*ms); !waited) return waited;
+  std::set<std::string> groups;
   auto done =
       read("PAST", scope, {"AT", std::to_string(*ms)}, [&](const Json& object, unsigned database) {
-        return text_field(object, "type") == "past" ? take(past_part_of(object, lead_ms_), database)
-                                                    : Outcome<void>{};
+        return text_field(object, "type") == "past"
+                   ? take(past_part_of(object, lead_ms_, groups), database)
+                   : Outcome<void>{};
       });
   const auto nearest =
       number_field(obstacle_, obstacle_.contains("earlier_ms") ? "earlier_ms" : "later_ms");
