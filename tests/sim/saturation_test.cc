@@ -53,5 +53,29 @@ TEST_CASE("a shop that restarts gets its backlog once") {
   CHECK(fleet.traffic[0].records_sent < 1'100);
 }
 
+TEST_CASE("nodes are equal soon after a thaw, and after a slow link has recovered") {
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    CAPTURE(seed);
+    Fleet fleet{{.hosts = 3, .seed = seed}};
+    const auto order = [&](node::LocalAdmin::Act act) {
+      fleet.deliver(2, node::LocalAdmin{fleet.reply_to(2), act});
+    };
+    fleet.found(fleet.size());
+    fleet.run_for(10s);
+    fleet.network().narrow(2);
+    const auto writes = 400 + 7 * seed;
+    const bool freezes = seed % 2 == 0;
+    for (std::size_t turn = 0; turn < writes; ++turn) {
+      if (freezes && turn == writes - 100) order(node::LocalAdmin::Act::freeze);
+      fleet.write_large(turn % fleet.size(), turn % 200, 2'000);
+      fleet.run_for(50ms);
+    }
+    fleet.network().widen(2);
+    if (freezes) order(node::LocalAdmin::Act::thaw);
+    const auto took = fleet.run_until([&] { return fleet.is_equal(); }, 6min);
+    CHECK(took.value_or(6min) / 1s <= 10);
+  }
+}
+
 }
 }
