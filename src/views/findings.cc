@@ -405,8 +405,8 @@ HealthFinding disk(const Facts& facts) {
           ? "most records are tombstones: see \"The disk is full\" in the "
             "manual, and starling status for what their purge awaits"
           : "delete other files on the disk of data_dir, or keys (starling del "
-            "KEY), but no queue or "
-            "stream: consume those";
+            "KEY), but no queue or stream: \"The disk is full\" in the manual explains how to "
+            "drain those";
   if (status.is_disk_full) return {"disk", Level::failure, text + ": writes are refused", fix};
   if (status.is_disk_tight)
     return {"disk", Level::warning, text + ": repair brings only deletes", fix};

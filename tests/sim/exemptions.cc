@@ -16,6 +16,9 @@ constexpr Terms all_terms[] = {
     {Exemption::refused_call, "refused_call", all_profiles, "Refused writes", 12, Basis::calls,
      "calls that a node refuses while it starts, or for a reason that a fault of the plan "
      "explains"},
+    {Exemption::value_in_transit, "value_in_transit", all_profiles, "Value in transit", 0.005,
+     Basis::calls,
+     "changes of a TTL that a node refuses, because it has increments without their value"},
     {Exemption::first_sync, "first_sync", all_profiles, "Refused writes", 25, Basis::calls,
      "calls on a host that has joined with an empty disk, and has not caught up yet"},
     {Exemption::power_loss, "power_loss", all_profiles, "Power loss", 0.1, Basis::writes,

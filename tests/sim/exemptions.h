@@ -16,6 +16,7 @@ namespace starling::sim {
 
 enum class Exemption {
   refused_call,
+  value_in_transit,
   first_sync,
   power_loss,
   lost_disk,

@@ -87,7 +87,7 @@ Excuse World::excuse_for_refusal(std::size_t host, node::Refusal why) const {
     case corrupt:
       return refused_if(!rotten_.empty());
     case value_in_transit:
-      return refused_if(typed_.book().has_lacked_value(host));
+      return excuse_if(typed_.book().has_lacked_value(host), Exemption::value_in_transit);
     case disk_full:
       return refused_if(has(FaultKind::full_disks));
     case overloaded:

@@ -522,9 +522,9 @@ TEST_CASE("a value that a list hides is journaled, and ends with it, unlike item
 }
 
 TEST_CASE("a write of a field replaces all its expired increments, which a peer may revive") {
-  std::size_t windows = 0;
-  SUBCASE("in the call") { windows = 60; }
-  SUBCASE("in a sweep") { windows = replica::limits::cleared_at_once_max / 2 + 30; }
+  std::size_t cleared_before = 0;
+  SUBCASE("in the call") {}
+  SUBCASE("in a sweep") { cleared_before = replica::limits::cleared_at_once_max; }
   Hosts hosts;
   const auto count_for = [&](std::uint64_t ttl_ms) {
     rows_for(hosts.a, [&](auto& key, auto now_ms) {
@@ -538,8 +538,16 @@ TEST_CASE("a write of a field replaces all its expired increments, which a peer 
   hosts.partition();
   rows_for(hosts.b, [](auto& key, auto) { key.amend_field("f", 0); });
   hosts.pass(5s);
-  for (std::size_t i = 0; i < windows; ++i) count_for(1);
-  hset(hosts.a, "f", "10");
+  for (std::size_t i = 0; i < 90; ++i) count_for(1);
+  change(hosts.a, [&](RecordAccess& records) {
+    // Each of these deletes uses up one row of what the call may clear.
+    auto& other = records.collection(core::encode_key("other"));
+    other.add_to_field("f", Decimal::from_integer(1));
+    for (std::size_t i = 0; i < cleared_before; ++i) other.replace({{.tombstone = true}});
+    records.collection(k).put(Type::hash, {"f", "10"});
+    if (!records.lacks_records())
+      CHECK(records.collection(k).entry().sweep.clears_marked == (cleared_before > 0));
+  });
   hosts.b.pass(hosts.a.now.instant - hosts.b.now.instant);
   hosts.rejoin();
   CHECK(hosts.read_both() == "hash 2 f=10 other=0");
