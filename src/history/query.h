@@ -173,6 +173,7 @@ struct KeyPlan {
   types::Type type = types::Type::none;  // After the undo.
   bool is_last = true;
   Outcome outcome = Outcome::unchanged;  // Of the whole key, in its last part.
+  std::uint32_t popped_items = 0;        // They stay removed, whatever the outcome of the key.
   // For people: a string now and after the undo, as in Change; by how much numbers fall in all.
   std::optional<Value> present{};
   std::optional<Value> wanted{};

@@ -182,6 +182,8 @@ class ItemPlanner {
     bool keeps_selected = false;
     for (const auto& one : place->versions) {
       const auto& head = one.head;
+      // The trace of a late arrival can outlast the row that shows its removal.
+      if (!one.has_value() && !head.tombstone && head.stamp.hlc <= terms_.since()) continue;
       if (head.kind != core::ChangeKind::creation || head.stamp.hlc <= terms_.since()) {
         keeps_selected |= !ttl.is_old && ttl.wanted_ms == 0 && selection_.has(head.stamp) &&
                           head.stamp.hlc.ms() < created.ms() + limits::first_ttl_within_ms;
@@ -281,7 +283,7 @@ class ItemPlanner {
     const auto then = share_at(place, start_);
     const auto all = share_at(place, ever);
     const auto& from = then.taken;
-    const auto written = then.has_gain() ? begun.hlc : all.added.last();
+    const auto written = (then.has_gain() ? then : all).added.last();
     const auto own =
         has_own_ttl() ? ttl_of(item_, key.first_generation(), written) : GenerationTtl{};
     const auto of_key =
@@ -340,6 +342,13 @@ class ItemPlanner {
       const auto& stamp = one.head.stamp;
       if (one.head.tombstone || stamp < written_) return false;
       if (stamp == written_) return write_ == nullptr;  // Only its amendment is known.
+      // Under load, a context may be all that is left of a write.
+      const auto is_gone = [&](const core::Stamp& seen) {
+        return seen.hlc > start_ && stays(seen);
+      };
+      if (node_.ledger.step_at(core::cut_of(stamp.hlc)) > 1 &&
+          std::ranges::any_of(one.context, is_gone))
+        return true;
       // A host that joins brings its writes along without the earlier values.
       return stays(stamp) || (write_ == nullptr && !node_.members.empty() &&
                               !std::ranges::binary_search(node_.members, stamp.origin));
@@ -419,13 +428,14 @@ const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp&
   const bool is_of_collection = owner.is_string() && type != types::Type::string;
   const Version* command = nullptr;
   auto newest = written;
+  std::vector<core::Stamp> creations;
   const auto look_at = [&](const Version& one, const core::Stamp& generation,
                            const core::Stamp& at) {
-    const bool creates = one.head.kind == core::ChangeKind::creation;
+    if (one.head.kind == core::ChangeKind::creation) return creations.push_back(at);
     const bool is_of_other_value = generation.origin && (is_of_collection || generation < written);
-    if (at <= newest || is_of_other_value || (terms.selection.has(at) && !creates)) return;
+    if (at <= newest || is_of_other_value || terms.selection.has(at)) return;
     newest = at;
-    command = creates ? nullptr : &one;
+    command = &one;
   };
   for (const auto& one : owner.value.versions) {
     if (!one.head.tombstone) look_at(one, one.head.stamp, one.head.amended);
@@ -434,7 +444,14 @@ const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp&
     const auto generation = core::split_element(place.key).first_generation();
     for (const auto& one : place.versions) look_at(one, generation, one.head.stamp);
   }
-  return newest.hlc > terms.since() ? command : nullptr;
+  // After a selected SET or DEL, a creation does not show that the key had ended by right.
+  const auto ends_ttl = [&](const core::Stamp& creation) {
+    return creation > newest && !owner.value.last([&](const Version& one) {
+      return newest < one.head.stamp && one.head.stamp < creation;
+    });
+  };
+  return newest.hlc > terms.since() && std::ranges::none_of(creations, ends_ttl) ? command
+                                                                                 : nullptr;
 }
 
 ItemPlan plan_item(const Item& string, const Item& item, const UndoTerms& terms) {

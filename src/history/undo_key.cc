@@ -77,6 +77,7 @@ class KeyPlanner {
       plan_.present = preview_of(found.present);
       if (found.outcome != Outcome::not_kept) plan_.wanted = preview_of(found.wanted);
     }
+    if (found.outcome == Outcome::popped) ++plan_.popped_items;
     if (!found.restore) return note(found.outcome);
     const bool is_of_other_type = plan_.type != types::Type::none && plan_.type != item.type();
     if (is_of_other_type && found.wanted) return note(Outcome::changed_since);

@@ -117,9 +117,11 @@ Json past_entry(const history::KeyPlan& plan) {
 void put_undo_counts(Json& json, const std::vector<history::KeyPlan>& plans) {
   std::array<std::uint64_t, undo_outcome_names.size()> keys{};
   std::uint64_t elements = 0;
+  std::uint64_t popped_items = 0;
   types::Decimal surplus;
   for (const auto& plan : plans) {
     if (plan.is_last) ++keys[std::to_underlying(plan.outcome)];
+    popped_items += plan.popped_items;
     surplus = surplus + plan.surplus;
     for (const auto& one : plan.restores) {
       if (one.payload && !one.is_only_ttl && core::is_element(one.key)) ++elements;
@@ -130,6 +132,7 @@ void put_undo_counts(Json& json, const std::vector<history::KeyPlan>& plans) {
   }
   for (std::size_t at = 0; at < keys.size(); ++at) json[undo_outcome_names[at]] = keys[at];
   json["elements"] = elements;
+  json["popped_items"] = popped_items;
   json["surplus"] = surplus.text();
 }
 

@@ -110,6 +110,7 @@ def past(a, folder):
         contains(says(a, f"get p:log --at {before}"), "edge-a@", "n=1")
         says(a, f"export {folder}/past --prefix p: --at {before}")
     with checks.case("undo restores popped items only with --popped"):
+        equal(json.loads(a.cli("--json", *undo.split()[:-1], "--dry-run").stdout.splitlines()[-1])["popped_items"], 2)
         contains(says(a, undo).partition("to take this back")[2], "--popped")
         equal(values(a, "p:jobs", "p:log", "p:empty", "p:new"), [[b"2", b"4"], [[b"n", b"1"], [b"n", b"2"]], [], None])
         contains(says(a, undo), "--popped brings them back")

@@ -404,6 +404,7 @@ def five():
             wait_until(lambda: e.redis("GET", "price"), 60, "the repair")
             refused = run(e, line + " --yes", 2)
             contains(refused, "did not receive every write", "nearest kept")
+            contains(run(e, f"undo price --since {since} --by {e.name} --dry-run"), "may restore outdated values")
             contains(follow(e, refused, "or", 1), "not kept: price")
             equal(e.redis("GET", "price"), b"2")
             run(a, line + " --yes")

@@ -367,10 +367,14 @@ bool is_undo_exact(std::uint64_t seed) {
   Hosts hosts{seed};
   auto& dice = hosts.dice;
   Server server;
+  bool has_mistake = false;
   bool has_short_ttl = false;
   bool has_wrong_first_ttl = false;
   bool has_later_write = false;  // It is right, and may have replaced increments after `since`.
   const auto run = [&](std::size_t at, Command command, bool is_mistake) {
+    // Later commands do not renew an earlier TTL that has passed.
+    has_mistake |= is_mistake;
+    if (has_mistake && has_short_ttl && !is_mistake) return;
     const bool may_be_short =
         command.act == Act::expire && dice.chance(1, 4) && server.values.size() == 1;
     const bool sets_ttl = command.act == Act::expire || command.act == Act::expire_field;
@@ -389,7 +393,8 @@ bool is_undo_exact(std::uint64_t seed) {
     const bool replaces =
         command.act == Act::put || command.act == Act::fill || command.act == Act::erase;
     if (!is_mistake && replaces && server.type > Type::string && server.expiry_ms != 0 &&
-        contents_of(hosts.all[at]).expiry_ms != server.expiry_ms)
+        (contents_of(hosts.all[at]).expiry_ms != server.expiry_ms ||
+         (command.act == Act::erase && contents_of(hosts.all[at]).values.size() < 2)))
       return;
     if (!hosts.run(at, command) || is_mistake) return;
     server.run(command);
@@ -454,6 +459,8 @@ TEST_CASE("past: rows and present records give every kept cut") {
 
 TEST_CASE("past: after undo, a key holds what it would without the mistakes") {
   CHECK(first_failure(is_undo_exact, seeds) == 0);
+  // Rare plays of the long test.
+  for (const std::uint64_t seed : {2390, 3929, 5486, 5522, 13024}) CHECK(is_undo_exact(seed));
 }
 
 TEST_CASE(

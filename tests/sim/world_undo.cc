@@ -70,7 +70,8 @@ void World::prepare_undo(Undo& undo) {
   undo.began_ms = any->node_time().ms();
   undo.held = any->everything();
   for (const auto host : past_of_ | std::views::keys) {
-    undo.received[host] = (undo.logs[host] = hosts_[host]->versions()).received(core::end_of(undo.query.selection.since));
+    undo.received[host] = (undo.logs[host] = hosts_[host]->versions())
+                              .received(core::end_of(undo.query.selection.since));
     const auto show = [&](core::BytesView place, const core::RecordHead& head) {
       undo.shown[host][core::Bytes{core::key_for_users(place)}].insert(head.made());
     };
@@ -221,6 +222,7 @@ void World::judge_undo(const Undo& undo) {
     if (undo.outcomes.contains(key)) undone.outcomes = undo.outcomes.at(key);
     for (const auto host : undo.used) {
       auto& known = undone.hosts.emplace_back(undo.received.at(host).of(key));
+      known.was_busy = !past_of_.at(host).first.ledger.periods.empty();
       if (undo.shown.contains(host) && undo.shown.at(host).contains(key))
         known.shown = undo.shown.at(host).at(key);
     }

@@ -18,6 +18,8 @@ namespace starling::cli {
 namespace {
 
 constexpr std::size_t undo_names_max = 20;  // Keys that are not kept, and members that are away.
+constexpr std::uint64_t undo_near_ms =
+    15'000;  // Advice may move --since back this far, out of a gap.
 
 struct UndoRow {
   const char* field;
@@ -33,7 +35,8 @@ constexpr UndoRow undo_rows[] = {
     {"counted", "counted", "would change by", "changed by"},
     {"ttl_changed", "TTL changed", "would get the earlier TTL", "got the earlier TTL"},
     {"created", "created", "would be DELETED; --keep-created spares them", "deleted"},
-    {"changed_since", "changed again since", "left alone; --even-changed includes them", nullptr},
+    {"changed_since", "changed again since",
+     "left alone; --even-changed would DISCARD the later writes", nullptr},
     {"expired", "earlier TTL has passed", "left alone; get --at shows the earlier values", nullptr},
     {"popped_elsewhere", "queues of another member",
      "NOT restored; run this command on the member with allow_pops", nullptr},
@@ -48,6 +51,7 @@ struct UndoTotals {
   std::uint64_t keys_to_write = 0;
   std::uint64_t keys_read = 0;
   std::uint64_t elements = 0;
+  std::uint64_t popped_items = 0;
   long double surplus = 0;
   std::uint64_t written_until_ms = 0;
   std::vector<std::string> not_kept{};
@@ -64,6 +68,7 @@ struct UndoTotals {
     }
     keys_read += number_field(page, "keys_read");
     elements += number_field(counts, "elements");
+    popped_items += number_field(counts, "popped_items");
     skips_queues |= number_field(counts, "popped_elsewhere") > 0;
     removes_items |= is_true(counts, "removes_items");
     surplus += std::strtold(text_field(counts, "surplus").c_str(), nullptr);
@@ -96,12 +101,14 @@ class UndoRun {
 
   Outcome<Exit> run() {
     warn_of_absent_members();
+    warn_of_own_gap();
     if (command_.is_dry_run || !command_.has_yes) {
       if (auto planned = pass(true); !planned) return std::unexpected(advice(planned.error()));
       report(true, true);
       if (command_.is_dry_run || (!totals_.has_work() && isatty(STDIN_FILENO) != 0)) {
-        output_.next(totals_.has_work() ? command_for(selection_) + " --yes"
-                                        : past_.program({}) + " history");
+        output_.next(totals_.has_work()         ? command_for(selection_) + " --yes"
+                     : totals_.popped_items > 0 ? command_for(selection_) + " --popped --dry-run"
+                                                : past_.program({}) + " history");
         return verdict();
       }
       const auto is_agreed =
@@ -245,9 +252,13 @@ class UndoRun {
                      " --partial --dry-run   # restores what is kept, and deletes nothing";
     if (text_field(obstacle, "kind") == "gap") {
       // A period that includes the whole gap would also undo the right writes in it.
-      refused.remedy =
-          "the same command on the member that made the mistake, with --by and its name\n or: " +
-          refused.remedy;
+      const std::string elsewhere =
+          "the same command on another member; on the one that made the mistake, with --by and its "
+          "name";
+      const bool is_near =
+          at == selection_.since_ms && earlier != 0 && at - earlier <= undo_near_ms;
+      refused.remedy = (is_near ? command_for(other) + " --dry-run   # or " : "") + elsewhere +
+                       "\n or: " + refused.remedy;
       return refused;
     }
     const bool is_bound = at == selection_.since_ms || at == selection_.until_ms;
@@ -265,6 +276,19 @@ class UndoRun {
       refused.remedy = command_for(other) + " --dry-run" + caveat + "\n or: " + refused.remedy;
     }
     return refused;
+  }
+
+  // No gap refuses the undo of this node's own changes, but it may restore outdated values.
+  void warn_of_own_gap() {
+    if (selection_.by != std::vector{past_.roster().self()->id}) return;
+    const auto reply = past_.client().ask(
+        {"STARLING", "PAST", "0", "AT", std::to_string(selection_.since_ms), "KEY", ""});
+    if (!reply || reply->elements.empty()) return;
+    const auto page = Json::parse(reply->elements.back().text, nullptr, false);
+    if (text_field(part(page, "obstacle"), "kind") == "gap")
+      output_.note(
+          "this node had not received all writes at --since, so it may restore outdated values. "
+          "Run the command first on a member that stayed connected.");
   }
 
   void warn_of_absent_members() {
@@ -313,6 +337,10 @@ class UndoRun {
       output_.note(
           "under load, busy keys are kept only at full minutes or hours: try these for --since and "
           "--until");
+    if (totals_.popped_items > 0)
+      output_.note(plural(totals_.popped_items, "list item stays", "list items stay") +
+                   " removed: a pop, LREM or LTRIM may have finished a job. To restore such items, "
+                   "add --popped");
     if (command_.keeps_created)
       output_.note(
           "keys, fields and members that were created in this period stay. If they are wrong, too, "
@@ -355,6 +383,7 @@ class UndoRun {
     for (std::size_t at = 0; at < totals_.by_row.size(); ++at)
       object[undo_rows[at].field] = totals_.by_row[at];
     object["elements"] = totals_.elements;
+    object["popped_items"] = totals_.popped_items;
     object["correction"] = totals_.correction();
     object["away"] = away_;
     object["lost_writes"] = lost_writes_;
