@@ -101,6 +101,9 @@ void Joining::on_refused(const PeerRefused& refused) {
 
 void Joining::on_dial_answered(const DialAnswered& answer) {
   if (meeting_ && meeting_->request.address == answer.address && links_.is_up(answer.peer)) {
+    // The link runs over another connection, which may be dead already.
+    links_.recall(answer.peer, answer.address);
+    save_places_at_ = clock_.instant() + save_places_after;
     meet_with(answer.peer);
   }
 }

@@ -543,6 +543,12 @@ TEST_CASE("meet only dials") {
     CHECK(std::get<AdminResult>(*host.reply_to(78)).text.contains("starling join --keep-data"));
     CHECK(host.starts_anew.empty());
   }
+  SUBCASE("a member answers whose link from its former address is dead") {
+    host.deliver(LinkUp{{2}, "host-2:1", "n2"});
+    host.deliver(DialAnswered{"host-8:1", {2}});
+    CHECK(std::get<AdminResult>(*host.reply_to(77)).is_done);
+    CHECK(std::ranges::contains(host.dialled, "host-8:1"));
+  }
   SUBCASE("no node answers") {
     host.pass(10s);
     CHECK_FALSE(std::get<AdminResult>(*host.reply_to(77)).is_done);
