@@ -154,6 +154,20 @@ TEST_CASE("the shops of a small star find a second office that returns while the
   CHECK(fleet.run_until([&] { return fleet.knows_who_is_alive() && fleet.is_equal(); }, 90s));
 }
 
+TEST_CASE("shops that lose their office before any host has a role soon find the second one") {
+  Fleet fleet{{.hosts = 30, .offices = 2}};
+  fleet.found(1);
+  fleet.run_for(3s);
+  for (std::size_t shop = 2; shop < fleet.size(); ++shop) fleet.invite(shop);
+  fleet.run_for(3s);
+  fleet.invite(1);
+  fleet.run_for(7s);
+  fleet.lose_power(0, true);
+  fleet.write(1, 0);
+  fleet.run_for(1s);
+  CHECK(fleet.run_until([&] { return fleet.is_equal(); }, 35s));
+}
+
 TEST_CASE("all hosts of a LAN know of a death within 15 seconds") {
   for (const std::size_t hosts : {2U, 3U, 5U, 9U}) {
     Star lan{{.hosts = hosts}};

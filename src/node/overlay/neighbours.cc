@@ -442,6 +442,7 @@ void Neighbours::poll(membership::Effects& effects) {
   close_unwanted();
   if (!is_large_) return;
   try_dead_member();
+  look_for_hub();
   look_for_current_member();
   look_for_other_site();
 }

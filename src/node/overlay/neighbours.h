@@ -139,6 +139,7 @@ class Neighbours {
   void end_watches(membership::Effects& effects);
   void close_unwanted();
   void try_dead_member();
+  void look_for_hub();
   void look_for_current_member();
   void look_for_other_site();
   void send(core::NodeId peer, StreamBody body);

@@ -9,6 +9,7 @@
 // In a small cluster all links that come up are kept, and roles only decide whom to dial.
 
 #include <algorithm>
+#include <chrono>
 #include <ranges>
 #include <utility>
 
@@ -139,6 +140,24 @@ std::vector<core::NodeId> Neighbours::missing_hubs() const {
     return !is_isolated_ && fit_of(id) == membership::Rings::Fit::fits;
   });
   return missing;
+}
+
+// This node has lost a link before any host had a role, and most of its dials fail. Any member may
+// be the other hub. The rings would need minutes to try them all, so each gets a short try.
+void Neighbours::look_for_hub() {
+  constexpr std::size_t tries_per_second = 3;
+  constexpr std::chrono::seconds try_timeout{5};
+  if (role_ != Role::unknown || !hubs_.empty() || skipped_.size() <= linked_.size()) return;
+  if (std::ranges::none_of(lost_, [this](const auto& one) { return instant() < one.second; }))
+    return;
+  const auto ids = roster_->ids();
+  const auto second = static_cast<std::size_t>(shared_.clock.uptime() / std::chrono::seconds{1});
+  const auto first = shared_.options.id.value % ids.size() + second * tries_per_second;
+  for (auto place = first; place < first + tries_per_second; ++place) {
+    const auto id = ids[place % ids.size()];
+    if (id != shared_.options.id)
+      must_update_ |= visited_.try_emplace(id, instant() + try_timeout).second;
+  }
 }
 
 // One spoke for each hub that this one should have a link to, but has none.
