@@ -216,8 +216,16 @@ void World::join_again(std::size_t host, std::size_t through) {
 
 // Both sides warn of separate rosters. The hosts that are not on the side of `through` join it.
 void World::unite_rosters(std::size_t through) {
+  // A joiner can carry an id to the other side. A current node refuses the `since` that it gets
+  // there.
   const auto lists = [this](std::size_t one, std::size_t other) {
-    return at(one).roster().contains(at(other).id());
+    const auto id = at(other).id();
+    const auto since_at = [&](std::size_t host) {
+      return at(host).roster().membership_history().find(id)->since;
+    };
+    if (!at(one).roster().contains(id)) return false;
+    const bool is_current = at(other).roster().contains(id) && at(other).status()->is_current;
+    return !is_current || since_at(one) <= since_at(other);
   };
   for (const auto host : separate_) {
     if (is_thief(host) || expelled_.contains(host) || !is_ready(host)) continue;
