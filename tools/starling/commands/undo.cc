@@ -335,7 +335,8 @@ class UndoRun {
                    " may have more: run the same command there");
     if (!totals_.not_kept.empty() && !command_.is_partial)
       output_.note(
-          "under load, busy keys are kept only at full minutes or hours: try these for --since and "
+          "choose --since just before the mistake; starling history KEY shows when that was. "
+          "Under load, busy keys are kept only at full minutes or hours: try these for --since and "
           "--until");
     if (totals_.popped_items > 0)
       output_.note(plural(totals_.popped_items, "list item stays", "list items stay") +
