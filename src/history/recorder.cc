@@ -224,7 +224,9 @@ void Recorder::on_purged(core::BytesView key, const core::RecordHead& head, bool
   if (has_metadata || core::space_of(key) == core::siblings ||
       (has_expired && core::is_element(key))) {
     keep_trace(key, head);
-  } else if (has_expired && core::cut_of(head.made().hlc) != core::cut_of(*dead_from)) {
+  } else if (has_expired && (core::cut_of(head.made().hlc) != core::cut_of(*dead_from) ||
+                             ledger_.step_at(core::cut_of(head.stamp.hlc)) > 1)) {
+    // Under load, nothing else may show that it has overwritten a value.
     keep({key, {head}, 0, false}, Ending::trace, {}, head.made().hlc, *dead_from);
   }
   if (is_delete(head)) return;

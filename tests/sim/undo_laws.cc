@@ -76,19 +76,12 @@ class UndoBounds {
   void add_writes(core::BytesView place) {
     const auto last_shown = last_write(place, true);
     const auto last = last_write(place, false);
-    // A selected write that has expired may have left no trace under load.
-    const auto is_shown_successor = [&](const Version* one) {
-      return one->head.made() > last && host_.shown.contains(one->head.made());
-    };
-    const bool is_traced = last == last_shown &&
-                           (!at(place).back()->head.is_expired(undone_.now_ms) ||
-                            std::ranges::any_of(at(place), is_shown_successor) || !host_.was_busy);
     for (const auto* one : at(place)) {
       const auto& stamp = one->head.stamp;
       if (one->head.tombstone || selection_.has(stamp) || stamp < last_shown) continue;
       auto fate = fate_of(place, stamp, true);
       if (place != undone_.key) fate = std::min(fate, fate_of(undone_.key, one->generation));
-      add(place, fate, one->amount, stamp == last && is_traced ? one->amount : 0);
+      add(place, fate, one->amount, stamp == last && last == last_shown ? one->amount : 0);
     }
   }
 

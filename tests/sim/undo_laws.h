@@ -16,7 +16,6 @@ struct UndoneKey {
   struct Host {
     Places received;
     std::set<core::Stamp> shown{};  // The changes that its records or its history still name.
-    bool was_busy = false;          // Load has thinned out some of its rows.
   };
 
   core::BytesView key;

@@ -222,7 +222,6 @@ void World::judge_undo(const Undo& undo) {
     if (undo.outcomes.contains(key)) undone.outcomes = undo.outcomes.at(key);
     for (const auto host : undo.used) {
       auto& known = undone.hosts.emplace_back(undo.received.at(host).of(key));
-      known.was_busy = !past_of_.at(host).first.ledger.periods.empty();
       if (undo.shown.contains(host) && undo.shown.at(host).contains(key))
         known.shown = undo.shown.at(host).at(key);
     }

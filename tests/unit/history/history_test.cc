@@ -120,6 +120,23 @@ TEST_CASE("under load, a busy key comes back only from a kept cut") {
   CHECK(strings.undo_since(110).plans.at(0).restores.at(0).payload == "109");
 }
 
+TEST_CASE("under load, an undo reports a key whose last value has expired at once") {
+  Strings strings{3};
+  for (std::uint64_t at = 100; at <= 115; ++at) {
+    strings.go_to(at);
+    strings.set("k", std::to_string(at));
+  }
+  auto last = strings.store.records.extract(core::encode_key("k"));
+  last.mapped().head.expiry_ms = strings.now.ms() + 5;
+  strings.go_to(116);
+  strings.recorder.on_purged(last.key(), last.mapped().head, false);
+  strings.set("other", "ends the batch");
+  strings.go_to(117);
+  const auto plan = strings.undo_since(115).plans.at(0);
+  CHECK(plan.key == last.key());
+  CHECK(plan.outcome == Outcome::not_kept);
+}
+
 TEST_CASE("a burst does not thin out its own rows, but lasting load raises the step") {
   Strings strings{3};
   const auto write_all = [&](std::uint64_t at) {
