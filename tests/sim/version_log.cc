@@ -88,7 +88,10 @@ void VersionLog::forget(const ports::Change& change, core::Hlc at) {
                               ? change.before && version.head.stamp < change.before->stamp &&
                                     !core::is_share(place) && !core::is_ttl_record(place)
                               : version.left_at <= at;
-    if (one.gone_at > at && (place == change.key || (is_ended && !core::is_element(change.key)))) {
+    // A later element may have arrived dead, and has never been stored.
+    const bool is_later = change.before && version.head.stamp > change.before->stamp;
+    if (one.gone_at > at && !is_later &&
+        (place == change.key || (is_ended && !core::is_element(change.key)))) {
       one.gone_at = at;
       one.gone_in = batch_;
     }
@@ -113,9 +116,18 @@ void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, core
     const core::Bytes place{change.key};
     if (change.is_derived()) continue;
     const bool is_lost = change.is_before_corrupt && change.before != change.after;
-    if (is_lost || (change.kind == removal && !change.after.stamp.origin)) {
-      const bool is_purge =
-          !is_lost && core::purgeable_from(*change.before).value_or(last_reading) <= purged_;
+    const bool is_purge = !is_lost && change.kind == removal &&
+                          core::purgeable_from(*change.before).value_or(last_reading) <= purged_;
+    if (change.kind == removal && !is_lost && !is_purge &&
+        core::space_of(place) == core::siblings) {
+      // The write that has replaced it follows in the batch.
+      const auto replaces_it = [&](const ports::Change& one) {
+        return &one > &change && !one.is_derived() && one.kind != removal &&
+               core::key_for_users(one.key) == core::key_for_users(place);
+      };
+      const auto next = std::ranges::find_if(changes.records.all(), replaces_it);
+      leave(place, next == changes.records.all().end() ? core::Hlc{} : next->after.stamp.hlc);
+    } else if (is_lost || (change.kind == removal && !change.after.stamp.origin)) {
       forget(change,
              is_purge || dated.contains(place) ? std::max(purged_, removed_at_[place]) : now);
     }
