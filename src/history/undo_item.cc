@@ -111,6 +111,8 @@ class ItemPlanner {
 
     plan_.present = plan_.wanted = present_.value;
     plan_.outcome = compare(value);
+    plan_.has_outlived_key_ttl |=
+        plan_.outcome == Outcome::expired && reason_to_leave_ == Outcome::expired;
     if (plan_.outcome >= Outcome::ttl_changed && plan_.outcome != Outcome::not_kept)
       plan_write(std::move(value));
     return std::move(plan_);
@@ -446,9 +448,10 @@ const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp&
   }
   // After a selected SET or DEL, a creation does not show that the key had ended by right.
   const auto ends_ttl = [&](const core::Stamp& creation) {
-    return creation > newest && !owner.value.last([&](const Version& one) {
-      return newest < one.head.stamp && one.head.stamp < creation;
-    });
+    return command && creation > newest && !command->head.is_expired(creation.hlc.ms()) &&
+           !owner.value.last([&](const Version& one) {
+             return newest < one.head.stamp && one.head.stamp < creation;
+           });
   };
   return newest.hlc > terms.since() && std::ranges::none_of(creations, ends_ttl) ? command
                                                                                  : nullptr;
