@@ -138,7 +138,7 @@ def evidence(a, folder):
         made = a.cli("evidence", "--prefix", "p:", "--at", moment(hour["hour_ms"] // 1000), check=True)
         assert re.search(r"p:log \w+@20\S+ was removed", made.stderr), made.stderr
         (folder / "evidence").write_text(made.stdout)
-        contains(says(a, f"evidence verify {folder}/evidence"), "had 9 items")
+        contains(says(a, f"evidence verify {folder}/evidence"), "had 10 items")
 
 
 def copies(a, port, server, folder):
