@@ -149,6 +149,29 @@ TEST_CASE("a journal must have the loser exactly if the winner had not seen it")
   CHECK(found(true, true) == Names{"false_conflict"});
 }
 
+TEST_CASE("an element needs no journal entry if the winner had seen the DEL that removed it") {
+  const auto found = [](bool has_seen_delete) {
+    const auto field = core::encode_element(key, core::Kind::field, "f");
+    const auto loser = tombstone_at(at(1));
+    const auto deleted = tombstone_at(at(2));
+    const auto winner = value_at(at(3, node_b), 2);
+    ConflictBook book;
+    const auto store = [&](std::size_t host, const testing::Write& write) {
+      ports::Batch batch;
+      testing::add_write(batch.records, write);
+      book.on_batch(host, batch, {});
+    };
+    store(0, {.key = field, .before = {}, .after = loser, .is_ours = true});
+    store(0, {.key = key, .before = {}, .after = deleted, .is_ours = true});
+    if (has_seen_delete) store(1, {key, {}, deleted});
+    store(1, {.key = field, .before = {}, .after = winner, .is_ours = true});
+    store(2, {field, loser.head, winner});  // Before the DEL reaches this host.
+    return broken(book.violations());
+  };
+  CHECK(found(true).empty());
+  CHECK(found(false) == Names{"no loser in silence"});
+}
+
 TEST_CASE("of two writes to a key in one batch, only the last one must be present") {
   Story story;
   const auto first = story.history.begin({0, key, false, node::Ack::durable});

@@ -62,7 +62,12 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       auto& newest = newest_[{key, host}];
       if (newest.origin == head.stamp.origin) add(newest);
       newest = head.stamp;
-      if (!core::is_element(key)) note_elements_seen(host, {key, head.stamp});
+      if (core::is_element(key)) {
+        const core::Bytes base{core::key_for_users(key)};
+        written_after_[{key, head.stamp}] = {base, floors_[{base, host}]};
+      } else {
+        note_elements_seen(host, {key, head.stamp});
+      }
     }
     if (head.is_amended() && head.expiry_ms != 0) ended_.insert({key, head.stamp});
     held_[{key, host}] = head.stamp;
@@ -117,6 +122,13 @@ bool ConflictBook::has_seen_effect(const Write& later, const core::Stamp& delete
          });
 }
 
+bool ConflictBook::has_seen_removal(const Write& later, const core::Stamp& earlier) const {
+  const auto removal = written_after_.find(later);
+  if (removal == written_after_.end()) return false;
+  const auto removed = elements_seen_.find(removal->second);
+  return removed != elements_seen_.end() && removed->second.contains(earlier);
+}
+
 // TypeBook checks what deletes and TTLs end.
 bool ConflictBook::is_no_loss(std::size_t host, const testing::Write& change,
                               std::uint64_t now_ms) {
@@ -164,7 +176,8 @@ Violations ConflictBook::violations() const {
   Violations violations;
   for (const auto& [loser, winner] : expected_) {
     if (equalled_by_.contains(loser) && equalled_by_.at(loser) > winner) continue;
-    if (journaled_.contains(loser)) continue;
+    if (journaled_.contains(loser) || has_seen_removal({loser.first, winner}, loser.second))
+      continue;
     const auto stands_for_it = [&](const Write& other) {
       return other.first == loser.first && has_seen(other, loser.second);
     };

@@ -38,6 +38,8 @@ class ConflictBook {
   void note_elements_seen(std::size_t host, const Write& write);
   // The writer had not seen this delete, but a later one, or what its host then wrote to the key.
   bool has_seen_effect(const Write& later, const core::Stamp& deleted) const;
+  // The writer of this element held a SET or DEL of its key that had seen the earlier version.
+  bool has_seen_removal(const Write& later, const core::Stamp& earlier) const;
   // The element that the change replaces had ended, or differs in nothing but its generation.
   bool is_no_loss(std::size_t host, const testing::Write& change, std::uint64_t now_ms);
 
@@ -56,6 +58,7 @@ class ConflictBook {
   std::map<Write, core::Stamp> false_ones_;  // Loser to winner.
   std::set<Write> beyond_context_;           // Those of them whose winner has a full context.
   std::map<Write, std::set<core::Stamp>> elements_seen_;  // By each SET or DEL.
+  std::map<Write, Write> written_after_;  // For each element: the last SET or DEL on its host.
   // Elements that a host has removed. Its later writes have seen them.
   std::map<std::pair<core::Bytes, std::size_t>, std::set<core::Stamp>> swept_;
 };
