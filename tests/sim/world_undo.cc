@@ -170,6 +170,8 @@ void World::begin_undo(Undo& undo) {
 }
 
 void World::check_undo() {
+  // Otherwise new rows would push out those that the chosen selection needs.
+  for (auto& host : hosts_) host->set_history_bytes_max(HistoryKnobs{}.bytes_max);
   past_of_.clear();
   const auto all = std::ranges::to<std::vector>(std::views::iota(std::size_t{0}, hosts_.size()));
   for (const auto host : past_.sample(all, 3)) ask_for_past(host);
@@ -181,8 +183,6 @@ void World::check_undo() {
   choose_selection(undo);
   if (undo.hosts.empty()) return;
   prepare_undo(undo);  // Now without the versions that were gone at `since`.
-  // Otherwise the rows of the undo would push out those that it needs.
-  for (auto& host : hosts_) host->set_history_bytes_max(HistoryKnobs{}.bytes_max);
 
   const auto& selection = undo.query.selection;
   auto text = std::format("undo from {} to {} on host {}, by", selection.since.second,

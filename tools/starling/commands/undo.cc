@@ -101,7 +101,7 @@ class UndoRun {
 
   Outcome<Exit> run() {
     warn_of_absent_members();
-    warn_of_own_gap();
+    warn_of_missed_writes();
     if (command_.is_dry_run || !command_.has_yes) {
       if (auto planned = pass(true); !planned) return std::unexpected(advice(planned.error()));
       report(true, true);
@@ -278,17 +278,14 @@ class UndoRun {
     return refused;
   }
 
-  // No gap refuses the undo of this node's own changes, but it may restore outdated values.
-  void warn_of_own_gap() {
-    if (selection_.by != std::vector{past_.roster().self()->id}) return;
-    const auto reply = past_.client().ask(
-        {"STARLING", "PAST", "0", "AT", std::to_string(selection_.since_ms), "KEY", ""});
-    if (!reply || reply->elements.empty()) return;
-    const auto page = Json::parse(reply->elements.back().text, nullptr, false);
-    if (text_field(part(page, "obstacle"), "kind") == "gap")
-      output_.note(
-          "this node had not received all writes at --since, so it may restore outdated values. "
-          "Run the command first on a member that stayed connected.");
+  // A node cannot always know that it has missed writes: its own mistake may have replaced them.
+  void warn_of_missed_writes() {
+    if (past_.roster().members.size() < 2 ||
+        selection_.by != std::vector{past_.roster().self()->id})
+      return;
+    output_.note(
+        "if this host was offline when it made these changes, it may restore outdated values. In "
+        "that case, run the command first on a member that stayed connected.");
   }
 
   void warn_of_absent_members() {
