@@ -102,15 +102,6 @@ void Recorder::set_points(std::vector<core::Cut> points) {
   is_changed_ |= is_on() && std::exchange(ledger_.points, points) != points;
 }
 
-void Recorder::note_silence(core::NodeId writer, const Cuts& cuts) {
-  for (auto& gap : ledger_.gaps) {
-    if (gap.writer != writer || !cuts.contains(gap.cuts.first)) continue;
-    gap.cuts.first = cuts.end;
-    is_changed_ = true;
-  }
-  std::erase_if(ledger_.gaps, [](const Gap& gap) { return gap.cuts.first >= gap.cuts.end; });
-}
-
 void Recorder::begin_again() {
   if (!is_on()) return;
   ledger_.void_up_to = now_ = std::max(now_, {ledger_.void_up_to.value + 1});

@@ -45,8 +45,6 @@ class Recorder {
   // All restore points. A new one whose second has passed is ignored: its rows may be missing.
   void set_points(std::vector<core::Cut> points);
   void note_gap(const Gap& gap) { is_changed_ |= is_on() && ledger_.add(gap); }
-  // The writer has made nothing within these cuts, so a gap that begins there begins at their end.
-  void note_silence(core::NodeId writer, const Cuts& cuts);
   // See Ledger::heard. It causes no batch of its own, unless save_ledger() is called.
   void set_heard(std::vector<core::Stamp> heard) { ledger_.heard = std::move(heard); }
   void save_ledger() { is_changed_ |= is_on(); }

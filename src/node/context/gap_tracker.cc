@@ -66,10 +66,6 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   const auto limit = clock_.hlc();
   const auto newest = std::min(gossip::newest_of(message), limit);
   const auto follows = std::min(message.follows, newest);
-  auto oldest = newest;
-  for (const auto& one : *message.records) oldest = std::min(oldest, one.record.head.made().hlc);
-  // Repair may have overtaken this message, as when its writer has just started.
-  if (!message.thinned && oldest <= writer.heard) on_silence(id, {follows, {oldest.value - 1}});
   // The first message after a crash may follow the start, not a write. A forwarded message does not
   // show whether it is the first.
   const bool may_be_first =
@@ -80,6 +76,8 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   if (message.thinned && newest > certain) {
     note_thinned(id, {std::max(certain, follows), std::min(message.thinned->until, limit)});
   }
+  auto oldest = newest;
+  for (const auto& one : *message.records) oldest = std::min(oldest, one.record.head.made().hlc);
   const Span news{std::max(writer.heard, {oldest.value - 1}), newest};
   writer.heard = std::max(writer.heard, newest);
   // A document cannot replace a missed write. Members write one after each start.
@@ -89,18 +87,6 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   if (!writer.hole.is_empty() && !std::ranges::all_of(*message.records, is_document))
     note(id, {writer.hole.after, newest});
   return news;
-}
-
-// The writer has made nothing in this span. So a hole that begins within it begins at its end.
-void GapTracker::on_silence(core::NodeId id, const Span& span) {
-  auto& hole = writers_.at(id).hole;
-  auto cuts = cuts_within(span);
-  if (!hole.is_empty() && hole.after >= span.after) {
-    hole.after = std::max(hole.after, span.up_to);
-  } else {
-    ++cuts.first.second;  // A write may be missing from earlier in that second.
-  }
-  recorder_.note_silence(id, cuts);
 }
 
 void GapTracker::on_refused(core::NodeId id, const Span& span) {

@@ -58,7 +58,6 @@ class GapTracker {
 
   Writer& writer_of(core::NodeId id);
   void add_hole(Writer& writer, core::Hlc up_to) const;
-  void on_silence(core::NodeId writer, const Span& span);
   void on_missed(const core::Stamp& write, core::Hlc replaced_at);
   void note(core::NodeId writer, const Span& span);
   void note_thinned(core::NodeId writer, const Span& span);

@@ -303,22 +303,6 @@ TEST_CASE_FIXTURE(Members, "a write that does not follow the last one leaves a g
   CHECK(value_at(b, last_cut(b)) == "3");
 }
 
-TEST_CASE_FIXTURE(Members, "a repair that has only overtaken a rumour leaves no gap") {
-  const auto first = send({}, "1");
-  const auto away = core::cut_of(first);
-  const auto second = send({.records = {}, .route = gossip::Route::repair}, "2");
-  REQUIRE(value_at(b, away) == "(gap)");
-  auto follows = first;
-  SUBCASE("nothing was missed") {}
-  SUBCASE("a write was missed") { ++follows.value; }
-  const ports::KeyedRecord write{
-      core::encode_key("k"),
-      {{.stamp = {second, {1}}, .value_hash = merkle::value_hash("2")}, "2"}};
-  b.deliver(FrameReceived{
-      {1}, {second, gossip::Rumours{.first_sequence = 2, .records = {write}, .follows = follows}}});
-  CHECK(value_at(b, away) == (follows == first ? "1" : "(gap)"));
-}
-
 TEST_CASE_FIXTURE(Members, "thinned rumours leave the full hour readable") {
   const auto first = send({}, "1");
   b.pass(1h);
