@@ -45,12 +45,6 @@ inline constexpr std::uint64_t round_cuts = 5;
 // If the link's proofs need repairs, these wait this long for the rumours of a round. The repair
 // can then end within two rounds.
 inline constexpr std::uint64_t round_rumour_cuts = 3;
-// Rumours that are later than three rounds wait for a running repair, which sends the same keys.
-// But a repair may take hours, or only fetch, so the wait is bounded.
-inline constexpr auto yielded_lag_least = 15s;
-inline constexpr auto yielded_lag_most = 2min;
-// A repair counts as running for this long after its last message. The next one begins by then.
-inline constexpr auto repair_silence = 10s;
 // Such a link carries one heartbeat in this many cuts, and no other roots.
 inline constexpr std::uint64_t round_heartbeat_cuts = 2;
 // For this long after a timely echo, small bursts with pauses between them need no further echo.

@@ -290,8 +290,6 @@ core::Cut RumourTraffic::round_end(core::NodeId peer, core::Cut latest) const {
 }
 
 void RumourTraffic::on_repair_traffic(core::NodeId peer) {
-  if (is_saturated(peer))
-    links_.at(peer).repairs_until = clock_.instant() + gossip::limits::repair_silence;
   if (is_draining(peer)) links_.at(peer).drain.on_repair_traffic();
 }
 
@@ -317,14 +315,7 @@ std::uint64_t RumourTraffic::repair_due_for(core::NodeId peer) const {
   return cuts <= gossip::limits::proof_counts_cuts ? cuts : 0;
 }
 
-bool RumourTraffic::is_backlog_left_to_repair(core::NodeId peer) const {
-  const auto lag = saturated_backlog(peer).lag;
-  return lag > gossip::limits::yielded_lag_least && lag < gossip::limits::yielded_lag_most &&
-         clock_.instant() < links_.at(peer).repairs_until;
-}
-
 bool RumourTraffic::yields_to_repair(core::NodeId peer) const {
-  if (is_backlog_left_to_repair(peer)) return true;
   const auto cuts = repair_due_for(peer);
   return cuts >= gossip::limits::round_rumour_cuts && cuts < 2 * gossip::limits::round_cuts;
 }
@@ -357,7 +348,6 @@ bool RumourTraffic::has_backlog(core::NodeId peer) const {
 }
 
 bool RumourTraffic::is_bringing(core::NodeId peer) const {
-  if (is_backlog_left_to_repair(peer)) return false;
   if (is_draining(peer)) return true;
   if (repair_due_for(peer) >= gossip::limits::round_rumour_cuts) return false;
   const auto due = round_end(peer, storage_.index.newest_cut());

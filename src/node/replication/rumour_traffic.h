@@ -141,8 +141,6 @@ class RumourTraffic {
   bool is_bringing(core::NodeId peer) const;
   // The link is saturated, but may catch up if no repair disturbs it.
   bool is_draining(core::NodeId peer) const;
-  // A repair is moving the newest versions of what waits for this saturated link.
-  bool is_backlog_left_to_repair(core::NodeId peer) const;
   // The own and forwarded rumours that wait for this link. Empty unless it is saturated.
   gossip::BacklogDrain::Backlog saturated_backlog(core::NodeId peer) const;
   // If the last proof of a saturated link was a repair: the number of cuts since the end of the
