@@ -118,7 +118,8 @@ def check_watch(cluster, folder):
     try:
         def runs():
             text = seen.read_text() if seen.exists() else ""
-            return [[json.loads(line) for line in part.splitlines()] for part in text.split("\n\n") if part.strip()]
+            # A run that overlaps a restart is repeated without changes. The last one may still be writing.
+            return [[json.loads(line) for line in part.strip().splitlines()] for part in text.split("\n\n")[:-1] if part.strip()]
 
         time.sleep(1)
         assert not runs(), "a failed command counts as done"
