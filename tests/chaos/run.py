@@ -181,7 +181,7 @@ class Run:
         healed = self.recorder.event("healed", fault=str(step), extra=extra,
                                      backlog=self.recorder.keys_written(0.0 if all_over else began))
         is_equal = self._is_equal_from_now()
-        if not self._until(is_equal, health.time_limit(healed) + health.RECONNECTED_WITHIN):
+        if not self._until(is_equal, health.time_limit(healed)):
             self.recorder.event("paused")  # Shows whether it is the writes that keep the nodes apart.
             self.clients.may_write = False
             self._require(is_equal, f"the nodes are equal after {step}")
