@@ -53,11 +53,10 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
   const bool is_in_range = theirs.reading.ms() - ours.reading.ms() <= limits::clock_catch_up_ms_max;
   // This node was off or paused. It would have that time if it had kept running.
   if (theirs.has_kept_time && is_in_range) return true;
-  // NTP outweighs a confirmation, which two hosts with the same wrong date give each other. Only a
-  // joiner accepts the lead that such a date has left behind.
-  const auto claimed = ours.is_joiner ? theirs.wall : theirs.reading;
+  // NTP outweighs a confirmation, which two hosts with the same wrong date give each other. It does
+  // not refute the lead that remains after the correction: the whole cluster may have that lead.
   const bool is_refuted =
-      ours.is_wall_synchronised && claimed > ours.wall && !are_near(claimed, ours.wall);
+      ours.is_wall_synchronised && theirs.wall > ours.wall && !are_near(theirs.wall, ours.wall);
   // When all hosts boot in the morning, nobody is confirmed, and only NTP tells who is right.
   const bool is_better = theirs.is_synchronised && !ours.is_wall_credible();
   // A confirmed node can be behind, too: its VM was paused, or its neighbour has the same old date.

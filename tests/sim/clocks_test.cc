@@ -206,7 +206,7 @@ TEST_CASE("a spoke that was a day ahead while offline goes back under a new id")
   CHECK(outcome.tally.of(Exemption::rescue_list) > 0);
 }
 
-TEST_CASE("hosts that were all hours ahead carry on, and a returning member is told to follow") {
+TEST_CASE("hosts that were all hours ahead carry on, and a returning member follows them") {
   for (const std::size_t hosts : {1U, 3U}) {
     Shops shops{hosts};
     if (hosts > 1) shops.fleet.lose_power(2);
@@ -214,13 +214,7 @@ TEST_CASE("hosts that were all hours ahead carry on, and a returning member is t
       for (const auto host : shops.hosts()) shops.step(host, step);
       shops.write_everywhere(30s);
     }
-    if (hosts > 1) {
-      shops.fleet.start(2);
-      shops.fleet.run_for(30s);
-      CHECK(shops.is_off_by(2, 0s));
-      CHECK(shops.view(2, 0).apart_ms.has_value());
-      shops.fleet.deliver(2, node::LocalFollowClock{shops.fleet.reply_to(2), "n0"});
-    }
+    if (hosts > 1) shops.fleet.start(2);
     shops.renew_session(0, 60s);
     shops.fleet.run_for(58s);
     for (const auto host : shops.hosts()) CHECK(shops.session_ttl(host) > 0s);

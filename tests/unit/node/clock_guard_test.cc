@@ -327,13 +327,12 @@ TEST_CASE("a node that has just gone back does not follow a member that is still
   CHECK(host.lead() == 0s);
 }
 
-TEST_CASE("a starting node with NTP follows no lead but one that it has shared") {
+TEST_CASE("a starting node with NTP follows a confirmed lead, but no date that NTP contradicts") {
   Listener host;
   host.deliver(WallClockChecked{true});
   host.hear(2h, confirmed);
-  host.hear(2h, {.lead_ms = 2 * hour_ms, .is_confirmed = true});
   CHECK(host.lead() == 0h);
-  host.hear(2h, {.lead_ms = 2 * hour_ms, .is_confirmed = true, .has_kept_time = true});
+  host.hear(2h, {.lead_ms = 2 * hour_ms, .is_confirmed = true});
   CHECK(host.lead() == 2h);
   CHECK(host.has_noticed("although NTP disagrees"));
 }
