@@ -355,7 +355,7 @@ void Node::on(FrameReceived&& event) {
   const auto result = std::visit([&](auto& body) { return on_body(event.peer, std::move(body)); },
                                  event.frame.body);
   if (result) return;
-  ++counters_.protocol_errors;
+  if (result.error().code != core::Errc::refused) ++counters_.protocol_errors;
   out_.at_once(DropLink{event.peer, result.error().detail});
 }
 

@@ -92,8 +92,6 @@ constexpr Terms all_terms[] = {
     {Exemption::expired_by_wrong_clock, "expired_by_wrong_clock", accident_and_overlapping,
      "Early expiry", 0.05, Basis::removals,
      "typed values whose expiry a node had passed before it went back in time"},
-    {Exemption::forgotten_inviter, "forgotten_inviter", accident_and_overlapping, "Lost inviter", 2,
-     Basis::hosts, "protocol errors for links to a host whose inviter was forgotten"},
     {Exemption::unheard_expulsion, "unheard_expulsion", accident_and_overlapping, "Expulsion delay",
      0.05, Basis::writes, "writes of a forgotten host that an outsider reads"},
     {Exemption::admitted_by_stolen_key, "admitted_by_stolen_key", accident_and_overlapping,

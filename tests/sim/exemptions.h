@@ -43,7 +43,6 @@ enum class Exemption {
   gap_after_join,
   extended_ttl,
   expired_by_wrong_clock,
-  forgotten_inviter,
   unheard_expulsion,
   admitted_by_stolen_key,
   repair_after_new_key,

@@ -951,7 +951,6 @@ void World::on_metered(std::size_t host, node::SetMetered effect) {
 
 void World::on_drop_link(std::size_t host, core::NodeId peer, const std::string& reason) {
   tell(std::format("host {} drops its link: {}", host, reason));
-  if (reason == "the member that has let it in was forgotten") ++refused_invitees_[host];
   const auto link = links_[host].find(peer);
   if (link != links_[host].end()) network_.drop_link(host, link->second, reason);
 }

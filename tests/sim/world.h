@@ -364,7 +364,6 @@ class World final : private Receiver, private Surroundings {
   std::set<core::NodeId> copied_;  // Ids under which two hosts have run at once.
   // Ids that were used with a second disk, and their newest stamp that both disks have.
   std::map<core::NodeId, core::Hlc> forked_;
-  std::map<std::size_t, std::uint64_t> refused_invitees_;  // By host: links of its process.
   bool has_repaired_values_ = false;                // Other records than tombstones of elements.
   stability::MembershipHistory last_history_;       // At the end of the run.
   std::set<core::NodeId> forgotten_with_expelled_;  // By the members themselves.

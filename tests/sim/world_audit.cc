@@ -326,10 +326,7 @@ void World::check_counters(std::size_t host) {
   if (std::ranges::none_of(plan_.faults, &Fault::is_accident))
     report("no warning without a cause", counters.counter_rollbacks,
            "reported rollbacks of counters", {});
-  const auto refused = std::exchange(refused_invitees_[host], 0);
-  const auto errors = counters.protocol_errors - std::min(refused, counters.protocol_errors);
-  report("protocol", refused, "refused invitees", Exemption::forgotten_inviter);
-  report("protocol", errors, "met messages that made no sense", {});
+  report("protocol", counters.protocol_errors, "met messages that made no sense", {});
 }
 
 void World::check_writes() {

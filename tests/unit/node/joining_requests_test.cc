@@ -230,6 +230,7 @@ TEST_CASE("a host whose inviter is forgotten between its hello and its introduct
   host.deliver(FrameReceived{{9}, {{}, introduction(9, {{entry(9)}})}});
   CHECK(stored_members(host) == Ids{{1}, {2}});
   CHECK(host.dropped.back().peer == core::NodeId{9});
+  CHECK(host.node.status(host.now).counters.protocol_errors == 0);
 }
 
 // ---- new ids ------------------------------------------------------------------------------------
