@@ -181,11 +181,9 @@ Violations ConflictBook::violations() const {
     const auto stands_for_it = [&](const Write& other) {
       return other.first == loser.first && has_seen(other, loser.second);
     };
-    const bool is_replaced = std::ranges::any_of(journaled_, stands_for_it);
     // An old disk can bring back a write whose successor has lost, and is in a journal.
-    if (is_replaced && on_new_disks_.contains(loser)) continue;
-    const auto excuse = stale_.contains(loser) ? Exemption::deleted_meanwhile
-                                               : excuse_if(is_replaced, Exemption::replaced_loser);
+    if (on_new_disks_.contains(loser) && std::ranges::any_of(journaled_, stands_for_it)) continue;
+    const auto excuse = excuse_if(stale_.contains(loser), Exemption::deleted_meanwhile);
     violations.push_back(
         {"no loser in silence",
          std::format("{} of {} lost to {}, which had not seen it", text_of_key(loser.first),

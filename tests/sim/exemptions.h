@@ -30,7 +30,6 @@ enum class Exemption {
   corrupt_record,
   older_read_under_rule,
   deleted_meanwhile,
-  replaced_loser,
   outside_under_rule,
   false_conflict,
   full_context,
