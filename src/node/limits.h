@@ -220,6 +220,17 @@ inline constexpr std::size_t key_listings_max = 128;
 // One step of SCAN in a script ends after this many records, even if none has matched.
 inline constexpr std::size_t key_listing_looked_at_max = 32 * 1024;
 
+// A worker records a popped job within this time, even if the reply has waited for a second host.
+inline constexpr std::chrono::seconds pop_grace{10};
+// Meanwhile a full disk accepts this much, and at most one part in this many of its size. That is
+// a quarter of the store's ballast, because a flush writes the data again.
+inline constexpr std::uint64_t pop_grace_bytes = 4 * 1024 * 1024;
+inline constexpr std::uint64_t pop_grace_share = 64;
+// A connection is refused once it has written this much. Its last write may be larger.
+inline constexpr std::uint64_t pop_grace_bytes_per_client = 16 * 1024;
+// Covers the store's overhead, and limits the number of connections to remember.
+inline constexpr std::uint64_t pop_grace_bytes_per_write_min = 512;
+
 // A proof under writes takes up to three cuts. With 10 s for running commands, a shutdown stays
 // within the 20 s that the systemd unit and the container manifests allow.
 inline constexpr std::chrono::seconds shutdown_handover_timeout{5};

@@ -164,13 +164,13 @@ std::optional<core::Instant> Replica::next_deadline() const {
 }
 
 // A batch counts only keys and values, but one command can change thousands of small elements.
-bool Replica::must_pause() const {
+bool Replica::is_overloaded() const {
   const auto bytes_max =
       storage.outbox.is_writing() ? limits::next_batch_bytes_max : limits::turn_bytes_max;
   return storage.index.is_tight() || storage.outbox.is_stalled(clock_.instant()) ||
          storage.outbox.is_congested(clock_.instant()) ||
-         storage.records.batch_bytes() >= bytes_max || storage.is_disk_used_up() ||
-         sweeper.is_busy() || storage.max_ttl.lacks_history() ||
+         storage.records.batch_bytes() >= bytes_max || sweeper.is_busy() ||
+         storage.max_ttl.lacks_history() ||
          storage.records.changed_elements() >= core::limits::call_records_max / 8;
 }
 

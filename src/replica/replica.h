@@ -73,7 +73,9 @@ class Replica {
   Requests end_turn();
   // Backpressure: writes must wait, because the disk is behind or has to free space first, or
   // because the index must drop an old cut.
-  bool must_pause() const;
+  bool must_pause() const { return is_overloaded() || storage.is_disk_used_up(); }
+  // The same, regardless of disk space.
+  bool is_overloaded() const;
 
   // ---- observers --------------------------------------------------------------------------------
   void set_observed(bool is_observed) { expiry_watch_.set_on(is_observed); }

@@ -175,6 +175,23 @@ def greedy_neighbour(cluster, disk):
     equal(ballast.stat().st_size > size * 3 // 4, True, "most of the ballast is left")
 
 
+def popped_job(cluster, disk):
+    """The disk fills between a pop and the transaction in which Celery records the job, while a producer goes on."""
+    b = cluster["b"]
+    b.redis("LPUSH", "celery", "job")
+    wait_until((disk.folder / "ballast").exists, 10, "the ballast")
+    equal(b.redis("BRPOP", "celery", 1), [b"celery", b"job"])
+    disk.fill()
+    wait_until(lambda: b.metrics()["starling_disk_full"], 5, "a full disk")
+    with b.connect() as producer, contextlib.suppress(ReplyError):
+        for _ in range(100):
+            producer.command("LPUSH", "celery", bytes(4000))
+    equal(b.redis("LLEN", "celery") < 10, True, "the producer is refused soon")
+    with b.connect() as worker:
+        replies = worker.pipeline([("MULTI",), ("ZADD", "unacked_index", 1, "tag"), ("HSET", "unacked", "tag", "job"), ("EXEC",)])
+    equal(replies[-1], [1, 1], "the record of the running job")
+
+
 def missing_or_down(node, values):
     try:
         return missing(node, values)
@@ -197,6 +214,7 @@ def on_small_disk(story, *arguments):
 
 def main():
     on_small_disk(greedy_neighbour, 2)
+    on_small_disk(popped_job, 2, {"resp.allow_pops": [""]})
     on_small_disk(purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"})
     writes = on_small_disk(play, 2)
     print(f"{writes} acknowledged writes, none lost; the node reported the full disk, served reads, restarted and recovered")

@@ -243,8 +243,9 @@ class RecordAccess {
   // Returns why a change would be refused now; none if it would be accepted. Meant for calls with
   // `asks_first`. `needs_room`: as in CallTerms.
   virtual std::optional<Refused> refusal(bool needs_room) const = 0;
-  // Whether the next writes may be refused for lack of disk space.
-  virtual bool is_disk_almost_full() const = 0;
+  // Sets aside disk space for the writes in which a worker records a popped job. False: the disk is
+  // almost full.
+  virtual bool reserve_space_for_job() = 0;
   // Whether the rescue list has removals of jobs, so that finished jobs may be visible again.
   virtual bool has_rescued_pops() const = 0;
   // Discards all changes of the body, earlier and later ones.

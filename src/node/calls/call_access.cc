@@ -228,7 +228,8 @@ bool CallAccess::amend(core::BytesView key, std::uint64_t expiry_ms) {
 std::optional<Refused> CallAccess::refusal(bool needs_room) const {
   if (!call_->asks_first) return std::nullopt;
   if (terms_.timed_out != nullptr) return *terms_.timed_out;
-  const auto why = replica_.writer.refusal({.needs_room = needs_room});
+  const auto why =
+      replica_.writer.refusal({.needs_room = needs_room && !pop_grace_.covers(*call_)});
   if (!why && needs_second_host(call_->ack) && second_holders_.turns_away(*call_))
     return second_holders_.refusal(call_->ack);
   if (!why) return std::nullopt;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "node/api/local_api.h"
+#include "node/calls/pop_grace.h"
 #include "node/calls/split_call.h"
 #include "node/calls/waiting_calls.h"
 #include "node/context/second_holders.h"
@@ -28,12 +29,14 @@ struct RunTerms {
 
 class CallAccess final : public RecordAccess {
  public:
-  CallAccess(replica::Replica& replica, const SplitCall& split_call, SecondHolders& second_holders)
+  CallAccess(replica::Replica& replica, const SplitCall& split_call, SecondHolders& second_holders,
+             PopGrace& pop_grace)
       : replica_{replica},
         storage_{replica.storage},
         transaction_{replica.transaction},
         split_call_{split_call},
-        second_holders_{second_holders} {}
+        second_holders_{second_holders},
+        pop_grace_{pop_grace} {}
 
   // Prepares the next run of `call`. Its transaction must have begun.
   void begin(const LocalCall& call, const RunTerms& terms);
@@ -79,7 +82,7 @@ class CallAccess final : public RecordAccess {
   std::optional<KeyPage> list_keys(const KeyQuery& query) override;
 
   std::optional<Refused> refusal(bool needs_room) const override;
-  bool is_disk_almost_full() const override { return storage_.disk.is_almost_full(); }
+  bool reserve_space_for_job() override { return pop_grace_.admit_pop(); }
   bool has_rescued_pops() const override { return storage_.records.rescued().pops > 0; }
   void drop() override { is_dropped_ = true; }
   std::size_t bytes_to_write() const override { return transaction_.bytes_to_write(); }
@@ -110,6 +113,7 @@ class CallAccess final : public RecordAccess {
   replica::Transaction& transaction_;
   const SplitCall& split_call_;
   SecondHolders& second_holders_;
+  PopGrace& pop_grace_;
   const LocalCall* call_ = nullptr;
   RunTerms terms_;
   core::Duration time_{};

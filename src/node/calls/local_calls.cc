@@ -79,8 +79,9 @@ std::optional<Ran> LocalCalls::run(LocalCall& call) {
 
 [[gnu::flatten]] LocalCalls::Outcome LocalCalls::run_at_once(LocalCall& call, Ran& ran) {
   if (call.must_wait || must_be_throttled(call)) return Outcome::postponed;
-  if (call.is_write &&
-      (paused() > 0 || replica_.must_pause() || (!call.asks_first && refusal_now(call)))) {
+  // The grace after a pop is counted by client, and only a waiting call names its client.
+  if (call.is_write && (paused() > 0 || pop_grace_.is_active() || must_pause(call) ||
+                        (!call.asks_first && refusal_now(call)))) {
     return Outcome::postponed;
   }
   auto& transaction = replica_.transaction;
@@ -139,6 +140,10 @@ LocalCalls::Outcome LocalCalls::run_body(LocalCall& call, const RunTerms& terms,
     transaction.drop(lacks);
     return is_too_large ? Outcome::too_large : Outcome::lacks_records;
   }
+  if (needs_grace(call) && transaction.bytes_to_write() > pop_grace_.bytes_left()) {
+    transaction.drop();
+    return Outcome::no_room;
+  }
   // Only now it is known how much the body answers. Without memory for that it runs again later.
   const bool is_unexpected = terms.waiting != nullptr && answer.bytes.size() > terms.bytes_free &&
                              (call.may_run_again || call.asks_first) && call.may_hold &&
@@ -160,6 +165,7 @@ core::Hlc LocalCalls::commit(const LocalCall& call, const RunTerms& terms) {
   const auto written = replica_.transaction.commit();
   if (written != core::Hlc{}) {
     const auto bytes = std::max(storage_.records.batch_bytes(), bytes_before) - bytes_before;
+    pop_grace_.on_written(call, bytes);
     if (!writes_rules(call)) second_holders_.count_write(call.ack, bytes);
     return written;
   }
@@ -175,7 +181,7 @@ void LocalCalls::admit(WaitingCall& call) {
   const auto why = refusal_now(call);
   if (why && !call.asks_first) return refuse(call, *why);
   // Only writes pause. The API layer keeps the order of the replies of one connection.
-  if (call.is_write && !why && (replica_.must_pause() || paused() > 0)) {
+  if (call.is_write && !why && (must_pause(call) || paused() > 0)) {
     return park_or_refuse(call, WaitReason::store_backlog);
   }
   prepare(call);
@@ -339,7 +345,7 @@ void LocalCalls::execute(WaitingCall& call, const std::vector<core::Bytes>& sibl
   const auto why = refusal_now(call);
   if (why && !call.asks_first) return refuse(call, *why);
   // Many writes may have waited for one record.
-  if (call.is_write && !why && replica_.must_pause()) {
+  if (call.is_write && !why && must_pause(call)) {
     return calls_.park(call, WaitReason::store_backlog);
   }
   std::optional<Refused> timed_out;
@@ -415,12 +421,15 @@ void LocalCalls::run_admitted(WaitingCall& call, const RunTerms& terms) {
       return supply(call, std::move(lacks));
     case Outcome::too_large:
       return refuse(call, Refusal::too_many_elements);
+    case Outcome::no_room:
+      return refuse(call, Refusal::disk_full);
     case Outcome::locked_out:
       drop_added_keys(call);
       return park_or_refuse(call, WaitReason::split_call);
     case Outcome::postponed:
       return wait_for_memory(call, answer.bytes.size());
     case Outcome::split:
+      if (needs_grace(call)) return refuse(call, Refusal::disk_full);
       split_call_.begin(call, access_.take_plan());
       return calls_.remove(call);
     case Outcome::has_run:
@@ -590,15 +599,24 @@ void LocalCalls::resume_paused() {
   while (paused() > 0) {
     auto& call = *calls_.next(WaitReason::store_backlog);
     const auto why = refusal_now(call);
-    if (!why && replica_.must_pause()) return;
+    if (!why && must_pause(call)) return;
     why && !call.asks_first ? refuse(call, *why) : prepare(calls_.wake(call));
   }
+}
+
+bool LocalCalls::needs_grace(const LocalCall& call) const {
+  return call.is_write && (call.needs_room || call.asks_first) && pop_grace_.covers(call);
+}
+
+bool LocalCalls::must_pause(const LocalCall& call) const {
+  return pop_grace_.covers(call) ? replica_.is_overloaded() : replica_.must_pause();
 }
 
 std::optional<Refusal> LocalCalls::refusal_now(const LocalCall& call) {
   if (!call.is_write) return std::nullopt;
   const auto why =
-      replica_.writer.refusal({.needs_room = call.needs_room, .is_of_rules = writes_rules(call)});
+      replica_.writer.refusal({.needs_room = call.needs_room && !pop_grace_.covers(call),
+                               .is_of_rules = writes_rules(call)});
   // A body that asks first may only read.
   if (why || !needs_second_host(call.ack) || call.asks_first) return why;
   return second_holders_.turns_away(call) ? std::optional{Refusal::alone} : std::nullopt;

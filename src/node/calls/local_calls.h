@@ -34,7 +34,7 @@ class LocalCalls {
         out_{shared.out},
         second_holders_{second_holders},
         split_call_{storage_, clock_, persisted},
-        access_{replica_, split_call_, second_holders} {}
+        access_{replica_, split_call_, second_holders, pop_grace_} {}
 
   // See Node::run.
   std::optional<Ran> run(LocalCall& call);
@@ -71,6 +71,7 @@ class LocalCalls {
     has_run,
     lacks_records,
     postponed,
+    no_room,
     locked_out,
     split,
     too_large
@@ -123,6 +124,9 @@ class LocalCalls {
   std::vector<core::Bytes> siblings_of(std::span<const core::Bytes> keys) const;
   // Why a call must be refused now; none: it may run or pause.
   std::optional<Refusal> refusal_now(const LocalCall& call);
+  // The disk is full, and only `pop_grace_` lets this call add data.
+  bool needs_grace(const LocalCall& call) const;
+  bool must_pause(const LocalCall& call) const;
   void refuse(WaitingCall& call, Refusal why);
 
   // Each of these serves one queue.
@@ -141,6 +145,7 @@ class LocalCalls {
   Outgoing& out_;
   SecondHolders& second_holders_;
   SplitCall split_call_;
+  PopGrace pop_grace_{storage_.disk, clock_};
   CallAccess access_;
   WaitingCalls calls_;
   core::Duration turn_time_{};          // Taken by waiting calls since the last on_time().

@@ -91,7 +91,7 @@ bool may_pop(DataCall& call, const PopOptions& options) {
     refuse_pop(call, no_pops_while_behind);
   } else if (call.records.has_rescued_pops()) {
     refuse_pop(call, no_jobs_before_rescue);
-  } else if (call.records.is_disk_almost_full()) {
+  } else if (!call.records.reserve_space_for_job()) {
     refuse_pop(call, no_pops_without_space);
   }
   return !call.is_stopped;

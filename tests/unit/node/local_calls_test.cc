@@ -431,6 +431,38 @@ TEST_CASE("a full disk refuses calls that need space, and accepts reads and dele
   CHECK(host.node.status(host.now).refuses_writes.empty());
 }
 
+TEST_CASE("after a pop, each client may write a little to a disk that has just become full") {
+  FakeHost host{1};
+  host.start();
+  host.deliver(DiskMeasured{disk_bytes / 2, disk_bytes, false});
+  const auto pop = [&] {
+    return answer(host.call({}, false, [](RecordAccess& records) {
+      return core::Bytes{records.reserve_space_for_job() ? "job" : "none"};
+    }));
+  };
+  std::uint64_t ticket = 900;
+  const auto write = [&](std::uint64_t client, std::size_t bytes) {
+    LocalCall call{{.is_write = true}, host.make_reply_to(++ticket, client)};
+    call.keys = {core::encode_key("k")};
+    call.body = [bytes](RecordAccess& records) {
+      records.put(core::encode_key("k"), core::Bytes(bytes, 'v'), 0);
+      return core::Bytes{"OK"};
+    };
+    host.deliver(std::move(call));
+    return answer(host.reply_to(ticket));
+  };
+  CHECK(pop() == "job");
+  host.deliver(DiskMeasured{0, disk_bytes, false});
+  CHECK(pop() == "none");
+  CHECK(write(1, 20'000) == "OK");
+  CHECK(write(1, 1) == refused(Refusal::disk_full));
+  CHECK(write(2, disk_bytes / 60) == refused(Refusal::disk_full));
+  CHECK(write(3, 1'000) == "OK");
+  CHECK(write(3, 1'000) == "OK");
+  host.pass(limits::pop_grace);
+  CHECK(write(3, 1) == refused(Refusal::disk_full));
+}
+
 TEST_CASE("rules that refuse writes can still be replaced") {
   FakeHost host{1};
   host.start();

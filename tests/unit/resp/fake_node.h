@@ -102,7 +102,7 @@ class FakeNode final : public node::RecordAccess {
   std::uint64_t rows_used() const override { return 0; }
   bool spend(std::uint64_t) override { return true; }
   void split(core::FunctionRef<node::SplitPlan()>) override {}
-  bool is_disk_almost_full() const override { return has_little_space; }
+  bool reserve_space_for_job() override { return !has_little_space; }
   bool has_rescued_pops() const override { return false; }
   void drop() override { is_dropped_ = true; }
   std::size_t bytes_to_write() const override { return bytes_; }
