@@ -63,6 +63,8 @@ struct Probe {
   # estimates the number of differences. Only from a node that is current.
   sketchCells @11 :UInt32;
   # With tallies: the number of cells that the sender keeps.
+  retry @12 :Bool;
+  # An obstacle of earlier sessions may have ended, so the responder should not answer `stalled`.
 }
 
 enum Verdict {

@@ -178,7 +178,7 @@ void Node::watch() {
   roll_calls_.poll(readiness_.readiness(), effects);
   perform(std::move(effects));
   send_condition();
-  sessions_.watch_disks(members_);
+  sessions_.watch_obstacles(members_);
   metered_links_.poll();
   mark_quiet_members();
   router_.try_datagrams();

@@ -112,6 +112,7 @@ void fields(auto& pass, Is<reconcile::Probe> auto& probe) {
   pass(FIELD(Current), probe.is_current);
   pass.optional(FIELD(Tallies), probe.tallies, AtMost{merkle::SketchTallies{}.size(), "tallies"});
   pass(FIELD(SketchCells), probe.sketch_cells);
+  pass(FIELD(Retry), probe.is_retry);
 }
 
 void fields(auto& pass, Is<reconcile::ProbeReply> auto& reply) {

@@ -26,14 +26,28 @@ void Sessions::reset_backoff(core::NodeId peer) {
   if (const auto found = peers_.find(peer); found != peers_.end()) found->second.backoff.reset();
 }
 
-// A peer that has room again can take the writes that it has refused.
-void Sessions::watch_disks(const membership::Membership& members) {
-  constexpr auto no_room = membership::condition::disk_tight | membership::condition::disk_full;
+bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {
+  return (causes.too_early != core::Hlc{} && !clock_.is_future(causes.too_early)) ||
+         (causes.is_locked_out && storage_.isolated_keys.empty()) ||
+         (causes.free_bytes && storage_.disk.free_bytes() / 5 * 4 > *causes.free_bytes &&
+          admission_of(storage_.disk).peer_writes);
+}
+
+void Sessions::watch_obstacles(const membership::Membership& members) {
+  namespace condition = membership::condition;
+  constexpr auto no_room = condition::disk_tight | condition::disk_full;
+  constexpr auto refusing = condition::frozen | condition::behind | condition::clock_off;
+  const auto max_ttls = storage_.max_ttl.versions();
+  const bool has_other_max_ttls = std::exchange(max_ttls_, max_ttls) != max_ttls;
   for (auto& [peer, state] : peers_) {
     const auto* const member = members.members().find(peer);
     if (member == nullptr) continue;
     const auto ended = std::exchange(state.condition, member->condition) & ~member->condition;
     if ((ended & no_room) != 0) state.backoff.reset();
+    if ((ended & refusing) != 0 || has_other_max_ttls || has_one_ended(state.causes)) {
+      state.causes = {};
+      state.backoff.retry();
+    }
   }
 }
 
@@ -61,6 +75,7 @@ bool Sessions::apply(core::NodeId peer, RepairDecision decision) {
 
 bool Sessions::admit(core::NodeId peer, const reconcile::Probe& probe) {
   using Action = RepairDecision::Action;
+  if (probe.is_retry && may_meet(peer)) peers_[peer].backoff.retry();
   auto facts = facts_of(peer);
   facts.is_running = reconcile_.has_session(peer, probe.session);
   facts.is_peer_current = probe.is_current;
@@ -96,8 +111,12 @@ void Sessions::charge(core::NodeId peer, const reconcile::Message& message) {
   if (!charged) charged.emplace();
   if (reply != nullptr && reply->verdict == reconcile::Verdict::differ && charged != session) {
     charged = session;
-    peers_[peer].backoff.on_begun(changes(peer), storage_.index.oldest_cut());
-    if (!admission_of(storage_.disk).full_repairs) note_obstacle(peer, Obstacle::no_room);
+    peers_[peer].backoff.on_begun(changes(peer), storage_.index.oldest_cut(), clock_.instant());
+    peers_[peer].causes = {};
+    if (!admission_of(storage_.disk).full_repairs) {
+      note_obstacle(peer, Obstacle::no_room);
+      peers_[peer].causes.free_bytes = storage_.disk.free_bytes();
+    }
   }
   if (charged != session || records_in(message) != nullptr) return;
   peers_[peer].backoff.on_spent(static_cast<std::int64_t>(reconcile::size_of(message)),

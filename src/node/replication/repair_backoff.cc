@@ -12,18 +12,20 @@ constexpr std::int64_t large_waste_bytes = 32 * 1024;
 constexpr std::int64_t bytes_of_change = 50;
 // An obstacle of this age causes no wait yet.
 constexpr core::Duration passing_obstacle = 30s;
-// The node cannot see all obstacles end. It does see room return.
+// For an obstacle whose end the node cannot see, such as a peer that sends corrupt records.
 constexpr core::Duration backoff_most = 10min;
 constexpr core::Duration backoff_without_room_most = 24h;
 
 }
 
-void RepairBackoff::on_begun(Changes changes, core::Cut cut) {
-  is_stalled_ = false;
+void RepairBackoff::on_begun(Changes changes, core::Cut cut, core::Instant now) {
+  if (!has_missed(changes) || now > ended_at_ + 2 * backoff_most) missing_since_.reset();
+  if (has_missed(changes) && !missing_since_) missing_since_ = now;
+  is_stalled_ = is_retrying_ = false;
   waste_ = 0;
   changes_ = changes.count;
   cut_ = cut;
-  ended_at_ = {};
+  ended_at_ = now;
   refused_at_.reset();
 }
 
@@ -39,15 +41,15 @@ void RepairBackoff::on_obstacle(Obstacle obstacle, core::Instant now) {
 }
 
 core::Duration RepairBackoff::wait_for(Changes changes, core::Instant now) const {
-  if (!is_stalled_) return {};
+  if (!is_stalled_ || is_retrying_) return {};
   const auto earned = static_cast<std::int64_t>(changes.count - std::min(changes.count, changes_)) *
                       bytes_of_change;
   const core::Duration paid_after = 1s * ((waste_ - earned) / bytes_per_second);
-  const bool needs_room =
-      obstacle_ == Obstacle::no_room && changes.newest_missed <= core::end_of(cut_);
-  const auto most = needs_room && waste_ > large_waste_bytes
+  const bool is_missed = has_missed(changes);
+  const auto since = is_missed ? std::max(since_, missing_since_.value_or(ended_at_)) : since_;
+  const auto most = obstacle_ == Obstacle::no_room && !is_missed && waste_ > large_waste_bytes
                         ? backoff_without_room_most
-                        : std::min(backoff_most, (ended_at_ - since_ - passing_obstacle) / 4);
+                        : std::min(backoff_most, (ended_at_ - since - passing_obstacle) / 4);
   return std::max(ended_at_ + std::min(paid_after, most) - now, core::Duration{});
 }
 

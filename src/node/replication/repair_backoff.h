@@ -5,8 +5,11 @@
 // obstacle end.
 //
 //   no room      waits at once if the waste was large, until there is room or keys are deleted;
-//                like the others if rumours have missed a change that a repair can move
+//                like the others while rumours keep missing changes that a repair can move
 //   all others   often pass by themselves: waits a quarter of the time that they have lasted
+//
+// When an obstacle may have ended, one repair runs without a wait. Its probe tells the peer, which
+// may be backing off, too.
 
 #include <cstdint>
 #include <optional>
@@ -29,13 +32,16 @@ class RepairBackoff {
   };
 
   // A repair with the peer begins, at `cut` or later.
-  void on_begun(Changes changes, core::Cut cut);
+  void on_begun(Changes changes, core::Cut cut, core::Instant now);
   // The repair has sent or received this many bytes. Negative: they have brought records.
   void on_spent(std::int64_t bytes, core::Instant now);
   void on_obstacle(Obstacle obstacle, core::Instant now);
   // The peer has refused a repair, because it backs off.
   void on_peer_stalled(core::Instant now) { refused_at_ = now; }
-  // The obstacle may have ended.
+  // The obstacle may have ended. If the next repair meets it again, the waits continue.
+  void retry() { is_retrying_ = true; }
+  bool is_retrying() const { return is_retrying_; }
+  // The same, but the waits begin anew.
   void reset() { *this = {}; }
 
   // How long the next repair must still wait. Changes shorten that, since they can move.
@@ -46,8 +52,13 @@ class RepairBackoff {
   Obstacle obstacle() const { return obstacle_; }
 
  private:
+  bool has_missed(Changes changes) const { return changes.newest_missed > core::end_of(cut_); }
+
   Obstacle obstacle_ = Obstacle::none;
   core::Instant since_{};
+  bool is_retrying_ = false;
+  // Since then, one repair after another was needed for a missed change.
+  std::optional<core::Instant> missing_since_;
   // The rest describes the last repair.
   bool is_stalled_ = false;
   std::int64_t waste_ = 0;

@@ -28,8 +28,15 @@ struct PeerRepair {
     std::optional<core::Cut> equal_at{};
     std::size_t count = 0;
   };
+  // Why the last repair could not store all records. See replica::Merger::Merged.
+  struct Causes {
+    core::Hlc too_early{};
+    bool is_locked_out = false;
+    std::optional<std::uint64_t> free_bytes{};  // Of a tight disk.
+  };
 
   RepairBackoff backoff{};
+  Causes causes{};
   reconcile::Proxy proxy{};
   // The repair whose bytes count towards the backoff. None until the first repair message.
   std::optional<reconcile::SessionId> charged{};

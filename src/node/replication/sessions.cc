@@ -26,12 +26,18 @@ namespace {
 constexpr std::chrono::seconds both_behind_timeout{60};
 constexpr std::chrono::seconds ask_if_current_interval{5};
 
+// Expired data counts as the number of tombstones that would take the same space.
+std::uint64_t tombstones_to_purge(const replica::Storage& storage) {
+  return storage.bytes_to_purge() / replica::limits::record_disk_bytes_least;
+}
+
 std::uint64_t tombstones_on_full_disk(const replica::Storage& storage) {
-  const std::uint64_t count = storage.records.tombstones();
+  const auto count = tombstones_to_purge(storage);
   // A backlog can stop the writes of a node that is merely tight. That is worth it if its purge
   // frees most records.
   const bool is_full =
-      storage.disk.is_full() || (storage.disk.is_tight() && 2 * count > storage.records.size());
+      storage.disk.is_full() ||
+      (storage.disk.is_tight() && 2 * storage.records.tombstones() > storage.records.size());
   return is_full && count >= replica::limits::many_tombstones ? std::bit_floor(count) : 0;
 }
 
@@ -113,9 +119,13 @@ void Sessions::update_local_state(bool is_ready) {
                           local_state.tombstones_on_full_disk > before.tombstones_on_full_disk;
   // The removal of a member may allow the purge for which a full disk waits.
   const bool may_purge =
-      local_state.has_room || storage_.records.tombstones() >= replica::limits::many_tombstones;
-  if (before.is_frozen || takes_more || (has_other_terms && may_purge)) {
-    for (auto& state : std::views::values(peers_)) state.backoff.reset();
+      local_state.has_room || tombstones_to_purge(storage_) >= replica::limits::many_tombstones;
+  const bool begins_anew = before.is_frozen || takes_more || (has_other_terms && may_purge);
+  for (auto& state : std::views::values(peers_)) {
+    const bool had_obstacle = state.backoff.obstacle() != Obstacle::none;
+    if (begins_anew) state.backoff.reset();
+    if (had_obstacle && (begins_anew || local_state.horizon != before.horizon))
+      state.backoff.retry();
   }
   proofs_.on_terms_changed();
   reconcile::Effects effects;
@@ -301,8 +311,9 @@ void Sessions::perform(reconcile::Effects effects) {
 
 void Sessions::perform(reconcile::Send&& send) {
   charge(send.peer, send.message);
-  const auto* const probe = std::get_if<reconcile::Probe>(&send.message);
+  auto* const probe = std::get_if<reconcile::Probe>(&send.message);
   if (probe != nullptr) {
+    probe->is_retry = state_of(send.peer).backoff.is_retrying();
     proofs_.on_probe(send.peer, CoverageProofs::Role::initiator, *probe);
   }
   out_.at_once(SendFrame{send.peer, {clock_.hlc(), StreamBody{std::move(send.message)}}});
@@ -374,6 +385,9 @@ void Sessions::perform(reconcile::Merge&& merge) {
         if (admission_of(storage_.disk).full_repairs || bytes_of_each <= delete_bytes_max)
           peers_[peer].backoff.on_spent(in_vain * bytes_of_each, clock_.instant());
         if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
+        auto& causes = peers_[peer].causes;
+        causes.too_early = std::max(causes.too_early, merged.too_early);
+        causes.is_locked_out |= merged.is_locked_out;
         peers_[peer].incomplete.keys.add(merged.incomplete);
         const auto taken = merged.taken;
         if (has_backlog && taken > 0 && merged.refused == 0) backlog_moved_at_ = clock_.uptime();

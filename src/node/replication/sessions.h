@@ -36,8 +36,8 @@ class Sessions {
   // The peer's frontier for each member of our roster.
   void on_frontier(core::NodeId peer, std::span<const core::Cut> frontier);
   void on_heard(core::NodeId peer) { reconcile_.on_heard(peer); }
-  // Ends the backoff towards peers that report more room. Call it regularly.
-  void watch_disks(const membership::Membership& members);
+  // Ends the backoff towards a peer if its cause has ended, here or there. Call it regularly.
+  void watch_obstacles(const membership::Membership& members);
   void on_link_up(core::NodeId peer, bool continues);
   void on_frames_dropped(core::NodeId peer);
   void on_link_moved(const LinkMoved& event) {
@@ -79,6 +79,7 @@ class Sessions {
  private:
   const PeerRepair& state_of(core::NodeId peer) const;
   void reset_backoff(core::NodeId peer);
+  bool has_one_ended(const PeerRepair::Causes& causes) const;
   // Repairs are allowed only between members of the roster in force.
   bool may_meet(core::NodeId peer) const;
   RepairFacts facts_of(core::NodeId peer) const;
@@ -127,6 +128,7 @@ class Sessions {
   core::NodeId asked_if_current_;  // The last peer, so that all are asked in turn.
   reconcile::Reconcile reconcile_;
   std::map<core::NodeId, PeerRepair> peers_;
+  core::BySpace max_ttls_{};  // MaxTtl::versions() at the last watch_obstacles().
   std::optional<core::Instant> logged_backoff_at_;
   pacing::AutoRate rate_;
   bool is_slow_ = false;

@@ -18,7 +18,7 @@ struct LocalState {
   bool is_current = false;  // Holds all records at or below the horizon (stability/rules.h).
   bool is_large = false;    // The cluster has ten members or more.
   // Rounded down to a power of two, so that it rarely changes. Zero if they are few, or the disk is
-  // not full.
+  // not full. Expired data counts, too, by its size.
   std::uint64_t tombstones_on_full_disk = 0;
   // Counts the purges that have begun later than their horizon. They end all repairs, as a new
   // horizon does: a deleted value may still be on its way.

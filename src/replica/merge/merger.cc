@@ -186,6 +186,7 @@ Merger::Merged Merger::sift(std::vector<ports::KeyedRecord>& records) {
     }
     if (clock_.observe(head.made().hlc)) return false;
     ++counters.future_records;
+    merged.too_early = std::max(merged.too_early, head.made().hlc);
     merged.incomplete.add(collection_of(record));
     return true;
   });
@@ -250,6 +251,7 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
     return;
   }
   if (!may_take(work, incoming, stored)) {
+    work.merged.is_locked_out |= storage_.isolated_keys.contains(of_users);
     if (work.terms || !is_obsolete(incoming, stored, storage_.stability.horizon()))
       ++work.merged.refused;
   } else if (core::space_of(incoming.key) == core::siblings) {

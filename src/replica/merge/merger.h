@@ -45,6 +45,8 @@ class Merger {
     // The keys of records that the horizon has passed, and to which a record has lost. They are in
     // no tree, so its sender may never ask for them.
     std::set<core::Bytes> passed_winners{};
+    core::Hlc too_early{};       // Some refused records are acceptable from this time on.
+    bool is_locked_out = false;  // Some have met Storage::isolated_keys.
   };
   // Called when the store holds each record that was not refused, or a newer version of its key.
   using OnMerged = std::move_only_function<void(Merged)>;

@@ -123,6 +123,7 @@ class Storage {
   // Grants a repair room for a record of `bytes` that has_room_for() denies, against the space that
   // tombstones and expired values will free. Their purge needs the records that this node lacks.
   bool borrow_room(std::size_t bytes);
+  std::uint64_t bytes_to_purge() const;
   // `bytes` is the memory that client buffers use now. The caches shrink to make room for it.
   void on_clients_hold(std::size_t bytes);
   // A call has needed `bytes` for its elements. The caches make room for more such calls.
@@ -146,7 +147,6 @@ class Storage {
   std::set<core::Bytes, std::less<>> isolated_keys;
 
  private:
-  std::uint64_t bytes_to_purge() const;
   void fetch(std::vector<core::Bytes> keys, ports::Want want);
   // Reads a key again that a listing or read() has found corrupt.
   void look_again(const core::Bytes& key);

@@ -197,6 +197,62 @@ TEST_CASE("deletes let full disks take the last records that their purge needs")
   CHECK(answer(pair.a.get("of b")) == "v");
 }
 
+TEST_CASE("a full disk takes the backlog that keeps it from purging expired values") {
+  FakePair pair;
+  pair.start();
+  const auto key = core::encode_key("cached");
+  pair.a.call({key}, true, [&](RecordAccess& records) {
+    records.put(key, core::Bytes(200'000, 'v'), records.now_ms() + 5'000);
+    return core::Bytes{};
+  });
+  pair.pass(3s);
+  pair.b.deliver(LocalAdmin{pair.b.make_reply_to(900), LocalAdmin::Act::freeze});
+  for (int i = 0; i < 600; ++i) pair.a.set(std::to_string(i), "v");
+  pair.b.deliver(DiskMeasured{
+      .free_bytes = 9'000'000, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
+  pair.pass(10s);
+  pair.b.deliver(LocalAdmin{pair.b.make_reply_to(901), LocalAdmin::Act::thaw});
+  pair.pass(60s);
+  CHECK(pair.b.node.status(pair.b.now).live_records[0] == 600);
+  CHECK_FALSE(pair.b.store.records.contains(key));
+}
+
+TEST_CASE("after a long backoff, a repair starts as soon as the refused records fit") {
+  FakePair pair;
+  pair.start();
+  const auto measure = [&](std::uint64_t free_bytes) {
+    pair.b.deliver(DiskMeasured{
+        .free_bytes = free_bytes, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
+  };
+  measure(4'000'000);
+  for (int i = 0; i < 100; ++i) pair.a.set(std::to_string(i), std::string(4'000, 'v'));
+  pair.pass(5min);
+  REQUIRE(pair.b.node.status(pair.b.now).live_records[0] == 0);
+  measure(15'000'000);  // Still tight.
+  pair.pass(30s);
+  CHECK(pair.b.node.status(pair.b.now).live_records[0] == 100);
+}
+
+TEST_CASE("a missed write ends a long backoff, unless writes are missed again and again") {
+  RepairBackoff backoff;
+  core::Instant now{};
+  core::Cut cut{1};
+  const auto repair_in_vain = [&](core::Duration after, core::Hlc missed) {
+    now += after;
+    ++cut.second;
+    backoff.on_begun({.newest_missed = missed}, cut, now);
+    backoff.on_obstacle(Obstacle::no_room, now);
+    backoff.on_spent(1'000'000, now);
+  };
+  const auto fresh = [&] { return core::end_of(core::Cut{cut.second + 1}); };
+  repair_in_vain(0s, {});
+  repair_in_vain(2h, {});
+  CHECK(backoff.wait_for({}, now) > 1h);
+  CHECK(backoff.wait_for({.newest_missed = fresh()}, now) == 0s);
+  for (int i = 0; i < 6; ++i) repair_in_vain(10min, fresh());
+  CHECK(backoff.wait_for({.newest_missed = fresh()}, now) == 10min);
+}
+
 TEST_CASE("a repair pushes a few records to a tight disk, but no backlog") {
   for (const auto missed : {10U, 300U}) {
     FakePair pair;
