@@ -16,14 +16,12 @@ bool widen(Cuts& cuts, const Cuts& other) {
   return std::exchange(cuts, both) != both;
 }
 
-bool touch(const Cuts& a, const Cuts& b) { return a.first <= b.end && b.first <= a.end; }
-
 }
 
 bool Ledger::add(const Period& period) {
   STARLING_ASSERT(period.step_seconds > 1);
   if (!periods.empty() && periods.back().step_seconds == period.step_seconds &&
-      touch(periods.back().cuts, period.cuts)) {
+      periods.back().cuts.touches(period.cuts)) {
     return widen(periods.back().cuts, period.cuts);
   }
   periods.push_back(period);
@@ -38,7 +36,7 @@ bool Ledger::add(const Period& period) {
 bool Ledger::add(const Gap& gap) {
   if (gap.cuts.first >= gap.cuts.end) return false;
   for (auto& [writer, cuts] : gaps) {
-    if (writer == gap.writer && touch(cuts, gap.cuts)) return widen(cuts, gap.cuts);
+    if (writer == gap.writer && cuts.touches(gap.cuts)) return widen(cuts, gap.cuts);
     if (!writer && cuts.first <= gap.cuts.first && gap.cuts.end <= cuts.end) return false;
   }
   gaps.push_back(gap);
@@ -89,32 +87,35 @@ const Gap* Ledger::gap_at(core::Cut cut, const std::vector<core::NodeId>& writer
   return found == gaps.end() ? nullptr : &*found;
 }
 
-// Numbers of 8 bytes: six fields, the lengths of the four lists, and their entries.
+// Numbers of 8 bytes: six fields, the lengths of the five lists, and their entries.
 core::Bytes Ledger::encode() const {
   core::Bytes bytes;
   const auto put = [&](auto... numbers) { (core::append_little_endian(bytes, numbers, 8), ...); };
   put(begun.second, void_up_to.value, excluded, readmitted, readmitted_at.second, purged.value,
-      periods.size(), gaps.size(), points.size(), heard.size());
+      periods.size(), gaps.size(), outages.size(), points.size(), heard.size());
   for (const auto& [cuts, step] : periods) put(cuts.first.second, cuts.end.second, step);
   for (const auto& [writer, cuts] : gaps) put(writer.value, cuts.first.second, cuts.end.second);
+  for (const auto& [cuts, running] : outages)
+    put(cuts.first.second, cuts.end.second, running.second);
   for (const auto point : points) put(point.second);
   for (const auto& [reading, writer] : heard) put(reading.value, writer.value);
   return bytes;
 }
 
 Ledger Ledger::decode(core::BytesView bytes) {
-  if (bytes.size() < 10 * 8) return {};
+  if (bytes.size() < 11 * 8) return {};
   const auto next = [&] { return core::little_endian_at(std::exchange(bytes, bytes.substr(8))); };
   Ledger ledger{{next()}, {next()}, next()};
   ledger.readmitted = next();
   ledger.readmitted_at = {next()};
   ledger.purged = {next()};
-  auto [periods, gaps, points, heard] = std::array{next(), next(), next(), next()};
-  if (std::max({periods, gaps, points, heard}) > bytes.size() ||
-      bytes.size() != 8 * (3 * (periods + gaps) + points + 2 * heard))
+  auto [periods, gaps, outages, points, heard] = std::array{next(), next(), next(), next(), next()};
+  if (std::max({periods, gaps, outages, points, heard}) > bytes.size() ||
+      bytes.size() != 8 * (3 * (periods + gaps + outages) + points + 2 * heard))
     return {};
   while (periods-- > 0) ledger.periods.push_back({{{next()}, {next()}}, next()});
   while (gaps-- > 0) ledger.gaps.push_back({{next()}, {{next()}, {next()}}});
+  while (outages-- > 0) ledger.outages.push_back({{{next()}, {next()}}, {next()}});
   while (points-- > 0) ledger.points.push_back({next()});
   while (heard-- > 0) ledger.heard.push_back({{next()}, {next()}});
   return ledger;

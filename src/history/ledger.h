@@ -23,6 +23,7 @@ struct Cuts {
   bool has_multiple_of(std::uint64_t seconds) const {
     return (first.second + seconds - 1) / seconds * seconds < end.second;
   }
+  bool touches(const Cuts& other) const { return first <= other.end && other.first <= end; }
   friend bool operator==(const Cuts&, const Cuts&) = default;
 };
 
@@ -38,6 +39,12 @@ struct Gap {
   Cuts cuts;
 };
 
+// This node was offline, so its own writes may have replaced versions that it never received.
+struct Outage {
+  Cuts cuts;
+  core::Cut running_from;  // Before this cut, it was stopped or suspended.
+};
+
 // The first cut of each family that can be read.
 using Reach = std::array<core::Cut, ports::families>;
 
@@ -47,8 +54,9 @@ struct Ledger {
   core::Cut begun = never;  // Earlier cuts lack rows. `never`: rows are being left out.
   core::Hlc void_up_to{};  // Rows that end up to here may name records that this node has given up.
   std::uint64_t excluded = 0;     // A bit for each database that leaves no rows.
-  std::vector<Period> periods{};  // Oldest first, and so are the gaps.
+  std::vector<Period> periods{};  // Oldest first, and so are gaps and outages.
   std::vector<Gap> gaps{};
+  std::vector<Outage> outages{};
   std::vector<core::Cut> points{};  // The restore points of which this node has heard in time.
   // For each writer, the reading up to which its gaps are noted. Origin zero: all other writers.
   std::vector<core::Stamp> heard{};

@@ -30,8 +30,7 @@ inline constexpr std::uint64_t quiet_ms = 60'000;
 // Beyond these numbers the oldest entries are merged, so the ledger claims less than is true.
 inline constexpr std::size_t periods_max = 32;
 inline constexpr std::size_t gaps_max = 64;
-// Ledger::heard is saved this often, with other changes. After a crash, gaps begin that much
-// earlier.
+// Ledger::heard is saved this often, with other changes. It bounds the gaps of idle writers.
 inline constexpr std::uint64_t heard_saved_ms = 10'000;
 // Twice the number that one node creates: both sides of a partition may have done so.
 inline constexpr std::size_t points_max = 32;

@@ -45,8 +45,8 @@ class Recorder {
   // All restore points. A new one whose second has passed is ignored: its rows may be missing.
   void set_points(std::vector<core::Cut> points);
   void note_gap(const Gap& gap) { is_changed_ |= is_on() && ledger_.add(gap); }
-  // See Ledger::heard. It causes no batch of its own, unless save_ledger() is called.
-  void set_heard(std::vector<core::Stamp> heard) { ledger_.heard = std::move(heard); }
+  // For gaps, outages and Ledger::heard. A change causes no batch unless save_ledger() is called.
+  Ledger& edit_ledger() { return ledger_; }
   void save_ledger() { is_changed_ |= is_on(); }
   // This node gives up a record without a successor, so its rows no longer lead to the present.
   void begin_again();

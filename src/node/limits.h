@@ -191,6 +191,10 @@ inline constexpr auto undo_pause_max = 3s;
 inline constexpr auto undo_pause_period = 10s;
 // After each page of an undo. A person can type an interrupted one again within this time.
 inline constexpr auto undo_holds_history_for = 5min;
+// A shorter outage, such as a restart, refuses no undo unless it has left a gap.
+inline constexpr std::uint64_t outage_cuts_min = 30;
+// One for each night that the history can reach. Beyond that, the oldest two are merged.
+inline constexpr std::size_t outages_max = 32;
 
 // ---- second holders ----------------------------------------------------------------------------
 // After this time all neighbours are asked to sync a write, not only the partner.

@@ -23,7 +23,7 @@ constexpr std::array undo_outcome_names{
     "deleted",          "created",     "not_kept"};
 constexpr std::array obstacle_names{"bad_cursor",   "excluded", "future",
                                     "beyond_reach", "thinned",  "gap"};
-constexpr std::array hindrance_names{"none", "history_off", "behind", "frozen"};
+constexpr std::array hindrance_names{"none", "history_off", "was_offline", "behind", "frozen"};
 static_assert(change_names.size() == std::to_underlying(history::Change::Kind::ttl_changed) + 1);
 static_assert(undo_outcome_names.size() == std::to_underlying(history::Outcome::not_kept) + 1);
 static_assert(obstacle_names.size() == std::to_underlying(history::Obstacle::Kind::gap) + 1);

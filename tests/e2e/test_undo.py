@@ -397,18 +397,33 @@ def five():
             send(a, ["SET price 1"])
             since = moment(a)
             send(a, ["SET price 2"])
-            line = f"undo price --since {since} --by {a.name}"
+            line = f"undo price --since {since} --until {moment(a)} --by {a.name}"
             contains(run(a, line + " --dry-run"), f"{e.name} has been away")
             restart(a)  # Now only a repair can bring the key.
             e.start().wait_ready()
             wait_until(lambda: e.redis("GET", "price"), 60, "the repair")
             refused = run(e, line + " --yes", 2)
             contains(refused, "did not receive every write", "nearest kept")
-            contains(run(e, f"undo price --since {since} --by {e.name} --dry-run"), "may restore outdated values")
             contains(follow(e, refused, "or", 1), "not kept: price")
             equal(e.redis("GET", "price"), b"2")
             run(a, line + " --yes")
             equal(a.redis("GET", "price"), b"1")
+        with checks.case("a host that made its mistake offline sends the operator to one that has the newer value"):
+            cluster.wait_equal()
+            cluster.partition([e.name], [node.name for node in (a, b, c, d)])
+            send(a, ["SET price 3", "WAIT 3 0"])
+            restart(a)  # The write never reaches e, not even by a repair.
+            since = moment(*nodes)
+            send(e, ["DEL price"])
+            line = f"undo price --since {since} --until {moment(*nodes)} --by {e.name}"
+            wait_until(lambda: e.cli(*line.split(), "--dry-run").returncode == 2, 90, "the outage is noted", interval=1)
+            cluster.heal()
+            cluster.wait_equal()
+            refused = run(e, line + " --yes", 2)
+            contains(refused, "was offline")
+            contains(follow(e, refused, "or"), "would come back")
+            follow(b, run(b, printed(refused, "try")[0].removeprefix("starling")))
+            equal(b.redis("GET", "price"), b"3")
         with checks.case("a name that two members have is refused, and their ids work"):
             restart(e, name=d.name)
             line = f"history --by {d.name}"

@@ -36,6 +36,11 @@ struct Cluster {
     const auto members = fleet.host(last).status()->members;
     return *std::ranges::find(members, fleet.host(other).id(), &node::MemberStatus::id);
   }
+  history::Ledger ledger_of(std::size_t host) {
+    const auto saved =
+        store::MemoryStore{*fleet.host(host).image().disk}.read_meta(ports::Meta::history);
+    return history::Ledger::decode(saved.value().value());
+  }
   bool is_purged_within(core::Duration limit) {
     fleet.write(last, 0);
     fleet.run_for(3s);
@@ -190,11 +195,40 @@ TEST_CASE_FIXTURE(Cluster, "a shop that misses a write of another shop keeps its
   fleet.run_for(2min);
   fleet.start(last);
   REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 1min));
-  const auto saved =
-      store::MemoryStore{*fleet.host(last).image().disk}.read_meta(ports::Meta::history);
-  const auto gaps = history::Ledger::decode(saved.value().value()).gaps;
+  const auto gaps = ledger_of(last).gaps;
   REQUIRE_FALSE(gaps.empty());
   for (const auto& gap : gaps) CHECK(gap.cuts.first.second + 60 >= stopped.second);
+}
+
+TEST_CASE_FIXTURE(Cluster, "a shop that crashes just after a restore point keeps that point") {
+  const core::Cut point{core::cut_of(fleet.host(last).node_time()).second + 5};
+  for (std::size_t host = 0; host < fleet.size(); ++host)
+    fleet.deliver(host, node::HistoryRules{{point}, {}});
+  fleet.run_for(11s);
+  fleet.kill(last);
+  fleet.write(1, 0);
+  fleet.run_for(2min);
+  fleet.start(last);
+  REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 1min));
+  CHECK(ledger_of(last).gap_at(point) == nullptr);
+}
+
+TEST_CASE_FIXTURE(Cluster, "a shop that loses power leaves no gap over its night on other shops") {
+  fleet.write(1, 0);
+  fleet.run_for(1min);
+  fleet.lose_power(1);
+  fleet.run_for(2min);
+  const auto night = fleet.host(last).status()->cut;
+  fleet.run_for(2min);
+  fleet.start(1);
+  fleet.run_for(2s);
+  fleet.write(1, 0);
+  fleet.run_for(1min);
+  CHECK(ledger_of(last).gap_at(night) == nullptr);
+  CHECK(ledger_of(last).outages.empty());
+  REQUIRE(ledger_of(1).outages.size() == 1);
+  CHECK(ledger_of(1).outages[0].cuts.contains(night));
+  CHECK(ledger_of(1).outages[0].cuts.end.second < night.second + 135);
 }
 
 }

@@ -128,7 +128,11 @@ void World::run_undo(Undo& undo, std::size_t host, core::Bytes cursor) {
   };
   auto query = undo.query;
   query.cursor = std::move(cursor);
-  hosts_[host]->deliver(node::LocalPast{{operator_id, on_page}, std::move(query), true});
+  // The laws go by the versions that the host has received, so they also hold after an outage.
+  hosts_[host]->deliver(node::LocalPast{.reply_to = {operator_id, on_page},
+                                        .query = std::move(query),
+                                        .writes = true,
+                                        .allows_stale = true});
 }
 
 bool World::await_undo(Undo& undo) {

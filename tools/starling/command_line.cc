@@ -972,6 +972,9 @@ class CommandLine {
     undo->add_flag("--partial", undo_.is_partial,
                    "If the history is incomplete: restore what is kept, delete nothing, and leave "
                    "numbers alone");
+    undo->add_flag(
+        "--stale", undo_.allows_stale,
+        "Run although this node was offline at the time; it may restore outdated values");
     undo->add_flag("--dry-run", undo_.is_dry_run, "Show what would be done, and change nothing");
     undo->add_flag("--yes", undo_.has_yes, "Do not ask for confirmation");
   }

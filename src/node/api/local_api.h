@@ -125,7 +125,7 @@ struct RescueChunk {
 
 struct PastPage {
   // A reason of the node itself not to answer. The last two only keep it from writing an undo.
-  enum class Hindrance : std::uint8_t { none, history_off, behind, frozen };
+  enum class Hindrance : std::uint8_t { none, history_off, was_offline, behind, frozen };
 
   Hindrance hindrance = Hindrance::none;
   // Null if there is a hindrance. Replies are copied, and a page is large.
@@ -393,6 +393,7 @@ struct LocalPast {
   // Performs the plans of an undo. The answer has those that were performed, and the cursor behind
   // them. That of the last page comes when all writes are durable.
   bool writes = false;
+  bool allows_stale = false;  // An undo runs even if this node was offline at the time.
 };
 
 // Lists or changes the rescue list: records that no current member held when this node was behind.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gossip/rumours.h"
+#include "node/limits.h"
 
 namespace starling::node {
 namespace {
@@ -20,36 +21,54 @@ void GapTracker::Span::add(const Span& other) {
   *this = is_empty() ? other : Span{std::min(after, other.after), std::max(up_to, other.up_to)};
 }
 
-GapTracker::GapTracker(replica::Storage& storage, const replica::Clock& clock, const Links& links)
-    : storage_{storage}, clock_{clock}, links_{links} {
-  for (const auto& [reading, id] : recorder_.ledger().heard) {
+GapTracker::GapTracker(replica::Storage& storage, const replica::HeardWrites& bounds,
+                       const replica::Clock& clock, const Links& links)
+    : storage_{storage}, bounds_{bounds}, clock_{clock}, links_{links} {
+  const auto& ledger = recorder_.ledger();
+  for (const auto& [reading, id] : ledger.heard) {
     (id ? writers_[id].heard : heard_of_others_) = reading;
+    contact_at_ = std::max(contact_at_, core::cut_of(reading));
   }
   caught_up_ = heard_of_others_;
+  for (const auto& [id, cuts] : ledger.gaps) {
+    if (id)
+      writer_of(id).gap = {core::end_of({std::max(cuts.first, {1}).second - 1}),
+                           core::end_of(cuts.end)};
+  }
+  if (!ledger.outages.empty() && ledger.outages.back().cuts.end == history::Ledger::never)
+    contact_ = Contact::offline_in_ledger;
 }
 
 GapTracker::Writer& GapTracker::writer_of(core::NodeId id) {
   auto& writer = writers_.try_emplace(id, Writer{heard_of_others_}).first->second;
-  const auto held = std::max(core::end_of(stability_.frontier_of(id).value_or(core::Cut{})),
-                             stability_.proven_completeness());
+  const auto held = std::max(bounds_.bound_of(id), stability_.proven_completeness());
   writer.heard = std::max(writer.heard, held);
   if (writer.hole.up_to <= held) writer.hole = {};
   writer.doubt.after = std::max(writer.doubt.after, held);
   return writer;
 }
 
-void GapTracker::note(core::NodeId writer, const Span& span) {
+void GapTracker::note(core::NodeId id, const Span& span, core::Hlc assumed_up_to) {
   const auto cuts = cuts_within(span);
-  if (cuts.end > recorder_.ledger().begun) recorder_.note_gap({writer, cuts});
+  if (cuts.end > recorder_.ledger().begun) recorder_.note_gap({id, cuts});
+  if (!id || span.is_empty()) return;
+  auto& writer = writers_.at(id);
+  if (writer.gap.is_empty() || cuts_within(writer.gap).end < cuts.first) {
+    writer.gap = span;
+    writer.assumed_up_to = assumed_up_to;
+  } else {
+    writer.gap.add(span);
+    writer.assumed_up_to = std::min(writer.assumed_up_to, assumed_up_to);
+  }
 }
 
 // In a large cluster, a member may have been silent for weeks without a proof of that. Writes from
 // before this node last caught up with a neighbour would probably have reached that neighbour.
-void GapTracker::add_hole(Writer& writer, core::Hlc up_to) const {
+void GapTracker::add_hole(Writer& writer, const Span& span) const {
   const auto after =
-      is_large_ && up_to > caught_up_ ? std::max(writer.heard, caught_up_) : writer.heard;
-  writer.doubt.add({writer.heard, after});
-  writer.hole.add({after, up_to});
+      is_large_ && span.up_to > caught_up_ ? std::max(span.after, caught_up_) : span.after;
+  writer.doubt.add({span.after, after});
+  writer.hole.add({after, span.up_to});
 }
 
 // A link never skips the last version before a full hour.
@@ -67,10 +86,12 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   const auto newest = std::min(gossip::newest_of(message), limit);
   const auto follows = std::min(message.follows, newest);
   // The first message after a crash may follow the start, not a write. A forwarded message does not
-  // show whether it is the first.
-  const bool may_be_first =
-      message.route == gossip::Route::own ? message.first_sequence == 1 : follows <= caught_up_;
-  may_be_first ? writer.doubt.add({writer.heard, follows}) : add_hole(writer, follows);
+  // show whether it is the first, but a neighbour would have had the writes before `caught_up_`.
+  auto may_be_start = std::min(follows, caught_up_);
+  if (message.route == gossip::Route::own)
+    may_be_start = message.first_sequence == 1 ? follows : core::Hlc{};
+  writer.doubt.add({writer.heard, may_be_start});
+  add_hole(writer, {std::max(writer.heard, may_be_start), follows});
   // A later message may have overtaken this one on another path.
   const auto certain = writer.doubt.is_empty() ? writer.heard : writer.doubt.after;
   if (message.thinned && newest > certain) {
@@ -85,7 +106,7 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
     return core::space_of(one.key) == core::documents;
   };
   if (!writer.hole.is_empty() && !std::ranges::all_of(*message.records, is_document))
-    note(id, {writer.hole.after, newest});
+    note(id, {writer.hole.after, newest}, follows);
   return news;
 }
 
@@ -96,6 +117,30 @@ void GapTracker::on_refused(core::NodeId id, const Span& span) {
   // The last refused write may lose before repair can bring it, so its own cut is in the gap, too.
   note(id,
        {span.after, std::max(writer.heard, core::end_of({core::cut_of(span.up_to).second + 1}))});
+}
+
+// A repair or another member has overtaken these rumours, and the gap began for lack of them.
+void GapTracker::on_merged(core::NodeId id, const Span& span, bool is_first) {
+  const auto found = writers_.find(id);
+  if (found == writers_.end()) return;
+  auto& writer = found->second;
+  const bool fills_start =
+      span.after <= writer.gap.after || (is_first && span.after <= writer.assumed_up_to);
+  if (writer.gap.is_empty() || !fills_start || span.up_to <= writer.gap.after) return;
+
+  writer.doubt.add({writer.gap.after, span.after});
+  if (writer.hole.after >= writer.gap.after)
+    writer.hole.after = std::max(writer.hole.after, span.up_to);
+  const auto former = cuts_within(writer.gap).first;
+  writer.gap.after = span.up_to;
+  const history::Cuts filled{former, cuts_within(writer.gap).first};
+  auto& gaps = recorder_.edit_ledger().gaps;
+  for (auto& gap : gaps) {
+    if (gap.writer != id || !filled.contains(gap.cuts.first)) continue;
+    gap.cuts.first = filled.end;
+    recorder_.save_ledger();
+  }
+  std::erase_if(gaps, [](const history::Gap& gap) { return gap.cuts.first >= gap.cuts.end; });
 }
 
 void GapTracker::on_repaired(std::span<const ports::KeyedRecord> records) {
@@ -116,7 +161,7 @@ void GapTracker::on_missed(const core::Stamp& write, core::Hlc replaced_at) {
   if (stability_.membership_history().find(write.origin) == nullptr) return;
   auto& writer = writer_of(write.origin);
   if (write.hlc > writer.heard) {
-    add_hole(writer, write.hlc);
+    add_hole(writer, {writer.heard, write.hlc});
     writer.heard = write.hlc;
   } else if (!writer.hole.contains(write.hlc)) {
     if (!writer.doubt.contains(write.hlc)) return;
@@ -125,7 +170,8 @@ void GapTracker::on_missed(const core::Stamp& write, core::Hlc replaced_at) {
   // The write may have replaced others from the span just before the hole.
   if (!is_large_ && writer.doubt.contains(writer.hole.after))
     writer.hole.add(std::exchange(writer.doubt, {}));
-  note(write.origin, {writer.hole.after, std::max(writer.heard, replaced_at)});
+  note(write.origin, {writer.hole.after, std::max(writer.heard, replaced_at)},
+       {write.hlc.value - 1});
 }
 
 std::vector<core::Stamp> GapTracker::review(bool is_large) {
@@ -150,6 +196,21 @@ std::vector<core::Stamp> GapTracker::review(bool is_large) {
   return heard;
 }
 
+// A restore point that this node has in full must not fall into the gap after a crash.
+void GapTracker::set_heard(std::vector<core::Stamp> heard) {
+  const auto before = std::exchange(recorder_.edit_ledger().heard, heard);
+  for (const auto& [reading, id] : heard) {
+    const auto former = std::ranges::find(before, id, &core::Stamp::origin);
+    const auto after = former == before.end() ? core::Hlc{} : former->hlc;
+    if (has_point_in(cuts_within({after, {reading.value + 1}}))) recorder_.save_ledger();
+  }
+}
+
+bool GapTracker::has_point_in(const history::Cuts& cuts) const {
+  return std::ranges::any_of(recorder_.ledger().points,
+                             [&](core::Cut point) { return cuts.contains(point); });
+}
+
 std::optional<history::Gap> GapTracker::open_gap() const {
   const bool is_cut_off = stability_.member_count() > 2 && std::ranges::empty(links_.up());
   if (!is_cut_off && stability_.is_current()) return std::nullopt;
@@ -158,6 +219,54 @@ std::optional<history::Gap> GapTracker::open_gap() const {
     for (const auto& [id, writer] : writers_) heard = std::max(heard, writer.heard);
   }
   return history::Gap{{}, cuts_within({heard, core::end_of(history::Ledger::never)})};
+}
+
+// ---- outages ------------------------------------------------------------------------------------
+
+void GapTracker::on_contact(std::optional<core::Cut> contact) {
+  const auto now = core::cut_of(clock_.hlc());
+  const bool is_alone = stability_.member_count() < 2;
+  // After a suspend, the links seem to be up.
+  if (std::exchange(running_at_, now).second + limits::outage_cuts_min < now.second) {
+    running_from_ = now;
+    contact.reset();
+  }
+  contact_at_ = is_alone ? now : std::min(std::max(contact_at_, recorder_.ledger().begun), now);
+  if (contact_ == Contact::online && !contact) contact_ = Contact::offline;
+  if (contact_ == Contact::offline && !is_alone) note_outage(now);
+  if (!is_alone && contact <= contact_at_) return;
+
+  contact_at_ = std::max(contact_at_, contact.value_or(now));
+  if (std::exchange(contact_, Contact::online) != Contact::offline_in_ledger) return;
+  recorder_.edit_ledger().outages.back().cuts.end = now;
+  recorder_.save_ledger();
+}
+
+void GapTracker::note_outage(core::Cut now) {
+  auto& ledger = recorder_.edit_ledger();
+  const core::Cut first{contact_at_.second + 1};
+  const auto is_within = [&](const history::Gap& gap) { return gap.cuts.end > first; };
+  if (now.second < first.second + limits::outage_cuts_min &&
+      std::ranges::none_of(ledger.gaps, is_within))
+    return;
+  contact_ = Contact::offline_in_ledger;
+  auto& outages = ledger.outages;
+  outages.push_back({{first, history::Ledger::never}, std::max(first, running_from_)});
+  if (outages.size() > limits::outages_max) {
+    outages[0].cuts.end = outages[1].cuts.end;
+    outages.erase(outages.begin() + 1);
+  }
+  recorder_.save_ledger();
+}
+
+// Other members may have been cut off together with this node, except in a pair. Without `by`, the
+// missed writes after `since` are selected, too.
+bool GapTracker::was_offline_for(const history::Selection& selection) const {
+  return (stability_.member_count() > 2 || selection.has(storage_.options.id)) &&
+         std::ranges::any_of(recorder_.ledger().outages, [&](const history::Outage& outage) {
+           return selection.until >= outage.running_from && selection.since < outage.cuts.end &&
+                  (!selection.by.empty() || selection.since >= outage.cuts.first);
+         });
 }
 
 }

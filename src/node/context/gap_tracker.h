@@ -8,7 +8,7 @@
 //
 // Repair fills a hole only with the versions that have not been replaced by then. So the gap lasts
 // beyond the hole. Report records before they are merged: then the gap is stored no later than
-// they.
+// they. This also notes the outages of the node itself: README.md of node/, "Gaps of the history".
 
 #include <map>
 #include <optional>
@@ -16,8 +16,10 @@
 #include <vector>
 
 #include "gossip/messages.h"
+#include "history/query.h"
 #include "history/recorder.h"
 #include "node/context/links.h"
+#include "replica/state/heard_writes.h"
 #include "replica/state/storage.h"
 
 namespace starling::node {
@@ -25,7 +27,8 @@ namespace starling::node {
 class GapTracker {
  public:
   // All outlive this.
-  GapTracker(replica::Storage& storage, const replica::Clock& clock, const Links& links);
+  GapTracker(replica::Storage& storage, const replica::HeardWrites& bounds,
+             const replica::Clock& clock, const Links& links);
 
   // The writes of one member after one reading, up to another.
   struct Span {
@@ -40,10 +43,24 @@ class GapTracker {
   // Returns the span of the message's records. `writer` is zero for gossip::Route::repair.
   Span on_rumours(core::NodeId writer, const gossip::Rumours& message);
   void on_refused(core::NodeId writer, const Span& span);
+  // Rumours have brought every version of the span, and all are merged. `is_first`: they are the
+  // first of the writer's process, so the span may follow its start instead of a write.
+  void on_merged(core::NodeId writer, const Span& span, bool is_first);
   void on_repaired(std::span<const ports::KeyedRecord> records);
   // Follows the frontiers of all members. Returns history::Ledger::heard, which is true once the
   // records reported so far are merged.
   std::vector<core::Stamp> review(bool is_large);
+  // Takes a result of review().
+  void set_heard(std::vector<core::Stamp> heard);
+  // Whether a restore point lies among these cuts.
+  bool has_point_in(const history::Cuts& cuts) const;
+
+  // Call it at each cut. `contact`: the last cut at which this node has covered a neighbour that
+  // leads to the rest of the cluster. None: it is cut off.
+  void on_contact(std::optional<core::Cut> contact);
+  // Whether selected writes may have replaced versions that this node missed in an outage, and
+  // that an undo would have to restore.
+  bool was_offline_for(const history::Selection& selection) const;
 
   // The gap of a node that is behind, or cut off from several members and linked to none. It is not
   // stored, because the missing rumours may still come.
@@ -53,16 +70,20 @@ class GapTracker {
   struct Writer {
     core::Hlc heard{};  // Each version up to here has arrived, or lies in a gap or in `doubt`.
     Span hole{};
-    Span doubt{};  // Probably without writes. It becomes a hole if repair brings one.
+    Span doubt{};               // Probably without writes. It becomes a hole if repair brings one.
+    Span gap{};                 // The latest one.
+    core::Hlc assumed_up_to{};  // Up to here, `gap` has no write that is known to be missed.
   };
 
   Writer& writer_of(core::NodeId id);
-  void add_hole(Writer& writer, core::Hlc up_to) const;
+  void add_hole(Writer& writer, const Span& span) const;
   void on_missed(const core::Stamp& write, core::Hlc replaced_at);
-  void note(core::NodeId writer, const Span& span);
+  void note(core::NodeId writer, const Span& span, core::Hlc assumed_up_to = {});
   void note_thinned(core::NodeId writer, const Span& span);
+  void note_outage(core::Cut now);
 
   replica::Storage& storage_;
+  const replica::HeardWrites& bounds_;
   const replica::Clock& clock_;
   const Links& links_;
   history::Recorder& recorder_ = storage_.records.recorder();
@@ -71,6 +92,13 @@ class GapTracker {
   core::Hlc heard_of_others_;  // At the start, for the writers that the ledger does not name.
   core::Hlc caught_up_;        // The highest frontier of another member.
   bool is_large_ = false;
+
+  // An outage goes into the ledger only if it is long or has a gap. It has no end while it lasts.
+  enum class Contact : std::uint8_t { online, offline, offline_in_ledger };
+  Contact contact_ = Contact::offline;
+  core::Cut contact_at_;
+  core::Cut running_from_;  // The last start or resume.
+  core::Cut running_at_;    // The last call of on_contact().
 };
 
 }

@@ -93,7 +93,7 @@ struct Shared {
   KeyChanges key_changes{replica, clock};
   Outgoing out{replica.storage.outbox};
   Links links{out};
-  GapTracker gaps{replica.storage, clock, links};
+  GapTracker gaps{replica.storage, replica.writer.heard(), clock, links};
   std::vector<history::Erasure> erasures;
 
  private:

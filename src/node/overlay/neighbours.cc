@@ -202,6 +202,14 @@ bool Neighbours::is_gone(core::NodeId id) const {
   return member != nullptr && member->is_gone();
 }
 
+bool Neighbours::is_in_majority() const {
+  const auto is_alive = [this](core::NodeId id) {
+    return id == shared_.options.id || (members_.members().find(id) != nullptr && !is_gone(id));
+  };
+  return roster_ != nullptr &&
+         std::cmp_greater(2 * std::ranges::count_if(roster_->ids(), is_alive), roster_->size());
+}
+
 bool Neighbours::is_distant(core::NodeId id) const {
   if (id == shared_.options.id || !is_member(id) || links_.is_up(id)) return false;
   if (is_large_ || !dialled_.contains(id)) return true;

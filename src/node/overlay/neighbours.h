@@ -85,6 +85,8 @@ class Neighbours {
   // At most half of the members are alive, and this node has the lowest id of them. Spokes do not
   // count. When a cluster splits, this is true for one node of each part without a majority.
   bool is_first_of_minority() const;
+  // More than half of all members are alive.
+  bool is_in_majority() const;
   // Whether the link to this neighbour leads to the rest of the cluster, not only into a site.
   bool leads_out(core::NodeId peer) const;
   // When the link to this peer began. A link that has paused is the same link.

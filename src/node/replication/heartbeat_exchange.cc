@@ -88,7 +88,11 @@ void HeartbeatExchange::collect_roots() {
   ask_for_roots(sent_cut_);
   send_frontiers(sent_cut_);
   exchange_frontiers(sent_cut_);
-  if (frontier_gossip_.is_surveyed(sent_cut_) && sent_cut_.second % 2 == 0) send_frontiers_to_all();
+  // A gap that begins later then spares the point. The second round passes a hub.
+  const bool follows_point = shared_.gaps.has_point_in({{sent_cut_.second - 2}, sent_cut_});
+  if (follows_point && !neighbours_.is_large()) frontier_gossip_.on_surveyed(sent_cut_);
+  if (follows_point || (frontier_gossip_.is_surveyed(sent_cut_) && sent_cut_.second % 2 == 0))
+    send_frontiers_to_all();
 }
 
 // Cuts follow a clock that may step, so this node wakes at least once a second.

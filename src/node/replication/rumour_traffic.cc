@@ -179,6 +179,7 @@ void RumourTraffic::merge(core::NodeId writer, gossip::Rumours rumours,
                           replica::Merger::OnMerged done) {
   const replica::HeardWrites::Span span{rumours.follows, gossip::newest_of(rumours),
                                         rumours.thinned.value_or(gossip::Thinned{}).until};
+  const bool is_first = rumours.route == gossip::Route::own && rumours.first_sequence == 1;
   auto records = std::move(rumours.records).take();
   const auto early = std::erase_if(records, [&](const ports::KeyedRecord& one) {
     if (!needs_earlier_rumours(one, rumours)) return false;
@@ -186,13 +187,16 @@ void RumourTraffic::merge(core::NodeId writer, gossip::Rumours rumours,
     return chain == nullptr || !chain->reaches_back_to(one.record.head.stamp.hlc);
   });
   replica_.merger.merge_rumours(
-      std::move(records),
-      [this, writer, span, early, done = std::move(done)](replica::Merger::Merged merged) mutable {
+      std::move(records), [this, writer, span, is_first, early,
+                           done = std::move(done)](replica::Merger::Merged merged) mutable {
         auto* const chain = merged.incomplete.is_empty() ? nullptr : chain_of(writer);
         if (chain != nullptr) chain->on_refused(span.newest);
         merged.refused += early;
-        if (merged.refused == 0 && span.newest <= clock_.hlc())
+        if (merged.refused == 0 && span.newest <= clock_.hlc()) {
           replica_.writer.heard().on_span(writer, span);
+          if (span.successors <= span.follows)
+            shared_.gaps.on_merged(writer, {span.follows, span.newest}, is_first);
+        }
         done(merged);
       });
 }
@@ -392,13 +396,24 @@ std::optional<core::Instant> RumourTraffic::next_deadline() const {
   return earliest;
 }
 
-void RumourTraffic::review_gaps() {
-  auto& recorder = storage_.records.recorder();
+void RumourTraffic::review_gaps(bool is_last) {
   const auto cut = storage_.index.newest_cut();
-  if (!recorder.is_on() || !replica_.has_begun() || cut < gaps_due_at_) return;
+  if (!storage_.records.recorder().is_on() || !replica_.has_begun()) return;
+  if (std::exchange(gaps_reviewed_at_, cut) == cut && !is_last) return;
+  auto& gaps = shared_.gaps;
+  gaps.on_contact(last_contact());
   const bool is_large = neighbours_.is_large();
-  gaps_due_at_ = {cut.second + (is_large ? core::limits::cuts_kept : 1)};
-  after_arrived([&recorder, heard = shared_.gaps.review(is_large)] { recorder.set_heard(heard); });
+  if (is_large && !is_last && cut.second % core::limits::cuts_kept != 0) return;
+  after_arrived([&gaps, heard = gaps.review(is_large)] { gaps.set_heard(heard); });
+}
+
+std::optional<core::Cut> RumourTraffic::last_contact() const {
+  std::optional<core::Cut> last;
+  if (shared_.is_frozen() || !neighbours_.is_in_majority()) return last;
+  for (const auto peer : shared_.links.up()) {
+    if (neighbours_.leads_out(peer)) last = std::max(last, storage_.stability.frontier_of(peer));
+  }
+  return last;
 }
 
 void RumourTraffic::flush() {
@@ -408,14 +423,13 @@ void RumourTraffic::flush() {
 
 void RumourTraffic::on_stopping() {
   flush();
-  gaps_due_at_ = {};
-  review_gaps();
+  review_gaps(true);
   storage_.records.recorder().save_ledger();
 }
 
 void RumourTraffic::end_turn() {
   update_peers();
-  review_gaps();
+  review_gaps(false);
   forwarding_.send_tree_updates();
   if (next_push_at_ && clock_.instant() >= *next_push_at_) {
     next_push_at_.reset();

@@ -163,7 +163,9 @@ class RumourTraffic {
   }
   // Asks the peers for which a client waits to sync the rumours in flight.
   void hurry();
-  void review_gaps();
+  void review_gaps(bool is_last);
+  // See GapTracker::on_contact().
+  std::optional<core::Cut> last_contact() const;
   void push();
   // When the rumours for this link must leave. None: they need not wait.
   std::optional<core::Instant> delayed_until(core::NodeId peer, const Link& link) const;
@@ -206,7 +208,7 @@ class RumourTraffic {
   std::optional<core::Instant> next_push_at_;  // When the next run or batch is due.
   bool has_heard_awaited_ = false;             // Since the last push: a client of a peer waits.
   bool has_late_ = false;
-  core::Cut gaps_due_at_;
+  core::Cut gaps_reviewed_at_;
 };
 
 }

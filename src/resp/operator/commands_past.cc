@@ -1,7 +1,7 @@
 // STARLING PAST cursor AT ms [KEY k | PREFIX p]
 // STARLING PAST cursor SINCE ms [UNTIL ms] [BY id]… [SUMMARY] [KEY k | PREFIX p]
 // STARLING UNDO cursor SINCE ms UNTIL ms [BY id]… (KEY k | PREFIX p) [EVENCHANGED ms] [PARTIAL]
-//                      [KEEPCREATED] [POPPED] [DRYRUN] [LIST]
+//                      [KEEPCREATED] [POPPED] [STALE] [DRYRUN] [LIST]
 //
 // Each call handles one page of the history of the selected database: views/past_json.h. The cursor
 // is 0 at the start and at the end, and holds all state. Times are rounded down to whole seconds.
@@ -36,6 +36,7 @@ struct PastOptions {
   bool is_partial = false;
   bool keeps_created = false;
   bool restores_popped = false;
+  bool allows_stale = false;
   bool is_dry_run = false;
   bool lists = false;
 };
@@ -68,9 +69,12 @@ class PastOperation final : public AskingOperation {
                options.restores_popped,
                make_queue_filter(service_)},
         writes_{kind == history::Query::Kind::undo && !options.is_dry_run},
+        allows_stale_{options.allows_stale},
         lists_{options.lists} {}
 
-  void ask() override { service_.world.submit(node::LocalPast{reply_to_, query_, writes_}); }
+  void ask() override {
+    service_.world.submit(node::LocalPast{reply_to_, query_, writes_, allows_stale_});
+  }
 
   // A page that is nearly full takes one more key, which may be as large and end with any value.
   std::size_t held_bytes() const override {
@@ -96,6 +100,7 @@ class PastOperation final : public AskingOperation {
   Session& session_;
   const history::Query query_;
   const bool writes_;
+  const bool allows_stale_;
   const bool lists_;
 };
 
@@ -152,6 +157,7 @@ std::string_view read_past_options(const Request& request, PastOptions& options)
                        : is("partial")     ? &options.is_partial
                        : is("keepcreated") ? &options.keeps_created
                        : is("popped")      ? &options.restores_popped
+                       : is("stale")       ? &options.allows_stale
                        : is("dryrun")      ? &options.is_dry_run
                        : is("list")        ? &options.lists
                                            : nullptr;
@@ -174,7 +180,8 @@ std::unique_ptr<Operation> starling_past(Caller caller, Request& request, Reply&
   if (const auto wrong = read_past_options(request, options); !wrong.empty())
     return refuse(reply, wrong);
   const bool is_for_undo = options.even_changed || options.is_partial || options.keeps_created ||
-                           options.restores_popped || options.is_dry_run || options.lists;
+                           options.restores_popped || options.allows_stale || options.is_dry_run ||
+                           options.lists;
   const bool is_for_period =
       options.since || options.until || !options.by.empty() || options.is_summary;
   if (is_for_undo || (options.at ? is_for_period : !options.since))
@@ -207,7 +214,7 @@ Rows past_rows() {
        starling_past},
       {"starling|undo", -5, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
        "Takes changes back, in steps: CURSOR SINCE ms UNTIL ms [BY id] (KEY k | PREFIX p) "
-       "[EVENCHANGED ms] [PARTIAL] [KEEPCREATED] [POPPED] [DRYRUN] [LIST].",
+       "[EVENCHANGED ms] [PARTIAL] [KEEPCREATED] [POPPED] [STALE] [DRYRUN] [LIST].",
        starling_undo},
   };
 }

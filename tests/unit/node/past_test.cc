@@ -328,5 +328,59 @@ TEST_CASE_FIXTURE(Members,
   CHECK(value_at(b, down) == "(gap)");
 }
 
+TEST_CASE_FIXTURE(Members, "the rumours of a returning member close the gap of its absence") {
+  auto follows = send({}, "1");
+  b.deliver(LinkDown{{1}, "restart"});
+  b.pass(1min);
+  const auto away = last_cut(b);
+  b.pass(1min);
+  b.deliver(LinkUp{{1}, "host-1:1", "n1"});
+  const auto now = core::hlc_of(b.now.wall);
+  const auto deliver = [&](const std::string& key, core::Hlc made, gossip::Route route) {
+    const ports::KeyedRecord one{core::encode_key(key),
+                                 {{.stamp = {made, {1}}, .tombstone = true}}};
+    b.deliver(FrameReceived{
+        {1}, {now, gossip::Rumours{.records = {one}, .route = route, .follows = follows}}});
+  };
+  deliver("new", now, gossip::Route::repair);
+  REQUIRE(value_at(b, away) == "(gap)");
+  std::string expected = "1";
+  SUBCASE("after a shutdown") {}
+  SUBCASE("after a crash") { follows = {now.value - 1}; }
+  SUBCASE("but not if it had an unsent write") {
+    ++follows.value;
+    deliver("unsent", follows, gossip::Route::repair);
+    expected = "(gap)";
+  }
+  deliver("new", now, gossip::Route::own);
+  CHECK(value_at(b, away) == expected);
+}
+
+TEST_CASE_FIXTURE(Members, "a node refuses to undo what it changed during a long outage") {
+  const auto is_refused = [](FakeHost& host, history::Selection selection) {
+    host.deliver(LocalPast{host.make_reply_to(++host.tickets),
+                           {Kind::undo, core::range_of_prefix("k", 0), std::move(selection)}});
+    return page_of(host, host.tickets).page == nullptr;
+  };
+  const std::vector by_a{core::NodeId{1}};
+  const auto online = write("1");
+  pass(10s);
+  partition();
+  pass(5s);
+  const auto since = last_cut(a);
+  const auto until = write("wrong");
+  CHECK_FALSE(is_refused(a, {since, until}));
+  pass(30s);
+  CHECK(is_refused(a, {since, until}));
+  link();
+  pass(10s);
+  CHECK(is_refused(a, {since, until}));
+  CHECK(is_refused(a, {online, last_cut(a), by_a}));
+  CHECK_FALSE(is_refused(a, {online, until}));
+  CHECK_FALSE(is_refused(b, {since, until, by_a}));
+  const auto back = last_cut(a);
+  CHECK_FALSE(is_refused(a, {back, write("wrong again"), by_a}));
+}
+
 }
 }

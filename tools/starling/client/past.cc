@@ -269,6 +269,9 @@ Trouble Past::obstacle_trouble() const {
   if (kind == "frozen")
     return {"this node is frozen, so it may lack later writes of others",
             program({}) + " thaw   # or " + elsewhere};
+  if (kind == "was_offline")
+    return {"this node was offline at that time, so it would restore values that may be outdated",
+            elsewhere};
   if (kind == "behind")
     return {"this node is behind, so it may lack later writes of others", elsewhere};
   const auto writer = escaped(name_of(text_field(obstacle_, "origin_id")));

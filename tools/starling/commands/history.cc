@@ -104,20 +104,21 @@ class HistoryView {
   Outcome<Exit> show_keys() {
     if (auto waited = past_.wait_for(selection_.until_ms); !waited)
       return std::unexpected(waited.error());
-    const auto done = read("UNDO", {"DRYRUN", "PARTIAL", "LIST"}, [&](const Json& key, unsigned) {
-      auto outcome = text_field(key, "outcome");
-      if (!output_.is_plain()) std::ranges::replace(outcome, '_', ' ');
-      const auto space = space_field(key);
-      const auto type = text_field(key, "key_type");
-      const bool has_elements = collection_type(type) != nullptr;
-      const bool is_there = outcome != "deleted" && text_field(key, "outcome") != "not_kept" &&
-                            (has_elements || outcome.ends_with("created"));
-      add_row(
-          key,
-          {name_cell((space.empty() ? "" : space + " ") + key_field(key).value_or("")),
-           escaped(outcome), has_elements ? "a " + type : preview_text(part(key, "wanted")),
-           is_there && !key.contains("present") ? "exists" : preview_text(part(key, "present"))});
-    });
+    const auto done =
+        read("UNDO", {"DRYRUN", "PARTIAL", "STALE", "LIST"}, [&](const Json& key, unsigned) {
+          auto outcome = text_field(key, "outcome");
+          if (!output_.is_plain()) std::ranges::replace(outcome, '_', ' ');
+          const auto space = space_field(key);
+          const auto type = text_field(key, "key_type");
+          const bool has_elements = collection_type(type) != nullptr;
+          const bool is_there = outcome != "deleted" && text_field(key, "outcome") != "not_kept" &&
+                                (has_elements || outcome.ends_with("created"));
+          add_row(key,
+                  {name_cell((space.empty() ? "" : space + " ") + key_field(key).value_or("")),
+                   escaped(outcome), has_elements ? "a " + type : preview_text(part(key, "wanted")),
+                   is_there && !key.contains("present") ? "exists"
+                                                        : preview_text(part(key, "present"))});
+        });
     if (!done) return std::unexpected(done.error());
     finish({"KEY", "CHANGE", "WITHOUT IT", "NOW"});
     if (past_.obstacle().is_null()) return Exit::yes;
@@ -178,7 +179,7 @@ class HistoryView {
   // Asks for a dry run, and ends it at the first page that has work. False if it is refused.
   bool is_undone(const Burst& burst) {
     const auto narrow = selection_of(burst);
-    auto words = narrow.words({"DRYRUN"});
+    auto words = narrow.words({"DRYRUN", "STALE"});
     if (spares_created(burst)) words.emplace_back("KEEPCREATED");
     std::uint64_t unchanged = 0;
     const auto take = [&](const Json& page, unsigned) -> Outcome<void> {
@@ -242,7 +243,7 @@ class HistoryView {
       return {};
     };
     if (past_.wait_for(narrow.until_ms))
-      static_cast<void>(past_.read("UNDO", narrow.scope, narrow.words({"DRYRUN"}), take));
+      static_cast<void>(past_.read("UNDO", narrow.scope, narrow.words({"DRYRUN", "STALE"}), take));
     return !is_refill;
   }
 

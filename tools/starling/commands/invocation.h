@@ -234,6 +234,7 @@ struct Undo {
   ChangeFilter changes;
   bool is_even_changed = false;
   bool is_partial = false;
+  bool allows_stale = false;
   bool keeps_created = false;
   bool restores_popped = false;
   bool is_dry_run = false;

@@ -18,6 +18,8 @@ constexpr Milliseconds holders_poll{200};
 constexpr Milliseconds erasure_timeout{5'000};
 // A member looks for new documents once a second, and then reads them.
 constexpr Milliseconds document_delay{1'500};
+// By then the members have compared their data at a restore point, so a restart cannot spoil it.
+constexpr Milliseconds point_compared_after{4'000};
 constexpr std::size_t unreached_named_max = 10;
 
 // The members that follow a document.
@@ -146,6 +148,7 @@ Outcome<Exit> add_point(const Points& command, Context context) {
   while ((found = look_at_point(*client, command.name)) && found->left.count() > 0) {
     std::this_thread::sleep_for(found->left);
   }
+  if (followers->count() > 1) std::this_thread::sleep_for(point_compared_after);
   context.output.end_progress();
   if (!found) return std::unexpected(found.error());
   Json json{{"type", "point"}};

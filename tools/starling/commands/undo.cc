@@ -101,7 +101,6 @@ class UndoRun {
 
   Outcome<Exit> run() {
     warn_of_absent_members();
-    warn_of_missed_writes();
     if (command_.is_dry_run || !command_.has_yes) {
       if (auto planned = pass(true); !planned) return std::unexpected(advice(planned.error()));
       report(true, true);
@@ -154,6 +153,7 @@ class UndoRun {
     if (command_.is_partial) options.emplace_back("PARTIAL");
     if (command_.keeps_created) options.emplace_back("KEEPCREATED");
     if (command_.restores_popped) options.emplace_back("POPPED");
+    if (command_.allows_stale) options.emplace_back("STALE");
     if (is_dry) options.emplace_back("DRYRUN");
     return past_.read("UNDO", selection_.scope, selection_.words(options),
                       [&](const Json& object, unsigned) { return take(object, is_dry); });
@@ -235,13 +235,25 @@ class UndoRun {
     return past_.undo_command(selection) + (command_.is_even_changed ? " --even-changed" : "") +
            (command_.is_partial ? " --partial" : "") +
            (command_.keeps_created ? " --keep-created" : "") +
-           (command_.restores_popped ? " --popped" : "");
+           (command_.restores_popped ? " --popped" : "") +
+           (command_.allows_stale ? " --stale" : "");
+  }
+
+  // The other half of a pair was offline, too, and would refuse to undo its own changes.
+  std::string advice_after_outage() const {
+    auto own = selection_;
+    if (own.by.empty() && past_.roster().members.size() == 2) own.by = {past_.roster().self()->id};
+    return "starling" + command_for(own).substr(past_.program({}).size()) +
+           " --dry-run   # on a member that stayed connected, once this node is back\n or: " +
+           command_for(selection_) +
+           " --stale --dry-run   # restores the values that this node had";
   }
 
   // For a bound that is not kept. A longer period still has the whole mistake, so it comes first.
   Trouble advice(Trouble refused) const {
     const auto& obstacle = past_.obstacle();
     const auto at = number_field(obstacle, "at_ms");
+    if (text_field(obstacle, "kind") == "was_offline") refused.remedy = advice_after_outage();
     if (command_.is_partial || !obstacle.contains("at_ms")) return refused;
     const auto earlier = number_field(obstacle, "earlier_ms");
     const auto later = number_field(obstacle, "later_ms");
@@ -278,16 +290,6 @@ class UndoRun {
     return refused;
   }
 
-  // A node cannot always know that it has missed writes: its own mistake may have replaced them.
-  void warn_of_missed_writes() {
-    if (past_.roster().members.size() < 2 ||
-        selection_.by != std::vector{past_.roster().self()->id})
-      return;
-    output_.note(
-        "if this host was offline when it made these changes, it may restore outdated values. In "
-        "that case, run the command first on a member that stayed connected.");
-  }
-
   void warn_of_absent_members() {
     for (const auto& member : past_.roster().members) {
       if (member.is_self || !member.is_in_roster || (member.state == "alive" && !member.is_frozen))
@@ -313,7 +315,8 @@ class UndoRun {
                                                      begun_ms_,
                                                      totals_.written_until_ms,
                                                      {past_.roster().self()->id}}) +
-                                     (totals_.removes_items ? " --popped" : "");
+                                     (totals_.removes_items ? " --popped" : "") +
+                                     (command_.allows_stale ? " --stale" : "");
     if (output_.is_json()) return report_json(is_dry, is_finished, take_back);
     if (output_.is_plain()) {
       for (std::size_t at = 0; at < totals_.by_row.size(); ++at)
