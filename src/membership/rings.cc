@@ -34,7 +34,6 @@ std::vector<Rings::Choice> Rings::choose(
 std::vector<Rings::Choice> Rings::choose_in(std::size_t ring,
                                             const std::function<Fit(core::NodeId)>& fit) const {
   std::vector<Choice> chosen;
-  if (ring >= rings_.size()) return chosen;
   const auto choose_first = [&](const auto& members) {
     bool follows_gone = false;
     for (const auto id : members) {
@@ -43,8 +42,8 @@ std::vector<Rings::Choice> Rings::choose_in(std::size_t ring,
       follows_gone = found == Fit::is_gone;
     }
   };
-  choose_first(rings_[ring]);
-  choose_first(std::views::reverse(rings_[ring]));
+  choose_first(members_of(ring));
+  choose_first(std::views::reverse(members_of(ring)));
   return chosen;
 }
 

@@ -35,9 +35,14 @@ class Rings {
   // The same in one ring. Rings are numbered from 0; one that does not exist gives no choice.
   std::vector<Choice> choose_in(std::size_t ring,
                                 const std::function<Fit(core::NodeId)>& fit) const;
+  // The other members in the order of that ring, beginning after this node.
+  std::span<const core::NodeId> members_of(std::size_t ring) const {
+    if (ring >= rings_.size()) return {};
+    return rings_[ring];
+  }
 
  private:
-  std::vector<std::vector<core::NodeId>> rings_;  // Each begins with the member after this node.
+  std::vector<std::vector<core::NodeId>> rings_;
 };
 
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <ranges>
-#include <tuple>
 #include <utility>
 
 #include "core/hex.h"
@@ -18,7 +17,6 @@ using Fit = membership::Rings::Fit;
 
 // A neighbour whose link is lost is probed this long, and by then suspected if it does not answer.
 constexpr core::Duration watched_without_link = 15s;
-constexpr core::Duration between_tries_of_dead = 5s;  // At least.
 constexpr core::Duration trees_move_within = 4s;
 constexpr auto unwanted_link = "neither side has a use for the link";
 
@@ -306,7 +304,7 @@ std::set<core::NodeId> Neighbours::wanted_links() const {
   }
   for (const auto id : std::views::keys(visited_)) wanted.insert(id);
   if (giver_) wanted.insert(giver_);
-  if (bridge_) wanted.insert(bridge_);
+  if (bridge_.member) wanted.insert(bridge_.member);
   return wanted;
 }
 
@@ -448,11 +446,7 @@ void Neighbours::poll(membership::Effects& effects) {
   save_reached();
   skip_unreachable(effects);
   close_unwanted();
-  if (!is_large_) return;
-  try_dead_member();
-  look_for_hub();
-  look_for_current_member();
-  look_for_other_site();
+  if (is_large_) search();
 }
 
 // A hub cannot probe hundreds of spokes in time, and no other node may be watching them. A member
@@ -504,116 +498,6 @@ void Neighbours::close_unwanted() {
     peer.wanted_at = instant();
     shared_.out.at_once(DropLink{id, unwanted_link});
   }
-}
-
-// After a long partition each side has closed its rings. Together, the members of a side make two
-// tries a second. One link is enough: the claims travel over it.
-void Neighbours::try_dead_member() {
-  const auto members = static_cast<std::int64_t>(roster_->size());
-  const auto pause = std::max<core::Duration>(between_tries_of_dead, members * 500ms);
-  if (!next_try_) {
-    // Right after the start, no member is known to be alive yet.
-    next_try_ = instant() + limits::neighbour_timeout +
-                core::Duration{static_cast<std::int64_t>(
-                    prng_.below(static_cast<std::uint64_t>(pause.count())))};
-  }
-  if (instant() < *next_try_) return;
-  next_try_ = instant() + pause;
-  auto missing = roster_->ids();
-  std::erase_if(missing, [this](core::NodeId id) {
-    return id == shared_.options.id || role_of(id) == Role::spoke ||
-           (members_.members().find(id) != nullptr && !is_gone(id));
-  });
-  if (missing.empty()) return;
-  visited_.try_emplace(missing[prng_.below(missing.size())], instant() + limits::neighbour_timeout);
-  must_update_ = true;
-}
-
-// Only a current member may give the records from below the horizon (stability/rules.h).
-void Neighbours::look_for_current_member() {
-  const auto is_current = [this](core::NodeId id) {
-    const auto* member = members_.members().find(id);
-    return member != nullptr && !member->is_gone() && !skipped_.contains(id) &&
-           (member->condition & membership::condition::behind) == 0;
-  };
-  const bool is_behind = !shared_.replica.storage.stability.is_current();
-  if (giver_) {
-    const bool has_link = links_.is_up(giver_) || visited_.contains(giver_);
-    if (is_behind && has_link && is_current(giver_)) return;
-    giver_ = {};
-    must_update_ = true;
-  }
-  if (!is_behind || linked_.empty() || std::ranges::any_of(linked_, is_current)) return;
-  auto current = roster_->ids();
-  std::erase_if(current,
-                [&](core::NodeId id) { return !is_current(id) || role_of(id) == Role::spoke; });
-  if (current.empty()) return;
-  giver_ = current[prng_.below(current.size())];
-  visited_.insert_or_assign(giver_, instant() + limits::neighbour_timeout);
-  must_update_ = true;
-}
-
-// A slow neighbour confirms each write in the end, so writes need not be overdue without a break.
-void Neighbours::on_other_site_overdue() {
-  if (!is_large_) return;
-  constexpr auto period = limits::bridge_replaced_after;
-  if (!overdue_since_ || instant() >= *overdue_since_ + 2 * period) overdue_since_ = instant();
-  if (instant() < *overdue_since_ + period) return;
-  overdue_since_.reset();
-  for (const auto id : links_.up()) unconfirming_[id] = instant() + limits::neighbour_skipped_for;
-}
-
-// Writes that ask for two sites need a link that leaves the site, and the rings may give none.
-void Neighbours::look_for_other_site() {
-  if (shared_.options.site.empty() || is_isolated_ || instant() < bridge_due_at_) return;
-  // The links of the rings are still coming up.
-  if (shared_.clock.uptime() < limits::neighbour_timeout) return;
-  std::erase_if(unconfirming_, [this](const auto& one) {
-    return instant() >= one.second && (one.first == bridge_ || !links_.is_up(one.first));
-  });
-  const auto is_elsewhere = [this](core::NodeId id) {
-    const auto* const member = members_.members().find(id);
-    return member != nullptr && !member->is_gone() && !member->site.empty() && !is_of_site(id);
-  };
-  const auto takes_writes = [&](core::NodeId id) {
-    namespace condition = membership::condition;
-    constexpr auto refusing = condition::frozen | condition::disk_tight | condition::disk_full;
-    return is_elsewhere(id) && !unconfirming_.contains(id) &&
-           (members_.members().find(id)->condition & refusing) == 0;
-  };
-  // A link with a gap confirms nothing yet, so it cannot replace the bridge.
-  const bool has_other_link = std::ranges::any_of(peers_, [&](const auto& one) {
-    const auto& [id, peer] = one;
-    return id != bridge_ && links_.is_up(id) && (peer.ours.is_wanted || peer.theirs.is_wanted) &&
-           takes_writes(id) && !shared_.rumours.has_gap(id);
-  });
-  if (bridge_) {
-    const bool works = links_.is_up(bridge_) && takes_writes(bridge_);
-    if (works && !has_other_link) return;
-    if (!works) failed_bridges_[bridge_] = instant() + limits::neighbour_skipped_for;
-    bridge_ = {};
-    must_update_ = true;
-  }
-  if (has_other_link) return;
-
-  bridge_due_at_ = instant() + limits::neighbour_timeout;
-  std::erase_if(failed_bridges_, [this](const auto& one) { return instant() >= one.second; });
-  auto candidates = roster_->ids();
-  std::erase_if(candidates, [&](core::NodeId id) {
-    return !is_elsewhere(id) || (!links_.is_up(id) && role_of(id) == Role::spoke);
-  });
-  if (candidates.empty()) return;
-  // The last term spreads the hosts of a site over the candidates.
-  bridge_ = std::ranges::max(candidates, {}, [&](core::NodeId id) {
-    const bool is_promising = links_.is_up(id) || !failed_bridges_.contains(id);
-    return std::tuple{is_promising && takes_writes(id),
-                      links_.is_up(id),
-                      !failed_bridges_.contains(id),
-                      std::ranges::contains(reached_, id),
-                      hubs_.contains(id),
-                      id.value ^ shared_.options.id.value};
-  });
-  must_update_ = true;
 }
 
 void Neighbours::end_turn() {

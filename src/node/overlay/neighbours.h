@@ -119,6 +119,14 @@ class Neighbours {
     std::optional<core::Instant> unlinked_since{};
   };
   using Deadlines = std::map<core::NodeId, core::Instant>;
+  // A link to another site, while no other link leaves this site.
+  struct Bridge {
+    core::NodeId member;
+    core::Instant due_at{};  // When the choice is reviewed next.
+    Deadlines failed;        // Former bridges.
+    Deadlines too_slow;      // Neighbours that have not confirmed writes for two sites in time.
+    std::optional<core::Instant> overdue_since;
+  };
   using Choices = std::vector<membership::Rings::Choice>;
 
   core::Instant instant() const { return shared_.clock.instant(); }
@@ -140,11 +148,14 @@ class Neighbours {
   void skip_unreachable(membership::Effects& effects);
   void end_watches(membership::Effects& effects);
   void close_unwanted();
+  void send(core::NodeId peer, StreamBody body);
+
+  // neighbours_searches.cc
+  void search();
   void try_dead_member();
   void look_for_hub();
   void look_for_current_member();
   void look_for_other_site();
-  void send(core::NodeId peer, StreamBody body);
 
   // neighbours_hubs.cc
   void note_role(const membership::Changed& change);
@@ -156,7 +167,7 @@ class Neighbours {
   bool is_worth_dialling(core::NodeId id) const;
   core::Duration skip_time_of(core::NodeId id) const;
   void save_reached();
-  bool would_be_chosen_by(core::NodeId spoke) const;
+  std::set<core::NodeId> inherited_spokes() const;
   void suspect_unwatched(membership::Effects& effects);
 
   Shared& shared_;
@@ -181,12 +192,8 @@ class Neighbours {
   Deadlines lost_;                                 // Their link was lost: dialled.
   Deadlines watched_;                              // Probed without a link.
   Deadlines visited_;                              // Dialled for a command, or for a try.
-  core::NodeId giver_;   // A current member, while this node and all its neighbours are behind.
-  core::NodeId bridge_;  // A member at another site, while no other link leaves this site.
-  Deadlines failed_bridges_;
-  Deadlines unconfirming_;  // Neighbours that have not confirmed writes for two sites in time.
-  std::optional<core::Instant> overdue_since_;
-  core::Instant bridge_due_at_{};
+  core::NodeId giver_;  // A current member, while this node and all its neighbours are behind.
+  Bridge bridge_;
   std::optional<core::Instant> next_try_;  // When this node dials a dead member next.
   core::Instant claims_sent_at_{};
   std::map<core::NodeId, core::NodeId> claim_sources_;  // By member: the hub that brought its news.

@@ -9,7 +9,6 @@
 // In a small cluster all links that come up are kept, and roles only decide whom to dial.
 
 #include <algorithm>
-#include <chrono>
 #include <ranges>
 #include <utility>
 
@@ -27,19 +26,6 @@ Role Neighbours::role_of(core::NodeId id) const {
 
 bool Neighbours::is_remote_spoke(core::NodeId id) const {
   return role_ != Role::spoke && role_of(id) == Role::spoke;
-}
-
-bool Neighbours::is_first_of_minority() const {
-  if (roster_ == nullptr || role_ == Role::spoke) return false;
-  std::size_t alive = 1;
-  std::size_t missing = 0;
-  for (const auto id : roster_->ids()) {
-    if (id == shared_.options.id || role_of(id) == Role::spoke) continue;
-    const bool is_alive = members_.members().find(id) != nullptr && !is_gone(id);
-    if (is_alive && id < shared_.options.id) return false;
-    ++(is_alive ? alive : missing);
-  }
-  return alive <= missing;
 }
 
 bool Neighbours::seems_meshed() const {
@@ -142,24 +128,6 @@ std::vector<core::NodeId> Neighbours::missing_hubs() const {
   return missing;
 }
 
-// This node has lost a link before any host had a role, and most of its dials fail. Any member may
-// be the other hub. The rings would need minutes to try them all, so each gets a short try.
-void Neighbours::look_for_hub() {
-  constexpr std::size_t tries_per_second = 3;
-  constexpr std::chrono::seconds try_timeout{5};
-  if (role_ != Role::unknown || !hubs_.empty() || skipped_.size() <= linked_.size()) return;
-  if (std::ranges::none_of(lost_, [this](const auto& one) { return instant() < one.second; }))
-    return;
-  const auto ids = roster_->ids();
-  const auto second = static_cast<std::size_t>(shared_.clock.uptime() / std::chrono::seconds{1});
-  const auto first = shared_.options.id.value % ids.size() + second * tries_per_second;
-  for (auto place = first; place < first + tries_per_second; ++place) {
-    const auto id = ids[place % ids.size()];
-    if (id != shared_.options.id)
-      must_update_ |= visited_.try_emplace(id, instant() + try_timeout).second;
-  }
-}
-
 // One spoke for each hub that this one should have a link to, but has none.
 std::set<core::NodeId> Neighbours::choose_relays() const {
   std::set<core::NodeId> relays;
@@ -223,15 +191,21 @@ void Neighbours::save_reached() {
   storage.records.write_meta(ports::Meta::dialled, encode_meta_lines(lines));
 }
 
-// Whether choose_hubs() on that spoke takes this hub in place of one that is gone.
-bool Neighbours::would_be_chosen_by(core::NodeId spoke) const {
-  using HubFit = membership::Rings::Fit;
-  std::vector<core::NodeId> hubs{hubs_.begin(), hubs_.end()};
-  hubs.push_back(shared_.options.id);
-  const auto fit = [this](core::NodeId id) { return is_gone(id) ? HubFit::is_gone : HubFit::fits; };
-  return std::ranges::any_of(
-      membership::Rings{spoke, hubs, 1}.choose_in(0, fit),
-      [this](const auto& hub) { return hub.id == shared_.options.id && hub.follows_gone; });
+// The spokes on which choose_hubs() takes this hub in place of one that is gone. In the first ring
+// they lie beyond that hub, and before the next living one.
+std::set<core::NodeId> Neighbours::inherited_spokes() const {
+  std::set<core::NodeId> spokes;
+  const auto collect = [&](const auto& members) {
+    bool follows_gone = false;
+    for (const auto id : members) {
+      if (hubs_.contains(id) && !is_gone(id)) return;
+      follows_gone |= hubs_.contains(id);
+      if (follows_gone && role_of(id) == Role::spoke) spokes.insert(id);
+    }
+  };
+  collect(rings_.members_of(0));
+  collect(std::views::reverse(rings_.members_of(0)));
+  return spokes;
 }
 
 // A spoke may have died while its hubs were away, or with them. This hub expects those that it has
@@ -244,11 +218,10 @@ void Neighbours::suspect_unwatched(membership::Effects& effects) {
   unwatched_due_at_.reset();
   const auto others =
       std::ranges::count_if(hubs_, [this](core::NodeId id) { return !is_gone(id); });
+  const auto inherited = inherited_spokes();
   for (const auto id : members_.alive_peers()) {
     const bool is_expected = std::cmp_less(others, limits::spoke_links) ||
-                             !links_.met_at(id).empty() ||
-                             (std::cmp_less(others, hubs_.size()) && role_of(id) == Role::spoke &&
-                              would_be_chosen_by(id));
+                             !links_.met_at(id).empty() || inherited.contains(id);
     if (!links_.is_up(id) && (!is_large_ || (is_expected && role_of(id) != Role::hub)))
       watched_.emplace(id, instant());
   }
