@@ -13,16 +13,22 @@ void Discovery::hurry(core::Instant now) {
   pause_ = pause_least;
 }
 
-void Discovery::on_beacon(const membership::Address& from, bool misses_member, core::Instant now) {
-  const bool is_full = dialled_until_.size() >= places_max;
-  if (!misses_member || is_full || dialled_until_.contains(from) || links_.is_up_at(from)) return;
-  dialled_until_.emplace(from, now + dialled_for);
+void Discovery::on_beacon(const membership::Address& from, bool misses_member, std::size_t members,
+                          core::Instant now) {
+  if (dialled_.size() >= places_max || dialled_.contains(from) || links_.is_up_at(from)) return;
+  if (!misses_member && members > volunteers && prng_.below(members) >= volunteers) return;
+  dialled_.emplace(from, Place{.until = now + dialled_for, .is_voluntary = !misses_member});
   links_.look_at(from);
 }
 
+bool Discovery::is_volunteer_for(const membership::Address& address) const {
+  const auto place = dialled_.find(address);
+  return place != dialled_.end() && place->second.is_voluntary;
+}
+
 void Discovery::on_time(bool misses_member, core::Instant now) {
-  std::erase_if(dialled_until_, [&](const auto& place) {
-    if (now < place.second) return false;
+  std::erase_if(dialled_, [&](const auto& place) {
+    if (now < place.second.until) return false;
     links_.stop_looking(place.first);
     return true;
   });
@@ -36,7 +42,8 @@ void Discovery::on_time(bool misses_member, core::Instant now) {
 
 std::optional<core::Instant> Discovery::next_deadline() const {
   auto next = next_at_;
-  for (const auto& [place, until] : dialled_until_) next = std::min(next.value_or(until), until);
+  for (const auto& [address, place] : dialled_)
+    core::take_earlier(next, std::optional{place.until});
   return next;
 }
 

@@ -2,8 +2,9 @@
 // Finds members on the local network whose addresses have changed, such as all hosts of a site with
 // a new router. While this node misses a member, it sends a beacon to all hosts of its networks,
 // less and less often. A member that hears the beacon, and misses a member too, dials the address
-// from which it came. The handshake there shows who it is: a beacon proves no more than that some
-// member was at that address once.
+// from which it came. So do a few volunteers, because nobody misses a new host before its first
+// link. The handshake there shows who it is: a beacon proves no more than that some member was at
+// that address once.
 
 #include <chrono>
 #include <map>
@@ -25,6 +26,8 @@ class Discovery {
   // connections, and only to addresses where a member once was.
   static constexpr core::Duration dialled_for = std::chrono::seconds{30};
   static constexpr std::size_t places_max = 16;
+  // The expected number for one beacon, if all members hear it. In a small cluster, all volunteer.
+  static constexpr std::size_t volunteers = 9;
 
   // The references outlive this.
   Discovery(Outgoing& out, Links& links, core::Prng prng) : out_{out}, links_{links}, prng_{prng} {}
@@ -32,18 +35,26 @@ class Discovery {
   // Schedules a beacon soon: after a start, a lost link, a change of address, or a new or dead
   // member.
   void hurry(core::Instant now);
-  void on_beacon(const membership::Address& from, bool misses_member, core::Instant now);
+  void on_beacon(const membership::Address& from, bool misses_member, std::size_t members,
+                 core::Instant now);
+  // Whether this node dials the address although it missed no member.
+  bool is_volunteer_for(const membership::Address& address) const;
 
   void on_time(bool misses_member, core::Instant now);
   std::optional<core::Instant> next_deadline() const;
 
  private:
+  struct Place {
+    core::Instant until;
+    bool is_voluntary;
+  };
+
   Outgoing& out_;
   Links& links_;
   core::Prng prng_;
   core::Duration pause_ = pause_least;
   std::optional<core::Instant> next_at_;  // The next beacon. None: no member was missed lately.
-  std::map<membership::Address, core::Instant> dialled_until_;
+  std::map<membership::Address, Place> dialled_;
 };
 
 }

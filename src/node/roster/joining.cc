@@ -110,9 +110,9 @@ void Joining::on_dial_answered(const DialAnswered& answer) {
 
 void Joining::on_beacon(const BeaconReceived& beacon) {
   // The sender may know no current address, or have no other way to a hub than through this site.
-  const bool answers =
+  const bool is_searching =
       misses_member() || neighbours_.misses_neighbour() || neighbours_.acts_as_spoke();
-  discovery_.on_beacon(beacon.from, answers, clock_.instant());
+  discovery_.on_beacon(beacon.from, is_searching, roster().size(), clock_.instant());
 }
 
 void Joining::on_address_changed() {

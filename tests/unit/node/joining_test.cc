@@ -154,6 +154,16 @@ TEST_CASE("a node tells its new address under a new incarnation, and looks for m
   CHECK(std::ranges::contains(pair.b.dialled, "host-1:1"));  // Where it was met.
 }
 
+TEST_CASE("a node that misses nobody answers a beacon, which may come from a new host") {
+  FakePair pair;
+  pair.start();
+  pair.pass(5s);
+  pair.a.deliver(BeaconReceived{"new:1"});
+  CHECK(std::ranges::contains(pair.a.dialled, "new:1"));
+  pair.a.deliver(PeerRefused{"new:1", {}, LinkRefusal::forgotten, false});
+  CHECK(pair.a.node.status(pair.a.now).refused_peers.empty());
+}
+
 TEST_CASE("a node without an address of its own is shown and dialled where it was met") {
   FakeHost host{1, {}, settled_past()};
   host.start();

@@ -118,18 +118,27 @@ TEST_CASE("beacons are sent while a member is missed, less and less often") {
   CHECK_FALSE(discovery.next_deadline());
 }
 
+TEST_CASE("of a thousand members that miss nobody, only a few answer a beacon") {
+  std::size_t answers = 0;
+  for (std::uint64_t member = 0; member < 1'000; ++member) {
+    Fixture node;
+    Discovery{node.out, node.links, core::Prng{member}}.on_beacon("a:1", false, 1'000, noon);
+    if (!node.done().empty()) ++answers;
+  }
+  CHECK(answers > 0);
+  CHECK(answers < 3 * Discovery::volunteers);
+}
+
 TEST_CASE("a beacon causes a dial to the place from which it came, for a while") {
   Fixture node;
   Discovery discovery{node.out, node.links, core::Prng{1}};
-  discovery.on_beacon("a:1", false, noon);  // Nobody is missed.
-  CHECK(node.done() == "");
-  discovery.on_beacon("a:1", true, noon);
-  discovery.on_beacon("a:1", true, noon + 1s);  // Sent again.
+  discovery.on_beacon("a:1", true, 2, noon);
+  discovery.on_beacon("a:1", true, 2, noon + 1s);  // Sent again.
   CHECK(node.done() == "+a:1 ");
   node.link(2, "b:1", "b:1");
-  discovery.on_beacon("b:1", true, noon);  // That one is linked.
+  discovery.on_beacon("b:1", true, 2, noon);  // That one is linked.
   CHECK(node.done() == "");
-  for (int i = 0; i < 100; ++i) discovery.on_beacon("c:" + std::to_string(i), true, noon + 1s);
+  for (int i = 0; i < 100; ++i) discovery.on_beacon("c:" + std::to_string(i), true, 2, noon + 1s);
   node.done();
   CHECK(*discovery.next_deadline() == noon + Discovery::dialled_for);
   discovery.on_time(true, noon + Discovery::dialled_for);
