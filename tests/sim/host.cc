@@ -246,7 +246,8 @@ bool Host::join(Host& member) {
   // As app::JoinService decides.
   const bool is_return = is_up() && member.cluster() == cluster();
   if (is_return && process_->node.is_linked_to(member.key()) && member.knows(*this)) return false;
-  if (keys_.is_changing()) return false;
+  // As app::SecurePeers decides, on both sides.
+  if (keys_.is_changing() || member.keys_.is_changing()) return false;
   auto [key, welcome] = keys_.join(member.keys_, member.process_->node.encoded_roster(), wall());
   const auto& address = member.place();
   if (is_up()) {

@@ -93,7 +93,7 @@ bool World::invite(std::size_t host) {
   }
   const auto member = home();
   if (!member || !network_.is_path_open(host, *member)) return false;
-  hosts_[host]->join(*hosts_[*member]);
+  if (!hosts_[host]->join(*hosts_[*member])) return false;
   begin_first_sync(host);
   return true;
 }

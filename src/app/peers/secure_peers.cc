@@ -106,8 +106,10 @@ void SecurePeers::welcome(core::Bytes pass, core::Bytes joiner_key,
     return answer({.refusal = "the inviting node is joining a cluster itself; when that has ended, "
                               "type starling invite there again"});
   }
+  if (auto fine = check_key_stays(); !fine) return answer({.refusal = fine.error().detail});
   auto on_voucher = [this, answer = std::move(answer)](Invitations::Outcome voucher) mutable {
     if (!voucher) return answer({.refusal = voucher.error().detail});
+    if (auto fine = check_key_stays(); !fine) return answer({.refusal = fine.error().detail});
     answer(welcome_with(*std::move(voucher)));
   };
   invitations_->admit(std::move(pass), std::move(joiner_key), std::move(on_voucher));
@@ -121,6 +123,12 @@ wire::Welcome SecurePeers::welcome_with(core::Bytes voucher) const {
 }
 
 bool SecurePeers::is_joining() const { return has_joined_ || (attempt_ && attempt_->done); }
+
+core::Result<void> SecurePeers::check_key_stays() const {
+  if (!next_) return {};
+  return core::fail(core::Errc::refused,
+                    "the member is rotating its key; try again with a token or a new invitation");
+}
 
 void SecurePeers::ask_membership(identity::Invitation invitation, const wire::Hello& self,
                                  const core::Prng& prng,

@@ -124,6 +124,8 @@ class SecurePeers {
                std::move_only_function<void(wire::Welcome)> answer);
   wire::Welcome welcome_with(core::Bytes voucher) const;
   bool is_joining() const;
+  // Fails during a rotation, which would void a new voucher. Check it before and after signing.
+  core::Result<void> check_key_stays() const;
   node::PeerTrust trust_of(core::NodeId id, core::BytesView key) const;
   void answer_token(const transport::TokenClaim& claim, transport::OnWelcome answer);
   bool is_revoked(std::uint64_t token) const;

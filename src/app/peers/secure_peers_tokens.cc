@@ -108,6 +108,7 @@ std::string SecurePeers::refusal_of(const transport::TokenClaim& claim, std::uin
     return "this host was expelled: to let it return, run starling invite on a member";
   if (auto fine = check_not_revoked(token); !fine) return fine.error().detail;
   if (!admits_by_token()) return claim.is_probe ? "" : "that node has yet to join a cluster itself";
+  if (auto fine = check_key_stays(); !fine && !claim.is_probe) return fine.error().detail;
   if (roster.tokens().is(token, membership::TokenState::valid)) return "";
   return "the token " + core::to_hex(token) +
          " has not been added to the cluster: run starling token add on a member";
