@@ -29,7 +29,7 @@ node::NodeOptions Configuration::node_options(const Credentials& credentials) co
   options.invitation = invitation;
   options.key = key.hash();
   if (const auto voucher = identity::first_voucher(vouchers, key.hash())) {
-    if (voucher->kind != identity::VoucherKind::key_change) options.inviter = voucher->signer;
+    options.inviter = voucher->inviter();
     if (voucher->kind == identity::VoucherKind::token) options.invitation = voucher->token;
   }
   options.cluster_secret = secret;

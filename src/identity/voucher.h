@@ -32,6 +32,11 @@ struct VoucherTerms {
 
 struct Voucher : VoucherTerms {
   core::Bytes signer_key;  // The hash of the key that signed.
+
+  // The member that has admitted the subject. Zero for a change of key, and if self-signed.
+  core::NodeId inviter() const {
+    return kind == VoucherKind::key_change || signer_key == key ? core::NodeId{} : signer;
+  }
 };
 
 // Signer, token, expulsions and kind; the signer's public key; the signature.

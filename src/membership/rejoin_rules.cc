@@ -16,7 +16,7 @@ std::optional<stability::RemovalReason> inherited_removal(const Roster& cluster,
     if (contact == nullptr) break;
     if (cluster.tokens().is(contact->invitation, TokenState::revoked))
       return stability::RemovalReason::forgotten;
-    // A copy without the old key has no voucher.
+    // A copy without the old key has no inviter.
     id = contact->inviter ? contact->inviter : its_own.membership_history().find(id)->former;
   }
   return history.removal_reason(id);

@@ -160,6 +160,10 @@ def unlinked(a, b, *_):
     a.cluster.heal()
     await_log(b, "it says that this node was forgotten")
     equal(a.status()["roster_members"], 1)
+    c.kill()
+    shutil.copytree(b.folder / "data", wipe(d).folder / "data", ignore=shutil.ignore_patterns("node.key"))
+    await_log(d.start(), "it says that this node was forgotten")
+    assert not d.is_ready()
 
 
 def false_seed(a, b, c, d):

@@ -111,8 +111,7 @@ void Host::start() {
   node_options.key = keys_.present().key.hash();
   node_options.cluster_secret = keys_.present().secret;
   const auto voucher = identity::first_voucher(keys_.present().vouchers, node_options.key);
-  if (voucher && voucher->kind != identity::VoucherKind::key_change)
-    node_options.inviter = voucher->signer;
+  if (voucher) node_options.inviter = voucher->inviter();
   digest_key_ = merkle::DigestKey{node_options.cluster_secret};
   auto identity = app::recall_identity(store).value();
   id_ = identity.id;

@@ -108,11 +108,13 @@ core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
   node::Entry entry{.id = fresh->id(), .key = fresh->hash()};
   // Without room there, the node starts alone and needs an invitation.
   if (roster->size() < core::limits::roster_members_max) entry.roster = *roster;
-  if (old) {
-    auto made =
-        identity::make_voucher(*old, {identity::VoucherKind::new_id, stored.id, fresh->hash()});
+  // Without the old key, the new one signs. That admits nobody, but it names the former id, so that
+  // members can tell this node if they have forgotten that id.
+  if (stored.id) {
+    auto made = identity::make_voucher(old ? *old : *fresh,
+                                       {identity::VoucherKind::new_id, stored.id, fresh->hash()});
     if (!made) return std::unexpected(made.error());
-    entry.voucher = extended_chain(*made, stored.voucher);
+    entry.voucher = old ? extended_chain(*made, stored.voucher) : *made;
   }
   ports::Batch batch;
   if (is_new) {

@@ -110,7 +110,19 @@ TEST_CASE("a store that was copied without its key gets a new id, for which nobo
   fs::remove(home.folder + "/node.key");
   const auto fresh = home.recall();
   CHECK(fresh.key.id() != old.key.id());
-  CHECK(fresh.vouchers.empty());
+  for (const bool is_removed : {false, true}) {
+    const auto facts_of = [&](const identity::Voucher& voucher) {
+      CHECK(voucher.signer == old.id);
+      CHECK(voucher.inviter() == core::NodeId{});
+      return identity::VoucherFacts{.is_signer_member = voucher.signer_key == old.key.hash(),
+                                    .is_signer_listed = true,
+                                    .is_signer_removed = is_removed};
+    };
+    const auto proved =
+        identity::follow_vouchers(fresh.vouchers, fresh.key.hash(), {fresh.id}, facts_of);
+    CHECK(proved.keys.empty());
+    CHECK(proved.is_removed == is_removed);
+  }
   CHECK(home.stored().former_id.value == old.key.id().value);
 }
 
