@@ -175,6 +175,23 @@ TEST_CASE("a token is one long random word, and its id never changes") {
   }
 }
 
+TEST_CASE("a member admits nobody until its next key is in force") {
+  Host member;
+  REQUIRE(member.change(Act::offer));
+  bool is_prepared = false;
+  member.peers->rotate_key([&](const auto& rotated) { is_prepared = rotated.has_value(); });
+  REQUIRE(run_until(member.loop, [&] { return is_prepared; }));
+  CHECK(reveals_nothing(member.answer_to(host_key, proof_of(member.token))));
+  const Talker invited{member.loop, host_key, member.address,
+                       member.framed({.node = key_of(host_key).id(), .pass = "any pass"})};
+  CHECK(wire::decode_welcome(member.frame(invited, 1))->refusal.contains("rotating"));
+
+  bool is_in_force = false;
+  member.peers->use_key([&] { is_in_force = true; });
+  REQUIRE(run_until(member.loop, [&] { return is_in_force; }));
+  CHECK(member.answer_to(host_key, proof_of(member.token)).refusal.empty());
+}
+
 TEST_CASE("a valid token brings a voucher, which ends with the token") {
   Host member;
   REQUIRE(member.change(Act::offer));
