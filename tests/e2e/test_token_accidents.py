@@ -148,6 +148,10 @@ def moved_twice(a, b, c, d):
     shutil.copytree(b.folder / "data", wipe(c).folder / "data")
     await_log(c.start(), "it says that this node was forgotten")
     assert not c.is_ready()
+    c.kill()
+    shutil.copytree(b.folder / "data", wipe(d).folder / "data", ignore=shutil.ignore_patterns("node.key"))
+    await_log(d.start(), "it says that this node was forgotten")
+    assert not d.is_ready()
 
 
 def unlinked(a, b, *_):
@@ -160,10 +164,6 @@ def unlinked(a, b, *_):
     a.cluster.heal()
     await_log(b, "it says that this node was forgotten")
     equal(a.status()["roster_members"], 1)
-    c.kill()
-    shutil.copytree(b.folder / "data", wipe(d).folder / "data", ignore=shutil.ignore_patterns("node.key"))
-    await_log(d.start(), "it says that this node was forgotten")
-    assert not d.is_ready()
 
 
 def false_seed(a, b, c, d):
