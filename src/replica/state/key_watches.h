@@ -26,7 +26,8 @@ class KeyWatches {
     return made;
   }
 
-  // `record` is any record of a key, such as an element.
+  // `record` is any record of a key, such as an element. Tombstones count too: nothing else may
+  // arrive of an element that was written and removed.
   void on_write(core::BytesView record) {
     if (counts_->empty()) return;
     const auto at = counts_->find(core::key_for_users(record));

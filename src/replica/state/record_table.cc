@@ -414,7 +414,7 @@ void RecordTable::change(Entry& entry, core::Record&& after, bool is_ours) {
   const bool is_new = presence == ports::Presence::absent;
   if (is_new && core::space_of(key) == core::siblings) siblings_.add(key);
   if (key_watch_ && !key_watch_(core::key_for_users(key))) key_watch_ = nullptr;
-  if (!after.head.tombstone) client_watches_.on_write(key);
+  client_watches_.on_write(key);
   if (!missing_.empty()) missing_.erase(key);
   if (entry.use.batch == open_batch_) {
     STARLING_ASSERT(changed_[entry.use.place] == &entry);

@@ -461,6 +461,27 @@ TEST_CASE("DEL takes more shares than one call may change, and none that arrive 
   CHECK(hosts.read_both() == "hash 2 5=1 9=1");
 }
 
+TEST_CASE("WATCH sees a field of which only the tombstone is stored") {
+  Hosts hosts;
+  auto* writer = &hosts.a;
+  SUBCASE("from this host") {}
+  SUBCASE("from a peer") { writer = &hosts.b; }
+  replica::KeyWatch watch;
+  const auto look = [&] {
+    return run(hosts.a, false, [&](RecordAccess& records) {
+      watch = records.watch(k);
+      return std::to_string(records.last_change(k).hlc.value);
+    });
+  };
+  const auto before = look();
+  rows_for(*writer, [](auto& key, auto) {
+    key.put(Type::hash, {"f", "1"});
+    key.erase(Type::hash, "f");
+  });
+  hosts.pass(1s);
+  CHECK(look() != before);
+}
+
 TEST_CASE("increments that a text hides are in the journal") {
   Hosts hosts;
   hosts.partition();
