@@ -20,7 +20,7 @@ constexpr std::array all_types{Type::string, Type::hash, Type::set,
 // numbers are not zero. Then come these numbers, the generations, the writers, and `counted_to`. A
 // generation is a mask of 2 bytes and its numbers; an empty mask ends the list. With the last flag,
 // a second mask and the numbers of lists and streams stand before the generations. A key with
-// shares has `own_series` before the writers.
+// shares has `own_series` before the writers, and one with `journaled_for` has `journaled_at`.
 constexpr std::size_t numbers_max = 32;
 constexpr std::size_t sequence_numbers_max = 16;
 constexpr int sequence_bit = 16;
@@ -194,7 +194,8 @@ bool KeyMetadata::needs_sweep() const {
 
 bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
   const auto has_ended = [&](const auto& one) { return one.has_ended(horizon.ms(), horizon); };
-  return needs_sweep() || stream.waiting > 0 || (is_empty() && removable_from == core::Hlc{}) ||
+  return needs_sweep() || stream.waiting > 0 || has_two_types() ||
+         (is_empty() && removable_from == core::Hlc{}) ||
          std::ranges::any_of(counts.generations, has_ended) ||
          (removable_from != core::Hlc{} && removable_from <= horizon) ||
          (counts.expiring > 0 && counts.last_expiry_ms <= horizon.ms());
@@ -403,13 +404,15 @@ void KeyMetadata::begin_count() {
     for (const auto& one : counts.generations) end = put_generation(end, one);
     end = std::fill_n(end, mask_bytes, '\0');
     if (has_shares) end = core::put_little_endian(end, own_series);
+    if (sweep.journaled_for != Type::none)
+      end = core::put_little_endian(end, sweep.journaled_at.value);
     for (const auto& [hlc, origin] : writers) {
       end = core::put_little_endian(core::put_little_endian(end, hlc.value), origin.value);
     }
     core::put_little_endian(begin, fixed);
     return static_cast<std::size_t>(std::ranges::copy(sweep.counted_to, end).out - begin);
   };
-  const auto bytes_max = 8 * (2 + numbers_max + sequence_numbers_max + 2 * writers.size()) +
+  const auto bytes_max = 8 * (3 + numbers_max + sequence_numbers_max + 2 * writers.size()) +
                          2 * mask_bytes +
                          counts.generations.size() * (mask_bytes + sizeof(GenerationNumbers)) +
                          sweep.counted_to.size();
@@ -490,6 +493,7 @@ KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
     entry.counts.generations.push_back(generation_of(numbers));
   }
   if (entry.has_shares) entry.own_series = take();
+  if (entry.sweep.journaled_for != Type::none) entry.sweep.journaled_at = {take()};
   entry.sweep.clears_marked = (fixed >> 31 & 1) != 0;
   entry.writers.resize(fixed >> 24 & 0x7F);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};

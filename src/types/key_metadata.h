@@ -85,7 +85,8 @@ struct SweepState {
   Removal removal = Removal::none;
   bool removes_passed = false;      // The horizon has passed some of the records to remove.
   bool may_release = false;         // Entries of a stream may have to wait no longer.
-  Type journaled_for = Type::none;  // The elements that this type hides are in the journal.
+  Type journaled_for = Type::none;  // The elements that this type hides are in the journal,
+  core::Hlc journaled_at{};         // since this reading.
 
   bool is_clearing() const { return clears_up_to != core::Hlc{} || clears_marked; }
   bool has_exact_counts() const { return counting == Counting::exact; }

@@ -124,6 +124,22 @@ Violations check_metadata(std::size_t host, const Stored& stored) {
   });
 }
 
+bool may_have_two_types(const Stored& stored) {
+  const auto has_two = [](const core::Bytes&, const KeyMetadata& entry) {
+    return entry.has_two_types() || entry.sweep.is_counting() ? "perhaps" : "";
+  };
+  return !for_each_entry(0, stored, has_two).empty();
+}
+
+Violations check_withdrawn(std::size_t host, const Stored& stored) {
+  return for_each_entry(host, stored, [&](const core::Bytes& base, KeyMetadata entry) {
+    std::optional<core::RecordHead> head;
+    if (stored.records.contains(base)) head = stored.records.at(base).head;
+    entry.follow(head, stored.now_ms, {});
+    return entry.has_two_types() ? "a hidden value is not withdrawn" : "";
+  });
+}
+
 Violations check_swept(std::size_t host, const Stored& stored) {
   return for_each_entry(host, stored, [&](const core::Bytes& base, const KeyMetadata& entry) {
     if (entry.needs_sweep()) return "its sweep has not ended";

@@ -274,7 +274,10 @@ void TypeBook::on_batch(std::size_t host, std::uint64_t batch, const ports::Batc
     on_record(host, batch, change);
   }
   for (const auto& [place, record, mark] : changes.rescues) on_set_aside(host, place, record);
-  for (const auto& conflict : changes.conflicts) on_conflict(conflict);
+  for (const auto& conflict : changes.conflicts) {
+    on_conflict(conflict);
+    note_if_withdrawn(conflict, changes);
+  }
   for (const auto& name : changed) check_staying(host, keys_.at(name));
 }
 
@@ -386,6 +389,27 @@ void TypeBook::on_conflict(const ports::Kept& conflict) {
   if ((won->held & lost->amount) == 0 || !false_ones_.insert(loser).second) return;
   violations_.push_back({"journals are true", text_of(*lost) + " was seen by the delete of its key",
                          Exemption::false_delete_conflict});
+}
+
+// A host may remove a write without a command only in the batch that journals it as hidden.
+void TypeBook::note_if_withdrawn(const ports::Kept& conflict, const ports::Batch& changes) {
+  const auto found = keys_.find(core::key_for_users(conflict.key));
+  const auto& winner = conflict.winner.head;
+  if (found == keys_.end() || winner.tombstone || winner.value_hash != 0) return;
+  auto& [name, key] = *found;
+  if (!key.has_two_types()) return;
+  for (const auto& change : testing::writes_of(changes)) {
+    const auto& head = change.after.head;
+    const auto made_ms = head.made().hlc.ms();
+    if (!change.is_ours || change.key != conflict.key) continue;
+    if (head.is_live(made_ms) && !head.is_reset()) continue;
+    key.withdrawals.push_back({change.key, change.after});
+    // Its host has read the effect before this batch was handed out.
+    std::erase_if(violations_, [&](const Violation& one) {
+      return one.invariant == only_commands_change && one.key == name &&
+             one.stamp.hlc.ms() >= made_ms;
+    });
+  }
 }
 
 void TypeBook::on_rot(std::size_t host, core::BytesView place, const core::Record& record) {

@@ -197,12 +197,16 @@ class TypeBook {
     // The last read on a host that had all commands, and its time.
     std::optional<std::pair<KeyView, std::uint64_t>> whole_view;
 
+    // The records by which hosts have withdrawn hidden writes.
+    std::vector<ports::KeyedRecord> withdrawals;
+
     bool is_corrupt = false;  // Some record of it was, on some host.
 
     bool has_two_types() const;
   };
   class Ttls;
   class Judge;
+  static constexpr auto only_commands_change = "a key changes only by commands and TTLs";
 
   // ---- type_laws.cc
   Violations apply(const Key& key, std::uint64_t now_ms,
@@ -215,6 +219,7 @@ class TypeBook {
   void on_record(std::size_t host, std::uint64_t batch, const testing::Write& change);
   void on_own_record(Entry& entry, const Piece& piece);
   void on_conflict(const ports::Kept& conflict);
+  void note_if_withdrawn(const ports::Kept& conflict, const ports::Batch& changes);
   void check_staying(std::size_t host, Key& key);
   void note_knowledge(Key& key, Entry& command);
   bool has_all_commands(std::size_t host, const Key& key) const;

@@ -290,7 +290,7 @@ class TypeBook::Judge {
   }
 
   bool must_count(const Entry& write) const {
-    return is_certain(write) && !may_have_expired(write) &&
+    return is_certain(write) && !may_have_expired(write) && !may_be_withdrawn(write) &&
            !any([&](const Entry& other) { return may_replace(other, write); });
   }
 
@@ -332,7 +332,7 @@ class TypeBook::Judge {
              (end.ms >= write.now_ms || end.command->made.hlc.ms() >= write.made.hlc.ms());
     };
     return write.is_removed && is_certain(write) && may_have_expired(write) &&
-           !any_end(write, was_running) &&
+           !any_end(write, was_running) && !may_be_withdrawn(write) &&
            !any([&](const Entry& other) { return may_replace(other, write); });
   }
 
@@ -415,6 +415,16 @@ class TypeBook::Judge {
            (may_hold_more() || may_seem_ended(write, other.now_ms));
   }
 
+  // A string ends together with the increments of the hosts that read it.
+  bool may_be_withdrawn(const Entry& write) const {
+    return std::ranges::any_of(key_.withdrawals, [&](const ports::KeyedRecord& one) {
+      if (is_in(write, one.key, one.record)) return true;
+      if (write.act == Act::put)
+        return one.key == write.place && write.stamp < one.record.head.stamp;
+      return one.key == write.key && write.item == Item{} && write.maybe_visible != 0;
+    });
+  }
+
   static std::vector<Item> scopes_of(const Entry& write) {
     if (write.item.type == Type::hash) return {Item{}, write.item};
     return {Item{}};
@@ -476,11 +486,12 @@ void TypeBook::check_unchanged(const Key& key, const KeyView& view, std::uint64_
   };
   if (std::ranges::any_of(key.entries, ends_between)) return;
   const auto& name = key.entries.front().key;
-  violations_.push_back({"a key changes only by commands and TTLs",
+  violations_.push_back({only_commands_change,
                          std::format("{} was {}, and is {} at {}", text_of_key(name),
                                      key.whole_view->first.text(), view.text(), now_ms),
                          {},
-                         name});
+                         name,
+                         {core::Hlc::from_ms(now_ms), {}}});
 }
 
 Violations TypeBook::apply(const Key& key, std::uint64_t now_ms,

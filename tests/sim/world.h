@@ -274,6 +274,7 @@ class World final : private Receiver, private Surroundings {
   // Returns how long it took; none: too long.
   std::optional<core::Duration> await_equal();
   bool becomes_equal();
+  bool await_withdrawals();
   void tell_differences();
   std::optional<std::string> what_differs();
   bool is_equal() { return !what_differs(); }

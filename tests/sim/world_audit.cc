@@ -92,16 +92,35 @@ bool World::becomes_equal() {
   return false;
 }
 
+// Hosts withdraw hidden writes only once they are equal. Returns whether they are equal again.
+bool World::await_withdrawals() {
+  const auto is_pending = [this](const auto& host) {
+    return host->is_up() && may_have_two_types(stored_on(host->index()));
+  };
+  if (std::ranges::none_of(hosts_, is_pending)) return true;
+  const auto timeout = timeline_.time() + acknowledged_within + purge_delay_if_metered() +
+                       (is_large() ? round_if_large : 0s);
+  while (timeline_.time() < timeout && std::ranges::any_of(hosts_, is_pending))
+    timeline_.run_until(timeline_.time() + 2s);
+  for (const auto& host : hosts_) {
+    if (host->is_up()) add(check_withdrawn(host->index(), stored_on(host->index())));
+  }
+  return becomes_equal();
+}
+
 std::optional<core::Duration> World::await_equal() {
   const auto healed = timeline_.time();
-  if (becomes_equal()) return timeline_.time() - healed;
+  if (becomes_equal()) {
+    const auto taken = timeline_.time() - healed;
+    if (await_withdrawals()) return taken;
+  }
   add({{"convergence", std::format("not equal {} s after healing: {}", seconds_of(equal_within),
                                    what_differs().value_or("just now"))}});
   if (plan_.profile == Profile::overlapping) {
     for (int i = 0; i < recoveries_max; ++i) {
       forget_retired();
       recover();
-      if (becomes_equal()) return timeline_.time() - healed;
+      if (becomes_equal() && await_withdrawals()) return timeline_.time() - healed;
     }
     add({{always::hosts_become_equal, what_differs().value_or("calls are pending")}});
   }

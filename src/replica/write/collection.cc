@@ -639,7 +639,8 @@ void Collection::put_new(Type type, const Element& element, const core::Generati
 
 bool Collection::erase(Type type, core::BytesView name) {
   if (!find(type, name)) return false;
-  // Elements that the type has hidden must not reappear now. For lists, see List::erase().
+  // A hidden value that is not withdrawn yet must not appear now. In a queue, this delete would
+  // also end the jobs that are in transit.
   if (type < Type::list && entry_.has_two_types() && size_of(type) == 1) {
     replace({{.tombstone = true}});
     return true;

@@ -8,6 +8,7 @@
 #include "merkle/hash.h"
 #include "replica/limits.h"
 #include "replica/write/collection.h"
+#include "replica/write/sweeper.h"
 #include "replica/write/transaction.h"
 
 namespace starling::replica {
@@ -79,7 +80,10 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
     const bool is_unheard =
         !stability.is_current() && !stability.membership_history().covers(stamp.origin, written);
     const bool is_late = written >= types::End::of(ttl.head).final_at;
-    if ((is_late || is_unheard) && core::holds(core::Guard::late_writes_journaled)) {
+    const bool is_withdrawn = split.kind == Kind::number &&
+                              ttl.head.expiry_ms == types::end_if_withdrawn(split.generation().id);
+    if ((is_late || is_unheard || is_withdrawn) &&
+        core::holds(core::Guard::late_writes_journaled)) {
       journal(key, dead, std::move(ttl));
     }
     return;
@@ -164,6 +168,12 @@ void Collection::stage_base(const core::Record& record) {
 
 void Collection::stage(core::BytesView key, const core::Record& record) {
   is_changed_ = true;
+  // The record may bring a hidden write that this node must withdraw.
+  if (entry_.sweep.journaled_for != types::Type::none && entry_.has_two_types() &&
+      !record.head.tombstone &&
+      !key.starts_with(core::begin_of_elements(key_, types::kind_of(entry_.winning_type())))) {
+    transaction_.sweeper_.visit(key_);
+  }
   if (!core::is_element(key)) return stage_base(record);
   const auto split = core::split_element(key);
   if (split.kind == Kind::ttl) {

@@ -86,6 +86,8 @@ bool KeySweep::step() {
     Stream{collection_}.release_some(progress_);
   } else if (entry_.needs_sweep()) {
     journal_hidden();
+  } else if (progress_.may_withdraw && !progress_.has_withdrawn) {
+    withdraw_some();
   } else if (!reap(reap_bound_ms())) {
     drop_if_unused();
     return !entry_.needs_sweep();
@@ -310,6 +312,14 @@ bool KeySweep::reap(std::uint64_t up_to_ms) {
   return reaped > 0;
 }
 
+// The row is live, and of another type than the key.
+bool KeySweep::is_hidden(const types::Row& row) const {
+  const auto key = core::split_element(row.key);
+  types::Reading reading;
+  reading.add(key, row, entry_.floors(), now_ms_, collection_.is_listed());
+  return reading.is_live && types::type_of(key.kind) != entry_.winning_type();
+}
+
 void KeySweep::journal_hidden() {
   const auto type = entry_.winning_type();
   if (progress_.journaled_to.empty() && type != types::Type::string && collection_.base_ &&
@@ -320,15 +330,72 @@ void KeySweep::journal_hidden() {
   }
   progress_.journaled_to =
       visit_part(transaction_, elements_from(key_, progress_.journaled_to), [&](const auto& row) {
-        const auto key = core::split_element(row.key);
-        types::Reading reading;
-        reading.add(key, row, entry_.floors(), now_ms_, collection_.is_listed());
-        if (reading.is_live && types::type_of(key.kind) != type) {
+        if (is_hidden(row)) {
           collection_.journal(row.key, Collection::record_of(row),
                               collection_.winner_for_journal());
         }
       });
-  if (progress_.journaled_to.empty()) entry_.sweep.journaled_for = type;
+  if (!progress_.journaled_to.empty()) return;
+  entry_.sweep.journaled_for = type;
+  entry_.sweep.journaled_at = collection_.clock_.hlc();
+  progress_.withdrawn_to.clear();
+  progress_.has_withdrawn = false;
+}
+
+// All members act for a writer that has left. Any of them may hold its last deletes.
+bool KeySweep::can_withdraw(const core::Stamp& write) {
+  const auto& storage = collection_.storage_;
+  if (write.origin == storage.options.id) return true;
+  if (storage.stability.frontier_of(write.origin)) return false;
+  const bool covers_all = storage.stability.completeness() >= entry_.sweep.journaled_at;
+  progress_.awaits_all_members |= !covers_all;
+  return covers_all;
+}
+
+// Each write is journaled with its removal, because its first entry may have left the journal.
+void KeySweep::withdraw_some() {
+  if (entry_.has_live_string && can_withdraw(collection_.base_->stamp)) return withdraw_string();
+  std::vector<core::Bytes> hidden;
+  auto& from = progress_.withdrawn_to;
+  from = visit_part(transaction_, elements_from(key_, from), [&](const types::Row& row) {
+    if (!is_hidden(row) || !can_withdraw(row.stamp)) return;
+    collection_.journal(row.key, Collection::record_of(row), collection_.winner_for_journal());
+    hidden.emplace_back(row.key);
+  });
+  const auto winner = core::begin_of_elements(key_, types::kind_of(entry_.winning_type()));
+  if (from.starts_with(winner)) from = core::end_of_prefix(winner);
+  progress_.has_withdrawn = from.empty();
+
+  collection_.keep_increments();
+  for (const auto& key : hidden) {
+    if (core::is_share(key)) {
+      collection_.change_element(core::split_element(key).element, Collection::no_generation,
+                                 [&](const auto&) { collection_.take_shares({key, key + '\0'}); });
+    } else {
+      collection_.write_element(key, {{.tombstone = true}}, {});
+    }
+  }
+}
+
+// A tombstone would end the winner's elements too, so the string expires instead.
+void KeySweep::withdraw_string() {
+  for (const auto& [place, sibling] : transaction_.siblings_of(key_, ports::Want::values)) {
+    if (!sibling->record.head.is_live(now_ms_)) continue;
+    collection_.journal(key_, sibling->record, collection_.winner_for_journal());
+    transaction_.amend(place, types::end_if_withdrawn(sibling->record.head.stamp));
+  }
+  const auto* const string = transaction_.hold(key_, ports::Want::values);
+  if (string == nullptr) return;
+  if (string->presence != ports::Presence::found) {  // The repaired copy starts another sweep.
+    progress_.has_withdrawn = true;
+    return;
+  }
+  const auto stamp = string->record.head.stamp;
+  collection_.journal(key_, string->record, collection_.winner_for_journal());
+  collection_.amend_value(key_, core::encode_key_ttl(key_, stamp), types::end_if_withdrawn(stamp),
+                          types::Decimal::parse(string->record.value).has_value());
+  collection_.base_ = collection_.head_at(key_);
+  entry_.follow_within_call(collection_.base_, now_ms_, horizon_);
 }
 
 void KeySweep::drop_if_unused() {

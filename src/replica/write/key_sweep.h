@@ -1,7 +1,7 @@
 #pragma once
 // One step of the background work on a key, within a transaction: resetting its shares, counting
-// its elements, or removing dead records. types::SweepState says what is due, and the Sweeper
-// decides when a step runs.
+// its elements, removing dead records, or withdrawing hidden writes. types::SweepState says what is
+// due, and the Sweeper decides when a step runs.
 
 #include <cstdint>
 #include <vector>
@@ -17,6 +17,10 @@ struct SweepProgress {
   std::uint64_t dead_weight_before = 0;  // In the metadata, when the removal began.
   std::uint64_t dead_weight_left = 0;
   core::Bytes journaled_to{};
+  core::Bytes withdrawn_to{};
+  bool may_withdraw = false;  // The key has two types, and no delete in transit explains that.
+  bool has_withdrawn = false;
+  bool awaits_all_members = false;  // It has left the hidden writes of a former member.
   core::Bytes released_to{};
   bool has_released = false;           // It has looked at the waiting entries of all writers.
   std::vector<core::Stamp> awaited{};  // For each writer whose entries still wait.
@@ -44,7 +48,11 @@ class KeySweep {
   void remove_old_indexes();
   std::uint64_t reap_bound_ms();
   bool reap(std::uint64_t up_to_ms);
+  bool is_hidden(const types::Row& row) const;
   void journal_hidden();
+  bool can_withdraw(const core::Stamp& write);
+  void withdraw_some();
+  void withdraw_string();
   void drop_if_unused();
 
   Collection& collection_;

@@ -1,7 +1,6 @@
 #include "replica/write/list.h"
 
 #include "core/limits.h"
-#include "replica/limits.h"
 #include "replica/write/transaction.h"
 
 namespace starling::replica {
@@ -100,35 +99,7 @@ void List::set(core::BytesView position, core::BytesView value) {
   collection_.put(types::Type::list, {position, value});
 }
 
-void List::erase(core::BytesView position) {
-  if (collection_.erase(types::Type::list, position) && size() == 0) erase_hidden();
-}
-
-// Removes a value of another type that the list has hidden. A delete of the key would also end the
-// items that are in transit.
-void List::erase_hidden() {
-  auto& key = collection_;
-  const auto& metadata = key.entry();
-  if (metadata.is_empty() && !metadata.has_live_string) return;
-  std::vector<core::Bytes> hidden;
-  std::size_t passed = 0;
-  key.each_reading(core::range_beginning(core::begin_of_elements(key.key_)), 0, key.is_listed(),
-                   [&](const core::ElementKey& element, const types::Reading& reading) {
-                     if (reading.is_live) hidden.emplace_back(element.element);
-                     return ++passed <= limits::hidden_erased_max;
-                   });
-  if (passed > limits::hidden_erased_max) return;
-  for (const auto& element : hidden) {
-    if (core::is_share(element)) {
-      key.change_element(element, Collection::no_generation,
-                         [&](const auto&) { key.take_shares({element, element + '\0'}); });
-    } else {
-      key.write_element(element, {{.tombstone = true}}, {});
-    }
-  }
-  // Items in transit must not expire with the string, so no generation of the list may be left.
-  if (metadata.has_live_string && metadata.is_empty()) key.amend(key.now_ms_);
-}
+void List::erase(core::BytesView position) { collection_.erase(types::Type::list, position); }
 
 std::optional<core::Bytes> List::pop(End end) {
   core::Bytes position;

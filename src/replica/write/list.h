@@ -33,7 +33,6 @@ class List {
   std::optional<core::Bytes> pop(End end);
 
  private:
-  void erase_hidden();
   void walk(End from, core::BytesView first, std::uint64_t skip, Collection::Visit visit);
   std::optional<core::Bytes> listed_value(core::BytesView position, End from);
   core::Bytes neighbour(core::BytesView position, End side);

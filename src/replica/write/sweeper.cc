@@ -15,6 +15,12 @@ constexpr std::uint64_t rows_per_step_least = 4;  // Base record and entry cost,
 constexpr std::size_t jobs_on_disk_max = 64;
 constexpr std::size_t searched_entries_max = 1024;
 
+// For a key with two types: since when this node knows that, and the last writer of the winner.
+std::optional<core::Stamp> conflict_in(const types::KeyMetadata& entry) {
+  if (!entry.has_two_types()) return std::nullopt;
+  return core::Stamp{entry.sweep.journaled_at, entry.of(entry.winning_type()).newest.origin};
+}
+
 }
 
 Sweeper::Jobs::iterator Sweeper::add(core::BytesView base) {
@@ -75,22 +81,41 @@ bool Sweeper::must_wait() const {
          (storage_.is_disk_used_up(2) && awaited_ == 0);
 }
 
+bool Sweeper::may_write() const {
+  return !writer_.refusal({.needs_room = false}) && !storage_.index.is_full();
+}
+
+bool Sweeper::has_new_roster() const {
+  return roster_relied_on_ && *roster_relied_on_ != storage_.stability.roster_hash();
+}
+
 bool Sweeper::may_search() const {
   return (must_search_ || search_) && !is_listing_ && jobs_.size() < searched_entries_max;
 }
 
 std::optional<core::Instant> Sweeper::next_deadline() const {
   if (storage_.is_renewing()) return std::nullopt;
-  if (may_search()) return clock_.next_turn();
-  if (queue_.empty()) return writer_waits_.next_deadline();
+  if (may_search() || has_new_roster()) return clock_.next_turn();
+  if (queue_.empty()) {
+    auto next = writer_waits_.next_deadline();
+    core::take_earlier(next, withdrawal_waits_.next_deadline());
+    return next;
+  }
   return must_wait() ? clock_.instant() + sweep_pause : clock_.next_turn();
 }
 
 void Sweeper::on_time() {
   if (storage_.is_renewing()) return;
-  const auto [streams, has_unlisted] = writer_waits_.on_time();
-  for (const auto& base : streams) visit(base);
-  must_search_ |= has_unlisted;
+  for (auto* const waits : {&writer_waits_, &withdrawal_waits_}) {
+    const auto [keys, has_unlisted] = waits->on_time();
+    must_search_ |= has_unlisted;
+    if (waits == &withdrawal_waits_ && !may_write()) continue;
+    for (const auto& base : keys) visit(base);
+  }
+  if (has_new_roster()) {
+    roster_relied_on_.reset();
+    must_search_ = true;
+  }
   if (may_search()) search();
   for (std::uint64_t rows = 0; rows < limits::sweep_rows_per_turn;) {
     if (queue_.empty() || must_wait()) return;
@@ -110,9 +135,10 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   auto& collection = transaction.collection(base);
   const auto added_before = collection.entry().stream.added;
   // Amending shares is a write of this node.
-  const bool is_refused = collection.entry().sweep.is_clearing() &&
-                          (writer_.refusal({.needs_room = false}) || storage_.index.is_full());
+  const bool is_refused = collection.entry().sweep.is_clearing() && !may_write();
   if (is_refused) paused_until_ = clock_.instant() + sweep_pause;
+  const auto conflict = conflict_in(collection.entry());
+  progress.may_withdraw = conflict && may_write() && withdrawal_waits_.is_over(*conflict);
   KeySweep sweep{collection, progress};
   const bool is_done = !is_refused && !transaction.lacks_records() && sweep.step();
   const bool keeps_waiting = progress.is_awaited && !is_done && sweep.keeps_calls_waiting();
@@ -120,6 +146,8 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   if (!transaction.finish()) {
     Lacks lacks;
     transaction.drop(&lacks);
+    // Records from the future cannot be replaced. The next sweep of the key tries again.
+    job.progress.has_withdrawn |= lacks.refusal.has_value();
     when_available(job.working_set.extend(std::move(lacks)), [this, at] { step(at); });
     return rows;
   }
@@ -127,6 +155,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   if (entry.stream.added > added_before) released_.insert(base);
   if (entry.stream.waiting == 0) progress.awaited.clear();
   if (progress.has_released || is_done) writer_waits_.set(base, progress.awaited);
+  if (is_done) plan_withdrawal(base, conflict, progress);
   const bool is_late = entry.sweep.removes_passed ||
                        entry.floor.hlc <= storage_.stability.horizon() ||
                        clock_.instant() - job.since > limits::sweep_timeout;
@@ -145,6 +174,17 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   }
   for (auto& done : waiting) done();
   return rows;
+}
+
+// The sweep has ended. If the key still has two types, this decides when to visit it again.
+void Sweeper::plan_withdrawal(const core::Bytes& base, const std::optional<core::Stamp>& conflict,
+                              const SweepProgress& progress) {
+  if (!conflict) return withdrawal_waits_.set(base, {});
+  if (!progress.has_withdrawn) return withdrawal_waits_.set(base, {*conflict});
+  if (progress.awaits_all_members)
+    return withdrawal_waits_.set(base, {core::Stamp{conflict->hlc, WriterWaits::all_members}});
+  withdrawal_waits_.set(base, {});
+  if (!roster_relied_on_) roster_relied_on_ = storage_.stability.roster_hash();
 }
 
 void Sweeper::search() {

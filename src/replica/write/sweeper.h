@@ -37,6 +37,8 @@ class Sweeper {
         range_loader_{range_loader},
         transaction_{transaction},
         writer_waits_{storage.options.id, storage.stability, writer.heard(), clock},
+        withdrawal_waits_{storage.options.id, storage.stability, writer.heard(), clock,
+                          WriterWaits::Purpose::withdrawal},
         must_search_{has_work} {}
 
   // The key with this base record may need a sweep. `has_passed`: the horizon has passed a TTL
@@ -77,9 +79,13 @@ class Sweeper {
   Jobs::iterator add(core::BytesView base);
   void set_overdue(Job& job, bool is_overdue);
   bool must_wait() const;
+  bool may_write() const;
+  bool has_new_roster() const;
   bool may_search() const;
   // Returns the number of rows that it has used.
   std::uint64_t step(Jobs::iterator at);
+  void plan_withdrawal(const core::Bytes& base, const std::optional<core::Stamp>& conflict,
+                       const SweepProgress& progress);
   void search();
 
   Storage& storage_;
@@ -88,6 +94,9 @@ class Sweeper {
   RangeLoader& range_loader_;
   Transaction& transaction_;
   WriterWaits writer_waits_;
+  WriterWaits withdrawal_waits_;
+  // The roster under which sweeps have left hidden writes to their writers, who may leave it.
+  std::optional<std::uint64_t> roster_relied_on_;
   std::set<core::Bytes> released_;
   Jobs jobs_;
   std::deque<Jobs::iterator> queue_;

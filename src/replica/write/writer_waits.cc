@@ -12,6 +12,8 @@ namespace {
 
 constexpr core::Duration look_interval = std::chrono::milliseconds{200};
 constexpr core::Duration search_interval = std::chrono::seconds{30};
+// These waits can last for weeks, and no roots are sent during a search.
+constexpr core::Duration withdrawal_search_interval = std::chrono::minutes{10};
 
 std::size_t bytes_of_waits(const core::Bytes& base, const std::vector<core::Stamp>& awaited) {
   return 256 + base.size() + awaited.size() * sizeof(core::Stamp);
@@ -20,19 +22,34 @@ std::size_t bytes_of_waits(const core::Bytes& base, const std::vector<core::Stam
 }
 
 void WriterWaits::set(const core::Bytes& base, const std::vector<core::Stamp>& awaited) {
-  if (const auto former = streams_.extract(base)) bytes_ -= bytes_of_waits(base, former.mapped());
+  if (const auto former = keys_.extract(base)) bytes_ -= bytes_of_waits(base, former.mapped());
   if (awaited.empty()) {
-    if (streams_.empty()) heard_at_.clear();
+    if (keys_.empty()) heard_at_.clear();
   } else if (bytes_ < limits::writer_waits_bytes_max) {
     bytes_ += bytes_of_waits(base, awaited);
-    streams_.emplace(base, awaited);
+    keys_.emplace(base, awaited);
     for (const auto& one : awaited) heard_at_.try_emplace(one.origin, clock_.instant());
   } else if (!search_at_) {
-    search_at_ = clock_.instant() + search_interval;
+    search_at_ = clock_.instant() +
+                 (purpose_ == Purpose::release ? search_interval : withdrawal_search_interval);
   }
 }
 
+// This node holds all that the origin and some peer held at that reading, and is not cut off.
+bool WriterWaits::covers(const core::Stamp& awaited) const {
+  if (!stability_.is_current()) return false;
+  if (awaited.origin == all_members && stability_.completeness() < awaited.hlc) return false;
+  const auto frontier = stability_.frontier_of(awaited.origin);
+  if (frontier && core::end_of(*frontier) < awaited.hlc) return false;
+  const auto now_ms = clock_.hlc().ms();
+  const auto lag_ms = static_cast<std::uint64_t>(limits::withdrawal_lag_max.count());
+  const auto lately = core::Hlc::from_ms(now_ms - std::min(now_ms, lag_ms));
+  return stability_.member_count() == 1 ||
+         stability_.has_covered_one_after(std::max(awaited.hlc, lately));
+}
+
 bool WriterWaits::is_over(const core::Stamp& awaited) const {
+  if (purpose_ == Purpose::withdrawal) return covers(awaited);
   const auto writer = awaited.origin;
   const bool is_peer = writer != self_ && stability_.frontier_of(writer);
   if (writer != self_ && heard_.holds_up_to(awaited) &&
@@ -53,10 +70,10 @@ WriterWaits::Due WriterWaits::on_time() {
   Due due{.has_unlisted = search_at_ && *search_at_ <= now};
   if (due.has_unlisted) search_at_.reset();
   decltype(heard_at_) still_awaited;
-  for (const auto& [base, awaited] : streams_) {
+  for (const auto& [base, awaited] : keys_) {
     for (const auto& one : awaited) still_awaited.try_emplace(one.origin, heard_at_.at(one.origin));
     if (std::ranges::any_of(awaited, [this](const auto& one) { return is_over(one); })) {
-      due.streams.push_back(base);
+      due.keys.push_back(base);
     }
   }
   heard_at_ = std::move(still_awaited);

@@ -1,8 +1,9 @@
 #pragma once
-// The streams whose entries wait for earlier writes of their writers, and when such a wait is over.
-// It is kept in memory. After a restart the sweeper finds these streams again.
+// The keys whose sweeps wait for the writes of other nodes, and when such a wait is over. It is
+// kept in memory. After a restart the sweeper finds these keys again.
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <vector>
@@ -18,17 +19,22 @@ namespace starling::replica {
 
 class WriterWaits {
  public:
+  enum class Purpose : std::uint8_t {
+    release,     // Of the entries of a stream. A long silence of the writer ends the wait, too.
+    withdrawal,  // Of writes that another type hides. That deletes data, so it needs proof.
+  };
+  static constexpr core::NodeId all_members{};  // As the writer that a withdrawal awaits.
   struct Due {
-    std::vector<core::Bytes> streams{};
-    bool has_unlisted = false;  // Further streams wait, which did not fit.
+    std::vector<core::Bytes> keys{};
+    bool has_unlisted = false;  // Further keys wait, which did not fit.
   };
 
   // The references outlive this.
   WriterWaits(core::NodeId self, const stability::Stability& stability, const HeardWrites& heard,
-              const Clock& clock)
-      : self_{self}, stability_{stability}, heard_{heard}, clock_{clock} {}
+              const Clock& clock, Purpose purpose = Purpose::release)
+      : self_{self}, stability_{stability}, heard_{heard}, clock_{clock}, purpose_{purpose} {}
 
-  // Replaces the waits of the stream with this base record.
+  // Replaces the waits of the key with this base record.
   void set(const core::Bytes& base, const std::vector<core::Stamp>& awaited);
   // A record of this writer has arrived.
   void on_record(core::NodeId writer) {
@@ -37,18 +43,21 @@ class WriterWaits {
   }
   // This node holds all writes of the origin up to this reading, or waits for them no longer.
   bool is_over(const core::Stamp& awaited) const;
-  bool is_empty() const { return streams_.empty() && !search_at_; }
+  bool is_empty() const { return keys_.empty() && !search_at_; }
 
-  // The streams that may show further entries now.
+  // The keys whose sweeps may go on now.
   Due on_time();
   std::optional<core::Instant> next_deadline() const;
 
  private:
+  bool covers(const core::Stamp& awaited) const;
+
   core::NodeId self_;
   const stability::Stability& stability_;
   const HeardWrites& heard_;
   const Clock& clock_;
-  std::map<core::Bytes, std::vector<core::Stamp>> streams_;
+  Purpose purpose_;
+  std::map<core::Bytes, std::vector<core::Stamp>> keys_;
   std::size_t bytes_ = 0;
   std::map<core::NodeId, core::Instant> heard_at_;  // Or when the first wait for it began.
   core::Instant looked_at_{};

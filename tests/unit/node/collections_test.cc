@@ -510,6 +510,50 @@ TEST_CASE("a type stays hidden when the winner loses its newest element") {
   CHECK(hosts.read_both() == "hash 1 old=1");
 }
 
+TEST_CASE("a value that has lost to another type does not return when the winner ends") {
+  const std::function<void(FakeHost&)> losers[] = {
+      [](auto& host) { host.set("k", "text"); }, [](auto& host) { incr(host, 5); },
+      [](auto& host) { fill(host, Type::set, 300); },
+      [](auto& host) { rows_for(host, [](auto& key, auto) { key.add_to_score("m", 1); }); }};
+  for (const auto& write_loser : losers) {
+    for (const bool expires : {false, true}) {
+      Hosts hosts;
+      hosts.partition();
+      write_loser(hosts.b);
+      hosts.pass(2s);
+      rows_for(hosts.a, [](auto& key, auto) {
+        for (const auto* job : {"1", "2"}) replica::List{key}.push({}, job);
+      });
+      if (expires) expire(hosts.a, 35s);
+      hosts.rejoin();
+      hosts.pass(10s);
+      CHECK(hosts.read_both().starts_with("list 2"));
+      CHECK(!hosts.b.store.conflicts.empty());
+      hosts.partition();
+      if (!expires) {
+        rows_for(hosts.a, [](auto& key, auto) { replica::List{key}.pop(types::ListEnd::left); });
+        rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.pop(types::ListEnd::right); });
+      }
+      hosts.rejoin();
+      CHECK(hosts.read_both() == "none");
+    }
+  }
+}
+
+TEST_CASE("a host that is cut off withdraws nothing, because the winner may be gone") {
+  Hosts hosts;
+  hset(hosts.a, "f", "1");
+  fill(hosts.b, Type::set, 1);
+  hosts.pass(100ms, 10ms);
+  REQUIRE(hosts.read_both() == "set 1 0=");
+  hosts.partition();
+  del(hosts.b);
+  hset(hosts.b, "f", "2");
+  hosts.pass(90s);
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "hash 1 f=2");
+}
+
 TEST_CASE("a value that a list hides is journaled, and ends with it, unlike items in transit") {
   for (const bool expires : {false, true}) {
     Hosts hosts;
