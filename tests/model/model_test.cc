@@ -132,6 +132,36 @@ TEST_CASE("a passed delete is kept while a joiner may have taken the deleted val
   CHECK_MESSAGE(replay(bounds, way).empty(), tell(bounds, way));
 }
 
+// See "Open" in README.md. Hosts 2 and 3 join, and host 3 brings the delete.
+TEST_CASE("joiners can carry a deleted value through both rounds, but one keeps the delete") {
+  using enum Action::Kind;
+  Cluster cluster{4, 2};
+  const auto play = [&](const std::vector<Action>& way) {
+    for (const auto action : way) {
+      cluster.apply(action);
+      for (std::uint8_t host = 0; host < 4; ++host) cluster.apply({sync, host});
+    }
+  };
+  const std::vector<Action> round{
+      {heartbeat, 0, 1}, {heartbeat, 2, 1}, {heartbeat, 1, 0}, {heartbeat, 1, 2}};
+  play({{write, 0}, {repair, 0, 1}, {tick_all}, {talk}, {talk}, {tick, 0}, {tick, 1}});
+  play({{write, 3}, {erase, 3}, {heartbeat, 0, 1}, {heartbeat, 1, 0}, {repair, 1, 3}});
+  play({{move_horizon, 0}, {meet, 1, 2}, {meet, 0, 1}, {meet, 1, 2}, {meet, 1, 3}});
+  play({{tick_all}, {heartbeat, 3, 1}, {repair, 0, 3}, {inherit}, {repair, 1, 0}});
+  play(round);
+  play({{tick_all}});
+  play(round);
+  play({{repair, 3, 2}, {heartbeat, 3, 2}, {repair, 1, 3}, {heartbeat, 1, 3}, {heartbeat, 3, 1}});
+  play(round);
+  play(round);
+  play({{purge, 1}, {repair, 2, 1}});
+  constexpr int value = 0;
+  constexpr int tombstone = 2;
+  CHECK(is_in(cluster.hosts()[1].held, value));
+  play({{tick_all}, {talk}, {talk}, {purge, 3}});
+  CHECK(is_in(cluster.hosts()[3].held, tombstone));
+}
+
 TEST_CASE("a join keeps the frontier of a member that is away") {
   using enum Action::Kind;
   Cluster cluster{4, 3};
