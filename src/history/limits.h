@@ -13,19 +13,20 @@ inline constexpr std::uint64_t age_seconds_max = 30 * 86'400;
 // generation is named by the start of its second, which leaves the client at least one more.
 inline constexpr std::uint64_t first_ttl_within_ms = 2000;
 
-// ---- the step
-// ------------------------------------------------------------------------------------
+// ---- the step -----------------------------------------------------------------------------------
 
 // The step grows when this many rows within one window come from overwrites of young records. At
 // that rate, rows take about one percent of a core.
 inline constexpr std::uint64_t busy_rows = 20'000;
 inline constexpr std::uint64_t busy_window_ms = 10'000;
 inline constexpr std::uint64_t young_ms = 60'000;
+// An undo of one member needs the records that it has taken over from others. They keep their rows
+// up to this multiple of the rate, and in any single burst.
+inline constexpr std::uint64_t of_others_factor = 10;
 // The step returns to one second after this time without such a window.
 inline constexpr std::uint64_t quiet_ms = 60'000;
 
-// ---- the ledger, which is written as a whole
-// -----------------------------------------------------
+// ---- the ledger, which is written as a whole ----------------------------------------------------
 
 // Beyond these numbers the oldest entries are merged, so the ledger claims less than is true.
 inline constexpr std::size_t periods_max = 32;
@@ -35,8 +36,7 @@ inline constexpr std::uint64_t heard_saved_ms = 10'000;
 // Twice the number that one node creates: both sides of a partition may have done so.
 inline constexpr std::size_t points_max = 32;
 
-// ---- pages
-// ---------------------------------------------------------------------------------------
+// ---- pages --------------------------------------------------------------------------------------
 
 // Strings and elements in one page. An undo writes them in one call, in a few milliseconds.
 inline constexpr std::size_t page_items = 256;

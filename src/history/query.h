@@ -77,8 +77,7 @@ struct Circumstances {
       members{};  // Sorted, with the forgotten ones. Empty: every writer is one.
 };
 
-// ---- answers
-// ---------------------------------------------------------------------------------------
+// ---- answers ------------------------------------------------------------------------------------
 
 // A string or an element, as clients read it.
 struct Value {

@@ -80,7 +80,8 @@ void Recorder::set_now(core::Hlc now, core::Hlc horizon, bool has_room) {
   if (now.ms() >= busy_until_ms_) step_seconds_ = 1;
   if (now.ms() < window_ends_ms_) return;
   window_ends_ms_ = now.ms() + limits::busy_window_ms;
-  overwrites_ = overwrites_kept_ = 0;
+  thins_others_ = of_others_ >= limits::of_others_factor * options_.busy_rows;
+  overwrites_ = overwrites_kept_ = of_others_ = 0;
 }
 
 void Recorder::exclude(std::uint64_t databases) {
@@ -181,19 +182,21 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
   // Without the row of a late arrival, an older version would seem to have lasted until its
   // successor.
   if (is_young && leaving.is_stored && !ends_amended && is_overwrite(leaving, successor) &&
-      thins_out(cuts))
+      thins_out(cuts, is_of_other))
     return;
   keep(leaving, ending, successor, from, last.hlc);
 }
 
 // Counts the overwrite of a young record. Returns whether its row is left out.
-bool Recorder::thins_out(const Cuts& cuts) {
+bool Recorder::thins_out(const Cuts& cuts, bool is_of_other) {
   if (++overwrites_ >= options_.busy_rows) {
     const auto before = std::exchange(busy_until_ms_, now_.ms() + limits::quiet_ms);
     if (before + limits::busy_window_ms < busy_until_ms_) busy_since_ms_ = now_.ms();
   }
   if (step_seconds_ > 1 && !cuts.has_multiple_of(step_seconds_) &&
       ledger_.family_of(cuts) == ports::Family::seconds) {
+    of_others_ += is_of_other;
+    if (is_of_other && !thins_others_) return false;
     // The period includes the second of the successor, in which members cannot be told apart.
     if (core::holds(Guard::step_in_ledger))
       is_changed_ |= ledger_.add(Period{{cuts.first, {cuts.end.second + 1}}, step_seconds_});

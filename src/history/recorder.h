@@ -35,8 +35,7 @@ class Recorder {
   // The distance of the kept cuts now.
   std::uint64_t step_seconds() const { return step_seconds_; }
 
-  // ---- circumstances
-  // ------------------------------------------------------------------------------
+  // ---- circumstances ----------------------------------------------------------------------------
 
   // Call it before each event. Without room on the disk, no rows are written.
   void set_now(core::Hlc now, core::Hlc horizon, bool has_room);
@@ -51,8 +50,7 @@ class Recorder {
   // This node gives up a record without a successor, so its rows no longer lead to the present.
   void begin_again();
 
-  // ---- records
-  // ------------------------------------------------------------------------------------
+  // ---- records ----------------------------------------------------------------------------------
 
   // `after` takes the place of `before`, which may be absent or corrupt.
   void on_written(core::BytesView key, const ports::ReadResult& before,
@@ -75,7 +73,7 @@ class Recorder {
 
  private:
   bool has_history(core::BytesView key) const;
-  bool thins_out(const Cuts& cuts);
+  bool thins_out(const Cuts& cuts, bool is_of_other);
   void keep(const Leaving& leaving, ports::Ending ending, core::RecordHead successor,
             core::Hlc from, core::Hlc end);
   void keep_until_now(const Leaving& leaving, ports::Ending ending);
@@ -93,9 +91,10 @@ class Recorder {
 
   std::uint64_t step_seconds_ = 1;
   std::uint64_t window_ends_ms_ = 0;
-  std::uint64_t overwrites_ =
-      0;  // Of young records in this window, that need a row at a step of 1.
+  std::uint64_t overwrites_ = 0;       // Of young records in this window that need a row at step 1.
   std::uint64_t overwrites_kept_ = 0;  // Those that got one at the present step.
+  std::uint64_t of_others_ = 0;        // Those that need one only because the writer has changed.
+  bool thins_others_ = false;          // The last window had too many of these.
   std::uint64_t busy_since_ms_ = 0;  // The load has lasted since then, without a pause of a window.
   std::uint64_t busy_until_ms_ = 0;
 };

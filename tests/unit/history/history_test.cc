@@ -137,6 +137,24 @@ TEST_CASE("under load, an undo reports a key whose last value has expired at onc
   CHECK(plan.outcome == Outcome::not_kept);
 }
 
+TEST_CASE("under load, a value that another member overwrites is kept, unless all are") {
+  Strings strings{3};
+  bool is_flood = false;
+  SUBCASE("one writer") {}
+  SUBCASE("members take turns") { is_flood = true; }
+  for (std::uint64_t at = 100; at <= 115; ++at) {
+    strings.go_to(at);
+    for (int turn = 0; is_flood && turn < 10; ++turn)
+      strings.set("z", "1", turn % 2 ? here : other);
+    strings.set("k", std::to_string(at));
+  }
+  strings.set("k", "wrong", other, {{strings.now, here}});
+  strings.go_to(116);
+  const auto plan = strings.undo_since(100, {other}).plans.at(0);
+  REQUIRE(plan.outcome == (is_flood ? Outcome::not_kept : Outcome::overwritten));
+  if (!is_flood) CHECK(plan.restores.at(0).payload == "115");
+}
+
 TEST_CASE("a burst does not thin out its own rows, but lasting load raises the step") {
   Strings strings{3};
   const auto write_all = [&](std::uint64_t at) {
