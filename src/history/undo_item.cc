@@ -89,7 +89,8 @@ class ItemPlanner {
     // A call that deletes a key and writes it again takes the shares last, up to its second stamp.
     if (floor && floor->head.tombstone) start_ = std::max(start_, floor->head.made().hlc);
     const auto is_newer = [&](const Version& one) { return one.head.stamp > written_; };
-    is_replaced_ = item.value.last(is_newer) || string.value.last(is_newer);
+    is_replaced_ = item.value.last(is_newer) || string.value.last(is_newer) ||
+                   (item.is_string() && floor && !write_);  // Only its amendment is known.
   }
 
   ItemPlan plan() && {
@@ -234,8 +235,22 @@ class ItemPlanner {
     const bool is_live = !is_replaced_ && item_.value.at(now_) != nullptr &&
                          !is_over(own.actual_ms) && !is_over(of_key.actual_ms);
     if (!admit(own, of_key, is_live)) return std::nullopt;
+    plan_.is_refilled = !of_key.is_old && has_lasted();
     if (type_ == types::Type::zset) return Value{.score = types::decode_score(payload) + 0.0};
     return Value{core::Bytes{payload}};
+  }
+
+  // Whether the item was there at `since`, and only the selection can have removed it.
+  bool has_lasted() const {
+    const auto is_later = [this](const Version& one) {
+      return one.head.stamp.hlc > terms_.since() && !terms_.selects(one);
+    };
+    const auto ends_it = [&](const Version& one) {
+      return is_later(one) && !one.head.is_live(now_.time_ms);
+    };
+    return (string_.is_selected || item_.is_selected) && !string_.value.last(is_later) &&
+           !item_.value.last(ends_it) &&
+           read_item(string_, item_, Moment::at(terms_.since()), node_).value;
   }
 
   // A rule combines concurrent writes, so only the value of a cut can be restored.
@@ -314,7 +329,8 @@ class ItemPlanner {
       first = join(from, added_at(place, selection_.since));
       last = join(from, added_at(place, selection_.until));
       has_wrong_increments_ |= is_live && (!join(first, all.taken).includes(last) ||
-                                           (selection_.has(begun) && last == types::Tally{}));
+                                           (selection_.has(begun) && last == types::Tally{}) ||
+ may_hide_selected(place, terms_));
     }
     const bool has_staying = first != from || !last.includes(all.added);
     if (has_staying && !admit(own, of_key, is_live)) return leave(Outcome::expired);
@@ -455,6 +471,17 @@ const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp&
   };
   return newest.hlc > terms.since() && std::ranges::none_of(creations, ends_ttl) ? command
                                                                                  : nullptr;
+}
+
+bool may_hide_selected(const Place& share, const UndoTerms& terms) {
+  const auto& selection = terms.selection;
+  const auto& begun = share.versions.front().head.stamp;
+  const auto until = core::end_of(selection.until);
+  if (!selection.has(begun.origin) || begun.hlc > until ||
+      !may_be_thinned(share, selection.until, terms.node.ledger))
+    return false;
+  const auto all = share_at(share, ever);
+  return all.taken.last() <= until && until < all.added.last();
 }
 
 ItemPlan plan_item(const Item& string, const Item& item, const UndoTerms& terms) {

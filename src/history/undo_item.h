@@ -42,6 +42,9 @@ struct Expiries {
 const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp& written,
                          const UndoTerms& terms);
 
+// Whether load may have thinned out the versions that show selected increments which still count.
+bool may_hide_selected(const Place& share, const UndoTerms& terms);
+
 struct ItemPlan {
   Outcome outcome = Outcome::unchanged;
   std::optional<Value> present{};
@@ -53,6 +56,7 @@ struct ItemPlan {
   Expiries key_expiries{};
   bool has_wrong_key_ttl = false;     // A selected command has changed it.
   bool has_outlived_key_ttl = false;  // The earlier TTL has passed, but the last one has not.
+  bool is_refilled = false;  // The selection has removed the key, and a client has written it again.
 };
 
 // `string`: that item of the same key.

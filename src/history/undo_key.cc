@@ -49,10 +49,16 @@ class KeyPlanner {
   }
 
   std::optional<std::uint64_t> collection_expiry() const {
-    if (plan_.type <= types::Type::string || !survey_.needs_ttl) return std::nullopt;
+    if (plan_.type <= types::Type::string) return std::nullopt;
     const auto* const floor = part_.string.value.last(
         [this](const Version& one) { return !terms_.selection.has(one.head.stamp); });
     const auto* const later = later_ttl(part_.string, plan_.type, stamp_of(floor), terms_);
+    if (survey_.is_refilled && survey_.expiries.of_old == Expiries::none &&
+        survey_.expiries.of_all == 0) {
+      const auto earlier_ms = later ? later->head.expiry_ms : survey_.then.last_end_ms;
+      if (earlier_ms > terms_.node.now.ms()) return earlier_ms;
+    }
+    if (!survey_.needs_ttl) return std::nullopt;
     // A client has set it since the survey, or an earlier page of this undo.
     if (later != nullptr && later->head.stamp > survey_.newest) return later->head.expiry_ms;
     return survey_.expiries.common(later, terms_.node.now.ms());
@@ -120,6 +126,9 @@ void survey_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) 
     survey.newest = std::max(survey.newest, item.newest);
     // A row that cannot be read may be that of a selected change.
     if (item.is_damaged || item.is_selected) survey.is_selected = 1;
+    for (const auto& share : item.shares) {
+      if (may_hide_selected(share, terms)) survey.is_selected = 1;
+    }
   };
   if (part.is_first) add(part.string);
   std::ranges::for_each(part.elements, add);
@@ -136,8 +145,9 @@ void survey_result(const KeyPart& part, const UndoTerms& terms, KeySurvey& surve
     if (item.type() < survey.wanted) return;
     if (std::exchange(survey.wanted, item.type()) != item.type()) {
       survey.expiries = {};
-      survey.needs_ttl = 0;
+      survey.needs_ttl = survey.is_refilled = 0;
     }
+    if (found.is_refilled) survey.is_refilled = 1;
     survey.expiries.add(found.key_expiries);
     if (found.restore || found.has_wrong_key_ttl) survey.needs_ttl = 1;
   };

@@ -17,7 +17,8 @@ struct KeySurvey {
   Outcome outcome = Outcome::unchanged;      // The largest one of an item.
   std::uint8_t is_selected = 0;
   std::uint16_t needs_ttl = 0;
-  std::uint16_t has_outlived_ttl = 0;
+  std::uint8_t has_outlived_ttl = 0;
+  std::uint8_t is_refilled = 0;
 
   // A cursor comes from a client.
   bool is_valid() const {
