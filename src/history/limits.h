@@ -13,6 +13,9 @@ inline constexpr std::uint64_t age_seconds_max = 30 * 86'400;
 // generation is named by the start of its second, which leaves the client at least one more.
 inline constexpr std::uint64_t first_ttl_within_ms = 2000;
 
+// With more keys that are written and deleted many times a second, some leave needless rows.
+inline constexpr std::size_t recent_traces = 256;
+
 // ---- the step -----------------------------------------------------------------------------------
 
 // The step grows when this many rows within one window come from overwrites of young records. At

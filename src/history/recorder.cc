@@ -5,6 +5,7 @@
 
 #include "core/assert.h"
 #include "core/guards.h"
+#include "core/prng.h"
 #include "types/generations.h"
 #include "types/list_position.h"
 #include "types/stream.h"
@@ -43,20 +44,13 @@ bool may_have_been_deleted(core::BytesView key, const core::RecordHead& head, co
          (head.made().hlc <= purged || !core::is_ttl_record(key));
 }
 
-// An undo may have restored the element that this tombstone removes, and a worker may have finished
-// it at once. Returns the time from which a further undo must find that out; none: a row shows it.
-std::optional<core::Hlc> job_known_from(core::BytesView key, const core::Stamp& before,
-                                        const core::RecordHead& after) {
-  if (!after.tombstone || !core::is_element(key)) return std::nullopt;
+// The write that has added this item of a list, or entry of a stream. None for other places.
+std::optional<core::Stamp> job_added_by(core::BytesView key) {
+  if (!core::is_element(key)) return std::nullopt;
   const auto split = core::split_element(key);
-  if (split.kind == core::Kind::member || split.kind == core::Kind::scored) {
-    if (core::cut_of(before.hlc) == core::cut_of(after.stamp.hlc)) return before.hlc;
-  } else if (split.kind == core::Kind::item || split.kind == core::Kind::entry) {
-    const auto name = core::unescape(split.escaped);
-    const auto added = split.kind == core::Kind::item ? types::stamp_of_position(name)
-                                                      : types::entry_of_name(name);
-    if (added && *added < after.stamp && *added != before) return added->hlc;
-  }
+  if (split.kind == core::Kind::item)
+    return types::stamp_of_position(core::unescape(split.escaped));
+  if (split.kind == core::Kind::entry) return types::entry_of_name(core::unescape(split.escaped));
   return std::nullopt;
 }
 
@@ -131,11 +125,26 @@ void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
     keep_until_now({key, {{after.stamp}}, 0, false}, Ending::damaged);
   }
   if (!is_found && is_late_ttl(key, after)) keep_trace(key, after);
-  if (const auto from = job_known_from(key, head.stamp, after); from && has_history(key))
-    return keep({key, {after}, 0, false}, Ending::trace, {}, *from, now_);
+  if (after.tombstone && has_history(key) && !core::is_ttl_record(key))
+    trace_delete(key, before, after);
+}
+
+// An undo must find each delete after its purge, or a repetition would restore the value again.
+void Recorder::trace_delete(core::BytesView key, const ports::ReadResult& before,
+                            const core::RecordHead& after) {
+  const auto& head = before.record.head;
+  const auto added = job_added_by(key);
+  if (added && *added < after.stamp && *added != head.stamp)
+    return keep({key, {after}, 0, false}, Ending::trace, {}, added->hlc, now_);
   // A delete that finds no value concerns elements or shares.
-  if (after.tombstone && (!is_found || head.tombstone) && !core::is_ttl_record(key))
-    keep_trace(key, after);
+  if (before.presence != ports::Presence::found || head.tombstone) return keep_trace(key, after);
+  const auto cut = core::cut_of(after.stamp.hlc);
+  const bool has_row =
+      core::cut_of(head.stamp.hlc) != cut || head.stamp.origin != after.stamp.origin;
+  if (added || has_row) return;
+  const auto digest =
+      std::hash<core::BytesView>{}(key) + cut.second + core::mix(after.stamp.origin.value);
+  if (std::exchange(traced_[digest % traced_.size()], digest) != digest) keep_trace(key, after);
 }
 
 void Recorder::on_received(core::BytesView key, const core::Stamp& before,
@@ -227,8 +236,9 @@ void Recorder::on_purged(core::BytesView key, const core::RecordHead& head, bool
   if (has_metadata || core::space_of(key) == core::siblings ||
       (has_expired && core::is_element(key))) {
     keep_trace(key, head);
-  } else if (has_expired && (core::cut_of(head.made().hlc) != core::cut_of(*dead_from) ||
-                             ledger_.step_at(core::cut_of(head.stamp.hlc)) > 1)) {
+  } else if (has_expired &&
+             (head.is_amended() || core::cut_of(head.made().hlc) != core::cut_of(*dead_from) ||
+              ledger_.step_at(core::cut_of(head.stamp.hlc)) > 1)) {
     // Under load, nothing else may show that it has overwritten a value.
     keep({key, {head}, 0, false}, Ending::trace, {}, head.made().hlc, *dead_from);
   }

@@ -2,6 +2,7 @@
 // Decides which records leave a row when they leave their place, and in which family: README.md has
 // the table. It collects the rows for the open batch, and notes in the ledger what it leaves out.
 
+#include <array>
 #include <cstdint>
 #include <vector>
 
@@ -73,6 +74,8 @@ class Recorder {
 
  private:
   bool has_history(core::BytesView key) const;
+  void trace_delete(core::BytesView key, const ports::ReadResult& before,
+                    const core::RecordHead& after);
   bool thins_out(const Cuts& cuts, bool is_of_other);
   void keep(const Leaving& leaving, ports::Ending ending, core::RecordHead successor,
             core::Hlc from, core::Hlc end);
@@ -88,6 +91,8 @@ class Recorder {
   std::vector<ports::Row> rows_;
   std::size_t open_bytes_ = 0;
   std::vector<ports::KeptValue> values_;
+  // Digests of place, second and member. So a busy lock leaves one trace a second.
+  std::array<std::uint64_t, limits::recent_traces> traced_{};
 
   std::uint64_t step_seconds_ = 1;
   std::uint64_t window_ends_ms_ = 0;

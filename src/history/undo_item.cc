@@ -330,7 +330,7 @@ class ItemPlanner {
       last = join(from, added_at(place, selection_.until));
       has_wrong_increments_ |= is_live && (!join(first, all.taken).includes(last) ||
                                            (selection_.has(begun) && last == types::Tally{}) ||
- may_hide_selected(place, terms_));
+                                           may_hide_selected(place, terms_));
     }
     const bool has_staying = first != from || !last.includes(all.added);
     if (has_staying && !admit(own, of_key, is_live)) return leave(Outcome::expired);

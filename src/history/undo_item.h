@@ -56,7 +56,8 @@ struct ItemPlan {
   Expiries key_expiries{};
   bool has_wrong_key_ttl = false;     // A selected command has changed it.
   bool has_outlived_key_ttl = false;  // The earlier TTL has passed, but the last one has not.
-  bool is_refilled = false;  // The selection has removed the key, and a client has written it again.
+  bool is_refilled =
+      false;  // The selection has removed the key, and a client has written it again.
 };
 
 // `string`: that item of the same key.

@@ -587,11 +587,11 @@ TEST_CASE("past: a value comes back with its own TTL if the mistake has the same
 }
 
 TEST_CASE("past: a repeated undo does not return a job that was finished at once") {
-  for (const auto type : {Type::list, Type::zset, Type::set}) {
+  for (const auto type : {Type::list, Type::zset, Type::set, Type::hash, Type::string}) {
     Hosts hosts{1};
     const auto name = *types::position_between({}, {}, {hosts.hlc(), {1}}, types::ListEnd::right);
     hosts.pass(2);
-    hosts.run(0, {Act::put, type, name, {}});
+    hosts.run(0, {Act::put, type, name, {type <= Type::hash ? "1" : ""}});
     hosts.settle();
     const auto since = hosts.next_cut();
     hosts.pass(2);
@@ -601,7 +601,7 @@ TEST_CASE("past: a repeated undo does not return a job that was finished at once
     hosts.pass(2);
     REQUIRE(undo(hosts, 0, selection));
     hosts.deliver(1);
-    REQUIRE(hosts.run(0, {Act::erase, type, name, {}}));
+    REQUIRE(hosts.run(0, {type == Type::string ? Act::remove_key : Act::erase, type, name, {}}));
     hosts.settle();
     const auto writes = hosts.written.size();
     for (const std::size_t at : {0, 1, 2}) undo(hosts, at, selection);
@@ -645,6 +645,35 @@ TEST_CASE("past: undo restores an element that a late TTL had revived") {
   hosts.settle();
   CHECK(undo(hosts, 0, {since, hosts.next_cut(), {{2}}}));
   CHECK(contents_of(hosts.all[0]).values.contains("x"));
+}
+
+TEST_CASE("past: a collection that clients have filled again gets its TTL back, once") {
+  Hosts hosts{1};
+  const auto end_ms = hosts.hlc().ms() + 900'000;
+  hosts.run(0, {Act::put, Type::hash, "x", {"1"}});
+  hosts.run(0, {Act::expire, Type::hash, "", {.expiry_ms = end_ms}});
+  const auto since = hosts.next_cut();
+  hosts.pass(2);
+  hosts.run(0, {Act::remove_key, Type::hash, "", {}});
+  const history::Selection selection{since, hosts.next_cut()};
+  hosts.pass(2);
+  hosts.run(0, {Act::put, Type::hash, "x", {"2"}});
+  CHECK(undo(hosts, 0, selection));
+  CHECK(contents_of(hosts.all[0]) == Contents{Type::hash, end_ms, {{"x", {"2"}}}});
+  hosts.run(0, {Act::expire, Type::hash, "", {}});
+  CHECK(undo(hosts, 0, selection));
+  CHECK(contents_of(hosts.all[0]).expiry_ms == 0);
+}
+
+TEST_CASE("past: undo reports a string that has arrived only with a selected TTL") {
+  Hosts hosts{1};
+  const auto since = hosts.next_cut();
+  hosts.pass(2);
+  hosts.run(2, {Act::put, Type::string, "", {"1"}});
+  hosts.deliver(1);
+  hosts.run(1, {Act::expire, Type::string, "", {.expiry_ms = hosts.hlc().ms() + 900'000}});
+  REQUIRE(hosts.all[0].take(hosts.all[1].tree(), true));
+  CHECK_FALSE(undo(hosts, 0, {since, hosts.next_cut(), {{2}}}));
 }
 
 TEST_CASE("past: each rule is needed") {

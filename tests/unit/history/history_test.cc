@@ -155,6 +155,12 @@ TEST_CASE("under load, a value that another member overwrites is kept, unless al
   if (!is_flood) CHECK(plan.restores.at(0).payload == "115");
 }
 
+TEST_CASE("a lock that is taken and released many times within a second leaves one row") {
+  Strings strings;
+  for (int turn = 0; turn < 20; ++turn) strings.set("lock", turn % 2 == 0 ? "mine" : "");
+  CHECK(strings.store.rows.size() == 1);
+}
+
 TEST_CASE("a burst does not thin out its own rows, but lasting load raises the step") {
   Strings strings{3};
   const auto write_all = [&](std::uint64_t at) {
