@@ -29,9 +29,13 @@ void BacklogDrain::observe(Backlog backlog, core::Instant now) {
   if (was_disturbed || size < sample_->size) {
     sample_ = {size, now};
   } else {
-    sample_.reset();
-    retry_at_ = now + drain_retried_after;
+    give_up(now);
   }
+}
+
+void BacklogDrain::give_up(core::Instant now) {
+  sample_.reset();
+  retry_at_ = now + drain_retried_after;
 }
 
 }

@@ -200,8 +200,15 @@ void ForwardLog::on_ack(core::NodeId peer, std::uint64_t through, core::Instant 
 void ForwardLog::on_complete(core::NodeId peer, core::Hlc bound) {
   const auto found = links_.find(peer);
   if (found == links_.end() || bound <= found->second.run.oldest) return;
-  auto& run = found->second.run;
+  auto& link = found->second;
+  auto& run = link.run;
   run.oldest = bound;
+  if (link.oldest_queued < bound) {
+    link.oldest_queued = bound;
+    for (const auto number : std::set{link.queue}) {
+      if (waiting_.at(number).newest <= bound) release(number, peer);
+    }
+  }
   for (const auto& [origin, number] : std::set{run.left}) {
     if (waiting_.at(number).newest <= bound) release(number, peer);
   }

@@ -53,6 +53,9 @@ bool CoverageProofs::on_ended(const reconcile::Ended& ended) {
   if (ended.outcome == reconcile::Outcome::incomplete) {
     // Without recent writes nothing explains that the roots still differ.
     if (written + gossip::limits::proof_counts_cuts < watched->cut.second) return false;
+    // A repair that began before the peer's answer would discard this proof.
+    heartbeats_.on_covered(ended.peer, std::nullopt,
+                           {core::cut_of(shared_.clock.hlc()).second + 1});
   } else {
     // The next heartbeats will prove it, unless rumours always come after them.
     const auto frontier = storage_.stability.frontier_of(ended.peer).value_or(core::Cut{});
@@ -101,6 +104,7 @@ void CoverageProofs::prove(core::NodeId peer, const gossip::Covered& theirs) {
       {theirs.cut, theirs.ended,
        gossip::cuts_of(theirs.frontier, storage_.stability.member_count()), theirs.is_partial});
   heartbeats_.on_covered(peer, repair ? std::optional{repair->cut} : std::nullopt, theirs.ended);
+  rumours_.on_covered(peer, theirs);
   if (!repair) return;
   ++shared_.counters.coverage_proofs;
   storage_.stability.on_covered(peer, *repair);

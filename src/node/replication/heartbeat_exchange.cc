@@ -78,6 +78,7 @@ bool HeartbeatExchange::send_new_root() {
   send_root(newest);
   send_metered_heartbeats();
   send_round_roots();
+  sessions_.continue_repairs();
   return true;
 }
 
@@ -302,7 +303,7 @@ void HeartbeatExchange::send_round_roots() {
     auto cut = rumours_.round_end(peer, sent_cut_);
     const auto age = sent_cut_.second - cut.second;
     if (age % gossip::limits::round_heartbeat_cuts != 0) continue;
-    if (age > 0 && sessions_.is_stalled(peer)) continue;
+    if (age > 0 && (sessions_.is_stalled(peer) || rumours_.is_left_to_repair(peer))) continue;
     if (cut < storage_.first_sendable() || !storage_.index.is_kept(cut)) cut = sent_cut_;
     with_full_heartbeat(
         cut, [this, peer](gossip::FullHeartbeat full) { transmit(peer, std::move(full)); });

@@ -286,7 +286,29 @@ void RumourTraffic::on_differs(core::NodeId peer) {
 }
 
 bool RumourTraffic::is_saturated(core::NodeId peer) const {
-  return is_link_full(peer) && clock_.instant() < links_.at(peer).saturated_until;
+  return is_left_to_repair(peer) ||
+         (is_link_full(peer) && clock_.instant() < links_.at(peer).saturated_until);
+}
+
+void RumourTraffic::on_covered(core::NodeId peer, const gossip::Covered& word) {
+  if (!is_saturated(peer)) return;
+  forwarding_.on_complete(peer, core::end_of(word.cut));
+  auto& link = links_.at(peer);
+  const auto now = clock_.instant();
+  if (is_left_to_repair(peer)) return link.drain.give_up(now);
+  if (!word.is_partial || !link.window.is_thinning(now)) return;
+  const auto took = word.ended.second - std::min(word.ended, word.cut).second;
+  link.repairs_until =
+      now + std::clamp(std::chrono::seconds{took * gossip::limits::repairs_between_attempts},
+                       gossip::limits::left_to_repair_least, gossip::limits::left_to_repair_most);
+  link.drain.give_up(now);
+}
+
+bool RumourTraffic::is_left_to_repair(core::NodeId peer) const {
+  const auto link = links_.find(peer);
+  if (link == links_.end() || clock_.instant() >= link->second.repairs_until) return false;
+  const auto* const known = heartbeats_.peer(peer);
+  return known != nullptr && known->covered_at != core::Cut{};  // Equal roots reset this.
 }
 
 core::Cut RumourTraffic::round_end(core::NodeId peer, core::Cut latest) const {
@@ -302,7 +324,7 @@ bool RumourTraffic::is_draining(core::NodeId peer) const {
 }
 
 gossip::BacklogDrain::Backlog RumourTraffic::saturated_backlog(core::NodeId peer) const {
-  if (!is_saturated(peer)) return {};
+  if (!is_saturated(peer) || is_left_to_repair(peer)) return {};
   const auto now = clock_.hlc();
   const auto oldest = std::min({now, log_.oldest_unsent(peer).value_or(now),
                                 forwarding_.log().oldest_unsent(peer).value_or(now)});
@@ -342,7 +364,8 @@ bool RumourTraffic::is_link_full(core::NodeId peer) const {
   const auto link = links_.find(peer);
   const auto now = clock_.instant();
   return link != links_.end() &&
-         (link->second.window.is_thinning(now) || now < link->second.heard_thinned_until);
+         (link->second.window.is_thinning(now) || now < link->second.heard_thinned_until ||
+          is_left_to_repair(peer));
 }
 
 bool RumourTraffic::has_backlog(core::NodeId peer) const {
@@ -352,6 +375,7 @@ bool RumourTraffic::has_backlog(core::NodeId peer) const {
 }
 
 bool RumourTraffic::is_bringing(core::NodeId peer) const {
+  if (is_left_to_repair(peer)) return false;
   if (is_draining(peer)) return true;
   if (repair_due_for(peer) >= gossip::limits::round_rumour_cuts) return false;
   const auto due = round_end(peer, storage_.index.newest_cut());
@@ -374,6 +398,11 @@ void RumourTraffic::poll() {
     send(peer, link.window.poll(clock_.instant()));
     link.drain.observe(saturated_backlog(peer), now);
     warn_of_backlog(peer, link);
+    if (link.repairs_until != core::Instant{} && !is_left_to_repair(peer)) {
+      link.repairs_until = {};
+      thin_backlog(peer);
+      may_push_ = true;
+    }
   }
 }
 
@@ -487,16 +516,18 @@ void RumourTraffic::push() {
   pushed_forwarded_ = forwarding_.log().newest();
   for (auto& [peer, link] : links_) {
     if (!shared_.links.is_up(peer)) continue;
-    if (std::exchange(link.has_returned, false) && shared_.links.is_metered(peer)) {
-      // After an outage, each key is sent once.
-      log_.thin_backlog(peer, gossip::last_cut_end(clock_.hlc()));
-      forwarding_.thin_backlog(peer, gossip::last_cut_end(clock_.hlc()));
-    }
+    if (std::exchange(link.has_returned, false) && shared_.links.is_metered(peer))
+      thin_backlog(peer);
     const auto until = delayed_until(peer, link);
     core::take_earlier(next_push_at_, until);
     if (!until) push_to(peer, link);
   }
   has_heard_awaited_ = false;
+}
+
+void RumourTraffic::thin_backlog(core::NodeId peer) {
+  log_.thin_backlog(peer, gossip::last_cut_end(clock_.hlc()));
+  forwarding_.thin_backlog(peer, gossip::last_cut_end(clock_.hlc()));
 }
 
 bool RumourTraffic::may_delay(core::NodeId peer) const {
@@ -546,21 +577,33 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
 std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& link) {
   const auto now = clock_.instant();
   std::optional<core::Hlc> run_end;
-  if (link.window.is_thinning(now))
+  if (link.window.is_thinning(now) || is_left_to_repair(peer))
     run_end = core::end_of(round_end(peer, {clock_.hlc().ms() / 1000}));
   // A client that waits should not wait for the next cut, too.
   const bool is_urgent =
       run_end && (second_holders_.is_waiting() || waits_.awaits(peer, core::cut_of(clock_.hlc())));
+  if (is_left_to_repair(peer) && !is_urgent) {
+    // One message moves the link past the writes that repairs have brought.
+    const auto held = log_.held_by_one([peer](core::NodeId id) { return id == peer; });
+    return take_own(peer, std::min(held, pushed_below_), held);
+  }
   if (run_end && !is_urgent && yields_to_repair(peer)) return std::nullopt;
   if (link.own_lead > 0) {
     if (auto forwarded = forwarding_.take(peer, run_end)) return forwarded;
     link.own_lead = 0;
   }
-  auto own = log_.take(peer, pushed_below_, now, is_urgent ? clock_.hlc() : run_end);
+  auto own = take_own(peer, pushed_below_, is_urgent ? clock_.hlc() : run_end);
   if (!own) {
     link.own_lead = 0;
     return forwarding_.take(peer, run_end);
   }
+  return own;
+}
+
+std::optional<gossip::Rumours> RumourTraffic::take_own(core::NodeId peer, core::Hlc bound,
+                                                       std::optional<core::Hlc> run_end) {
+  auto own = log_.take(peer, bound, clock_.instant(), run_end);
+  if (!own) return own;
   // The log does not know what earlier processes have written.
   if (own->follows == core::Hlc{}) own->follows = replica_.writer.last_stamp_before_start();
   own->is_awaited = is_awaited(peer);

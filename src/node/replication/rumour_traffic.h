@@ -81,6 +81,10 @@ class RumourTraffic {
   void on_differs(core::NodeId peer);
   // A message of a running repair has come from this peer.
   void on_repair_traffic(core::NodeId peer);
+  // A repair with this peer has moved all that differed.
+  void on_covered(core::NodeId peer, const gossip::Covered& word);
+  // Repairs follow each other on this saturated link, and this node sends no rumours beside them.
+  bool is_left_to_repair(core::NodeId peer) const;
   // Whether only a repair can make the two equal again, because no rumours on their way will. Both
   // nodes may still be catching up with delayed rumours.
   bool needs_repair(core::NodeId peer, bool is_peer_catching_up) const;
@@ -132,7 +136,7 @@ class RumourTraffic {
     core::Instant heard_backlog_until{};
     core::Instant may_warn_at{};
     core::Instant saturated_until{};
-    core::Instant repairs_until{};  // A repair has lately used the link.
+    core::Instant repairs_until{};  // See is_left_to_repair().
     core::Hlc missed_delete{};      // See newest_missed().
   };
 
@@ -167,12 +171,16 @@ class RumourTraffic {
   // See GapTracker::on_contact().
   std::optional<core::Cut> last_contact() const;
   void push();
+  // After an outage or a pause, each key is sent once.
+  void thin_backlog(core::NodeId peer);
   // When the rumours for this link must leave. None: they need not wait.
   std::optional<core::Instant> delayed_until(core::NodeId peer, const Link& link) const;
   bool may_delay(core::NodeId peer) const;
   std::uint64_t added_bytes() const { return log_.added_bytes() + forwarding_.log().added_bytes(); }
   void push_to(core::NodeId peer, Link& link);
   std::optional<gossip::Rumours> next_for(core::NodeId peer, Link& link);
+  std::optional<gossip::Rumours> take_own(core::NodeId peer, core::Hlc bound,
+                                          std::optional<core::Hlc> run_end);
   void send(core::NodeId peer, const std::optional<gossip::RumourEcho>& echo);
   void collect_acks();
   bool is_late(core::Hlc stamp) const;

@@ -4,6 +4,7 @@
 #include <bit>
 #include <chrono>
 #include <ranges>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -89,10 +90,26 @@ void Sessions::slow_down(bool is_slow) {
 void Sessions::repair_now(core::NodeId peer) {
   // Such a link is repaired at the end of each round, which costs far less.
   if (rumours_.is_saturated(peer) && peer != asked_if_current_) return;
+  open_repair(peer);
+}
+
+void Sessions::open_repair(core::NodeId peer) {
+  // A partial proof needs a cut after the end of its repair.
+  const auto* const known = heartbeats_.peer(peer);
+  if (known != nullptr && known->covered_at > storage_.index.newest_cut()) return;
   if (!apply(peer, decide_repair(facts_of(peer)))) return;
   reconcile::Effects effects;
   reconcile_.repair_now(peer, clock_.instant(), effects);
   perform(std::move(effects));
+}
+
+// The link that has waited longest comes first.
+void Sessions::continue_repairs() {
+  std::set<std::pair<core::Cut, core::NodeId>> due;
+  for (const auto peer : shared_.links.up()) {
+    if (rumours_.is_left_to_repair(peer)) due.emplace(heartbeats_.peer(peer)->covered_at, peer);
+  }
+  for (const auto peer : std::views::values(due)) open_repair(peer);
 }
 
 void Sessions::update_local_state(bool is_ready) {
@@ -470,7 +487,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
     heartbeats_.on_equal(ended.peer, stats.cut, storage_.index.root(stats.cut));
   }
   const bool has_moved = stats.records_sent + stats.records_received > 0;
-  const bool is_warning = !is_done && !is_quiet && keeps_failing(ended.peer);
+  const bool is_warning = !is_done && !ended.trouble.empty() && keeps_failing(ended.peer);
   if (has_moved || is_warning) log_repair(ended, is_warning);
 }
 

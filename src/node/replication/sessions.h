@@ -58,6 +58,8 @@ class Sessions {
   void slow_down(bool is_slow);
   // Does nothing if a repair with this peer is running, or none may run now.
   void repair_now(core::NodeId peer);
+  // Opens the next repair on links that carry no rumours. Call it once for each cut.
+  void continue_repairs();
   // Starts a repair. If that finds the peer equal and current, this node becomes current, too.
   void ask_if_current(core::NodeId peer);
 
@@ -107,6 +109,7 @@ class Sessions {
   void perform(reconcile::SetAside&& leave);
   void perform(reconcile::Ended&& ended);
   void perform(core::Notice&& notice);
+  void open_repair(core::NodeId peer);
   void end_repair(const reconcile::Ended& ended);
   void log_repair(const reconcile::Ended& ended, bool is_warning);
   // Counts a failed repair. Returns whether so many have failed that an operator should know.

@@ -236,7 +236,8 @@ core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& eff
 }
 
 core::Result<void> Session::on(Abort, core::Instant now, Effects& effects) {
-  end(Outcome::failed, "the peer ended the session", SendAbort::no, now, effects);
+  // Nothing to warn of: the peer may prefer another source, or have a new horizon.
+  end(Outcome::failed, {}, SendAbort::no, now, effects);
   return {};
 }
 
