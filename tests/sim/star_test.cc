@@ -506,6 +506,34 @@ TEST_CASE("a node with a tight disk repairs soon if its peer has missed one of i
   CHECK(pair.holds(0, 0));
 }
 
+TEST_CASE("a full node recovers when the data fits again, although it has missed many writes") {
+  Star pair{{.hosts = 2}};
+  auto& fleet = pair.fleet;
+  pair.fill(0, 0, 600, 1'000);
+  fleet.run_for(10s);
+  fleet.host(1).set_room(100'000'000);  // From now on, bytes_used() is exact.
+  fleet.host(1).set_room(fleet.host(1).bytes_used() + 45'000);  // Less than half of its reserve.
+  fleet.run_for(2s);
+  REQUIRE(fleet.host(1).status()->is_disk_full);
+  bool is_away = false;
+  SUBCASE("it is linked") {}
+  SUBCASE("it is away") { is_away = true; }
+  if (is_away) fleet.kill(1);
+  pair.fill(0, 1'000, 600, 100);
+  fleet.run_for(5min);
+  pair.fill(0, 0, 600, 10);
+  if (is_away) {
+    fleet.run_for(1s);
+    fleet.kill(0);  // Now only a repair can bring the smaller values.
+    fleet.start(1);
+    fleet.run_for(2s);
+    fleet.start(0);
+  }
+  fleet.run_for(90s);
+  CHECK_FALSE(fleet.host(1).status()->is_disk_full);
+  CHECK(pair.view(0, 1).is_equal());
+}
+
 TEST_CASE("a node replaces neighbours at the other site that confirm no writes") {
   Star sites{{.hosts = 24, .hosts_per_site = 12}};
   auto& fleet = sites.fleet;

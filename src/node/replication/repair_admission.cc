@@ -27,7 +27,8 @@ void Sessions::reset_backoff(core::NodeId peer) {
 }
 
 bool Sessions::has_one_ended(const PeerRepair::Causes& causes) const {
-  return (causes.too_early != core::Hlc{} && !clock_.is_future(causes.too_early)) ||
+  return (causes.has_made_room && !storage_.is_disk_used_up()) ||
+         (causes.too_early != core::Hlc{} && !clock_.is_future(causes.too_early)) ||
          (causes.is_locked_out && storage_.isolated_keys.empty()) ||
          (causes.free_bytes && storage_.disk.free_bytes() / 5 * 4 > *causes.free_bytes &&
           admission_of(storage_.disk).peer_writes);
@@ -46,6 +47,7 @@ void Sessions::watch_obstacles(const membership::Membership& members) {
     if ((ended & no_room) != 0) state.backoff.reset();
     if ((ended & refusing) != 0 || has_other_max_ttls || has_one_ended(state.causes)) {
       state.causes = {};
+      state.backoff.set_opened(false);
       state.backoff.retry();
     }
   }

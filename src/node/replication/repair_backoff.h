@@ -40,8 +40,12 @@ class RepairBackoff {
   void on_peer_stalled(core::Instant now) { refused_at_ = now; }
   // The obstacle may have ended. If the next repair meets it again, the waits continue.
   void retry() { is_retrying_ = true; }
+  // Only the node that opens a repair sees whether a backlog is smaller than the data that it
+  // replaces. So a node without room opens one itself before it waits.
+  bool must_open() const { return obstacle_ == Obstacle::no_room && !has_opened_; }
+  void set_opened(bool has_opened) { has_opened_ = has_opened; }
   bool is_retrying() const { return is_retrying_; }
-  // The same, but the waits begin anew.
+  // Like retry(), but the waits begin anew.
   void reset() { *this = {}; }
 
   // How long the next repair must still wait. Changes shorten that, since they can move.
@@ -57,6 +61,7 @@ class RepairBackoff {
   Obstacle obstacle_ = Obstacle::none;
   core::Instant since_{};
   bool is_retrying_ = false;
+  bool has_opened_ = false;
   // Since then, one repair after another was needed for a missed change.
   std::optional<core::Instant> missing_since_;
   // The rest describes the last repair.

@@ -32,6 +32,8 @@ struct PeerRepair {
   struct Causes {
     core::Hlc too_early{};
     bool is_locked_out = false;
+    bool has_made_room = false;
+    std::uint64_t refused = 0;
     std::optional<std::uint64_t> free_bytes{};  // Of a tight disk.
   };
 

@@ -151,7 +151,9 @@ void Sessions::update_local_state(bool is_ready) {
 }
 
 void Sessions::on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root) {
-  if (!apply(peer, decide_repair(facts_of(peer)))) return;
+  auto facts = facts_of(peer);
+  if (state_of(peer).backoff.must_open()) facts.backoff = {};
+  if (!apply(peer, decide_repair(facts))) return;
   if (rumours_.is_link_full(peer)) reconcile_.on_link_full(peer);
   reconcile_.on_root_heard(peer, cut, root, clock_.instant());
 }
@@ -257,6 +259,9 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
   }
   charge(from, message);
   if (const auto* const reply = std::get_if<reconcile::ProbeReply>(&message)) {
+    if (reply->verdict == reconcile::Verdict::differ ||
+        reply->verdict == reconcile::Verdict::behind)
+      peers_[from].backoff.set_opened(true);
     if (reply->verdict == reconcile::Verdict::stalled)
       peers_[from].backoff.on_peer_stalled(clock_.instant());
     if (reply->takes_deletes_only) {
@@ -330,7 +335,8 @@ void Sessions::perform(reconcile::Send&& send) {
   charge(send.peer, send.message);
   auto* const probe = std::get_if<reconcile::Probe>(&send.message);
   if (probe != nullptr) {
-    probe->is_retry = state_of(send.peer).backoff.is_retrying();
+    const auto& backoff = state_of(send.peer).backoff;
+    probe->is_retry = backoff.is_retrying() || backoff.must_open();
     proofs_.on_probe(send.peer, CoverageProofs::Role::initiator, *probe);
   }
   out_.at_once(SendFrame{send.peer, {clock_.hlc(), StreamBody{std::move(send.message)}}});
@@ -396,13 +402,16 @@ void Sessions::perform(reconcile::Merge&& merge) {
         proofs_.on_merged(peer, session, merged);
         if (tracker_.is_spreading()) reconcile_.on_passed_winners(peer, merged.passed_winners);
         const auto in_vain = static_cast<std::int64_t>(merged.refused - merged.taken);
-        // Large values are not sent to a tight disk again, so they must not delay
-        // the repair that brings their deletes.
+        auto& causes = peers_[peer].causes;
+        causes.refused += merged.refused;
+        // On a tight disk, a few large values must not delay the repair that brings their deletes.
+        constexpr std::uint64_t few = 32;
         constexpr std::int64_t delete_bytes_max = 2 * core::limits::key_bytes_max;
-        if (admission_of(storage_.disk).full_repairs || bytes_of_each <= delete_bytes_max)
+        if (admission_of(storage_.disk).full_repairs || bytes_of_each <= delete_bytes_max ||
+            causes.refused > few)
           peers_[peer].backoff.on_spent(in_vain * bytes_of_each, clock_.instant());
         if (merged.refused > 0) note_obstacle(peer, Obstacle::refused);
-        auto& causes = peers_[peer].causes;
+        causes.has_made_room |= merged.has_made_room;
         causes.too_early = std::max(causes.too_early, merged.too_early);
         causes.is_locked_out |= merged.is_locked_out;
         peers_[peer].incomplete.keys.add(merged.incomplete);

@@ -213,8 +213,9 @@ class Session {
   stability::RepairTerms terms_;     // This and the next two: set by the first answer "differ".
   bool fetches_only_ = false;        // The peer asked for no records.
   bool gives_deletes_only_ = false;
-  std::uint64_t lacking_ = 0;    // The peer has this many more records than this node.
-  std::uint64_t estimated_ = 0;  // Records that will come, according to the tallies.
+  std::uint64_t lacking_ = 0;         // The peer has this many more records than this node.
+  std::uint64_t estimated_ = 0;       // Records that will come, according to the tallies.
+  std::uint64_t outdated_bytes_ = 0;  // Of the values here that the peer's records may replace.
   bool gives_bulk_ = false;
   std::uint64_t kept_back_ = 0;  // Records that differ and may not move.
   std::uint64_t coming_ = 0;     // While decoding: the records that the peer is expected to send.

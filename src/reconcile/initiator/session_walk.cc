@@ -83,6 +83,9 @@ void Session::take(Leaves::ComparedChunk step) {
 void Session::take(Differing differing, std::uint64_t round) {
   auto& [ours, ahead] = differing;
   ++stats_.keys_differ;
+  if (ahead == Ahead::theirs || ahead == Ahead::both ||
+      (ahead == Ahead::only_ours && core::is_element(ours.key)))
+    outdated_bytes_ += core::footprint(ours.key, ours.value_bytes);
   if (ahead == Ahead::theirs || fetches_only_) return;
   const bool amends_theirs = ahead == Ahead::both && ours.head.is_amended() && !ours.is_left_out;
   if (terms_.may_give(ours.head) || amends_theirs) {
@@ -296,11 +299,14 @@ bool Session::may_list() const {
 
 // A full disk has room for a few records. Without them, members that are all full would never be
 // equal again, and nothing that they have deleted could be purged. A larger backlog is worth its
-// room if that purge frees as many records.
+// room if that purge frees as many records, or if it is no larger than the data that it replaces.
 bool Session::has_room_for_what_waits() const {
   const auto& state = context_.local_state;
-  return state.has_room || stats_.records_received + pulls_.keys_waiting() <=
-                               std::max(records_without_room_max, state.tombstones_on_full_disk);
+  const auto bytes_least =
+      stats_.exchange_received + pulls_.keys_waiting() * core::footprint({}, 0);
+  return state.has_room || bytes_least <= outdated_bytes_ ||
+         stats_.records_received + pulls_.keys_waiting() <=
+             std::max(records_without_room_max, state.tombstones_on_full_disk);
 }
 
 std::size_t Session::credit() const { return options_.shares_link ? 1 : limits::session_credit; }

@@ -99,6 +99,14 @@ std::size_t bytes_to_store(const core::Record& record, const ports::ReadResult& 
   return record.is_bare ? stored.value_bytes() : record.value.size();
 }
 
+// Like a delete, a winner that stores `bytes` frees space, now or when it expires.
+bool frees_space(const core::RecordHead& winner, std::size_t bytes,
+                 const ports::ReadResult& stored) {
+  if (bytes != stored.value_bytes()) return bytes < stored.value_bytes();
+  const auto before = stored.record.head.expiry_ms;
+  return winner.expiry_ms != 0 && (before == 0 || winner.expiry_ms < before);
+}
+
 bool is_sound(const ports::KeyedRecord& incoming) {
   const auto& [key, record] = incoming;
   const auto& head = record.head;
@@ -429,7 +437,11 @@ bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_c
     const bool fits = storage_.has_room_for({.tombstone = true}, bytes);
     return key.size() + bytes - (fits ? std::min<std::size_t>(bytes, replaced) : 0);
   };
-  if (!has_room && !borrow_room(work, growth())) {
+  const bool makes_room = !has_room && is_found && wins &&
+                          frees_space(record.head, bytes, stored) &&
+                          storage_.has_room_to_replace(bytes);
+  work.merged.has_made_room |= makes_room;
+  if (!has_room && !makes_room && !borrow_room(work, growth())) {
     ++work.merged.refused;  // Repair brings it when there is space again.
     return false;
   }

@@ -47,6 +47,7 @@ class Merger {
     std::set<core::Bytes> passed_winners{};
     core::Hlc too_early{};       // Some refused records are acceptable from this time on.
     bool is_locked_out = false;  // Some have met Storage::isolated_keys.
+    bool has_made_room = false;  // A full disk has taken a smaller value or an earlier expiry.
   };
   // Called when the store holds each record that was not refused, or a newer version of its key.
   using OnMerged = std::move_only_function<void(Merged)>;

@@ -209,6 +209,12 @@ bool Storage::has_room_for(const core::RecordHead& change, std::size_t bytes) co
   return change.tombstone && (bytes == 0 || all <= disk.free_bytes());
 }
 
+bool Storage::has_room_to_replace(std::size_t bytes) const {
+  const auto all =
+      records.bytes_written() - bytes_before_allowance_ + records.batch_bytes() + bytes;
+  return !disk.is_out_of_room() && all <= disk.free_bytes() / limits::borrowed_share;
+}
+
 std::uint64_t Storage::bytes_to_purge() const {
   return records.tombstones() * limits::record_disk_bytes_least + records.dead().expired_bytes();
 }

@@ -120,6 +120,8 @@ class Storage {
   // Whether the disk has room for a peer's change. Counts all writes since the last measurement.
   // `bytes`: the values that the change stores, including a loser in the journal or as a sibling.
   bool has_room_for(const core::RecordHead& change, std::size_t bytes) const;
+  // The same for a value that replaces a larger one, which stays until the next compaction.
+  bool has_room_to_replace(std::size_t bytes) const;
   // Grants a repair room for a record of `bytes` that has_room_for() denies, against the space that
   // tombstones and expired values will free. Their purge needs the records that this node lacks.
   bool borrow_room(std::size_t bytes);
