@@ -67,6 +67,28 @@ TEST_CASE("pairs: runs that once failed") {
   }
 }
 
+TEST_CASE("pairs: a clone at another site may confirm what only its original holds") {
+  Plan plan;
+  plan.profile = Profile::accident;
+  plan.spares = 1;
+  plan.trouble = 20s;
+  plan.changes_keys = false;
+  plan.knobs = {.delay_min = 5ms,
+                .link_queue_bytes_max = 1 << 20,
+                .work_spread = 1ms,
+                .think_time = 50ms,
+                .clients_per_host = 2,
+                .keys = 50};
+  plan.knobs.pairs = {.is_on = true, .has_sites = true};
+  plan.faults = {{FaultKind::kill, 8s, 10s, {1}},
+                 {FaultKind::isolation, 9s, 4s, {3}},
+                 {FaultKind::clone, 10s, 1s, {0, 3}},
+                 {FaultKind::kill, 12s, 7s, {0}}};
+  const auto outcome = World{plan, false}.run();
+  INFO(outcome.text());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("pairs: every host finds a partner at another site") {
   FleetOptions options;
   SUBCASE("all but one host share a site") { options = {.hosts = 20, .hosts_per_site = 19}; }

@@ -1090,9 +1090,19 @@ void World::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) {
     if ((needs_site ? pairs.two_sites : pairs.two_hosts).state != node::PairStatus::State::ready)
       return;
   }
+  const auto counts = [&](std::size_t other) {
+    return needs_site ? at(other).site() != at(host).site() : other != host;
+  };
   std::vector<std::size_t> others;
   for (std::size_t other = 0; other < links_.size(); ++other) {
-    if (needs_site ? at(other).site() != at(host).site() : other != host) others.push_back(other);
+    if (counts(other)) others.push_back(other);
+  }
+  // Until a clone is noticed, it and its original are one member, with the site of either.
+  const auto has_copied_id = [this](std::size_t one) { return copied_.contains(at(one).id()); };
+  for (const auto& fault : plan_.faults) {
+    if (fault.kind != FaultKind::clone || std::ranges::contains(fault.hosts, host)) continue;
+    if (std::ranges::any_of(fault.hosts, has_copied_id) && std::ranges::any_of(fault.hosts, counts))
+      others.insert(others.end(), fault.hosts.begin(), fault.hosts.end());
   }
   ++outcome_.stats.confirmed_by_pair;
   add(pairs_.on_confirmed(host, ack, written, others));

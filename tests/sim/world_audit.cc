@@ -79,10 +79,15 @@ core::Hlc World::purgeable_until() {
   return core::Hlc::from_ms(hosts_[0]->node_time().ms() - static_cast<std::uint64_t>(waited));
 }
 
+// Clocks that are apart are a fault until the operator has united them. In a star that takes two
+// rounds of commands: for the hubs, and then for the spokes that had agreed with them.
 bool World::becomes_equal() {
-  const auto timeout = timeline_.time() + equal_within;
-  while (timeline_.time() < timeout) {
+  auto timeout = timeline_.time() + equal_within;
+  const auto timeout_max = timeout + equal_within;
+  while (timeline_.time() < std::min(timeout, timeout_max)) {
+    const auto commands = outcome_.stats.clock_commands;
     timeline_.run_until(timeline_.time() + 100ms);
+    if (outcome_.stats.clock_commands != commands) timeout = timeline_.time() + equal_within;
     look_at_roots();
     // A call that waits for the disk may still write.
     if (is_equal() &&
