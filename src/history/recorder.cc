@@ -139,8 +139,8 @@ void Recorder::trace_delete(core::BytesView key, const ports::ReadResult& before
   // A delete that finds no value concerns elements or shares.
   if (before.presence != ports::Presence::found || head.tombstone) return keep_trace(key, after);
   const auto cut = core::cut_of(after.stamp.hlc);
-  const bool has_row =
-      core::cut_of(head.stamp.hlc) != cut || head.stamp.origin != after.stamp.origin;
+  const bool has_row = step_seconds_ > 1 || core::cut_of(head.stamp.hlc) != cut ||
+                       head.stamp.origin != after.stamp.origin;
   if (added || has_row) return;
   const auto digest =
       std::hash<core::BytesView>{}(key) + cut.second + core::mix(after.stamp.origin.value);

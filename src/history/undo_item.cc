@@ -285,8 +285,10 @@ class ItemPlanner {
       if (added.last() <= at) found = join(found, added);
     }
     if (has_later && share.versions.front().head.stamp.hlc <= at &&
-        (found == types::Tally{} || may_be_thinned(share, cut, node_.ledger)))
+        (found == types::Tally{} || may_be_thinned(share, cut, node_.ledger))) {
       leave(Outcome::not_kept);
+      is_replaced_ |= start_ == terms_.since();  // The missing version may show that.
+    }
     return found;
   }
 
@@ -310,18 +312,24 @@ class ItemPlanner {
     const bool is_live = has_gain && !is_over(item_.end_of(key.first_generation(), now_)) &&
                          !is_over(of_key.actual_ms);
     // That write may be an earlier undo, which has moved these increments into its value.
-    const bool precedes_write = start_ > terms_.since() && begun.hlc <= start_;
+    const bool precedes_write = start_ > terms_.since() && begun.hlc <= written_.hlc;
     if (!is_live && precedes_write && types::is_over(end_ms, start_.ms())) return;
     if (!is_live && is_over(types::earlier_end(own.wanted_ms, of_key.wanted_ms))) {
       if (all.added != from) admit(own, of_key, false);
       return;
     }
     // It must be certain which increments were replaced at the start.
-    if (precedes_write ? all.taken != from || (!is_live && then.has_gain())
-                       : begun.hlc <= start_ && (!is_live || all.taken != from) &&
-                             (!place.at(Moment::at(start_)) ||
-                              may_be_thinned(place, selection_.since, node_.ledger)))
+    const auto* const at_start = place.at(Moment::at(start_));
+    if (precedes_write) {
+      const bool has_its_reset = at_start && at_start->has_value() && !then.has_gain() &&
+                                 at_start->head.made().origin == written_.origin &&
+                                 at_start->head.made().hlc.ms() == start_.ms();
+      if (!has_its_reset && (all.taken != from || (!is_live && then.has_gain())))
+        leave(Outcome::not_kept);
+    } else if (begun.hlc <= terms_.since() && (!is_live || all.taken != from) &&
+               (!at_start || may_be_thinned(place, selection_.since, node_.ledger))) {
       leave(Outcome::not_kept);
+    }
 
     auto first = from;
     auto last = from;
@@ -334,9 +342,10 @@ class ItemPlanner {
     }
     const bool has_staying = first != from || !last.includes(all.added);
     if (has_staying && !admit(own, of_key, is_live)) return leave(Outcome::expired);
-    const auto& changed = place.versions.back().head;
-    is_replaced_ |=
-        changed.is_reset() && changed.made().hlc > start_ && selection_.has(changed.made());
+    // A host that withdraws its increments from a key of another type writes nothing else.
+    is_replaced_ |= all.taken != from && place.last([this](const Version& one) {
+      return one.head.made().hlc > start_ && selection_.has(one.head.made());
+    });
 
     if (first == last) first = last = from;
     const auto up_to = is_live ? join(last, all.taken) : all.added;

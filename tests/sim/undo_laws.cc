@@ -46,7 +46,7 @@ class UndoBounds {
   }
 
   // Data live by the last TTL that is not selected. If their key was created after `since`, the
-  // very last one may apply instead.
+  // very last one may apply instead, or the last one before it was created again.
   Fate fate_of(core::BytesView owner, const core::Stamp& generation, bool is_value = false) const {
     const auto record = owner == undone_.key ? core::encode_key_ttl(owner, generation)
                                              : core::encode_field_ttl(owner, generation);
@@ -57,6 +57,7 @@ class UndoBounds {
     for (const auto* one : at(is_value ? owner : core::BytesView{record})) {
       const auto& head = one->head;
       if (is_value && head.stamp != generation) continue;
+      if (head.kind == core::ChangeKind::creation && is_new && !by_last) return Fate::either;
       by_last = !head.is_expired(undone_.now_ms);
       if (head.kind == core::ChangeKind::creation && head.stamp.hlc > since_) {
         is_new = was_created = true;
@@ -92,12 +93,21 @@ class UndoBounds {
     const auto start = std::max(since_, last_write(element, true).hlc);
     const auto written = last_write(element, false).hlc;
     const bool is_selected = selection_.has(split.owner()) && start <= until_;
-    Writes all = 0, read = 0, replaced = 0, taken = 0;
+    Writes all = 0, read = 0, replaced = 0, taken = 0, withdrawn = 0;
+    const auto is_mistake = [&](const Version* one) {
+      return one->head.stamp.hlc > start && selection_.has(one->head.stamp);
+    };
+    bool has_wrong_take = std::ranges::any_of(at(element), is_mistake) ||
+                          std::ranges::any_of(at(undone_.key), is_mistake);
     Writes by_since = 0, read_by_since = 0, by_until = 0, read_by_until = 0;
     for (const auto* one : at(place)) {
       const auto gain = one->amount & ~one->taken;
       all |= one->amount;
       read |= gain;
+      if (one->head.is_reset()) {
+        has_wrong_take |= one->head.made().hlc > start && selection_.has(one->head.made());
+        if (!selection_.has(one->head.made())) withdrawn |= one->taken & ~taken;
+      }
       taken |= one->taken;
       if (one->head.made().hlc <= start) replaced |= one->taken;
       if (one->added_at <= since_) by_since |= one->amount, read_by_since |= gain;
@@ -107,6 +117,8 @@ class UndoBounds {
     if (split.kind == core::Kind::field)
       fate = std::min(fate, fate_of(element, split.first_generation()));
     auto must = read & ~replaced & ~(is_selected ? by_until & ~read_by_since : 0);
+    // Increments that have lost to another type are reset without a write.
+    must &= ~(has_wrong_take ? withdrawn : taken);
     // A write after `since` replaces older increments that it has taken, or has found expired.
     if (written > since_ && at(place).front()->head.stamp.hlc <= written) {
       const auto has_ended = [&](const Version& one) {
@@ -134,17 +146,21 @@ std::string fault_of_values(const UndoneKey& undone, const KeyView& before, cons
   // Hosts with different versions may each decide some items.
   UndoBounds first{undone, undone.hosts.front()};
   UndoBounds second{undone, undone.hosts.back()};
+  const auto is_left = [&](const Item& item) {
+    const bool has_come_to_light = item.type == after.type && before.type > after.type;
+    return may_leave &&
+           (has_come_to_light || writes_of_item(before, item) == writes_of_item(after, item));
+  };
   for (const auto& [name, writes] : after.values) {
     const Item item{after.type, name};
-    const bool is_left = before.type > after.type || writes == writes_of_item(before, item);
-    if ((writes & ~(first.allowed[item] | second.allowed[item])) != 0 && !(may_leave && is_left))
+    if ((writes & ~(first.allowed[item] | second.allowed[item])) != 0 && !is_left(item))
       return "a write counts that is selected, replaced or expired";
   }
   for (const auto& [item, writes] : first.needed) {
     const auto had = writes_of_item(before, item);
     const auto has = writes_of_item(after, item);
     const bool is_hidden = item.type < after.type && had == 0;
-    if ((writes & second.needed[item] & ~has) != 0 && !is_hidden && !(may_leave && has == had))
+    if ((writes & second.needed[item] & ~has) != 0 && !is_hidden && !is_left(item))
       return "a write is missing that is not selected";
   }
   return {};
