@@ -997,6 +997,8 @@ void World::on_notice(std::size_t host, const core::Notice& notice) {
     add({{"the directory follows the records", std::format("host {}: {}", host, notice.text)}});
   }
   if (notice.text.contains("belong to separate rosters")) separate_.insert(host);
+  if (notice.text.starts_with("cannot join yet") && plan_.profile == Profile::overlapping)
+    separate_.insert(host);
   if (is_healthy_ && notice.severity != core::Severity::info &&
       (notice.topic == "session" || notice.topic == "membership" || notice.topic == "rumours")) {
     add({{"a healthy cluster logs no warning", std::format("host {}: {}", host, notice.text),
@@ -1097,7 +1099,8 @@ void World::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) {
   for (std::size_t other = 0; other < links_.size(); ++other) {
     if (counts(other)) others.push_back(other);
   }
-  // Until a clone is noticed, it and its original are one member, with the site of either.
+  // Until a clone is noticed, it and its original are one member, with the site of either. The
+  // write must still be on two disks.
   const auto has_copied_id = [this](std::size_t one) { return copied_.contains(at(one).id()); };
   for (const auto& fault : plan_.faults) {
     if (fault.kind != FaultKind::clone || std::ranges::contains(fault.hosts, host)) continue;

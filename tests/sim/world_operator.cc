@@ -224,6 +224,8 @@ void World::unite_rosters(std::size_t through) {
       return at(host).roster().membership_history().find(id)->since;
     };
     if (!at(one).roster().contains(id)) return false;
+    // A member with a clock far ahead has admitted it, and has gone back since.
+    if (since_at(one) > at(one).node_time() && since_at(one) > at(other).node_time()) return false;
     const bool is_current = at(other).roster().contains(id) && at(other).status()->is_current;
     return !is_current || since_at(one) <= since_at(other);
   };

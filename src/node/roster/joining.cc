@@ -350,10 +350,18 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
   }
   if (met.relation == Relation::separate) log_separate(peer);
   if (met.relation == Relation::one) {
-    apart_.erase(peer);
     if (theirs.is_current) dial_places_at_.reset();
     recall_places_in(roster);
-    unite(met, std::move(next));
+    // Our clock must reach the beginning of our membership: earlier stamps would not count.
+    if (clock_.observe(met.membership_history.find(options_.id)->since)) {
+      apart_.erase(peer);
+      unite(met, std::move(next));
+    } else if (apart_.insert(peer).second) {
+      out_.notice(core::Severity::alarm, "roster",
+                  "cannot join yet: this node's clock is too far behind the time at which it was "
+                  "admitted. Correct its date. If the date is right, run starling invite on a "
+                  "member, and starling join --keep-data INVITATION here");
+    }
     const bool is_united = rosters_.newest().membership_history() == met.membership_history;
     if (identity_.phase == Phase::entered && is_united && roster.contains(options_.id)) {
       identity_.phase = Phase::member;
@@ -466,13 +474,6 @@ core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
 void Joining::unite(const stability::MergedHistory& met, std::optional<membership::Roster> next) {
   const auto id = options_.id;
   const auto since = met.membership_history.find(id)->since;
-  // Our clock must reach the beginning of our membership interval: earlier stamps would not count.
-  if (!clock_.observe(since)) {
-    out_.notice(
-        core::Severity::alarm, "roster",
-        "cannot join yet: this node's clock is too far behind the other members; correct it");
-    return;
-  }
   if (tracker_.shows_copy(met.horizon, since)) return on_copy_found();
   if (!next && met.horizon == tracker_.horizon_to_be()) return;
   // A horizon is persisted with the roster under which it has moved. A forgotten member must not

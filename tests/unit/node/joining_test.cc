@@ -221,6 +221,8 @@ TEST_CASE("a joiner whose clock is far behind does not join and says why") {
   hear(late, introduction(1, {{entry(1), entry(2), entry(3, moved)}}));
   CHECK(late.node.status(late.now).is_joiner);
   CHECK(late.has_noticed("clock is too far behind"));
+  // The member that admitted it may have had the wrong date. So `join` must not be refused.
+  CHECK(late.has_noticed("starling join --keep-data"));
 }
 
 TEST_CASE("two separate clusters stay separate and say how to unite them") {
