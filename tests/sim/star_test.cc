@@ -519,7 +519,7 @@ TEST_CASE("a full node recovers when the data fits again, although it has missed
   SUBCASE("it is linked") {}
   SUBCASE("it is away") { is_away = true; }
   if (is_away) fleet.kill(1);
-  pair.fill(0, 1'000, 600, 100);
+  pair.fill(0, 1'000, 600, 150);
   fleet.run_for(5min);
   pair.fill(0, 0, 600, 10);
   if (is_away) {
