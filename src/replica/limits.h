@@ -23,9 +23,6 @@ inline constexpr std::uint64_t rollbacks_logged_max = 100;
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
 // An element gets a mark (types/README.md) if so many dead shares lie before its live ones.
 inline constexpr std::size_t dead_shares_max = 16;
-// A node withdraws hidden writes only if it has covered a peer within this time. Otherwise its
-// tombstones could replace what others have written since. Quiet links need a third of it.
-inline constexpr std::chrono::milliseconds withdrawal_lag_max = 60s;
 // A call that would write more entries of a name index drops that index.
 inline constexpr std::size_t names_at_once_max = 1024;
 // The work of one run of a call: some 100 ms, for which all other clients wait. A unit is about

@@ -130,7 +130,7 @@ bool is_possible_at(core::BytesView key, core::ChangeKind kind) {
   const auto element = core::split_element(key);
   if (element.is_share) return kind == increment || kind == reset;
   if (element.is_ttl) return kind == write || kind == ttl_copy || kind == creation;
-  return kind == write || (kind == ttl_change && element.kind == Kind::field);
+  return kind == write || (kind == ttl_change && element.kind != Kind::entry);
 }
 
 bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
@@ -155,7 +155,8 @@ bool is_well_formed(const core::ElementKey& key, const core::Record& record) {
     describe_share(expected, payload, generation);
     return head == expected;
   }
-  if (key.kind != Kind::field && head.expiry_ms != generation.deadline_ms) return false;
+  const bool has_own_expiry = key.kind == Kind::field || head.kind == core::ChangeKind::ttl_change;
+  if (!has_own_expiry && head.expiry_ms != generation.deadline_ms) return false;
   if (key.kind == Kind::scored) return payload.size() == 8 && !std::isnan(decode_score(payload));
   if (key.kind == Kind::item) return stamp_of_position(core::unescape(key.escaped)).has_value();
   if (key.kind == Kind::entry)
@@ -218,6 +219,8 @@ bool Reading::add_part(const core::ElementKey& key, const Row& row, std::uint64_
     // While the value is there, its own TTL holds for its increments.
     const auto& ttl = part.field_generation == of_value_.generation ? of_value_ : of_record_;
     if (ttl.generation == part.field_generation) part.end_ms = ttl.end_ms;
+  } else if (!share && own_expiry(row.expiry_ms, value.generation) != 0) {
+    return false;  // Other elements have an expiry of their own only if they are withdrawn.
   }
   if (!admit(part)) return false;
 

@@ -66,8 +66,8 @@ core::RecordHead ttl_record_of(const core::RecordHead& value, const core::Stamp&
 // no late copy of something that we have purged, and its writer knew all that we have purged.
 bool is_fresh_amendment(const core::RecordHead& head, core::Hlc complete);
 
-// The expiry of a string that has lost to another type. It ends when it began, which tells peers
+// The expiry of a write that has lost to another type. It ends when it began, which tells peers
 // that its increments were lost, and have not merely expired.
-inline std::uint64_t end_if_withdrawn(const core::Stamp& string) { return string.hlc.ms(); }
+inline std::uint64_t end_if_withdrawn(const core::Stamp& write) { return write.hlc.ms(); }
 
 }

@@ -402,7 +402,7 @@ void TypeBook::note_if_withdrawn(const ports::Kept& conflict, const ports::Batch
     const auto& head = change.after.head;
     const auto made_ms = head.made().hlc.ms();
     if (!change.is_ours || change.key != conflict.key) continue;
-    if (head.is_live(made_ms) && !head.is_reset()) continue;
+    if (!head.is_expired(made_ms) && !head.is_reset()) continue;
     key.withdrawals.push_back({change.key, change.after});
     // Its host has read the effect before this batch was handed out.
     std::erase_if(violations_, [&](const Violation& one) {

@@ -415,13 +415,13 @@ class TypeBook::Judge {
            (may_hold_more() || may_seem_ended(write, other.now_ms));
   }
 
-  // A string ends together with the increments of the hosts that read it.
+  // A string or field ends together with the increments of the hosts that read it.
   bool may_be_withdrawn(const Entry& write) const {
     return std::ranges::any_of(key_.withdrawals, [&](const ports::KeyedRecord& one) {
       if (is_in(write, one.key, one.record)) return true;
-      if (write.act == Act::put)
-        return one.key == write.place && write.stamp < one.record.head.stamp;
-      return one.key == write.key && write.item == Item{} && write.maybe_visible != 0;
+      const auto& value = write.item == Item{} ? write.key : write.place;
+      return write.act == Act::add && write.item.type <= Type::hash && one.key == value &&
+             write.maybe_visible != 0;
     });
   }
 

@@ -80,8 +80,8 @@ void Collection::journal_dead(core::BytesView key, const core::Record& dead,
     const bool is_unheard =
         !stability.is_current() && !stability.membership_history().covers(stamp.origin, written);
     const bool is_late = written >= types::End::of(ttl.head).final_at;
-    const bool is_withdrawn = split.kind == Kind::number &&
-                              ttl.head.expiry_ms == types::end_if_withdrawn(split.generation().id);
+    const auto value = share ? split.first_generation() : core::Stamp{};
+    const bool is_withdrawn = value.origin && ttl.head.expiry_ms == types::end_if_withdrawn(value);
     if ((is_late || is_unheard || is_withdrawn) &&
         core::holds(core::Guard::late_writes_journaled)) {
       journal(key, dead, std::move(ttl));
@@ -170,7 +170,7 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
   is_changed_ = true;
   // The record may bring a hidden write that this node must withdraw.
   if (entry_.sweep.journaled_for != types::Type::none && entry_.has_two_types() &&
-      !record.head.tombstone &&
+      !record.head.is_expired(now_ms_) &&
       !key.starts_with(core::begin_of_elements(key_, types::kind_of(entry_.winning_type())))) {
     transaction_.sweeper_.visit(key_);
   }

@@ -347,7 +347,8 @@ bool KeySweep::can_withdraw(const core::Stamp& write) {
   const auto& storage = collection_.storage_;
   if (write.origin == storage.options.id) return true;
   if (storage.stability.frontier_of(write.origin)) return false;
-  const bool covers_all = storage.stability.completeness() >= entry_.sweep.journaled_at;
+  const bool covers_all =
+      core::end_of(storage.stability.acknowledgement()) >= entry_.sweep.journaled_at;
   progress_.awaits_all_members |= !covers_all;
   return covers_all;
 }
@@ -366,18 +367,22 @@ void KeySweep::withdraw_some() {
   if (from.starts_with(winner)) from = core::end_of_prefix(winner);
   progress_.has_withdrawn = from.empty();
 
-  collection_.keep_increments();
-  for (const auto& key : hidden) {
-    if (core::is_share(key)) {
-      collection_.change_element(core::split_element(key).element, Collection::no_generation,
-                                 [&](const auto&) { collection_.take_shares({key, key + '\0'}); });
-    } else {
-      collection_.write_element(key, {{.tombstone = true}}, {});
-    }
+  for (const auto& place : hidden) {
+    const auto key = core::split_element(place);
+    collection_.change_element(key.element, Collection::no_generation, [&](const auto& before) {
+      if (key.is_share) return collection_.take_shares({place, place + '\0'});
+      if (!before.payload) return;  // It is not in memory, or corrupt.
+      const auto end_ms = types::end_if_withdrawn(before.written);
+      if (key.kind == core::Kind::field) {
+        collection_.amend_value(place, core::encode_field_ttl(place, before.written), end_ms,
+                                types::Decimal::parse(*before.payload).has_value());
+      } else {
+        transaction_.amend(place, end_ms);
+      }
+    });
   }
 }
 
-// A tombstone would end the winner's elements too, so the string expires instead.
 void KeySweep::withdraw_string() {
   for (const auto& [place, sibling] : transaction_.siblings_of(key_, ports::Want::values)) {
     if (!sibling->record.head.is_live(now_ms_)) continue;

@@ -35,17 +35,14 @@ void WriterWaits::set(const core::Bytes& base, const std::vector<core::Stamp>& a
   }
 }
 
-// This node holds all that the origin and some peer held at that reading, and is not cut off.
+// This node holds all that the origin and some peer held at that reading.
 bool WriterWaits::covers(const core::Stamp& awaited) const {
   if (!stability_.is_current()) return false;
-  if (awaited.origin == all_members && stability_.completeness() < awaited.hlc) return false;
+  if (awaited.origin == all_members && core::end_of(stability_.acknowledgement()) < awaited.hlc)
+    return false;
   const auto frontier = stability_.frontier_of(awaited.origin);
   if (frontier && core::end_of(*frontier) < awaited.hlc) return false;
-  const auto now_ms = clock_.hlc().ms();
-  const auto lag_ms = static_cast<std::uint64_t>(limits::withdrawal_lag_max.count());
-  const auto lately = core::Hlc::from_ms(now_ms - std::min(now_ms, lag_ms));
-  return stability_.member_count() == 1 ||
-         stability_.has_covered_one_after(std::max(awaited.hlc, lately));
+  return stability_.member_count() == 1 || stability_.has_covered_one_after(awaited.hlc);
 }
 
 bool WriterWaits::is_over(const core::Stamp& awaited) const {

@@ -513,7 +513,7 @@ TEST_CASE("a type stays hidden when the winner loses its newest element") {
 TEST_CASE("a value that has lost to another type does not return when the winner ends") {
   const std::function<void(FakeHost&)> losers[] = {
       [](auto& host) { host.set("k", "text"); }, [](auto& host) { incr(host, 5); },
-      [](auto& host) { fill(host, Type::set, 300); },
+      [](auto& host) { hset(host, "f", "1"); }, [](auto& host) { fill(host, Type::set, 300); },
       [](auto& host) { rows_for(host, [](auto& key, auto) { key.add_to_score("m", 1); }); }};
   for (const auto& write_loser : losers) {
     for (const bool expires : {false, true}) {
@@ -536,22 +536,34 @@ TEST_CASE("a value that has lost to another type does not return when the winner
       }
       hosts.rejoin();
       CHECK(hosts.read_both() == "none");
+      hosts.expect_empty_stores();
     }
   }
+}
+
+TEST_CASE("a withdrawn element keeps its stamp, so it loses to every later write") {
+  Hosts hosts;
+  fill(hosts.a, Type::set, 1);
+  const auto place = types::element_key(k, core::Kind::member, "0");
+  const auto written = hosts.a.store.records.at(place).head.stamp;
+  fill(hosts.b, Type::zset, 1);
+  hosts.pass(20s);
+  const auto& head = hosts.b.store.records.at(place).head;
+  CHECK(head.is_amended());
+  CHECK(head.stamp == written);
 }
 
 TEST_CASE("a host that is cut off withdraws nothing, because the winner may be gone") {
   Hosts hosts;
   hset(hosts.a, "f", "1");
-  fill(hosts.b, Type::set, 1);
+  rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.push({}, "job"); });
   hosts.pass(100ms, 10ms);
-  REQUIRE(hosts.read_both() == "set 1 0=");
+  REQUIRE(hosts.read_both().starts_with("list 1"));
   hosts.partition();
-  del(hosts.b);
-  hset(hosts.b, "f", "2");
+  rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.pop({}); });
   hosts.pass(90s);
   hosts.rejoin();
-  CHECK(hosts.read_both() == "hash 1 f=2");
+  CHECK(hosts.read_both() == "hash 1 f=1");
 }
 
 TEST_CASE("a value that a list hides is journaled, and ends with it, unlike items in transit") {
