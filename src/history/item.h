@@ -19,7 +19,8 @@ struct Version : core::Record {
   };
 
   Source source = Source::row;
-  bool is_stub = false;  // It had expired when it arrived: types/stub.h.
+  bool is_stub = false;                   // It had expired when it arrived: types/stub.h.
+  std::optional<ports::Ending> ending{};  // Of its row.
 
   bool has_value() const {
     return source >= Source::row && !head.tombstone && !is_bare && !is_stub;

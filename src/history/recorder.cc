@@ -193,6 +193,7 @@ void Recorder::on_replaced(const Leaving& leaving, const core::RecordHead& succe
   if (is_young && leaving.is_stored && !ends_amended && is_overwrite(leaving, successor) &&
       thins_out(cuts, is_of_other))
     return;
+  if (!leaving.is_stored && ending == Ending::replaced) ending = Ending::late;
   keep(leaving, ending, successor, from, last.hlc);
 }
 

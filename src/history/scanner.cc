@@ -196,10 +196,9 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
     item.newest = std::max(item.newest, head.made());
     item.is_selected |= selection.has(head.stamp) || selection.has(head.amended);
     const bool is_stub = source >= From::row && types::is_stub(place.key, record);
+    const auto ending = source == From::row ? std::optional{row.ending} : std::nullopt;
     if (head.stamp.hlc <= core::end_of(last_cut))
-      place.versions.push_back({std::move(record), source,
-
-                                is_stub});
+      place.versions.push_back({std::move(record), source, is_stub, ending});
   };
   const bool is_present = row.end == core::Hlc{};
   const bool is_whole = !is_present && row.ending < trace && !row.record.is_bare;

@@ -18,7 +18,10 @@ bool may_be_thinned(const Place& place, core::Cut cut, const Ledger& ledger) {
   if (ledger.has_rows_of(cut, {})) return false;
   const auto then = Moment::at(core::end_of(cut));
   const auto* const known = place.at(then);
-  if (known && known->has_value() && known->head.made().hlc.ms() + limits::young_ms <= then.time_ms)
+  // Its row names the next version. That of a share may have brought earlier increments.
+  if (known && known->ending == ports::Ending::replaced && !core::is_share(place.key)) return false;
+  if (known && known->has_value() && known->ending != ports::Ending::late &&
+      known->head.made().hlc.ms() + limits::young_ms <= then.time_ms)
     return false;
   while (const auto rest = cut.second % ledger.step_at(cut))
     cut.second += ledger.step_at(cut) - rest;

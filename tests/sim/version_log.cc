@@ -104,7 +104,7 @@ void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, core
   batch_ = batch;
   std::set<core::BytesView> dated;
   for (const auto& row : changes.rows) {
-    if (row.ending <= Ending::with_key) {
+    if (row.ending <= Ending::late) {
       // A record that arrives and loses is never stored, so only its row has its value and context.
       if (row.end > begun_again_at()) add(row.key, row.record).version.left_at = row.end;
     } else if (row.ending != Ending::missed) {

@@ -161,6 +161,22 @@ TEST_CASE("a lock that is taken and released many times within a second leaves o
   CHECK(strings.store.rows.size() == 1);
 }
 
+TEST_CASE("under load, a row shows the value of any second, unless it has arrived late") {
+  Strings strings{3};
+  for (std::uint64_t at = 100; at <= 117; ++at) {
+    strings.go_to(at);
+    strings.set("busy", std::to_string(at));
+    if (at == 108 || at == 116) strings.set("quiet", std::to_string(at));
+  }
+  const core::Record late{{{core::end_of(second(1)), other}, merkle::value_hash("late")}, "late"};
+  strings.recorder.on_replaced({core::encode_key("busy"), late, 4, false}, {{strings.now, here}});
+  strings.set("z", "ends the batch");
+  strings.go_to(118);
+  const auto plans = strings.undo_since(115).plans;
+  CHECK(plans.at(0).outcome == Outcome::not_kept);
+  CHECK(plans.at(1).restores.at(0).payload == "108");
+}
+
 TEST_CASE("a burst does not thin out its own rows, but lasting load raises the step") {
   Strings strings{3};
   const auto write_all = [&](std::uint64_t at) {
