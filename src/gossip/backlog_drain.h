@@ -23,9 +23,9 @@ class BacklogDrain {
   void observe(Backlog backlog, core::Instant now);
   // A repair is still using the link, so the trend says nothing yet.
   void on_repair_traffic() { was_disturbed_ = true; }
-  // Whether new repairs should wait.
   // Draining is of no use for now.
   void give_up(core::Instant now);
+  // Whether new repairs should wait.
   bool is_on() const { return sample_.has_value(); }
 
  private:

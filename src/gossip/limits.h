@@ -45,11 +45,10 @@ inline constexpr std::uint64_t round_cuts = 5;
 // If the link's proofs need repairs, these wait this long for the rumours of a round. The repair
 // can then end within two rounds.
 inline constexpr std::uint64_t round_rumour_cuts = 3;
-// A link that repairs have taken over tries rumours again after the time of this many repairs,
-// within these bounds. A failed attempt slows down one or two repairs.
-inline constexpr std::uint64_t repairs_between_attempts = 12;
-inline constexpr std::chrono::seconds left_to_repair_least = 1min;
-inline constexpr std::chrono::seconds left_to_repair_most = 3min;
+// A link that is left to repairs tries rumours again after this time.
+inline constexpr auto left_to_repair_for = 60s;
+// But not while a repair takes longer than this: the link is then full even without rumours.
+inline constexpr std::uint64_t slow_repair_cuts = 15;
 // Such a link carries one heartbeat in this many cuts, and no other roots.
 inline constexpr std::uint64_t round_heartbeat_cuts = 2;
 // For this long after a timely echo, small bursts with pauses between them need no further echo.

@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "sim/fleet.h"
+#include "sim/world.h"
 
 namespace starling::sim::saturation_test {
 namespace {
@@ -33,6 +34,14 @@ TEST_CASE("a delete is purged while all shops fill the line of their office") {
   write_for(130s);
   CHECK(fleet.count(has_tombstone) == 0);
   CHECK(fleet.records_repaired - repaired < 500);
+}
+
+TEST_CASE("a narrow hub keeps its promises while six spokes write under a conflict rule") {
+  const auto plan = make_plan({.seed = 11, .is_steady = true, .profile = Profile::ordinary});
+  const auto outcome = World{plan, false}.run();
+  INFO(plan.text(), outcome.text());
+  CHECK(outcome.violations.empty());
+  CHECK(outcome.tally.of(Exemption::saturated_host) == 0);
 }
 
 TEST_CASE("a shop that restarts gets its backlog once") {

@@ -196,7 +196,8 @@ void World::run_steady() {
   if (hosts_[plan_.steady->writer]->is_up()) clients_.put(plan_.steady->writer, deleted_key);
   watch();
   bool goes_on =
-      await("hosts settle", settled_within, [this] { return what_is_unsettled(); }) &&
+      await("hosts settle", settled_within + 4 * longest_sending_,
+            [this] { return what_is_unsettled(); }) &&
       await(
           "hosts catch up", settled_within, [&, cut = now_cut()] { return what_is_unproven(cut); },
           excuse_for_saturation());

@@ -270,6 +270,9 @@ void RumourTraffic::on_equal(core::NodeId peer, core::Cut cut) {
   if (!replica_.writer.has_stored_up_to(bound)) return;
   log_.on_equal(peer, bound);
   if (is_saturated(peer)) forwarding_.on_complete(peer, bound);
+  const auto* const known = heartbeats_.peer(peer);
+  const bool are_roots_equal = known != nullptr && known->covered_at == core::Cut{};
+  if (are_roots_equal) resume(peer);
   waits_.on_held(peer, bound);
   has_news_ = true;
 }
@@ -293,22 +296,28 @@ bool RumourTraffic::is_saturated(core::NodeId peer) const {
 void RumourTraffic::on_covered(core::NodeId peer, const gossip::Covered& word) {
   if (!is_saturated(peer)) return;
   forwarding_.on_complete(peer, core::end_of(word.cut));
+  const bool was_slow = word.ended.second > word.cut.second + gossip::limits::slow_repair_cuts;
+  const bool is_thinning = links_.at(peer).window.is_thinning(clock_.instant());
+  if (word.is_partial && (is_left_to_repair(peer) ? was_slow : is_thinning)) leave_to_repair(peer);
+}
+
+void RumourTraffic::resume(core::NodeId peer) {
+  if (!is_left_to_repair(peer)) return;
+  links_.at(peer).repairs_until = {};
+  thin_backlog(peer);
+  may_push_ = true;
+}
+
+void RumourTraffic::leave_to_repair(core::NodeId peer) {
+  if (replica_.writer.departure()) return;
   auto& link = links_.at(peer);
-  const auto now = clock_.instant();
-  if (is_left_to_repair(peer)) return link.drain.give_up(now);
-  if (!word.is_partial || !link.window.is_thinning(now)) return;
-  const auto took = word.ended.second - std::min(word.ended, word.cut).second;
-  link.repairs_until =
-      now + std::clamp(std::chrono::seconds{took * gossip::limits::repairs_between_attempts},
-                       gossip::limits::left_to_repair_least, gossip::limits::left_to_repair_most);
-  link.drain.give_up(now);
+  link.repairs_until = clock_.instant() + gossip::limits::left_to_repair_for;
+  link.drain.give_up(clock_.instant());
 }
 
 bool RumourTraffic::is_left_to_repair(core::NodeId peer) const {
   const auto link = links_.find(peer);
-  if (link == links_.end() || clock_.instant() >= link->second.repairs_until) return false;
-  const auto* const known = heartbeats_.peer(peer);
-  return known != nullptr && known->covered_at != core::Cut{};  // Equal roots reset this.
+  return link != links_.end() && link->second.repairs_until != core::Instant{};
 }
 
 core::Cut RumourTraffic::round_end(core::NodeId peer, core::Cut latest) const {
@@ -316,7 +325,10 @@ core::Cut RumourTraffic::round_end(core::NodeId peer, core::Cut latest) const {
 }
 
 void RumourTraffic::on_repair_traffic(core::NodeId peer) {
-  if (is_draining(peer)) links_.at(peer).drain.on_repair_traffic();
+  if (!is_draining(peer)) return;
+  links_.at(peer).drain.on_repair_traffic();
+  // This repair is going to be partial, and beside the backlog it could take minutes.
+  if (storage_.index.has_removed_since(storage_.index.oldest_cut())) leave_to_repair(peer);
 }
 
 bool RumourTraffic::is_draining(core::NodeId peer) const {
@@ -398,11 +410,7 @@ void RumourTraffic::poll() {
     send(peer, link.window.poll(clock_.instant()));
     link.drain.observe(saturated_backlog(peer), now);
     warn_of_backlog(peer, link);
-    if (link.repairs_until != core::Instant{} && !is_left_to_repair(peer)) {
-      link.repairs_until = {};
-      thin_backlog(peer);
-      may_push_ = true;
-    }
+    if (now >= link.repairs_until) resume(peer);
   }
 }
 
@@ -447,7 +455,10 @@ std::optional<core::Cut> RumourTraffic::last_contact() const {
 
 void RumourTraffic::flush() {
   may_push_ = true;
-  for (const auto peer : shared_.links.up()) acknowledge(peer);
+  for (const auto peer : shared_.links.up()) {
+    resume(peer);
+    acknowledge(peer);
+  }
 }
 
 void RumourTraffic::on_stopping() {

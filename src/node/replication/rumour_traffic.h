@@ -85,6 +85,8 @@ class RumourTraffic {
   void on_covered(core::NodeId peer, const gossip::Covered& word);
   // Repairs follow each other on this saturated link, and this node sends no rumours beside them.
   bool is_left_to_repair(core::NodeId peer) const;
+  // Ends that state.
+  void resume(core::NodeId peer);
   // Whether only a repair can make the two equal again, because no rumours on their way will. Both
   // nodes may still be catching up with delayed rumours.
   bool needs_repair(core::NodeId peer, bool is_peer_catching_up) const;
@@ -136,7 +138,7 @@ class RumourTraffic {
     core::Instant heard_backlog_until{};
     core::Instant may_warn_at{};
     core::Instant saturated_until{};
-    core::Instant repairs_until{};  // See is_left_to_repair().
+    core::Instant repairs_until{};  // Zero unless is_left_to_repair().
     core::Hlc missed_delete{};      // See newest_missed().
   };
 
@@ -152,6 +154,7 @@ class RumourTraffic {
   std::uint64_t repair_due_for(core::NodeId peer) const;
   // Whether rumours pause, to leave the link to that repair.
   bool yields_to_repair(core::NodeId peer) const;
+  void leave_to_repair(core::NodeId peer);
   void warn_of_backlog(core::NodeId peer, Link& link);
   core::Result<void> on_forwarded(core::NodeId peer, gossip::Rumours rumours);
   // `done` gets the number of records that were refused.

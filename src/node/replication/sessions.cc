@@ -107,7 +107,13 @@ void Sessions::open_repair(core::NodeId peer) {
 void Sessions::continue_repairs() {
   std::set<std::pair<core::Cut, core::NodeId>> due;
   for (const auto peer : shared_.links.up()) {
-    if (rumours_.is_left_to_repair(peer)) due.emplace(heartbeats_.peer(peer)->covered_at, peer);
+    const auto* const known = rumours_.is_left_to_repair(peer) ? heartbeats_.peer(peer) : nullptr;
+    if (known == nullptr) continue;
+    if (known->is_frozen || is_stalled(peer)) {
+      rumours_.resume(peer);
+    } else {
+      due.emplace(known->covered_at, peer);
+    }
   }
   for (const auto peer : std::views::values(due)) open_repair(peer);
 }
