@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <span>
 
 #include "core/guards.h"
 #include "history/limits.h"
@@ -171,22 +172,39 @@ class ItemPlanner {
     plan_.restore = std::move(restore_);
   }
 
+  // Once the value is replaced, only its TTL record follows further commands.
+  GenerationTtl ttl_of_write(std::span<const Version> records, core::Hlc written) const {
+    const auto* const last =
+        item_.value.last([this](const Version& one) { return one.head.stamp == written_; });
+    GenerationTtl ttl{written, last->head.expiry_ms, write_->head.expiry_ms};
+    for (const auto& one : records) {
+      const auto& command = one.head.stamp;
+      if (command.hlc <= terms_.since() || command <= write_->head.made()) continue;
+      if (command > last->head.made()) ttl.actual_ms = one.head.expiry_ms;
+      if (!selection_.has(command)) ttl.wanted_ms = one.head.expiry_ms;
+    }
+    ttl.is_wrong = ttl.actual_ms != ttl.wanted_ms;
+    return ttl;
+  }
+
   // For data that were written into a generation of `owner` at `written`. If the selection has
   // created it with a TTL, it keeps its TTLs: a rate limiter must not become immortal.
   GenerationTtl ttl_of(const Item& owner, const core::Stamp& generation, core::Hlc written) const {
-    if (&owner == &item_ && write_ != nullptr && generation == written_) {
-      const auto* const last =
-          item_.value.last([&](const Version& one) { return one.head.stamp == generation; });
-      return {written, last->head.expiry_ms, write_->head.expiry_ms, true,
-              last->head.expiry_ms != write_->head.expiry_ms};
-    }
-    GenerationTtl ttl{.written = written, .is_old = generation.hlc <= terms_.since()};
     const auto key = owner.ttl_key(generation);
     const auto place = std::ranges::lower_bound(owner.ttls, key, {}, &Place::key);
-    if (place == owner.ttls.end() || place->key != key) return ttl;
+    std::span<const Version> records;
+    if (place != owner.ttls.end() && place->key == key) records = place->versions;
+    if (&owner == &item_ && write_ != nullptr && generation == written_)
+      return ttl_of_write(records, written);
+    GenerationTtl ttl{.written = written, .is_old = generation.hlc <= terms_.since()};
+    if (records.empty()) return ttl;
+    // The first TTL of a value may have no record.
+    const auto* const value = owner.value.last(
+        [&](const Version& one) { return one.head.stamp == generation && !terms_.selects(one); });
+    if (value != nullptr) ttl.wanted_ms = value->head.expiry_ms;
     auto created = generation.hlc;
     bool keeps_selected = false;
-    for (const auto& one : place->versions) {
+    for (const auto& one : records) {
       const auto& head = one.head;
       // The trace of a late arrival can outlast the row that shows its removal.
       if (!one.has_value() && !head.tombstone && head.stamp.hlc <= terms_.since()) continue;

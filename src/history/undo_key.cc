@@ -45,6 +45,7 @@ class KeyPlanner {
  private:
   void note(Outcome outcome) { survey_.outcome = std::max(survey_.outcome, outcome); }
   void limit_validity(std::uint64_t end_ms) {
+    if (end_ms <= terms_.node.now.ms()) return;  // A new plan would be the same.
     plan_.valid_until_ms = types::earlier_end(plan_.valid_until_ms, end_ms);
   }
 

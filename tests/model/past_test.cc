@@ -676,6 +676,25 @@ TEST_CASE("past: undo reports a string that has arrived only with a selected TTL
   CHECK_FALSE(undo(hosts, 0, {since, hosts.next_cut(), {{2}}}));
 }
 
+TEST_CASE("past: undo follows the TTL of increments that have outlived their value") {
+  Hosts hosts{1};
+  const auto run = [&](std::size_t host, Act act, const char* text, std::uint64_t ttl_ms = 0) {
+    hosts.pass(2);
+    hosts.run(host, {act, Type::string, "", {text, 0, ttl_ms ? hosts.hlc().ms() + ttl_ms : 0}});
+  };
+  run(1, Act::put, "1");
+  hosts.deliver(0);
+  run(0, Act::add, "10");
+  const auto since = hosts.next_cut();
+  run(1, Act::expire, "", 500);
+  run(1, Act::put, "100");
+  hosts.deliver(1);
+  run(1, Act::expire, "", 900'000);
+  hosts.deliver(0);
+  CHECK(undo(hosts, 0, {since, hosts.next_cut()}));
+  CHECK(contents_of(hosts.all[0]) == Contents{Type::string, 0, {{"", {"11"}}}});
+}
+
 TEST_CASE("past: each rule is needed") {
   for (auto number = std::to_underlying(Guard::row_of_delete);
        Guard{number} <= Guard::undo_ttl_of_shares; ++number) {

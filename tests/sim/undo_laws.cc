@@ -47,14 +47,12 @@ class UndoBounds {
 
   // Data live by the last TTL that is not selected. If their key was created after `since`, the
   // very last one may apply instead, or the last one before it was created again.
-  Fate fate_of(core::BytesView owner, const core::Stamp& generation, bool is_value = false) const {
-    const auto record = owner == undone_.key ? core::encode_key_ttl(owner, generation)
-                                             : core::encode_field_ttl(owner, generation);
+  Fate fate_by(core::BytesView place, const core::Stamp& generation, bool is_value) const {
     bool is_new = !is_value && generation.hlc > since_;
     bool was_created = false;
     bool by_staying = true;
     bool by_last = true;
-    for (const auto* one : at(is_value ? owner : core::BytesView{record})) {
+    for (const auto* one : at(place)) {
       const auto& head = one->head;
       if (is_value && head.stamp != generation) continue;
       if (head.kind == core::ChangeKind::creation && is_new && !by_last) return Fate::either;
@@ -67,6 +65,22 @@ class UndoBounds {
     }
     if (is_new && (by_staying != by_last)) return Fate::either;
     return by_staying ? Fate::lives : was_created ? Fate::either : Fate::expired;
+  }
+
+  // The TTL of a value is also in a record. A host may have a command in only one of the two.
+  Fate fate_of(core::BytesView owner, const core::Stamp& generation, bool is_value = false) const {
+    const auto record = owner == undone_.key ? core::encode_key_ttl(owner, generation)
+                                             : core::encode_field_ttl(owner, generation);
+    const auto by_record = fate_by(record, generation, false);
+    const auto by_value = fate_by(owner, generation, true);
+    const auto has_command = [&](const Version* one) {
+      const auto& stamp = one->head.stamp;
+      return !selection_.has(stamp) && (is_value ? stamp.hlc > since_ : stamp == generation);
+    };
+    if (by_record != by_value &&
+        std::ranges::any_of(at(is_value ? core::BytesView{record} : owner), has_command))
+      return Fate::either;
+    return is_value ? by_value : by_record;
   }
 
   void add(core::BytesView place, Fate fate, Writes may, Writes must) {
@@ -199,8 +213,11 @@ std::string fault_of_undo(const UndoneKey& undone, const KeyView& before, const 
       outcomes.contains(not_kept) ||
       (after == before && ((outcomes.contains(expired) && *ends.begin() <= now_ms) ||
                            (outcomes.contains(changed_since) && types.size() > 1)));
-  const auto then = view_at(key, hosts.front().received, since, now_ms);
+  auto then = view_at(key, hosts.front().received, since, now_ms);
   const bool is_agreed = then == view_at(key, hosts.back().received, since, now_ms);
+  // A hidden collection of another type is not restored, and neither is its longer TTL.
+  if (then.type > types::Type::string && types.size() > 1 + types.count(types::Type::string))
+    then.end_ms = std::min(then.end_ms, after.end_ms);
   if (!has_others && !may_leave && is_agreed && after != then)
     return "all changes are selected, and it was " + view_text(key, then);
   if (!is_ruled(core::Bytes{key})) return fault_of_values(undone, before, after, may_leave);
