@@ -23,9 +23,7 @@ std::optional<Obstacle> obstacle_at(core::Cut cut, const Needs& needs, const Cir
   if (cut < reach[std::to_underlying(family)]) return Obstacle{beyond_reach, cut};
   if (needs.all_rows && !ledger.has_rows_of(cut, reach)) return Obstacle{thinned, cut};
   const auto* const found = needs.writers ? ledger.gap_at(cut, *needs.writers) : nullptr;
-  if (found == nullptr) return std::nullopt;
-  return Obstacle{
-      gap, cut, {found->writer, {std::max(found->cuts.first, ledger.begun), found->cuts.end}}};
+  return found ? std::optional{Obstacle{gap, cut, found->writer}} : std::nullopt;
 }
 
 // The nearest good cuts lie next to the cut itself, or to a bound in the ledger, at some step.

@@ -203,7 +203,7 @@ struct Obstacle {
 
   Kind kind;
   core::Cut cut{};
-  Gap gap{};
+  core::NodeId writer{};  // Of the gap.
   // The nearest cuts that could take the place of `cut`.
   std::optional<core::Cut> earlier{};
   std::optional<core::Cut> later{};

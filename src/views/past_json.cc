@@ -142,7 +142,7 @@ void put_obstacle(Json& json, const history::Obstacle& obstacle) {
   put_cut(json, "at_ms", obstacle.cut);
   put_cut(json, "earlier_ms", obstacle.earlier);
   put_cut(json, "later_ms", obstacle.later);
-  if (obstacle.gap.writer) json["origin_id"] = core::to_text(obstacle.gap.writer);
+  if (obstacle.writer) json["origin_id"] = core::to_text(obstacle.writer);
 }
 
 Json page_summary(const node::PastPage& past, core::Hlc now) {

@@ -19,7 +19,7 @@ std::string_view state_of_point(const node::HistoryStatus::Point& point) {
 
 // The kept cut that is nearest to the one that the obstacle concerns.
 std::optional<core::Cut> nearest_cut(const history::Obstacle& obstacle) {
-  const auto& [kind, cut, gap, earlier, later] = obstacle;
+  const auto& [kind, cut, writer, earlier, later] = obstacle;
   if (kind == history::Obstacle::Kind::future) return std::nullopt;
   return earlier && (!later || cut.second - earlier->second <= later->second - cut.second) ? earlier
                                                                                            : later;
