@@ -211,6 +211,7 @@ TEST_CASE_FIXTURE(Cluster, "a shop that crashes just after a restore point keeps
   fleet.start(last);
   REQUIRE(fleet.run_until([&] { return fleet.is_equal(); }, 1min));
   CHECK(ledger_of(last).gap_at(point) == nullptr);
+  CHECK(ledger_of(last).outages.empty());  // It has caught up before its first write.
 }
 
 TEST_CASE_FIXTURE(Cluster, "a shop that loses power leaves no gap over its night on other shops") {
@@ -221,7 +222,7 @@ TEST_CASE_FIXTURE(Cluster, "a shop that loses power leaves no gap over its night
   const auto night = fleet.host(last).status()->cut;
   fleet.run_for(2min);
   fleet.start(1);
-  fleet.run_for(2s);
+  fleet.run_for(500ms);
   fleet.write(1, 0);
   fleet.run_for(1min);
   CHECK(ledger_of(last).gap_at(night) == nullptr);

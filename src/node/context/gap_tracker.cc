@@ -242,16 +242,21 @@ void GapTracker::on_contact(std::optional<core::Cut> contact) {
   recorder_.save_ledger();
 }
 
+// The seconds after a start matter only if this node writes before it has caught up.
 void GapTracker::note_outage(core::Cut now) {
   auto& ledger = recorder_.edit_ledger();
   const core::Cut first{contact_at_.second + 1};
   const auto is_within = [&](const history::Gap& gap) { return gap.cuts.end > first; };
-  if (now.second < first.second + limits::outage_cuts_min &&
-      std::ranges::none_of(ledger.gaps, is_within))
-    return;
+  const auto is_long = [&](core::Cut from) {
+    return from.second + limits::outage_cuts_min <= now.second;
+  };
+  const auto running_from = std::max(first, running_from_);
+  const bool has_written = core::cut_of(written_at_) >= running_from;
+  const bool may_lack_writes = is_long(first) || std::ranges::any_of(ledger.gaps, is_within);
+  if (!is_long(running_from) && !(has_written && may_lack_writes)) return;
   contact_ = Contact::offline_in_ledger;
   auto& outages = ledger.outages;
-  outages.push_back({{first, history::Ledger::never}, std::max(first, running_from_)});
+  outages.push_back({{first, history::Ledger::never}, running_from});
   if (outages.size() > limits::outages_max) {
     outages[0].cuts.end = outages[1].cuts.end;
     outages.erase(outages.begin() + 1);

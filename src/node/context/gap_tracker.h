@@ -55,6 +55,9 @@ class GapTracker {
   // Whether a restore point lies among these cuts.
   bool has_point_in(const history::Cuts& cuts) const;
 
+  void on_own_write(const ports::Change& write) {
+    if (core::space_of(write.key) != core::documents) written_at_ = write.after.made().hlc;
+  }
   // Call it at each cut. `contact`: the last cut at which this node has covered a neighbour that
   // leads to the rest of the cluster. None: it is cut off.
   void on_contact(std::optional<core::Cut> contact);
@@ -93,9 +96,11 @@ class GapTracker {
   core::Hlc caught_up_;        // The highest frontier of another member.
   bool is_large_ = false;
 
-  // An outage goes into the ledger only if it is long or has a gap. It has no end while it lasts.
+  // An outage goes into the ledger only if it matters: see note_outage(). It has no end while it
+  // lasts.
   enum class Contact : std::uint8_t { online, offline, offline_in_ledger };
   Contact contact_ = Contact::offline;
+  core::Hlc written_at_;  // The last own write of data.
   core::Cut contact_at_;
   core::Cut running_from_;  // The last start or resume.
   core::Cut running_at_;    // The last call of on_contact().

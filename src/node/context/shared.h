@@ -35,6 +35,7 @@ struct Shared {
                  .on_written_here =
                      [this](const ports::Change& write, std::size_t call_bytes) {
                        rumours.add_write(write, call_bytes);
+                       gaps.on_own_write(write);
                      },
                  .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
                  .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},

@@ -270,8 +270,11 @@ Trouble Past::obstacle_trouble() const {
     return {"this node is frozen, so it may lack later writes of others",
             program({}) + " thaw   # or " + elsewhere};
   if (kind == "was_offline")
-    return {"this node was offline at that time, so it would restore values that may be outdated",
-            elsewhere};
+    return {
+        "this node was offline or did not reach most members during a part of that period, "
+        "so it may restore outdated values. If the mistake was made at another time, select only "
+        "that: starling history shows it",
+        elsewhere};
   if (kind == "behind")
     return {"this node is behind, so it may lack later writes of others", elsewhere};
   const auto writer = escaped(name_of(text_field(obstacle_, "origin_id")));
