@@ -149,6 +149,12 @@ TEST_CASE("a journal must have the loser exactly if the winner had not seen it")
   CHECK(found(true, true) == Names{"false_conflict"});
 }
 
+void store_in(ConflictBook& book, std::size_t host, const testing::Write& write) {
+  ports::Batch batch;
+  testing::add_write(batch.records, write);
+  book.on_batch(host, batch, {});
+}
+
 TEST_CASE("an element needs no journal entry if the winner had seen the DEL that removed it") {
   const auto found = [](bool has_seen_delete) {
     const auto field = core::encode_element(key, core::Kind::field, "f");
@@ -156,16 +162,49 @@ TEST_CASE("an element needs no journal entry if the winner had seen the DEL that
     const auto deleted = tombstone_at(at(2));
     const auto winner = value_at(at(3, node_b), 2);
     ConflictBook book;
-    const auto store = [&](std::size_t host, const testing::Write& write) {
-      ports::Batch batch;
-      testing::add_write(batch.records, write);
-      book.on_batch(host, batch, {});
-    };
-    store(0, {.key = field, .before = {}, .after = loser, .is_ours = true});
-    store(0, {.key = key, .before = {}, .after = deleted, .is_ours = true});
-    if (has_seen_delete) store(1, {key, {}, deleted});
-    store(1, {.key = field, .before = {}, .after = winner, .is_ours = true});
-    store(2, {field, loser.head, winner});  // Before the DEL reaches this host.
+    store_in(book, 0, {.key = field, .before = {}, .after = loser, .is_ours = true});
+    store_in(book, 0, {.key = key, .before = {}, .after = deleted, .is_ours = true});
+    if (has_seen_delete) store_in(book, 1, {key, {}, deleted});
+    store_in(book, 1, {.key = field, .before = {}, .after = winner, .is_ours = true});
+    store_in(book, 2, {field, loser.head, winner});  // Before the DEL reaches this host.
+    return broken(book.violations());
+  };
+  CHECK(found(true).empty());
+  CHECK(found(false) == Names{"no loser in silence"});
+}
+
+TEST_CASE("a writer may have seen an element that a DEL removed before it was stored") {
+  const auto found = [](bool has_delete, bool names_element) {
+    const auto field = core::encode_element(key, core::Kind::field, "f");
+    const auto loser = tombstone_at(at(1));
+    const auto successor = tombstone_at(at(2));
+    auto winner = value_at(at(4, node_b), 2);
+    if (names_element) winner.context = {successor.head.stamp};
+    ConflictBook book;
+    store_in(book, 0, {.key = field, .before = {}, .after = loser, .is_ours = true});
+    store_in(book, 0, {.key = field, .before = loser.head, .after = successor, .is_ours = true});
+    if (has_delete) store_in(book, 1, {key, {}, tombstone_at(at(3))});
+    store_in(book, 1, {.key = field, .before = {}, .after = winner, .is_ours = true});
+    store_in(book, 2, {field, loser.head, winner});
+    return broken(book.violations());
+  };
+  CHECK(found(true, true).empty());
+  CHECK(found(true, false) == Names{"no loser in silence"});
+  CHECK(found(false, true) == Names{"no loser in silence"});
+}
+
+TEST_CASE("a writer has seen those of its earlier writes that are on its old disk") {
+  const auto found = [](bool is_on_disk) {
+    const auto loser = value_at(at(1), 1);
+    const auto earlier = value_at(at(2, node_b), 2);
+    const auto equal = value_at(at(3, core::NodeId{99}), 2);
+    const auto winner = value_at(at(4, node_b), 4);
+    ConflictBook book;
+    store_in(book, 1, {.key = key, .before = loser.head, .after = earlier, .is_ours = true});
+    book.on_new_disk(1, is_on_disk ? Contents{{key, earlier}} : Contents{});
+    store_in(book, 1, {key, is_on_disk ? std::optional{earlier.head} : std::nullopt, equal});
+    store_in(book, 1, {.key = key, .before = equal.head, .after = winner, .is_ours = true});
+    store_in(book, 0, {key, loser.head, winner});
     return broken(book.violations());
   };
   CHECK(found(true).empty());

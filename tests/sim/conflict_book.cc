@@ -45,6 +45,7 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       floors_[{key, host}] = std::max(floors_[{key, host}], head.stamp);
     }
     if (core::is_ttl_record(key)) continue;
+    auto& newest = newest_[{key, host}][head.stamp.origin];
     // One transaction may write a record and amend it.
     const bool is_new =
         head.stamp.origin == head.amended.origin && !seen_.contains({key, head.stamp});
@@ -59,18 +60,21 @@ void ConflictBook::on_batch(std::size_t host, const ports::Batch& batch, core::H
       for (const auto& stamp : swept_[{key, host}]) add(stamp);
       // Power loss may have taken the last record.
       if (before) add(before->stamp);
-      auto& newest = newest_[{key, host}];
-      if (newest.origin == head.stamp.origin) add(newest);
-      newest = head.stamp;
+      if (newest.origin) add(newest);
       if (core::is_element(key)) {
         const core::Bytes base{core::key_for_users(key)};
         written_after_[{key, head.stamp}] = {base, floors_[{base, host}]};
+        // An element that arrives together with the delete of its key is in no batch. Only the
+        // context shows that the host has had it. TypeBook checks what that delete has ended.
+        for (const auto& stamp : after.context) {
+          if (stamp < floors_[{base, host}]) add(stamp);
+        }
       } else {
         note_elements_seen(host, {key, head.stamp});
       }
     }
     if (head.is_amended() && head.expiry_ms != 0) ended_.insert({key, head.stamp});
-    held_[{key, host}] = head.stamp;
+    newest = held_[{key, host}] = head.stamp;
     if (head.tombstone) deletes_.insert({key, head.stamp});
     // A corrupt record may be replaced by an older one.
     if (is_ours || !before || before->stamp >= head.stamp || before->is_expired(soon_ms)) continue;

@@ -44,8 +44,9 @@ class ConflictBook {
   bool is_no_loss(std::size_t host, const testing::Write& change, std::uint64_t now_ms);
 
   std::map<Write, std::set<core::Stamp>> seen_;  // The writes that each write replaced directly.
-  std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> newest_;  // By key and writing host.
-  std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> held_;    // By key and host: the last.
+  // By key and host: the last write of each id that it has held. That id's next write follows it.
+  std::map<std::pair<core::Bytes, std::size_t>, std::map<core::NodeId, core::Stamp>> newest_;
+  std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> held_;  // By key and host: the last.
   std::map<std::pair<core::Bytes, std::size_t>, core::Record> elements_;  // Likewise.
   std::map<std::pair<core::Bytes, std::size_t>, core::Stamp> floors_;     // The highest so far.
   std::map<Write, core::Stamp> expected_;                                 // Loser to winner.
