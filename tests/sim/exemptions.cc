@@ -103,7 +103,7 @@ constexpr Terms all_terms[] = {
     {Exemption::past_not_kept, "past_not_kept", all_profiles, "Bounded history", 1,
      Basis::past_keys,
      "keys at a cut that the node reports as uncertain, whether they are wrong or not"},
-    {Exemption::undo_not_kept, "undo_not_kept", all_profiles, "Bounded history", 8,
+    {Exemption::undo_not_kept, "undo_not_kept", all_profiles, "Bounded history", 6,
      Basis::undone_keys, "keys that an undo reports as uncertain, whether they are wrong or not"},
 
     // Expected failures, with their causes.
