@@ -452,4 +452,14 @@ void Node::check_invariants() const {
   local_calls_.check_invariants();
 }
 
+void Node::log_missing_links() {
+  for (const auto& [peer, reason] : link_news_.take_missing(clock_.instant())) {
+    const auto* member = members_.members().find(peer);
+    if (member == nullptr || member->is_gone()) continue;
+    link_news_.on_logged(peer);
+    out_.at_once(core::Notice{core::Severity::info, "link",
+                              "disconnected from " + member->name + ": " + reason});
+  }
+}
+
 }
