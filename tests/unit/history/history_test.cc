@@ -8,6 +8,7 @@
 #include "history/recorder.h"
 #include "merkle/hash.h"
 #include "support/fake_store.h"
+#include "types/generations.h"
 
 namespace starling::history::history_test {
 namespace {
@@ -38,6 +39,33 @@ struct Strings {
         value,
         false,
         context};
+    write(key, after);
+  }
+
+  // Adds 1 to this node's share of the counter "k".
+  void increment(const core::Stamp& generation) {
+    const auto number = core::encode_element(core::encode_key("k"), core::Kind::number, {});
+    const auto key = core::encode_share(number, {generation}, here, 0);
+    auto share = store.read(key, ports::Want::values).record;
+    ++now.value;
+    if (share.value.empty()) share.head.stamp = {now, here};
+    share.head.amend(core::ChangeKind::increment,
+                     share.value.empty() ? core::Stamp{} : core::Stamp{now, here});
+    share.value = types::incremented(
+        share.value,
+        {core::Kind::number, {types::Decimal::from_integer(1)}, now, {share.head.stamp.hlc}, 1},
+        {});
+    share.head.value_hash = merkle::value_hash(share.value);
+    write(key, share);
+  }
+
+  void set_ttl(const core::Stamp& generation, std::uint64_t end_ms) {
+    ++now.value;
+    write(core::encode_key_ttl(core::encode_key("k"), generation),
+          {types::ttl_record(end_ms, {now, here})});
+  }
+
+  void write(const core::Bytes& key, const core::Record& after) {
     const auto before = store.read(key, ports::Want::heads);
     recorder.on_written(key, before, after.head);
     recorder.on_received(key, before.record.head.stamp, after);
@@ -153,6 +181,50 @@ TEST_CASE("under load, a value that another member overwrites is kept, unless al
   const auto plan = strings.undo_since(100, {other}).plans.at(0);
   REQUIRE(plan.outcome == (is_flood ? Outcome::not_kept : Outcome::overwritten));
   if (!is_flood) CHECK(plan.restores.at(0).payload == "115");
+}
+
+TEST_CASE("undo reports a counter whose version at the end of the selection is thinned out") {
+  Strings strings{3};
+  const core::Stamp generation{strings.now, {}};
+  for (std::uint64_t at = 100; at < 119; ++at) {
+    strings.go_to(at);
+    strings.increment(generation);
+  }
+  // From the second cut on, no row shows a selected increment.
+  for (const std::uint64_t since : {110, 112}) {
+    auto query = strings.query(Query::Kind::undo, since);
+    query.selection.until = second(114);
+    CHECK(strings.ask(query).plans.at(0).outcome == Outcome::not_kept);
+  }
+}
+
+TEST_CASE("undo reports a wrongly expired counter whose earlier version is thinned out") {
+  Strings strings{3};
+  const core::Stamp generation{strings.now, {}};
+  for (std::uint64_t at = 100; at <= 115; ++at) {
+    strings.go_to(at);
+    strings.set("load", std::to_string(at));
+    if (at >= 114) strings.increment(generation);
+  }
+  strings.set_ttl(generation, strings.now.ms() + 5);
+  strings.go_to(120);
+  CHECK(strings.undo_since(115).plans.at(0).outcome == Outcome::not_kept);
+}
+
+TEST_CASE("undo does not restore a number that a later TTL has ended after it was replaced") {
+  Strings strings;
+  strings.set("k", "10");
+  const core::Stamp generation{strings.now, here};
+  strings.increment(generation);
+  strings.go_to(1);
+  strings.set("k", "", other);  // It has not seen the increment.
+  strings.set_ttl(generation, strings.now.ms() + 5);
+  strings.go_to(2);
+  const core::Stamp next{strings.now, {}};
+  strings.increment(next);
+  strings.set_ttl(next, 0);
+  strings.go_to(3);
+  CHECK(strings.undo_since(1, {other}).plans.at(0).wanted.value().text == "1");
 }
 
 TEST_CASE("a lock that is taken and released many times within a second leaves one row") {
