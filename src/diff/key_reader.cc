@@ -68,10 +68,8 @@ bool KeyReader::admit(const types::Part& part) {
   const auto& [id, deadline_ms] = part.generation;
   const auto end = end_of(id);
   if (end.has_come(now_ms_, horizon_) || types::is_over(deadline_ms, now_ms_)) return false;
-  if (!types::is_over(part.end_ms, now_ms_)) {
+  if (!types::is_over(part.end_ms, now_ms_))
     prolong(any_end_ms_, types::earlier_end(end.ms, deadline_ms));
-    if (!id.origin) prolong(collection_end_ms_, types::earlier_end(end.ms, deadline_ms));
-  }
   return true;
 }
 
@@ -90,12 +88,22 @@ bool KeyReader::add(const Excerpt& excerpt) {
     value = own_value_ = excerpt.record.value;
     own_bytes_ = excerpt.bytes;
   }
+  // A hidden value is about to be withdrawn, so only the winning type decides the TTL.
+  const auto note_end = [this,
+                         type = types::type_of(key.kind)](const core::Generation& generation) {
+    if (type < winning_type_ || generation.id.origin) return;
+    if (std::exchange(winning_type_, type) != type) collection_end_ms_.reset();
+    prolong(collection_end_ms_,
+            types::earlier_end(end_of(generation.id).ms, generation.deadline_ms));
+  };
   bool is_final = false;
   reading_.add(key, types::Row::of(excerpt.key, value, head), {base_.stamp}, now_ms_,
                [&](const types::Part& part) {
                  is_final = end_of(part.generation.id).is_final(horizon_) ||
                             (part.is_share && types::is_over(part.end_ms, horizon_.ms()));
-                 return admit(part);
+                 if (!admit(part)) return false;
+                 if (!types::is_over(part.end_ms, now_ms_)) note_end(part.generation);
+                 return true;
                });
   return !is_final;
 }

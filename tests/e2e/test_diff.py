@@ -97,14 +97,20 @@ def random_commands(a, b, dice, count):
         for _ in range(count // 200):
             for node in a, b:
                 run(node, *(random_command(dice, keys) for _ in range(50)))
+
+    def settle():
+        """Keys with two types need three rounds: both values arrive, the loser is withdrawn, and that arrives."""
+        for node in a, b, a:
+            says(node, "check", "--all", "--within", "300s", code=0)
     write_half()
+    settle()
     with frozen(b):
         write_half()
         run(b, "SET last 1 PX 20")
         wait_until(lambda: not b.redis("EXISTS", "last"), 10, "short TTLs have ended")
         on_a, on_b = read_all(a, keys), read_all(b, keys)
         results = [a.diff(b.name, "--prefix", "r:", *options, timeout=600) for options in ([], ["--values"])]
-    says(a, "check", "--all", "--within", "300s", code=0)
+    settle()
     merged = read_all(a, keys)
     for (summary, rows), key in itertools.product(results, keys):
         row, sides = rows.get(key.encode(), {}), {"a": on_a[key], "b": on_b[key]}
