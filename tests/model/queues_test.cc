@@ -167,7 +167,7 @@ TEST_CASE(
   replica::WriterWaits waits{us, stability, heard, clock};
   const auto due_at = [&](core::Duration time) {
     clock.set_now({core::Instant{time}, {}});
-    return waits.on_time().streams.size();
+    return waits.on_time().keys.size();
   };
   due_at(0s);
   waits.set("a", {{{7}, member}});
