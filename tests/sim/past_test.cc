@@ -40,13 +40,15 @@ struct End {
 };
 
 // The batches of the history shift the timing of a run. So the writes come at fixed times, and
-// far enough apart that only the partition decides what their hosts have seen.
+// far enough apart that only the partition decides what their hosts have seen. A version that
+// its own side has replaced is journaled only if its rumour beats the repair, so it is left out.
 End play(std::uint64_t seed, bool has_history) {
   Fleet fleet{{.hosts = 4, .seed = seed, .has_history = has_history}};
   core::Prng prng{seed};
   // A node follows clocks that are ahead, so skew would make its stamps depend on message delays.
   for (std::size_t host = 0; host < fleet.size(); ++host) fleet.host(host).calm_down();
   fleet.found(fleet.size());
+  std::set<core::Stamp> last_versions;
   for (const std::size_t other_side : {0, 2, 0}) {
     fleet.split(other_side);
     fleet.run_for(60s);
@@ -58,14 +60,20 @@ End play(std::uint64_t seed, bool has_history) {
                   : fleet.write(host, prng.below(5));
       fleet.run_for(700ms);
     }
+    for (std::size_t host = 0; host < fleet.size(); ++host) {
+      for (const auto& held : fleet.host(host).everything().records)
+        last_versions.insert(held.record.head.stamp);
+    }
   }
   fleet.run_for(5min);
   End end;
   for (std::size_t host = 0; host < fleet.size(); ++host) {
     const auto status = fleet.host(host).status().value();
     end.roots_and_horizons.emplace_back(status.root.value(), status.horizon);
-    for (const auto& lost : fleet.host(host).journal().records)
-      end.journal.emplace(lost.key, lost.record.head.stamp);
+    for (const auto& lost : fleet.host(host).journal().records) {
+      if (last_versions.contains(lost.record.head.stamp))
+        end.journal.emplace(lost.key, lost.record.head.stamp);
+    }
     end.history_bytes += fleet.host(host).history_usage().bytes;
   }
   return end;
