@@ -519,6 +519,21 @@ TEST_CASE("under a conflict rule, only what nobody had seen or set aside is lost
   CHECK(book.check({{ruled, value_at(at(1), 1)}}, {}).empty());
 }
 
+TEST_CASE("under a conflict rule, an inherited mark is traced to the write that first had it") {
+  const auto ruled = core::encode_key("key-2");
+  SiblingBook book;
+  for (const auto& [ms, mark] : {std::pair{10U, 5U}, {11, 5}, {12, 8}}) {
+    auto record = value_at(at(ms), ms);
+    record.context = {at(mark, {})};
+    ports::Batch batch;
+    batch.records.add_write(ruled, std::nullopt, std::move(record)).is_ours = true;
+    book.on_batch(0, batch);
+  }
+  CHECK(book.source_of_mark({ruled, at(11)}, at(4)) == at(10));
+  CHECK(book.source_of_mark({ruled, at(11)}, at(6)) == at(11));
+  CHECK(book.source_of_mark({ruled, at(12)}, at(4)) == at(12));
+}
+
 TEST_CASE("under a conflict rule, only a synced copy saves a write from a lost disk") {
   const auto ruled = core::encode_key("key-2");
   const auto record = value_at(at(1), 1);

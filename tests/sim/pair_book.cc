@@ -47,7 +47,8 @@ bool PairBook::Disk::covers(const Version& version) const {
 }
 
 Violations PairBook::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written,
-                                  const std::vector<std::size_t>& others) {
+                                  const std::vector<std::size_t>& others,
+                                  const std::vector<std::size_t>& copies) {
   constexpr auto promise = "two hosts hold a confirmed write";
   auto& disk = disks_[host];
   if (disk.own.empty() || disk.own.back().rank.made().hlc < written) {
@@ -60,9 +61,12 @@ Violations PairBook::on_confirmed(std::size_t host, node::Ack ack, core::Hlc wri
     if (disk.removed[version.key] >= version.rank) continue;
     const auto holds = [&](std::size_t one) { return disks_[one].covers(version); };
     if (holds(host) && std::ranges::any_of(others, holds)) continue;
-    found.push_back({promise, std::format("host {} confirms {} of {}, which {} synced", host,
-                                          text_of_key(version.key), rank_text(version.rank),
-                                          holds(host) ? "no host that counts has" : "it has not")});
+    found.push_back(
+        {promise,
+         std::format("host {} confirms {} of {}, which {} synced", host, text_of_key(version.key),
+                     rank_text(version.rank),
+                     holds(host) ? "no host that counts has" : "it has not"),
+         excuse_if(holds(host) && std::ranges::any_of(copies, holds), Exemption::stamp_of_copies)});
   }
   return found;
 }

@@ -19,9 +19,11 @@ class PairBook {
   void on_start(std::size_t host, std::uint64_t batches, const ports::Listing& records);
   void on_batch(std::size_t host, std::uint64_t batch, const ports::Batch& changes);
   void on_synced(std::size_t host, std::uint64_t batches);
-  // `others`: the hosts that count for `ack`.
+  // `others`: the hosts that count for `ack`. `copies`: hosts that share their id with one of
+  // these.
   Violations on_confirmed(std::size_t host, node::Ack ack, core::Hlc written,
-                          const std::vector<std::size_t>& others);
+                          const std::vector<std::size_t>& others,
+                          const std::vector<std::size_t>& copies = {});
 
  private:
   struct Version {

@@ -93,6 +93,7 @@ void SiblingBook::on_batch(std::size_t host, const ports::Batch& batch) {
     if (is_sibling(change.key)) ++siblings_;
     if (change.is_ours && !head.is_amended()) {
       writers_[write] = host;
+      if (core::is_ruled(change.after)) marks_[write] = change.after.context.front().hlc;
       auto& seen = seen_[write];
       const auto see = [&](const std::map<core::Bytes, core::Stamp>& places) {
         for (auto at = places.lower_bound(core::encode_sibling(key, {}));
@@ -136,6 +137,17 @@ void SiblingBook::note_winners(std::size_t host, const ports::Batch& batch) {
     journaled_[loser] = conflict.winner.head.stamp;
     if (!holds(host, loser)) removed_.insert(loser);
   }
+}
+
+core::Stamp SiblingBook::source_of_mark(const Write& winner, const core::Stamp& loser) const {
+  if (!marks_.contains(winner) || loser.hlc > marks_.at(winner)) return winner.second;
+  for (const auto& stamp : seen_.at(winner)) {
+    const auto earlier = marks_.find({winner.first, stamp});
+    if (earlier != marks_.end() && earlier->second == marks_.at(winner) &&
+        writers_.at(earlier->first) == writers_.at(winner))
+      return stamp;
+  }
+  return winner.second;
 }
 
 bool SiblingBook::holds(std::size_t host, const Write& write) const {

@@ -47,6 +47,9 @@ class SiblingBook {
   // `contents`: of one host, after all hosts have become equal. `set_aside`: what any host keeps
   // for the operator, because its clock was ahead when the record was written.
   Violations check(const Contents& contents, const std::set<Write>& set_aside) const;
+  // If the mark of `winner` covers `loser`: the first write of the same host that had this mark,
+  // and has passed it on. Otherwise `winner`.
+  core::Stamp source_of_mark(const Write& winner, const core::Stamp& loser) const;
   // Writes that met one that had not seen them.
   std::uint64_t siblings() const { return siblings_; }
 
@@ -61,6 +64,7 @@ class SiblingBook {
   std::map<Write, std::set<core::Stamp>> seen_;  // Of each write: all that its writer had seen.
   std::set<Write> spread_;                       // Values for ever that another host has taken.
   std::map<Write, std::size_t> writers_;
+  std::map<Write, core::Hlc> marks_;
   std::set<Write> rotten_;
   std::set<Write> on_lost_disks_;
   std::set<Write> lost_;                    // Those of them that no other disk had synced.

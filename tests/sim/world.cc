@@ -1104,14 +1104,15 @@ void World::on_confirmed(std::size_t host, node::Ack ack, core::Hlc written) {
   }
   // Until a clone is noticed, it and its original are one member, with the site of either. The
   // write must still be on two disks.
+  std::vector<std::size_t> copies;
   const auto has_copied_id = [this](std::size_t one) { return copied_.contains(at(one).id()); };
   for (const auto& fault : plan_.faults) {
     if (fault.kind != FaultKind::clone || std::ranges::contains(fault.hosts, host)) continue;
     if (std::ranges::any_of(fault.hosts, has_copied_id) && std::ranges::any_of(fault.hosts, counts))
-      others.insert(others.end(), fault.hosts.begin(), fault.hosts.end());
+      copies.insert(copies.end(), fault.hosts.begin(), fault.hosts.end());
   }
   ++outcome_.stats.confirmed_by_pair;
-  add(pairs_.on_confirmed(host, ack, written, others));
+  add(pairs_.on_confirmed(host, ack, written, others, copies));
 }
 
 void World::on_synced(std::size_t host) {

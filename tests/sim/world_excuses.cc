@@ -131,11 +131,13 @@ Excuse World::excuse_in_hindsight(const Violation& violation) {
       return Exemption::conflict_of_copies;
     }
     if (is_ruled(key))
-      return excuse_if(other.origin &&
-                           (is_outside(stamp) || !last_history_.contains(other.origin) ||
-                            is_outside(other) || has_joined_after(other.origin, stamp)) &&
-                           detail.contains("is lost"),
-                       Exemption::outside_under_rule);
+      return excuse_if(
+          other.origin &&
+              (is_outside(stamp) || !last_history_.contains(other.origin) || is_outside(other) ||
+               is_outside(siblings_.source_of_mark({key, other}, stamp)) ||
+               has_joined_after(other.origin, stamp)) &&
+              detail.contains("is lost"),
+          Exemption::outside_under_rule);
   }
   if (invariant == "nothing expired comes back" && typed_.book().has_stray_write(key)) {
     return Exemption::write_before_catching_up;
