@@ -59,6 +59,12 @@ inline constexpr auto writer_silence = 1h;
 inline constexpr auto former_writer_silence = 10s;
 // Some 3,000 streams with waiting entries. A search of the key metadata finds the others.
 inline constexpr std::size_t writer_waits_bytes_max = 1024 * 1024;
+// After one to two times this long, any node withdraws a write that another type hides. Its writer
+// needs only a few seconds if both hosts are online.
+inline constexpr std::uint64_t withdrawal_timeout_ms = 60'000;
+// A call that replaces a key stamps its deletes after the new elements, and may leave shares to a
+// sweep.
+inline constexpr std::uint64_t replacement_margin_ms = 10'000;
 
 // ---- clock ------------------------------------------------------------------------------------
 // How far the lease is ahead of node time when it is renewed. A restart resumes at the lease, and

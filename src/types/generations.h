@@ -69,5 +69,9 @@ bool is_fresh_amendment(const core::RecordHead& head, core::Hlc complete);
 // The expiry of a write that has lost to another type. It ends when it began, which tells peers
 // that its increments were lost, and have not merely expired.
 inline std::uint64_t end_if_withdrawn(const core::Stamp& write) { return write.hlc.ms(); }
+// Clients did not read such a write, and its key stays. So they get no event.
+inline bool is_withdrawal(const core::RecordHead& head) {
+  return head.expiry_ms == end_if_withdrawn(head.stamp) && head.expiry_ms < head.made().hlc.ms();
+}
 
 }

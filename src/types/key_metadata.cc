@@ -16,11 +16,12 @@ constexpr std::array all_types{Type::string, Type::hash, Type::set,
                                Type::zset,   Type::list, Type::stream};
 
 // The stored form begins with a word: 17 bits of flags, 2 each for `counting` and `removal`, 3 for
-// `journaled_for`, 7 for the number of writers, 1 for `clears_marked`, and 32 that tell which
-// numbers are not zero. Then come these numbers, the generations, the writers, and `counted_to`. A
-// generation is a mask of 2 bytes and its numbers; an empty mask ends the list. With the last flag,
-// a second mask and the numbers of lists and streams stand before the generations. A key with
-// shares has `own_series` before the writers, and one with `journaled_for` has `journaled_at`.
+// `journaled_for`, 6 for the number of writers, 1 each for `may_have_siblings` and `clears_marked`,
+// and 32 that tell which numbers are not zero. Then come these numbers, the generations, the
+// writers, and `counted_to`. A generation is a mask of 2 bytes and its numbers; an empty mask ends
+// the list. With the last flag, a second mask and the numbers of lists and streams stand before the
+// generations. A key with shares has `own_series` before the writers, and one with `journaled_for`
+// has `journaled_at`.
 constexpr std::size_t numbers_max = 32;
 constexpr std::size_t sequence_numbers_max = 16;
 constexpr int sequence_bit = 16;
@@ -189,12 +190,12 @@ Type KeyMetadata::winning_type(bool has_fields) const {
 bool KeyMetadata::needs_sweep() const {
   return sweep.needs_recount() || sweep.blocks_calls() || sweep.is_removing() ||
          indexes.has_obsolete || sweep.may_release ||
-         (has_two_types() && sweep.journaled_for != winning_type());
+         (may_hide_writes() && sweep.journaled_for != winning_type());
 }
 
 bool KeyMetadata::may_need_sweep(core::Hlc horizon) const {
   const auto has_ended = [&](const auto& one) { return one.has_ended(horizon.ms(), horizon); };
-  return needs_sweep() || stream.waiting > 0 || has_two_types() ||
+  return needs_sweep() || stream.waiting > 0 || may_hide_writes() ||
          (is_empty() && removable_from == core::Hlc{}) ||
          std::ranges::any_of(counts.generations, has_ended) ||
          (removable_from != core::Hlc{} && removable_from <= horizon) ||
@@ -386,7 +387,7 @@ void KeyMetadata::begin_count() {
     fixed |= static_cast<std::uint64_t>(sweep.counting) << 17;
     fixed |= static_cast<std::uint64_t>(sweep.removal) << 19;
     fixed |= static_cast<std::uint64_t>(sweep.journaled_for) << 21 | writers.size() << 24;
-    fixed |= std::uint64_t{sweep.clears_marked} << 31;
+    fixed |= std::uint64_t{may_have_siblings} << 30 | std::uint64_t{sweep.clears_marked} << 31;
     bit = 32;
     char* end = begin + sizeof fixed;
     visit_numbers(*this, [&](std::uint64_t number) {
@@ -495,7 +496,8 @@ KeyMetadata KeyMetadata::in_doubt(core::BytesView bytes) {
   if (entry.has_shares) entry.own_series = take();
   if (entry.sweep.journaled_for != Type::none) entry.sweep.journaled_at = {take()};
   entry.sweep.clears_marked = (fixed >> 31 & 1) != 0;
-  entry.writers.resize(fixed >> 24 & 0x7F);
+  entry.may_have_siblings = (fixed >> 30 & 1) != 0;
+  entry.writers.resize(fixed >> 24 & 0x3F);
   for (auto& writer : entry.writers) writer = {{take()}, {take()}};
   if (!bytes.empty()) entry.sweep.counted_to = bytes;
   if (!is_whole) entry = unknown_entry();

@@ -138,6 +138,7 @@ struct KeyMetadata {
   core::Stamp floor{};      // Elements that are stamped up to here are dead.
   bool has_string = false;  // Expired or not.
   bool has_live_string = false;
+  bool may_have_siblings = false;  // They can be live although the base record is not.
 
   auto& of(Type type) { return counts.types[static_cast<std::size_t>(type) - 1]; }
   const auto& of(Type type) const { return counts.types[static_cast<std::size_t>(type) - 1]; }
@@ -149,6 +150,8 @@ struct KeyMetadata {
   bool is_empty() const { return elements() == 0 && of(Type::string).count == 0; }
   // Two hosts have created the key with different types.
   bool has_two_types() const;
+  // The same, or its elements may hide a sibling.
+  bool may_hide_writes() const { return has_two_types() || (may_have_siblings && elements() > 0); }
   // The type that hides all others. `has_fields`: not all fields have expired.
   Type winning_type(bool has_fields = true) const;
   // The key counts for DBSIZE, and its base record does not.

@@ -158,6 +158,7 @@ inline replica::Persisted FakeStore::tree(core::Hlc horizon) const {
   for (const auto& [begin, bytes] : leaves) found.leaves.push_back({begin, bytes});
   for (const auto& [key, record] : records) {
     if (key.starts_with(core::metadata_prefix)) found.note_entry(key, record.value);
+    if (!core::is_derived(key) && core::space_of(key) == core::siblings) found.siblings.add(key);
     const auto from = core::purgeable_from(record.head);
     if (!from) continue;
     auto& count = found.purgeable;

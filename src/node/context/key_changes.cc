@@ -46,10 +46,7 @@ void KeyChanges::on_string(const core::Bytes& key, const std::optional<core::Rec
   auto how = How::written;
   last_deleted_.erase(key);
   if (had_value && before->stamp == after.stamp) {
-    // Clients did not read a withdrawn string, and its key stays.
-    if (after.expiry_ms == types::end_if_withdrawn(after.stamp) &&
-        after.expiry_ms < after.made().hlc.ms())
-      return;
+    if (types::is_withdrawal(after)) return;
     how = after.expiry_ms == 0 ? How::expiry_removed : How::expiry_set;
   } else if (!had_value || !before->is_live(replica_.written_since_ms())) {
     how = How::created;

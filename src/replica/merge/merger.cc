@@ -519,6 +519,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
     record.is_bare = false;
   }
   remove_replaced(record, places);
+  if (records.metadata_filter().may_have(of_users)) sweeper_.visit(of_users);  // It may be hidden.
   merge_in(work, key, std::move(record));
 }
 
@@ -537,6 +538,7 @@ void Merger::merge_in(Work& work, const core::Bytes& key, core::Record&& record)
 void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
   auto& records = storage_.records;
   ++siblings_made_;
+  if (records.metadata_filter().may_have(key)) sweeper_.visit(key);  // Another type may hide it.
   const auto place = core::encode_sibling(key, record.head.stamp.origin);
   // A place that is not pinned is empty: see take().
   const auto pin = records.is_pinned(place) ? records.pin(place, ports::Want::heads)

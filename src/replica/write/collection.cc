@@ -53,6 +53,12 @@ Collection::Collection(Storage& storage, Clock& clock, LocalWriter& writer,
     types::KeyMetadata::decode(stored->record.value, entry_);
     was_key_ = entry_.is_key();
   }
+  // The filter has false positives. The stored flag serves until the rules are loaded.
+  const auto& siblings = storage.records.siblings();
+  entry_.may_have_siblings =
+      !siblings.is_empty() &&
+      (entry_.may_have_siblings || storage.conflict_rules().rule_for(key_) != nullptr) &&
+      !siblings.of(key_).empty();
   // It may be unknown which epochs of the indexes are stored.
   const bool takes_new_epoch = entry_.sweep.needs_recount();
   if (takes_new_epoch) entry_.indexes.epoch = std::max(entry_.indexes.epoch, clock.hlc().value);
@@ -82,7 +88,7 @@ void Collection::follow_base() { entry_.follow(base_, now_ms_, horizon()); }
 void Collection::flush() {
   is_changed_ &= is_stored_ || entry_.has_elements || entry_.has_shares || entry_.has_ttl_records;
   if (!is_changed_) return;
-  if (!entry_.sweep.is_counting() && !entry_.has_two_types())
+  if (!entry_.sweep.is_counting() && !entry_.may_hide_writes())
     entry_.sweep.journaled_for = types::Type::none;
   if (std::exchange(has_lost_last_expiry_, false)) {
     const auto begin = begin_of_index(Kind::field);
@@ -641,7 +647,10 @@ bool Collection::erase(Type type, core::BytesView name) {
   if (!find(type, name)) return false;
   // A hidden value that is not withdrawn yet must not appear now. In a queue, this delete would
   // also end the jobs that are in transit.
-  if (type < Type::list && entry_.has_two_types() && size_of(type) == 1) {
+  const auto is_live = [this](const auto& one) { return one.second->record.head.is_live(now_ms_); };
+  if (type < Type::list && entry_.may_hide_writes() && size_of(type) == 1 &&
+      (entry_.has_two_types() ||
+       std::ranges::any_of(transaction_.siblings_of(key_, ports::Want::heads), is_live))) {
     replace({{.tombstone = true}});
     return true;
   }

@@ -312,12 +312,13 @@ bool KeySweep::reap(std::uint64_t up_to_ms) {
   return reaped > 0;
 }
 
-// The row is live, and of another type than the key.
-bool KeySweep::is_hidden(const types::Row& row) const {
+// If the row is live, and of another type than the key: its stamp, or that of its last increment.
+std::optional<core::Stamp> KeySweep::hidden_write(const types::Row& row) const {
   const auto key = core::split_element(row.key);
   types::Reading reading;
   reading.add(key, row, entry_.floors(), now_ms_, collection_.is_listed());
-  return reading.is_live && types::type_of(key.kind) != entry_.winning_type();
+  if (!reading.is_live || types::type_of(key.kind) == entry_.winning_type()) return std::nullopt;
+  return reading.newest;
 }
 
 void KeySweep::journal_hidden() {
@@ -330,7 +331,7 @@ void KeySweep::journal_hidden() {
   }
   progress_.journaled_to =
       visit_part(transaction_, elements_from(key_, progress_.journaled_to), [&](const auto& row) {
-        if (is_hidden(row)) {
+        if (hidden_write(row)) {
           collection_.journal(row.key, Collection::record_of(row),
                               collection_.winner_for_journal());
         }
@@ -342,11 +343,24 @@ void KeySweep::journal_hidden() {
   progress_.has_withdrawn = false;
 }
 
-// All members act for a writer that has left. Any of them may hold its last deletes.
+// The write is no change of type whose deletes are in transit: its writer cannot have seen the
+// winner, or this node holds everything that the writer held.
+bool KeySweep::is_proven_conflict(const core::Stamp& write) const {
+  if (write.hlc < entry_.of(entry_.winning_type()).newest.hlc) return true;
+  const auto& stability = collection_.storage_.stability;
+  auto held = core::end_of(stability.frontier_of(write.origin).value_or(core::Cut{}));
+  if (stability.membership_history().covers(write.origin, write.hlc))
+    held = std::max(held, stability.proven_completeness());
+  return write.hlc.ms() + limits::replacement_margin_ms <= held.ms();
+}
+
 bool KeySweep::can_withdraw(const core::Stamp& write) {
   const auto& storage = collection_.storage_;
   if (write.origin == storage.options.id) return true;
+  if (progress_.has_timed_out && is_proven_conflict(write)) return true;
+  progress_.has_skipped_writes = true;
   if (storage.stability.frontier_of(write.origin)) return false;
+  // All members act for a writer that has left. Any of them may hold its last deletes.
   const bool covers_all =
       core::end_of(storage.stability.acknowledgement()) >= entry_.sweep.journaled_at;
   progress_.awaits_all_members |= !covers_all;
@@ -355,11 +369,13 @@ bool KeySweep::can_withdraw(const core::Stamp& write) {
 
 // Each write is journaled with its removal, because its first entry may have left the journal.
 void KeySweep::withdraw_some() {
+  withdraw_siblings();
   if (entry_.has_live_string && can_withdraw(collection_.base_->stamp)) return withdraw_string();
   std::vector<core::Bytes> hidden;
   auto& from = progress_.withdrawn_to;
   from = visit_part(transaction_, elements_from(key_, from), [&](const types::Row& row) {
-    if (!is_hidden(row) || !can_withdraw(row.stamp)) return;
+    const auto write = hidden_write(row);
+    if (!write || !can_withdraw(*write)) return;
     collection_.journal(row.key, Collection::record_of(row), collection_.winner_for_journal());
     hidden.emplace_back(row.key);
   });
@@ -383,12 +399,16 @@ void KeySweep::withdraw_some() {
   }
 }
 
-void KeySweep::withdraw_string() {
+void KeySweep::withdraw_siblings() {
   for (const auto& [place, sibling] : transaction_.siblings_of(key_, ports::Want::values)) {
-    if (!sibling->record.head.is_live(now_ms_)) continue;
+    const auto head = sibling->record.head;
+    if (!head.is_live(now_ms_) || !can_withdraw(head.stamp)) continue;
     collection_.journal(key_, sibling->record, collection_.winner_for_journal());
-    transaction_.amend(place, types::end_if_withdrawn(sibling->record.head.stamp));
+    transaction_.amend(place, types::end_if_withdrawn(head.stamp));
   }
+}
+
+void KeySweep::withdraw_string() {
   const auto* const string = transaction_.hold(key_, ports::Want::values);
   if (string == nullptr) return;
   if (string->presence != ports::Presence::found) {  // The repaired copy starts another sweep.

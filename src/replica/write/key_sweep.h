@@ -4,6 +4,7 @@
 // due, and the Sweeper decides when a step runs.
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "replica/write/collection.h"
@@ -18,9 +19,11 @@ struct SweepProgress {
   std::uint64_t dead_weight_left = 0;
   core::Bytes journaled_to{};
   core::Bytes withdrawn_to{};
-  bool may_withdraw = false;  // The key has two types, and no delete in transit explains that.
+  bool may_withdraw = false;   // The key has two types, and the wait for the winner's host is over.
+  bool has_timed_out = false;  // The writers have had their time, so any node may withdraw.
   bool has_withdrawn = false;
-  bool awaits_all_members = false;  // It has left the hidden writes of a former member.
+  bool has_skipped_writes = false;  // It may have left hidden writes of other nodes,
+  bool awaits_all_members = false;  // and some of a former member.
   core::Bytes released_to{};
   bool has_released = false;           // It has looked at the waiting entries of all writers.
   std::vector<core::Stamp> awaited{};  // For each writer whose entries still wait.
@@ -48,10 +51,12 @@ class KeySweep {
   void remove_old_indexes();
   std::uint64_t reap_bound_ms();
   bool reap(std::uint64_t up_to_ms);
-  bool is_hidden(const types::Row& row) const;
+  std::optional<core::Stamp> hidden_write(const types::Row& row) const;
   void journal_hidden();
+  bool is_proven_conflict(const core::Stamp& write) const;
   bool can_withdraw(const core::Stamp& write);
   void withdraw_some();
+  void withdraw_siblings();
   void withdraw_string();
   void drop_if_unused();
 

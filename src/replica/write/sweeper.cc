@@ -17,7 +17,7 @@ constexpr std::size_t searched_entries_max = 1024;
 
 // For a key with two types: since when this node knows that, and the last writer of the winner.
 std::optional<core::Stamp> conflict_in(const types::KeyMetadata& entry) {
-  if (!entry.has_two_types()) return std::nullopt;
+  if (!entry.may_hide_writes()) return std::nullopt;
   return core::Stamp{entry.sweep.journaled_at, entry.of(entry.winning_type()).newest.origin};
 }
 
@@ -139,6 +139,7 @@ std::uint64_t Sweeper::step(Jobs::iterator at) {
   if (is_refused) paused_until_ = clock_.instant() + sweep_pause;
   const auto conflict = conflict_in(collection.entry());
   progress.may_withdraw = conflict && may_write() && withdrawal_waits_.is_over(*conflict);
+  progress.has_timed_out = conflict && withdrawal_waits_.has_timed_out(conflict->hlc);
   KeySweep sweep{collection, progress};
   const bool is_done = !is_refused && !transaction.lacks_records() && sweep.step();
   const bool keeps_waiting = progress.is_awaited && !is_done && sweep.keeps_calls_waiting();
@@ -181,9 +182,11 @@ void Sweeper::plan_withdrawal(const core::Bytes& base, const std::optional<core:
                               const SweepProgress& progress) {
   if (!conflict) return withdrawal_waits_.set(base, {});
   if (!progress.has_withdrawn) return withdrawal_waits_.set(base, {*conflict});
+  if (!progress.has_skipped_writes) return withdrawal_waits_.set(base, {});
+  const auto since = progress.has_timed_out ? clock_.hlc() : conflict->hlc;
   if (progress.awaits_all_members)
-    return withdrawal_waits_.set(base, {core::Stamp{conflict->hlc, WriterWaits::all_members}});
-  withdrawal_waits_.set(base, {});
+    return withdrawal_waits_.set(base, {core::Stamp{since, WriterWaits::all_members}});
+  withdrawal_waits_.set(base, {core::Stamp{since, WriterWaits::timeout_only}});
   if (!roster_relied_on_) roster_relied_on_ = storage_.stability.roster_hash();
 }
 

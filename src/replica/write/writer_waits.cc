@@ -11,6 +11,7 @@ namespace starling::replica {
 namespace {
 
 constexpr core::Duration look_interval = std::chrono::milliseconds{200};
+constexpr core::Duration look_pause_max = std::chrono::seconds{10};
 constexpr core::Duration search_interval = std::chrono::seconds{30};
 // These waits can last for weeks, and no roots are sent during a search.
 constexpr core::Duration withdrawal_search_interval = std::chrono::minutes{10};
@@ -37,7 +38,7 @@ void WriterWaits::set(const core::Bytes& base, const std::vector<core::Stamp>& a
 
 // This node holds all that the origin and some peer held at that reading.
 bool WriterWaits::covers(const core::Stamp& awaited) const {
-  if (!stability_.is_current()) return false;
+  if (!stability_.is_current() || awaited.origin == timeout_only) return false;
   if (awaited.origin == all_members && core::end_of(stability_.acknowledgement()) < awaited.hlc)
     return false;
   const auto frontier = stability_.frontier_of(awaited.origin);
@@ -45,8 +46,17 @@ bool WriterWaits::covers(const core::Stamp& awaited) const {
   return stability_.member_count() == 1 || stability_.has_covered_one_after(awaited.hlc);
 }
 
+bool WriterWaits::has_timed_out(core::Hlc since) const {
+  // It differs between nodes, so that they do not all withdraw the same writes.
+  const auto timeout_ms =
+      limits::withdrawal_timeout_ms + self_.value % limits::withdrawal_timeout_ms;
+  return stability_.is_current() && since.ms() + timeout_ms <= clock_.hlc().ms() &&
+         clock_.instant() - looked_at_ <= look_pause_max &&
+         looked_at_ - looking_since_ >= std::chrono::milliseconds{timeout_ms};
+}
+
 bool WriterWaits::is_over(const core::Stamp& awaited) const {
-  if (purpose_ == Purpose::withdrawal) return covers(awaited);
+  if (purpose_ == Purpose::withdrawal) return covers(awaited) || has_timed_out(awaited.hlc);
   const auto writer = awaited.origin;
   const bool is_peer = writer != self_ && stability_.frontier_of(writer);
   if (writer != self_ && heard_.holds_up_to(awaited) &&
@@ -63,7 +73,7 @@ bool WriterWaits::is_over(const core::Stamp& awaited) const {
 WriterWaits::Due WriterWaits::on_time() {
   const auto now = clock_.instant();
   if (is_empty() || now < looked_at_ + look_interval) return {};
-  looked_at_ = now;
+  if (now - std::exchange(looked_at_, now) > look_pause_max) looking_since_ = now;
   Due due{.has_unlisted = search_at_ && *search_at_ <= now};
   if (due.has_unlisted) search_at_.reset();
   decltype(heard_at_) still_awaited;

@@ -21,9 +21,11 @@ class WriterWaits {
  public:
   enum class Purpose : std::uint8_t {
     release,     // Of the entries of a stream. A long silence of the writer ends the wait, too.
-    withdrawal,  // Of writes that another type hides. That deletes data, so it needs proof.
+    withdrawal,  // Of writes that another type hides. See has_timed_out().
   };
-  static constexpr core::NodeId all_members{};  // As the writer that a withdrawal awaits.
+  // What a withdrawal may await in the place of a writer.
+  static constexpr core::NodeId all_members{};
+  static constexpr core::NodeId timeout_only{~std::uint64_t{0}};
   struct Due {
     std::vector<core::Bytes> keys{};
     bool has_unlisted = false;  // Further keys wait, which did not fit.
@@ -43,6 +45,9 @@ class WriterWaits {
   }
   // This node holds all writes of the origin up to this reading, or waits for them no longer.
   bool is_over(const core::Stamp& awaited) const;
+  // A withdrawal has waited long enough since this reading. A restart or a suspend begins the wait
+  // again, so that the node can first learn what it has missed.
+  bool has_timed_out(core::Hlc since) const;
   bool is_empty() const { return keys_.empty() && !search_at_; }
 
   // The keys whose sweeps may go on now.
@@ -61,6 +66,7 @@ class WriterWaits {
   std::size_t bytes_ = 0;
   std::map<core::NodeId, core::Instant> heard_at_;  // Or when the first wait for it began.
   core::Instant looked_at_{};
+  core::Instant looking_since_{};  // Without a long pause.
   std::optional<core::Instant> search_at_;
 };
 

@@ -553,7 +553,39 @@ TEST_CASE("a withdrawn element keeps its stamp, so it loses to every later write
   CHECK(head.stamp == written);
 }
 
-TEST_CASE("a host that is cut off withdraws nothing, because the winner may be gone") {
+TEST_CASE("a withdrawal is not reported as an expiry") {
+  Hosts hosts;
+  hosts.a.deliver(Listen{.to_changes = true});
+  hosts.partition();
+  hosts.a.set("k", "text");
+  hset(hosts.then(hosts.b), "f", "1");
+  hosts.rejoin();
+  REQUIRE(hosts.a.store.records.at(k).head.is_amended());
+  for (const auto& changed : hosts.a.changed) {
+    for (const auto& one : changed.changes) CHECK(one.how != KeysChanged::How::expired);
+  }
+}
+
+TEST_CASE("a host withdraws a hidden value while the other host is offline") {
+  for (const bool is_own : {false, true}) {
+    Hosts hosts;
+    hset(hosts.a, "f", "1");
+    rows_for(hosts.b, [](auto& key, auto) {
+      for (const auto* job : {"1", "2", "3"}) replica::List{key}.push({}, job);
+    });
+    hosts.pass(100ms, 10ms);
+    hosts.partition();
+    hosts.pass(125s);
+    auto& host = is_own ? hosts.a : hosts.b;
+    for (int job = 0; job < 3; ++job)
+      rows_for(host, [](auto& key, auto) { replica::List{key}.pop({}); });
+    CHECK(read(host) == "none");
+    hosts.rejoin();
+    hosts.expect_empty_stores();
+  }
+}
+
+TEST_CASE("a host that is cut off waits before it withdraws, because the winner may be gone") {
   Hosts hosts;
   hset(hosts.a, "f", "1");
   rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.push({}, "job"); });
@@ -561,7 +593,7 @@ TEST_CASE("a host that is cut off withdraws nothing, because the winner may be g
   REQUIRE(hosts.read_both().starts_with("list 1"));
   hosts.partition();
   rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.pop({}); });
-  hosts.pass(90s);
+  hosts.pass(30s);
   hosts.rejoin();
   CHECK(hosts.read_both() == "hash 1 f=1");
 }
