@@ -393,6 +393,21 @@ HealthFinding clock(const Facts& facts) {
           "synchronise both clocks: chronyc tracking, or timedatectl status"};
 }
 
+std::string advice_about_disk(const Status& status) {
+  const auto values = std::ranges::fold_left(status.live_records, std::uint64_t{0}, std::plus{});
+  const auto dead = status.tombstones + status.expired_records;
+  const bool awaits_purge =
+      dead > (values + status.tombstones) / 2 || status.dead_bytes > status.disk_total_bytes / 10;
+  if (!awaits_purge) {
+    return "delete other files on the disk of data_dir, or keys (starling del KEY), but no queue "
+           "or stream: \"The disk is full\" in the manual explains how to drain those";
+  }
+  return "tombstones or expired values take the space, and their purge needs all members, each "
+         "with room for the writes that it has missed: start absent members (starling members); if "
+         "the disk stays full, delete other files or enlarge it, or see \"The purge has no room\" "
+         "in the manual";
+}
+
 // What the store needs decides the level, not the share that is free.
 HealthFinding disk(const Facts& facts) {
   const auto& status = facts.node;
@@ -400,13 +415,7 @@ HealthFinding disk(const Facts& facts) {
   if (judged.result == policy::Result::unknown)
     return {"disk", Level::ok, "the disk is not measured yet"};
   const auto text = std::to_string(judged.value) + " % of the disk is free";
-  const std::string fix =
-      status.tombstones > std::ranges::fold_left(status.live_records, std::uint64_t{0}, std::plus{})
-          ? "most records are tombstones: see \"The disk is full\" in the "
-            "manual, and starling status for what their purge awaits"
-          : "delete other files on the disk of data_dir, or keys (starling del "
-            "KEY), but no queue or stream: \"The disk is full\" in the manual explains how to "
-            "drain those";
+  const auto fix = advice_about_disk(status);
   if (status.is_disk_full) return {"disk", Level::failure, text + ": writes are refused", fix};
   if (status.is_disk_tight)
     return {"disk", Level::warning, text + ": repair brings only deletes", fix};
@@ -478,7 +487,7 @@ HealthFinding standing(const Status& status) {
             "keep it connected to a member that is ready (to serve without one: [resp] "
             "serve_while_loading); only if all of those are lost: starling adopt"};
   }
-  if (status.is_current) return {"standing", Level::ok, "this node holds all that others hold"};
+  if (status.is_current) return {"standing", Level::ok, "this node is not behind the horizon"};
   return {"standing", Level::warning,
           "this node is behind: it sends no old records until it has caught up",
           "wait for the other members; only if none is left that is current: starling adopt"};
@@ -630,6 +639,9 @@ std::string advice_about_holder(const Status& status) {
   if (is_away(member)) return advice_about_absent(member, status);
   if (member.is_frozen) return "on " + name + ": starling thaw";
   if (member.is_tcp_blocked) return "let TCP pass between the two hosts";
+  if (member.obstacle == node::Obstacle::no_room ||
+      member.obstacle == node::Obstacle::no_room_there)
+    return advice_about_unequal(member, status);
   if (member.differs)
     return "starling diff " + called(member, status) + "; on that host: starling doctor";
   return "on that host: starling doctor";

@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import contains, equal  # noqa: E402
@@ -33,6 +34,9 @@ class Disk:
         done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_MIB}m", "none", self.folder],
                               capture_output=True, text=True)
         return done.returncode == 0
+
+    def resize(self, mebibytes):
+        subprocess.run(["mount", "-o", f"remount,size={mebibytes}m", self.folder], check=True)
 
     def unmount(self):
         subprocess.run(["umount", "-l", self.folder], capture_output=True)
@@ -158,6 +162,64 @@ def purge_on_full_disk(cluster, disk):
     equal((b.redis("DBSIZE"), b.metrics()["starling_disk_full"]), (900, 1))
 
 
+def block_purge(cluster):
+    """KI-55: expired values fill edge-b, which has no room for the writes of edge-a. Returns what both should hold."""
+    a, b = cluster.nodes
+    values = {"deleted on a": None, "deleted on b": None, "unsent": b"1"}
+    a.redis("MSET", "deleted on a", 1, "deleted on b", 1)
+    cluster.wait_equal()
+    b.stop()
+    a.redis("DEL", "deleted on a")
+    for number in range(50):
+        values[f"image:{number}"] = os.urandom(IMAGE_BYTES)
+        a.redis("SET", f"image:{number}", values[f"image:{number}"])
+    a.stop()
+    b.start().wait_ready()
+    b.redis("DEL", "deleted on b")
+    b.redis("SET", "unsent", 1)
+
+    def stays_full():
+        with contextlib.suppress(ReplyError):
+            while True:
+                b.redis("SET", os.urandom(8).hex(), os.urandom(IMAGE_BYTES), "EX", 1)
+        time.sleep(3)  # A compaction may free some space.
+        return b.metrics()["starling_disk_full"]
+    wait_until(stays_full, 120, "a disk full of expired values")
+    a.start().wait_running()
+    wait_until(lambda: "too full for its records" in b.cli("doctor").stdout, 150, "doctor names the obstacle", interval=2)
+    contains(b.cli("doctor").stdout, "enlarge it", "The purge has no room")
+    contains(Writer(b).write(), "ERR disk is ", "starling doctor")
+    return values
+
+
+def check_recovery(cluster, values):
+    cluster.wait_equal()
+    for node in cluster.nodes:
+        equal([key for key, value in values.items() if node.redis("GET", key) != value], [], f"wrong keys on {node.name}")
+        equal(node.status()["rescued_records"], 0, f"rescued on {node.name}")
+        wait_until(lambda: Writer(node).write() is None, 30, f"a write on {node.name}")
+
+
+def enlarge_for_purge(cluster, disk):
+    values = block_purge(cluster)
+    disk.resize(DISK_MIB + 32)
+    wait_until(lambda: cluster["b"].metrics()["starling_dead_bytes"] < 16 << 20, 240, "the purge", interval=1)
+    check_recovery(cluster, values)
+
+
+def empty_and_join(cluster, disk):
+    a, b = cluster.nodes
+    values = block_purge(cluster)
+    wait_until(lambda: {entry["winner"] for entry in b.diff(a.name)[1].values()} == {"b"}, 120,
+               "edge-a wins in every key that differs", interval=1)
+    b.stop()
+    wait_until(lambda: a.cli("forget", b.name, "--yes").returncode == 0, 60, "edge-b is forgotten", interval=1)
+    subprocess.run(["find", disk.folder, "-mindepth", "1", "-delete"], check=True)
+    b.start().wait_ready()
+    b.cli("join", a.invitation(), check=True)
+    check_recovery(cluster, values)
+
+
 def greedy_neighbour(cluster, disk):
     """Another program takes every byte that becomes free."""
     b = cluster["b"]
@@ -216,6 +278,8 @@ def main():
     on_small_disk(greedy_neighbour, 2)
     on_small_disk(popped_job, 2, {"resp.allow_pops": [""]})
     on_small_disk(purge_on_full_disk, 3, {"disk_full": "16MiB", "disk_tight": "20MiB"})
+    on_small_disk(enlarge_for_purge, 2)
+    on_small_disk(empty_and_join, 2)
     writes = on_small_disk(play, 2)
     print(f"{writes} acknowledged writes, none lost; the node reported the full disk, served reads, restarted and recovered")
 

@@ -70,7 +70,7 @@ std::string text_of(const node::Refused& refused) {
     case node::Refusal::disk_full:
       return "ERR disk is " + amount +
              " % full, writes are refused until space is freed: DEL, UNLINK and trims are "
-             "accepted";
+             "accepted; see starling doctor";
     case node::Refusal::rules:
       return "ERR this node violates the rules of the fleet, writes are refused: see starling "
              "health --spec";

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <bit>
 #include <chrono>
 #include <functional>
@@ -240,6 +241,31 @@ TEST_CASE("each reason to refuse writes has a remedy that concerns it") {
   };
   CHECK(fix("its disk is full").contains("disk"));
   CHECK(fix("it violates the rules of the fleet") == "starling health --spec");
+}
+
+TEST_CASE("a disk that dead records have filled needs room for their purge, not more deletes") {
+  auto from = healthy();
+  from.node.is_disk_tight = from.node.is_disk_full = true;
+  from.node.live_records[0] = 1000;
+  const auto fix = [&] {
+    const auto findings = findings_of(from, {}, now);
+    return std::ranges::find(findings, "disk", &HealthFinding::topic)->fix;
+  };
+  CHECK(fix().contains("starling del"));
+
+  SUBCASE("tombstones") { from.node.tombstones = 1500; }
+  SUBCASE("many expired values") { from.node.expired_records = 600; }
+  SUBCASE("large expired values") { from.node.dead_bytes = from.node.disk_total_bytes / 2; }
+  CHECK(fix().contains("The purge has no room"));
+}
+
+TEST_CASE("the advice about a purge that waits for a full disk names the host of that disk") {
+  auto status = healthy().node;
+  status.held_by = {{3}, "edge-c", recent, 11min};
+  status.members[2].obstacle = node::Obstacle::no_room;
+  CHECK(advice_about_holder(status).starts_with("free space"));
+  status.members[2].obstacle = node::Obstacle::no_room_there;
+  CHECK(advice_about_holder(status).starts_with("on edge-c: free space"));
 }
 
 TEST_CASE("a member that differs is named with its keys and for how long") {

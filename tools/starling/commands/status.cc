@@ -173,7 +173,10 @@ Outcome<Exit> run(const Status&, Context context) {
   for (const auto& row : rows) {
     context.output.line(row[0] + std::string(10 - row[0].size(), ' ') + row[1]);
   }
-  context.output.next(is_true(asked->object, "frozen") ? "starling thaw" : "starling members");
+  const bool refuses_writes = !text(asked->object, "refuses_writes").empty();
+  context.output.next(is_true(asked->object, "frozen") ? "starling thaw"
+                      : refuses_writes                 ? "starling doctor"
+                                                       : "starling members");
   return Exit::yes;
 }
 
