@@ -129,8 +129,7 @@ std::optional<std::pair<core::Stamp, Act>> act_in(const ports::Row& row) {
 
 void list_changes(const KeyPart& part, const Selection& selection, const Circumstances& node,
                   std::vector<Change>& changes) {
-  if (part.is_first) list_item(part.string, part.string, selection, node, changes);
-  for (const auto& item : part.elements) list_item(part.string, item, selection, node, changes);
+  part.each_item([&](const Item& item) { list_item(part.string, item, selection, node, changes); });
 }
 
 std::vector<Activity> count_changes(std::span<const ports::Row> rows, core::BytesView counted,

@@ -38,13 +38,6 @@ void check_value(const Version& write, const Moment& moment, const Circumstances
   reading.has_expired_since |= write.head.is_expired(node.now.ms());
 }
 
-// Whether a write later than `last` was made by then, but has come here only as amended later.
-bool lacks_first_version(const Place& place, const core::Stamp& last, core::Hlc up_to) {
-  return std::ranges::any_of(place.versions, [&](const Version& one) {
-    return one.head.stamp > last && one.head.stamp.hlc <= up_to;
-  });
-}
-
 // The best version of each write of a string, newest first. Writes that never met on this node have
 // made no sibling, so the earlier versions of the base record count, too.
 auto writes_at(const Item& item, const Moment& moment) {
@@ -241,13 +234,15 @@ ItemReading read_item(const Item& string, const Item& item, const Moment& moment
   const auto* const version = item.value.at(moment);
   const auto floor = stamp_of(string.value.at(moment));
   const auto last_write = std::max(stamp_of(version), floor);
-  const auto is_missed = [&](const core::Stamp& one) {
-    return one > last_write && one.hlc <= *moment.up_to;
+  // A later write from before the cut never came here, or only as it was amended afterwards.
+  const auto made_after = [&](const core::Stamp& last) {
+    return [&, last](const core::Stamp& one) { return one > last && one.hlc <= *moment.up_to; };
   };
+  const auto stamp = [](const Version& one) { return one.head.stamp; };
   found.is_unknown |= string.is_damaged || item.is_damaged ||
-                      std::ranges::any_of(item.value.missed, is_missed) ||
-                      lacks_first_version(item.value, last_write, *moment.up_to) ||
-                      lacks_first_version(string.value, floor, *moment.up_to);
+                      std::ranges::any_of(item.value.missed, made_after(last_write)) ||
+                      std::ranges::any_of(item.value.versions, made_after(last_write), stamp) ||
+                      std::ranges::any_of(string.value.versions, made_after(floor), stamp);
   if (version != nullptr && version->head.stamp == last_write)
     check_value(*version, moment, node, found);
   // Increments or concurrent values have outlived the part that is gone.
@@ -263,11 +258,6 @@ types::Share share_in(const Place& place, const Version& version) {
 std::optional<Value> preview_of(const std::optional<Value>& value) {
   if (!value) return std::nullopt;
   return Value{value->text.substr(0, limits::preview_bytes), value->score, value->expiry_ms};
-}
-
-// A cursor comes from a client, and may have any number.
-Type KeySummary::type() const {
-  return static_cast<Type>(std::min<std::uint64_t>(highest_type, std::to_underlying(Type::stream)));
 }
 
 void KeySummary::add(const Item& item, const ItemReading& reading) {

@@ -82,6 +82,11 @@ struct KeyPart {
   std::vector<Item> elements{};
   bool is_first = true;
   bool is_last = true;
+
+  void each_item(core::FunctionRef<void(const Item&)> visit) const {
+    if (is_first) visit(string);
+    std::ranges::for_each(elements, visit);
+  }
 };
 
 struct ItemReading {
@@ -107,7 +112,7 @@ struct KeySummary {
   std::uint64_t highest_type = 0;  // Among the live items. It is this wide for the cursor.
   std::uint64_t last_end_ms = 0;   // As in ItemReading.
 
-  types::Type type() const;
+  types::Type type() const { return static_cast<types::Type>(highest_type); }
   void add(const Item& item, const ItemReading& reading);
 };
 

@@ -168,7 +168,7 @@ class PageReader {
                   .type = summary.type(),
                   .expiry_ms = summary.last_end_ms,
                   .is_last = part.is_last};
-    const auto add = [&](const Item& item) {
+    part.each_item([&](const Item& item) {
       if (item.type() < found.type) return;
       const bool would_hide_rest = found.type != types::Type::none && item.type() != found.type;
       auto reading = read_item(part.string, item, Moment::at(terms_.since()), terms_.node);
@@ -178,9 +178,7 @@ class PageReader {
       if (!reading.value) return;
       if (item.is_string()) found.expiry_ms = reading.value->expiry_ms;
       found.values.emplace_back(item.name(), *std::move(reading.value));
-    };
-    if (part.is_first) add(part.string);
-    std::ranges::for_each(part.elements, add);
+    });
     if (found.type == types::Type::none && found.not_kept + found.expired_since == 0) return;
     items_ += std::max<std::size_t>(found.values.size(), 1);
     page_.keys.push_back(std::move(found));

@@ -117,6 +117,7 @@ void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
   now_ = std::max(now_, after.made().hlc);
   const auto& head = before.record.head;
   const bool is_found = before.presence == ports::Presence::found;
+  const auto rows_before = rows_.size();
   if (is_found && (!head.tombstone || core::holds(Guard::row_of_delete))) {
     on_replaced({key, before.record, before.value_bytes(), true}, after);
   } else if (before.presence == ports::Presence::corrupt) {
@@ -126,22 +127,20 @@ void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
   }
   if (!is_found && is_late_ttl(key, after)) keep_trace(key, after);
   if (after.tombstone && has_history(key) && !core::is_ttl_record(key))
-    trace_delete(key, before, after);
+    trace_delete(key, before, after, rows_.size() > rows_before);
 }
 
 // An undo must find each delete after its purge, or a repetition would restore the value again.
 void Recorder::trace_delete(core::BytesView key, const ports::ReadResult& before,
-                            const core::RecordHead& after) {
+                            const core::RecordHead& after, bool has_row) {
   const auto& head = before.record.head;
   const auto added = job_added_by(key);
   if (added && *added < after.stamp && *added != head.stamp)
     return keep({key, {after}, 0, false}, Ending::trace, {}, added->hlc, now_);
   // A delete that finds no value concerns elements or shares.
   if (before.presence != ports::Presence::found || head.tombstone) return keep_trace(key, after);
-  const auto cut = core::cut_of(after.stamp.hlc);
-  const bool has_row = step_seconds_ > 1 || core::cut_of(head.stamp.hlc) != cut ||
-                       head.stamp.origin != after.stamp.origin;
   if (added || has_row) return;
+  const auto cut = core::cut_of(after.stamp.hlc);
   const auto digest =
       std::hash<core::BytesView>{}(key) + cut.second + core::mix(after.stamp.origin.value);
   if (std::exchange(traced_[digest % traced_.size()], digest) != digest) keep_trace(key, after);

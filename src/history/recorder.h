@@ -75,7 +75,7 @@ class Recorder {
  private:
   bool has_history(core::BytesView key) const;
   void trace_delete(core::BytesView key, const ports::ReadResult& before,
-                    const core::RecordHead& after);
+                    const core::RecordHead& after, bool has_row);
   bool thins_out(const Cuts& cuts, bool is_of_other);
   void keep(const Leaving& leaving, ports::Ending ending, core::RecordHead successor,
             core::Hlc from, core::Hlc end);

@@ -121,7 +121,7 @@ class KeyPlanner {
 }
 
 void survey_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) {
-  const auto add = [&](const Item& item) {
+  part.each_item([&](const Item& item) {
     survey.then.add(item, read_item(part.string, item, Moment::at(terms.since()), terms.node));
     survey.now.add(item, read_item(part.string, item, Moment::present(terms.node), terms.node));
     survey.newest = std::max(survey.newest, item.newest);
@@ -130,13 +130,11 @@ void survey_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) 
     for (const auto& share : item.shares) {
       if (may_hide_selected(share, terms)) survey.is_selected = 1;
     }
-  };
-  if (part.is_first) add(part.string);
-  std::ranges::for_each(part.elements, add);
+  });
 }
 
 void survey_result(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) {
-  const auto add = [&](const Item& item) {
+  part.each_item([&](const Item& item) {
     const auto found = plan_item(part.string, item, terms);
     if (found.outcome == Outcome::not_kept) survey.outcome = found.outcome;
     if (found.has_outlived_key_ttl) survey.has_outlived_ttl = 1;
@@ -151,9 +149,7 @@ void survey_result(const KeyPart& part, const UndoTerms& terms, KeySurvey& surve
     if (found.is_refilled) survey.is_refilled = 1;
     survey.expiries.add(found.key_expiries);
     if (found.restore || found.has_wrong_key_ttl) survey.needs_ttl = 1;
-  };
-  if (part.is_first) add(part.string);
-  std::ranges::for_each(part.elements, add);
+  });
 }
 
 KeyPlan plan_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) {

@@ -22,7 +22,8 @@ struct KeySurvey {
 
   // A cursor comes from a client.
   bool is_valid() const {
-    return std::max(wanted, standing) <= types::Type::stream && outcome <= Outcome::not_kept;
+    return std::max({then.type(), now.type(), wanted, standing}) <= types::Type::stream &&
+           outcome <= Outcome::not_kept;
   }
 };
 
