@@ -274,8 +274,7 @@ void Node::on(LinkUp&& event) {
 }
 
 void Node::on(PeerRefused&& event) {
-  // The beacons of a forgotten host must not make healthy members report a failed dial.
-  if (event.peer || !joining_.discovery().is_volunteer_for(event.address)) {
+  if (joining_.is_worth_reporting(event)) {
     const auto name = event.peer ? name_of(event.peer) : "";
     auto notice = refused_peers_.on_refused(event, name, clock_.instant(), joining_.is_alone());
     if (notice && !has_left()) out_.at_once(*std::move(notice));

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "gossip/rumours.h"
-#include "node/limits.h"
 
 namespace starling::node {
 namespace {
@@ -25,18 +24,14 @@ GapTracker::GapTracker(replica::Storage& storage, const replica::HeardWrites& bo
                        const replica::Clock& clock, const Links& links)
     : storage_{storage}, bounds_{bounds}, clock_{clock}, links_{links} {
   const auto& ledger = recorder_.ledger();
-  for (const auto& [reading, id] : ledger.heard) {
+  for (const auto& [reading, id] : ledger.heard)
     (id ? writers_[id].heard : heard_of_others_) = reading;
-    contact_at_ = std::max(contact_at_, core::cut_of(reading));
-  }
   caught_up_ = heard_of_others_;
   for (const auto& [id, cuts] : ledger.gaps) {
     if (id)
       writer_of(id).gap = {core::end_of({std::max(cuts.first, {1}).second - 1}),
                            core::end_of(cuts.end)};
   }
-  if (!ledger.outages.empty() && ledger.outages.back().cuts.end == history::Ledger::never)
-    contact_ = Contact::offline_in_ledger;
 }
 
 GapTracker::Writer& GapTracker::writer_of(core::NodeId id) {
@@ -219,59 +214,6 @@ std::optional<history::Gap> GapTracker::open_gap() const {
     for (const auto& [id, writer] : writers_) heard = std::max(heard, writer.heard);
   }
   return history::Gap{{}, cuts_within({heard, core::end_of(history::Ledger::never)})};
-}
-
-// ---- outages ------------------------------------------------------------------------------------
-
-void GapTracker::on_contact(std::optional<core::Cut> contact) {
-  const auto now = core::cut_of(clock_.hlc());
-  const bool is_alone = stability_.member_count() < 2;
-  // After a suspend, the links seem to be up.
-  if (std::exchange(running_at_, now).second + limits::outage_cuts_min < now.second) {
-    running_from_ = now;
-    contact.reset();
-  }
-  contact_at_ = is_alone ? now : std::min(std::max(contact_at_, recorder_.ledger().begun), now);
-  if (contact_ == Contact::online && !contact) contact_ = Contact::offline;
-  if (contact_ == Contact::offline && !is_alone) note_outage(now);
-  if (!is_alone && contact <= contact_at_) return;
-
-  contact_at_ = std::max(contact_at_, contact.value_or(now));
-  if (std::exchange(contact_, Contact::online) != Contact::offline_in_ledger) return;
-  recorder_.edit_ledger().outages.back().cuts.end = now;
-  recorder_.save_ledger();
-}
-
-// The seconds after a start matter only if this node writes before it has caught up.
-void GapTracker::note_outage(core::Cut now) {
-  auto& ledger = recorder_.edit_ledger();
-  const core::Cut first{contact_at_.second + 1};
-  const auto is_within = [&](const history::Gap& gap) { return gap.cuts.end > first; };
-  const auto is_long = [&](core::Cut from) {
-    return from.second + limits::outage_cuts_min <= now.second;
-  };
-  const auto running_from = std::max(first, running_from_);
-  const bool has_written = core::cut_of(written_at_) >= running_from;
-  const bool may_lack_writes = is_long(first) || std::ranges::any_of(ledger.gaps, is_within);
-  if (!is_long(running_from) && !(has_written && may_lack_writes)) return;
-  contact_ = Contact::offline_in_ledger;
-  auto& outages = ledger.outages;
-  outages.push_back({{first, history::Ledger::never}, running_from});
-  if (outages.size() > limits::outages_max) {
-    outages[0].cuts.end = outages[1].cuts.end;
-    outages.erase(outages.begin() + 1);
-  }
-  recorder_.save_ledger();
-}
-
-// Other members may have been cut off together with this node, except in a pair. Without `by`, the
-// missed writes after `since` are selected, too.
-bool GapTracker::was_offline_for(const history::Selection& selection) const {
-  return (stability_.member_count() > 2 || selection.has(storage_.options.id)) &&
-         std::ranges::any_of(recorder_.ledger().outages, [&](const history::Outage& outage) {
-           return selection.until >= outage.running_from && selection.since < outage.cuts.end &&
-                  (!selection.by.empty() || selection.since >= outage.cuts.first);
-         });
 }
 
 }

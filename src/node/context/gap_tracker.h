@@ -8,7 +8,7 @@
 //
 // Repair fills a hole only with the versions that have not been replaced by then. So the gap lasts
 // beyond the hole. Report records before they are merged: then the gap is stored no later than
-// they. This also notes the outages of the node itself: README.md of node/, "Gaps of the history".
+// they. See README.md of node/, "Gaps of the history".
 
 #include <map>
 #include <optional>
@@ -16,7 +16,6 @@
 #include <vector>
 
 #include "gossip/messages.h"
-#include "history/query.h"
 #include "history/recorder.h"
 #include "node/context/links.h"
 #include "replica/state/heard_writes.h"
@@ -55,16 +54,6 @@ class GapTracker {
   // Whether a restore point lies among these cuts.
   bool has_point_in(const history::Cuts& cuts) const;
 
-  void on_own_write(const ports::Change& write) {
-    if (core::space_of(write.key) != core::documents) written_at_ = write.after.made().hlc;
-  }
-  // Call it at each cut. `contact`: the last cut at which this node has covered a neighbour that
-  // leads to the rest of the cluster. None: it is cut off.
-  void on_contact(std::optional<core::Cut> contact);
-  // Whether selected writes may have replaced versions that this node missed in an outage, and
-  // that an undo would have to restore.
-  bool was_offline_for(const history::Selection& selection) const;
-
   // The gap of a node that is behind, or cut off from several members and linked to none. It is not
   // stored, because the missing rumours may still come.
   std::optional<history::Gap> open_gap() const;
@@ -83,7 +72,6 @@ class GapTracker {
   void on_missed(const core::Stamp& write, core::Hlc replaced_at);
   void note(core::NodeId writer, const Span& span, core::Hlc assumed_up_to = {});
   void note_thinned(core::NodeId writer, const Span& span);
-  void note_outage(core::Cut now);
 
   replica::Storage& storage_;
   const replica::HeardWrites& bounds_;
@@ -95,15 +83,6 @@ class GapTracker {
   core::Hlc heard_of_others_;  // At the start, for the writers that the ledger does not name.
   core::Hlc caught_up_;        // The highest frontier of another member.
   bool is_large_ = false;
-
-  // An outage goes into the ledger only if it matters: see note_outage(). It has no end while it
-  // lasts.
-  enum class Contact : std::uint8_t { online, offline, offline_in_ledger };
-  Contact contact_ = Contact::offline;
-  core::Hlc written_at_;  // The last own write of data.
-  core::Cut contact_at_;
-  core::Cut running_from_;  // The last start or resume.
-  core::Cut running_at_;    // The last call of on_contact().
 };
 
 }

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "gossip/rumours.h"
+#include "history/query.h"
 #include "node/api/effect.h"
 #include "node/api/local_api.h"
 #include "node/api/options.h"
@@ -13,6 +14,7 @@
 #include "node/context/gap_tracker.h"
 #include "node/context/key_changes.h"
 #include "node/context/links.h"
+#include "node/context/outage_tracker.h"
 #include "node/context/outgoing.h"
 #include "replica/replica.h"
 
@@ -35,7 +37,7 @@ struct Shared {
                  .on_written_here =
                      [this](const ports::Change& write, std::size_t call_bytes) {
                        rumours.add_write(write, call_bytes);
-                       gaps.on_own_write(write);
+                       outages.on_own_write(write);
                      },
                  .on_changed = [this](const auto& change) { key_changes.on_changed(change); },
                  .on_expired = [this](const core::Bytes& key) { key_changes.on_expired(key); }}},
@@ -95,6 +97,7 @@ struct Shared {
   Outgoing out{replica.storage.outbox};
   Links links{out};
   GapTracker gaps{replica.storage, replica.writer.heard(), clock, links};
+  OutageTracker outages{replica.storage, clock};
   std::vector<history::Erasure> erasures;
 
  private:

@@ -67,7 +67,7 @@ PastPage::Hindrance Past::hindrance_to(const LocalPast& call) const {
   using enum PastPage::Hindrance;
   if (!storage_.records.recorder().is_on()) return history_off;
   if (call.query.kind == history::Query::Kind::undo && !call.allows_stale &&
-      shared_.gaps.was_offline_for(call.query.widened()))
+      shared_.outages.was_offline_for(call.query.widened()))
     return was_offline;
   if (!call.writes) return none;
   if (!storage_.stability.is_current()) return behind;

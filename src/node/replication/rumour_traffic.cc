@@ -437,8 +437,8 @@ void RumourTraffic::review_gaps(bool is_last) {
   const auto cut = storage_.index.newest_cut();
   if (!storage_.records.recorder().is_on() || !replica_.has_begun()) return;
   if (std::exchange(gaps_reviewed_at_, cut) == cut && !is_last) return;
+  shared_.outages.on_contact(last_contact());
   auto& gaps = shared_.gaps;
-  gaps.on_contact(last_contact());
   const bool is_large = neighbours_.is_large();
   if (is_large && !is_last && cut.second % core::limits::cuts_kept != 0) return;
   after_arrived([&gaps, heard = gaps.review(is_large)] { gaps.set_heard(heard); });

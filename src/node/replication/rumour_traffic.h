@@ -171,7 +171,7 @@ class RumourTraffic {
   // Asks the peers for which a client waits to sync the rumours in flight.
   void hurry();
   void review_gaps(bool is_last);
-  // See GapTracker::on_contact().
+  // See OutageTracker::on_contact().
   std::optional<core::Cut> last_contact() const;
   void push();
   // After an outage or a pause, each key is sent once.

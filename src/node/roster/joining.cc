@@ -99,6 +99,11 @@ void Joining::on_refused(const PeerRefused& refused) {
   }
 }
 
+// The beacons of a forgotten host must not make healthy members report a failed dial.
+bool Joining::is_worth_reporting(const PeerRefused& refused) const {
+  return refused.peer || !discovery_.is_volunteer_for(refused.address);
+}
+
 void Joining::on_dial_answered(const DialAnswered& answer) {
   if (meeting_ && meeting_->request.address == answer.address && links_.is_up(answer.peer)) {
     // The link runs over another connection, which may be dead already.

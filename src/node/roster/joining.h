@@ -39,6 +39,7 @@ class Joining {
   void on_keys_proved(core::NodeId peer, std::span<const core::Bytes> keys);
   void on_link_down(core::NodeId peer);
   void on_refused(const PeerRefused& refused);
+  bool is_worth_reporting(const PeerRefused& refused) const;
   void on_dial_answered(const DialAnswered& answer);
   void on_beacon(const BeaconReceived& beacon);
   // Other nodes reach this one at another address from now on.
@@ -84,7 +85,6 @@ class Joining {
   const membership::Roster& newest_roster() const { return rosters_.newest(); }
   // Whether the peer's last introduction has shown that it holds this node's newest entry.
   bool has_our_entry(core::NodeId peer) const;
-  const Discovery& discovery() const { return discovery_; }
   bool is_large() const { return neighbours_.is_large(); }
   std::uint32_t hash_of_keys() const { return rosters_.hash_of_keys(); }
   // Whether the node `id`, which has proved that it owns the key with this hash, may have a link.
