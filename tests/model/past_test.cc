@@ -71,10 +71,9 @@ Contents contents_of(Host& host) {
 struct Reader {
   Reader(Records records, core::Hlc at)
       : now{testing::noon_now.instant, {static_cast<std::int64_t>(at.ms())}} {
-    const bool is_taken = host.take(std::move(records), true);
-    STARLING_ASSERT(is_taken);
+    REQUIRE(host.take(std::move(records), true));
   }
-  Contents contents() { return contents_of(host); }
+
   // Only the head of such a value outlasts its purge.
   bool has_expiring_value() const {
     return std::ranges::any_of(host.tree(), [this](const ports::KeyedRecord& one) {
@@ -121,11 +120,8 @@ struct Command {
     if (state.type != type && (state.type != Type::none || !creates)) return false;
     if (act == Act::erase) return key.erase(type, name);
     if (act == Act::expire && state.expiry_ms == value.expiry_ms) return false;
-    if (act == Act::expire_field &&
-        key.find(type, name)
-                .value_or(replica::Element{.name = {}, .expiry_ms = value.expiry_ms})
-                .expiry_ms == value.expiry_ms)
-      return false;
+    const auto field = act == Act::expire_field ? key.find(type, name) : std::nullopt;
+    if (act == Act::expire_field && (!field || field->expiry_ms == value.expiry_ms)) return false;
     if (act == Act::remove_key) key.replace({{.tombstone = true}});
     if (act == Act::expire) key.amend(value.expiry_ms);
     if (act == Act::expire_field) key.amend_field(name, value.expiry_ms);
@@ -153,6 +149,7 @@ class Hosts {
   }
 
   core::Hlc hlc() const { return core::hlc_of(now_.wall); }
+  history::Value ttl(std::uint64_t ms) const { return {.expiry_ms = hlc().ms() + ms}; }
   void pass(std::uint64_t ms) { now_ = testing::after(now_, std::chrono::milliseconds{ms}); }
   void pause() { pass(dice.chance(1, 2) ? 2 : 2 + dice.below(1500)); }
   core::Cut next_cut() {
@@ -200,6 +197,11 @@ class Hosts {
                    Contents{command.type, 0, {{command.name, command.value}}}.text());
     return has_effect;
   }
+  // Runs the command with a later stamp than all before.
+  bool then(std::size_t at, const Command& command) {
+    pass(2);
+    return run(at, command);
+  }
 
   void tell(std::size_t at, const std::string& text) {
     story_ += "\n" + std::to_string(hlc().ms() % 10'000'000) + " host " + std::to_string(at) +
@@ -221,6 +223,7 @@ class Hosts {
       if (dice.chance(percent, 100)) REQUIRE(all[at].take({left.back()}, true));
     }
   }
+  void repair(std::size_t from, std::size_t to) { REQUIRE(all[to].take(all[from].tree(), true)); }
   // All hosts get everything, and purge.
   void settle() {
     pass(2);
@@ -241,8 +244,7 @@ class Hosts {
   std::deque<Host> all;
 };
 
-// ---- past cuts
-// ---------------------------------------------------------------------------------------
+// ---- past cuts ----------------------------------------------------------------------------------
 
 // None: the host says that it does not know.
 std::optional<Contents> contents_at(Host& host, core::Cut cut) {
@@ -283,26 +285,26 @@ bool are_cuts_exact(std::uint64_t seed) {
     std::erase_if(received,
                   [&](const auto& one) { return one.record.head.made().hlc > core::end_of(cut); });
     Reader truth{std::move(received), core::end_of(cut)};
+    const auto wanted = contents_of(truth.host);
     for (auto& one : hosts.all) {
       auto found = contents_at(one, cut);
       // The manual: "a past moment shows the TTL of the type that was read".
-      if (found && truth.has_two_types()) found->expiry_ms = truth.contents().expiry_ms;
+      if (found && truth.has_two_types()) found->expiry_ms = wanted.expiry_ms;
       // A base record that arrives before the elements which it names may have replaced a string.
       const bool may_be_unknown =
           hosts.is_busy || truth.has_expiring_value() ||
-          (truth.contents().type == Type::none &&
+          (wanted.type == Type::none &&
            std::ranges::contains(one.store.rows, ports::Ending::missed,
                                  [](auto& row) { return row.second.ending; }));
-      if (found ? *found == truth.contents() : may_be_unknown) continue;
+      if (found ? *found == wanted : may_be_unknown) continue;
       return hosts.fail("cut " + std::to_string(cut.second % 1000),
-                        found.value_or(Contents{.expiry_ms = 1}), truth.contents());
+                        found.value_or(Contents{.expiry_ms = 1}), wanted);
     }
   }
   return true;
 }
 
-// ---- undo
-// --------------------------------------------------------------------------------------------
+// ---- undo ---------------------------------------------------------------------------------------
 
 constexpr std::size_t mistaken_host = 1;
 
@@ -360,6 +362,13 @@ bool undo(Hosts& hosts, std::size_t at, const history::Selection& selection) {
     query.cursor = page.cursor;
   } while (!query.cursor.empty());
   return is_kept;
+}
+
+// After a pause, the first host takes back what the mistaken one has done up to now.
+bool undo_mistakes(Hosts& hosts, core::Cut since, std::uint64_t pause_ms = 0) {
+  const history::Selection selection{since, hosts.next_cut(), {{mistaken_host + 1}}};
+  hosts.pass(pause_ms);
+  return undo(hosts, 0, selection);
 }
 
 // Two hosts undo without hearing of each other, and go on counting. A further undo writes nothing.
@@ -481,13 +490,12 @@ TEST_CASE(
       for (; times > 0; --times) {
         hosts.pass(1000);
         hosts.run(0, {add, type, name, {"1"}});
-        hosts.run(0, {renewal, type, name, {.expiry_ms = hosts.hlc().ms() + 6000}});
+        hosts.run(0, {renewal, type, name, hosts.ttl(6000)});
       }
     };
     count(4);
     const auto since = hosts.next_cut();
-    hosts.pass(2);
-    hosts.run(0, {mistake, type, name, {.expiry_ms = hosts.hlc().ms() + 50}});
+    hosts.then(0, {mistake, type, name, hosts.ttl(50)});
     const history::Selection selection{since, hosts.next_cut()};
     count(seconds);
     CHECK(undo(hosts, 0, selection));
@@ -499,23 +507,16 @@ TEST_CASE(
 
 TEST_CASE("past: a second undo knows a take that has arrived joined with an increment") {
   Hosts hosts{1};
-  const auto count = [&](std::size_t host, const char* amount) {
-    hosts.pass(2);
-    hosts.run(host, {Act::add, Type::string, "", {amount}});
-  };
-  const auto repair = [&](std::size_t from, std::size_t to) {
-    REQUIRE(hosts.all[to].take(hosts.all[from].tree(), true));
-  };
-  count(0, "1");
+  hosts.then(0, {Act::add, Type::string, "", {"1"}});
   const auto since = hosts.next_cut();
-  repair(0, 1);
-  count(1, "10");
+  hosts.repair(0, 1);
+  hosts.then(1, {Act::add, Type::string, "", {"10"}});
   const history::Selection selection{since, hosts.next_cut()};
   hosts.pass(2000);
   REQUIRE(undo(hosts, 1, selection));
-  count(0, "100");
-  repair(0, 1);
-  repair(1, 0);
+  hosts.then(0, {Act::add, Type::string, "", {"100"}});
+  hosts.repair(0, 1);
+  hosts.repair(1, 0);
   hosts.pass(2000);
   undo(hosts, 0, selection);
   CHECK(contents_of(hosts.all[0]).values[""].text == "101");
@@ -528,18 +529,12 @@ TEST_CASE("past: undo restores no increments of a field that has expired without
     key.put(Type::hash, {.name = "x", .value = "1", .expiry_ms = end_ms});
   });
   const auto since = hosts.next_cut();
-  hosts.pass(2);
-  hosts.run(0, {Act::add, Type::hash, "x", {"10"}});
+  hosts.then(0, {Act::add, Type::hash, "x", {"10"}});
   hosts.pass(5000);
   hosts.settle();
-  const auto mistake = hosts.written.size();
-  hosts.pass(2);
-  hosts.run(1, {Act::put, Type::hash, "y", {"2"}});
+  hosts.then(1, {Act::put, Type::hash, "y", {"2"}});
   hosts.settle();
-  const auto by = hosts.written.at(mistake).record.head.stamp.origin;
-  const history::Selection selection{since, hosts.next_cut(), {by}};
-  hosts.pass(2000);
-  CHECK(undo(hosts, 0, selection));
+  CHECK(undo_mistakes(hosts, since, 2000));
   CHECK(contents_of(hosts.all[0]).values.empty());
 }
 
@@ -548,17 +543,11 @@ TEST_CASE("past: a counter that comes back is not hidden by the selected increme
   hosts.run(0, {Act::add, Type::string, "", {"1"}});
   hosts.settle();
   const auto since = hosts.next_cut();
-  hosts.pass(2);
-  hosts.run(1, {Act::remove_key, Type::string, "", {}});
-  hosts.pass(2);
-  hosts.run(2, {Act::add, Type::string, "", {"10"}});
-  hosts.pass(2);
-  hosts.run(1, {Act::add, Type::zset, "x", {.score = 5}});
-  const auto by = hosts.written.back().record.head.stamp.origin;
+  hosts.then(1, {Act::remove_key, Type::string, "", {}});
+  hosts.then(2, {Act::add, Type::string, "", {"10"}});
+  hosts.then(1, {Act::add, Type::zset, "x", {.score = 5}});
   hosts.settle();
-  const history::Selection selection{since, hosts.next_cut(), {by}};
-  hosts.pass(2000);
-  CHECK(undo(hosts, 0, selection));
+  CHECK(undo_mistakes(hosts, since, 2000));
   CHECK(contents_of(hosts.all[0]).values[""].text == "11");
 }
 
@@ -569,17 +558,14 @@ TEST_CASE("past: a value comes back with its own TTL if the mistake has the same
       hosts.run(0, {Act::put, Type::string, "", {"1"}});
       hosts.settle();
       const auto since = hosts.next_cut();
-      hosts.pass(2);
       const auto end_ms = has_ttl ? hosts.hlc().ms() + 900'000 : 0;
-      hosts.run(0, {Act::put, Type::string, "", {"2", 0, end_ms}});
+      hosts.then(0, {Act::put, Type::string, "", {"2", 0, end_ms}});
       const auto staying = hosts.written.back().record.head.stamp;
       hosts.run(1, {act, Type::string, "", {"3", 0, hosts.hlc().ms() + 600'000}});
       const auto mistake = hosts.written.back().record.head.stamp;
       CHECK((mistake.hlc == staying.hlc && mistake > staying));
       hosts.settle();
-      const history::Selection selection{since, hosts.next_cut(), {mistake.origin}};
-      hosts.pass(2000);
-      CHECK(undo(hosts, 0, selection));
+      CHECK(undo_mistakes(hosts, since, 2000));
       CHECK(contents_of(hosts.all[0]).values[""].text == "2");
       CHECK(contents_of(hosts.all[0]).expiry_ms == end_ms);
     }
@@ -590,12 +576,10 @@ TEST_CASE("past: a repeated undo does not return a job that was finished at once
   for (const auto type : {Type::list, Type::zset, Type::set, Type::hash, Type::string}) {
     Hosts hosts{1};
     const auto name = *types::position_between({}, {}, {hosts.hlc(), {1}}, types::ListEnd::right);
-    hosts.pass(2);
-    hosts.run(0, {Act::put, type, name, {type <= Type::hash ? "1" : ""}});
+    hosts.then(0, {Act::put, type, name, {type <= Type::hash ? "1" : ""}});
     hosts.settle();
     const auto since = hosts.next_cut();
-    hosts.pass(2);
-    hosts.run(0, {Act::remove_key, type, "", {}});
+    hosts.then(0, {Act::remove_key, type, "", {}});
     hosts.settle();
     const history::Selection selection{since, hosts.next_cut()};
     hosts.pass(2);
@@ -613,11 +597,10 @@ TEST_CASE("past: a counter whose earlier TTL has passed does not come back in pa
   Hosts hosts{1};
   hosts.next_cut();
   hosts.run(0, {Act::add, Type::string, "", {"1"}});
-  hosts.run(0, {Act::expire, Type::string, "", {.expiry_ms = hosts.hlc().ms() + 2500}});
+  hosts.run(0, {Act::expire, Type::string, "", hosts.ttl(2500)});
   const auto since = hosts.next_cut();
-  hosts.pass(2);
   hosts.deliver(1);
-  hosts.run(1, {Act::expire, Type::string, "", {}});
+  hosts.then(1, {Act::expire, Type::string, "", {}});
   hosts.deliver(0);
   for (const std::uint64_t pause : {1300, 400}) {
     hosts.pass(pause);
@@ -626,7 +609,7 @@ TEST_CASE("past: a counter whose earlier TTL has passed does not come back in pa
   hosts.deliver(1);
   hosts.run(1, {Act::remove_key, Type::string, "", {}});
   hosts.deliver(0);
-  CHECK(undo(hosts, 0, {since, hosts.next_cut(), {{2}}}));
+  CHECK(undo_mistakes(hosts, since));
   CHECK(contents_of(hosts.all[0]).values.empty());
 }
 
@@ -634,16 +617,14 @@ TEST_CASE("past: undo restores an element that a late TTL had revived") {
   Hosts hosts{1};
   hosts.run(0, {Act::put, Type::set, "x", {}});
   hosts.settle();
-  hosts.run(0, {Act::expire, Type::set, "", {.expiry_ms = hosts.hlc().ms() + 50}});
+  hosts.run(0, {Act::expire, Type::set, "", hosts.ttl(50)});
   hosts.pass(100);
   const auto since = hosts.next_cut();
-  hosts.pass(2);
-  hosts.run(2, {Act::expire, Type::set, "", {.expiry_ms = hosts.hlc().ms() + 900'000}});
+  hosts.then(2, {Act::expire, Type::set, "", hosts.ttl(900'000)});
   hosts.settle();
-  hosts.pass(2);
-  REQUIRE(hosts.run(1, {Act::remove_key, Type::set, "", {}}));
+  REQUIRE(hosts.then(1, {Act::remove_key, Type::set, "", {}}));
   hosts.settle();
-  CHECK(undo(hosts, 0, {since, hosts.next_cut(), {{2}}}));
+  CHECK(undo_mistakes(hosts, since));
   CHECK(contents_of(hosts.all[0]).values.contains("x"));
 }
 
@@ -653,11 +634,9 @@ TEST_CASE("past: a collection that clients have filled again gets its TTL back, 
   hosts.run(0, {Act::put, Type::hash, "x", {"1"}});
   hosts.run(0, {Act::expire, Type::hash, "", {.expiry_ms = end_ms}});
   const auto since = hosts.next_cut();
-  hosts.pass(2);
-  hosts.run(0, {Act::remove_key, Type::hash, "", {}});
+  hosts.then(0, {Act::remove_key, Type::hash, "", {}});
   const history::Selection selection{since, hosts.next_cut()};
-  hosts.pass(2);
-  hosts.run(0, {Act::put, Type::hash, "x", {"2"}});
+  hosts.then(0, {Act::put, Type::hash, "x", {"2"}});
   CHECK(undo(hosts, 0, selection));
   CHECK(contents_of(hosts.all[0]) == Contents{Type::hash, end_ms, {{"x", {"2"}}}});
   hosts.run(0, {Act::expire, Type::hash, "", {}});
@@ -668,28 +647,23 @@ TEST_CASE("past: a collection that clients have filled again gets its TTL back, 
 TEST_CASE("past: undo reports a string that has arrived only with a selected TTL") {
   Hosts hosts{1};
   const auto since = hosts.next_cut();
-  hosts.pass(2);
-  hosts.run(2, {Act::put, Type::string, "", {"1"}});
+  hosts.then(2, {Act::put, Type::string, "", {"1"}});
   hosts.deliver(1);
-  hosts.run(1, {Act::expire, Type::string, "", {.expiry_ms = hosts.hlc().ms() + 900'000}});
-  REQUIRE(hosts.all[0].take(hosts.all[1].tree(), true));
-  CHECK_FALSE(undo(hosts, 0, {since, hosts.next_cut(), {{2}}}));
+  hosts.run(1, {Act::expire, Type::string, "", hosts.ttl(900'000)});
+  hosts.repair(1, 0);
+  CHECK_FALSE(undo_mistakes(hosts, since));
 }
 
 TEST_CASE("past: undo follows the TTL of increments that have outlived their value") {
   Hosts hosts{1};
-  const auto run = [&](std::size_t host, Act act, const char* text, std::uint64_t ttl_ms = 0) {
-    hosts.pass(2);
-    hosts.run(host, {act, Type::string, "", {text, 0, ttl_ms ? hosts.hlc().ms() + ttl_ms : 0}});
-  };
-  run(1, Act::put, "1");
+  hosts.then(1, {Act::put, Type::string, "", {"1"}});
   hosts.deliver(0);
-  run(0, Act::add, "10");
+  hosts.then(0, {Act::add, Type::string, "", {"10"}});
   const auto since = hosts.next_cut();
-  run(1, Act::expire, "", 500);
-  run(1, Act::put, "100");
+  hosts.then(1, {Act::expire, Type::string, "", hosts.ttl(500)});
+  hosts.then(1, {Act::put, Type::string, "", {"100"}});
   hosts.deliver(1);
-  run(1, Act::expire, "", 900'000);
+  hosts.then(1, {Act::expire, Type::string, "", hosts.ttl(900'000)});
   hosts.deliver(0);
   CHECK(undo(hosts, 0, {since, hosts.next_cut()}));
   CHECK(contents_of(hosts.all[0]) == Contents{Type::string, 0, {{"", {"11"}}}});

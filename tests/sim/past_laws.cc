@@ -11,7 +11,6 @@ namespace starling::sim {
 namespace {
 
 using types::Type;
-using Counts = core::FunctionRef<bool(const Version&)>;
 
 // A write, or the increments of one share.
 struct Part {
@@ -25,63 +24,54 @@ struct Part {
 
 std::uint64_t end_of(std::uint64_t expiry_ms) { return expiry_ms == 0 ? no_end : expiry_ms; }
 
-core::BytesView element_of(core::BytesView place) {
-  if (!core::is_element(place)) return place;
-  const auto split = core::split_element(place);
-  return types::type_of(split.kind) == Type::string ? split.base : split.element;
-}
-
-// A key of which only some versions count.
+// A key with the versions that were made up to a cut.
 struct Reader {
   core::BytesView key;
   const Places& places;
-  Counts counts;
+  core::Hlc up_to;
 
   const Version* last(core::BytesView place) const {
-    const auto found = places.find(place);
-    if (found == places.end()) return nullptr;
-    for (const auto* one : found->second | std::views::reverse) {
-      if (counts(*one)) return one;
+    for (const auto* one : at_or_empty(places, place) | std::views::reverse) {
+      if (one->head.made().hlc <= up_to) return one;
     }
     return nullptr;
   }
 
-  core::Stamp stamp_at(core::BytesView place) const {
-    return last(place) ? last(place)->head.stamp : core::Stamp{};
-  }
+  core::Stamp floor() const { return last(key) ? last(key)->head.stamp : core::Stamp{}; }
 
   // Of a generation of the key, or of a field.
   std::uint64_t end_in(core::BytesView owner, const core::Stamp& generation) const {
     const auto* ttl = last(owner);
-    if (ttl == nullptr || ttl->head.stamp != generation || generation < stamp_at(key)) {
+    if (ttl == nullptr || ttl->head.stamp != generation || generation < floor()) {
       ttl = last(owner == key ? core::encode_key_ttl(key, generation)
                               : core::encode_field_ttl(owner, generation));
     }
     return ttl ? end_of(ttl->head.expiry_ms) : no_end;
   }
 
-  std::vector<Part> writes() const {
-    std::vector<Part> parts;
-    for (const auto& [place, versions] : places) {
-      const auto* const one = element_of(place) == place ? last(place) : nullptr;
-      if (one == nullptr || one->head.tombstone || one->head.stamp < stamp_at(key)) continue;
-      const auto& stamp = one->head.stamp;
-      const auto* whole = one;  // An amendment may have come without the value.
-      for (const auto* other : versions) {
-        if (other->head.stamp == stamp && other->amount != 0) whole = other;
-      }
-      Part part{item_at(place), whole->amount, end_of(one->head.expiry_ms)};
-      if (place != key)
-        part.own_end_ms = std::exchange(part.key_end_ms, end_in(key, whole->generation));
-      parts.push_back(std::move(part));
+  std::optional<Part> write(core::BytesView place, const Version& one) const {
+    if (one.head.tombstone || one.head.stamp < floor()) return std::nullopt;
+    const auto* whole = &one;  // An amendment may have come without the value.
+    for (const auto* other : at_or_empty(places, place)) {
+      if (other->head.stamp == one.head.stamp && other->amount != 0) whole = other;
     }
-    return parts;
+    const auto end_ms = end_of(one.head.expiry_ms);
+    if (place == key) return Part{item_at(key), whole->amount, end_ms};
+    return Part{item_at(place), whole->amount, end_in(key, whole->generation), end_ms};
   }
 
-  Part increments(const Version& share, Writes amount) const {
+  std::optional<Part> increments(const Version& share) const {
+    Writes added = 0;  // After a disk was put back, no version may contain all others.
+    Writes taken = 0;
+    for (const auto* one : at_or_empty(places, share.place)) {
+      if (one->head.stamp != share.head.stamp || one->head.made().hlc > up_to) continue;
+      added |= one->amount;
+      taken |= one->taken;
+    }
+    if ((added & ~taken) == 0) return std::nullopt;
     const auto split = core::split_element(share.place);
-    return {
-        item_at(share.place), amount, end_in(key, split.generation().id),
+    return Part{
+        item_at(share.place), added & ~taken, end_in(key, split.generation().id),
         split.kind == core::Kind::field ? end_in(split.element, split.first_generation()) : no_end};
   }
 };
@@ -133,41 +123,29 @@ Item item_at(core::BytesView place) {
 }
 
 KeyView view_at(core::BytesView key, const Places& places, core::Hlc up_to, std::uint64_t now_ms) {
-  const auto counts = [&](const Version& one) { return one.head.made().hlc <= up_to; };
   if (!places.empty() && is_ruled(core::Bytes{key}))
     return view_under_rule(places.at(key), up_to, now_ms);
-  const Reader reader{key, places, counts};
-  auto parts = reader.writes();
-  for (const auto& [place, versions] : places) {
-    const auto* const last = core::is_share(place) ? reader.last(place) : nullptr;
-    if (last == nullptr) continue;
-    Writes added = 0;  // After a disk was put back, no version may contain all others.
-    Writes taken = 0;
-    for (const auto* one : versions) {
-      if (one->head.stamp != last->head.stamp || !counts(*one)) continue;
-      added |= one->amount;
-      taken |= one->taken;
-    }
-    if (const auto gain = added & ~taken; gain != 0)
-      parts.push_back(reader.increments(*last, gain));
+  const Reader reader{key, places, up_to};
+  std::vector<Part> parts;
+  for (const auto place : places | std::views::keys) {
+    const auto* const last = reader.last(place);
+    if (last == nullptr || core::is_ttl_record(place)) continue;
+    const auto part = core::is_share(place) ? reader.increments(*last) : reader.write(place, *last);
+    if (part) parts.push_back(*part);
   }
   return view_of_parts(std::move(parts), now_ms);
 }
 
-void add_answer(KeyView& view, const history::PastKey& answer) {
-  for (const auto& [name, value] : answer.values) {
-    view.type = answer.type;
-    view.end_ms = end_of(answer.expiry_ms);
-    view.values[types::sub_key_of(name)] +=
-        amount_of(answer.key, answer.type, value.text, value.score);
-    if (answer.type != Type::string && value.expiry_ms != 0)
+void KeyAnswer::add(const history::PastKey& part) {
+  is_uncertain |= part.not_kept > 0;
+  is_whole &= part.not_kept + part.expired_since == 0;
+  for (const auto& [name, value] : part.values) {
+    view.type = part.type;
+    view.end_ms = end_of(part.expiry_ms);
+    view.values[types::sub_key_of(name)] += amount_of(part.key, part.type, value.text, value.score);
+    if (part.type != Type::string && value.expiry_ms != 0)
       view.field_ends[types::sub_key_of(name)] = value.expiry_ms;
   }
-}
-
-bool has_version(const Places& places, Counts fits) {
-  return std::ranges::any_of(places | std::views::values | std::views::join,
-                             [&](const Version* one) { return fits(*one); });
 }
 
 std::string view_text(core::BytesView key, const KeyView& view) {

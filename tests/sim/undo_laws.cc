@@ -9,6 +9,8 @@
 namespace starling::sim {
 namespace {
 
+constexpr auto all_versions = std::views::values | std::views::join;
+
 // The writes that may count after the undo, and those that must, by the versions of one host.
 class UndoBounds {
  public:
@@ -26,8 +28,7 @@ class UndoBounds {
   enum class Fate : std::uint8_t { expired, either, lives };
 
   std::span<const Version* const> at(core::BytesView place) const {
-    const auto found = host_.received.find(place);
-    return found == host_.received.end() ? std::span<const Version* const>{} : found->second;
+    return at_or_empty(host_.received, place);
   }
 
   // The last write or delete of an element or its key that is not selected.
@@ -135,10 +136,10 @@ class UndoBounds {
     must &= ~(has_wrong_take ? withdrawn : taken);
     // A write after `since` replaces older increments that it has taken, or has found expired.
     if (written > since_ && at(place).front()->head.stamp.hlc <= written) {
-      const auto has_ended = [&](const Version& one) {
-        return core::is_ttl_record(one.place) && one.head.is_expired(written.ms());
+      const auto has_ended = [&](const Version* one) {
+        return core::is_ttl_record(one->place) && one->head.is_expired(written.ms());
       };
-      must &= has_version(host_.received, has_ended) ? 0 : ~taken;
+      must &= std::ranges::any_of(host_.received | all_versions, has_ended) ? 0 : ~taken;
     }
     add(place, fate, all & ~replaced & ~(is_selected ? read_by_until & ~by_since : 0), must);
   }
@@ -191,16 +192,16 @@ std::string fault_of_undo(const UndoneKey& undone, const KeyView& before, const 
   std::set<types::Type> types;
   std::set ends{no_end};
   for (const auto& host : hosts) {
-    for (const auto* one : host.received | std::views::values | std::views::join) {
+    for (const auto* one : host.received | all_versions) {
       for (const auto& change :
            {one->head.stamp, one->head.amended, {one->added_at, one->head.stamp.origin}})
         (selection.has(change) ? has_selected : has_others) |= change.hlc > since;
       // An earlier increment that has arrived only within a later version is in no past cut.
-      const auto shows_it = [&](const Version& other) {
-        return other.added_at == one->added_at && other.head.made().hlc <= since;
+      const auto shows_it = [&](const Version* other) {
+        return other->added_at == one->added_at && other->head.made().hlc <= since;
       };
       has_others |= core::is_share(one->place) && one->added_at <= since &&
-                    !has_version(host.received, shows_it);
+                    std::ranges::none_of(host.received | all_versions, shows_it);
       if (one->amount != 0) types.insert(item_at(one->place).type);
       if (one->head.expiry_ms != 0) ends.insert(one->head.expiry_ms);
     }

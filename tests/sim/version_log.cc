@@ -54,12 +54,6 @@ void Versions::add(const Version& version) {
   }
 }
 
-const Places& Versions::of(core::BytesView key) const {
-  static const Places none;
-  const auto found = keys.find(key);
-  return found == keys.end() ? none : found->second;
-}
-
 std::vector<VersionLog::Entry>& VersionLog::entries_of(core::BytesView place) {
   return entries_[core::Bytes{core::key_for_users(place)}];
 }

@@ -29,13 +29,19 @@ struct Version : core::Record {
 // The writes in the value of a typed key, or the hash of any other value. A member of a set is 1.
 Writes amount_of(core::BytesView key, types::Type type, core::BytesView text, double score);
 
+template <typename Map>
+const Map::mapped_type& at_or_empty(const Map& map, core::BytesView key) {
+  static const typename Map::mapped_type empty;
+  return map.contains(key) ? map.at(key) : empty;
+}
+
 // These refer to the logs, and are valid until a host writes again.
 using Places = std::map<core::BytesView, std::vector<const Version*>>;  // Each in merge order.
 struct Versions {
   std::map<core::BytesView, Places> keys;  // By base record.
 
   void add(const Version& version);
-  const Places& of(core::BytesView key) const;
+  const Places& of(core::BytesView key) const { return at_or_empty(keys, key); }
 };
 
 class VersionLog {

@@ -15,31 +15,9 @@ namespace {
 using namespace std::chrono_literals;
 using history::Query;
 
+constexpr auto exact_cut = "a kept cut is exact";
 constexpr std::size_t cuts_per_look = 3;
-constexpr std::size_t draws_max = 40;  // To find a cut or a selection that the node accepts.
-
-struct CutAnswer {
-  std::map<core::Bytes, KeyView, std::less<>> views;
-  std::set<core::Bytes, std::less<>> not_kept;
-  std::set<core::Bytes, std::less<>> expired_since;
-};
-
-// None: the node refuses.
-std::optional<CutAnswer> read_cut(const ports::Snapshot& store, Query query,
-                                  const history::Circumstances& node) {
-  CutAnswer answer;
-  do {
-    auto page = history::read_page(store, query, node).value();
-    if (page.is_refused) return std::nullopt;
-    for (const auto& part : page.keys) {
-      add_answer(answer.views[part.key], part);
-      if (part.not_kept > 0) answer.not_kept.insert(part.key);
-      if (part.expired_since > 0) answer.expired_since.insert(part.key);
-    }
-    query.cursor = std::move(page.cursor);
-  } while (!query.cursor.empty());
-  return answer;
-}
+constexpr std::size_t draws_max = 40;  // To find a cut that the node accepts.
 
 // The answer lacks only values that have expired by now.
 bool lacks_only_expired(const KeyView& answer, const KeyView& wanted, std::uint64_t now_ms) {
@@ -112,20 +90,25 @@ void World::on_past(std::size_t host, const node::ListPast::Question& question,
 
 void World::judge_cut(std::size_t host, const node::ListPast::Question& question,
                       const ports::Snapshot& store, const Versions& versions) {
-  const auto& [query, node] = question;
+  const auto& node = question.circumstances;
+  auto query = question.query;
   const auto up_to = core::end_of(query.selection.since);
-  auto answer = read_cut(store, query, node);
-  if (!answer) return add({{"a kept cut is exact", std::format("host {} refuses one", host)}});
+  std::map<core::Bytes, KeyAnswer> answers;
+  do {
+    const auto page = history::read_page(store, query, node).value();
+    if (page.is_refused) return add({{exact_cut, std::format("host {} refuses one", host)}});
+    for (const auto& part : page.keys) answers[part.key].add(part);
+    query.cursor = page.cursor;
+  } while (!query.cursor.empty());
   for (const auto key : versions.keys | std::views::keys) {
-    if (query.range.contains(key)) answer->views.try_emplace(core::Bytes{key});
+    if (query.range.contains(key)) answers.try_emplace(core::Bytes{key});
   }
   outcome_.tally.add(Basis::cuts, 1);
-  outcome_.tally.add(Basis::past_keys, answer->views.size());
-  for (const auto& [key, view] : answer->views) {
+  outcome_.tally.add(Basis::past_keys, answers.size());
+  for (const auto& [key, answer] : answers) {
+    const auto& [view, is_uncertain, is_whole] = answer;
     const auto& places = versions.of(key);
     const auto wanted = view_at(key, places, up_to, up_to.ms());
-    const bool is_uncertain = answer->not_kept.contains(key);
-    const bool is_whole = !is_uncertain && !answer->expired_since.contains(key);
     if (is_whole && view == wanted) continue;
     // The values beside a missing one must be right, unless that one decides the type.
     const bool is_part = std::ranges::includes(wanted.values, view.values) ||
@@ -135,7 +118,7 @@ void World::judge_cut(std::size_t host, const node::ListPast::Question& question
       continue;
     }
     const auto excuse = excuse_if(!is_whole && is_part, Exemption::past_not_kept);
-    add({{"a kept cut is exact",
+    add({{exact_cut,
           std::format("host {} reads {} at {} as {}, and not as {}", host, text_of_key(key),
                       up_to.ms(), view_text(key, view), view_text(key, wanted)),
           excuse}});

@@ -212,7 +212,7 @@ void World::check_undo() {
   outcome_.tally.add(Basis::undos, 1);
 }
 
-void World::judge_undo(const Undo& undo) {
+void World::judge_undo(Undo& undo) {
   const auto& judged = hosts_[*undo.used.begin()];
   const auto now_ms = judged->node_time().ms();
   const bool is_first = undo.round == Undo::Round::first;
@@ -222,13 +222,9 @@ void World::judge_undo(const Undo& undo) {
     after.try_emplace(core::Bytes{key});
   if (is_first) outcome_.tally.add(Basis::undone_keys, undo.outcomes.size());
   for (auto& [key, view] : after) {
-    UndoneKey undone{key, undo.query.selection, {}, {}, now_ms, undo.began_ms};
-    if (undo.outcomes.contains(key)) undone.outcomes = undo.outcomes.at(key);
-    for (const auto host : undo.used) {
-      auto& known = undone.hosts.emplace_back(undo.received.at(host).of(key));
-      if (undo.shown.contains(host) && undo.shown.at(host).contains(key))
-        known.shown = undo.shown.at(host).at(key);
-    }
+    UndoneKey undone{key, undo.query.selection, {}, undo.outcomes[key], now_ms, undo.began_ms};
+    for (const auto host : undo.used)
+      undone.hosts.emplace_back(undo.received[host].of(key), undo.shown[host][key]);
     if (is_first && undone.outcomes.contains(history::Outcome::not_kept))
       add({{"an undo restores every key", text_of_key(key), Exemption::undo_not_kept}});
     std::string fault;
