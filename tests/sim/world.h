@@ -247,6 +247,7 @@ class World final : private Receiver, private Surroundings {
   void count_meanwhile(std::size_t host, const core::Bytes& key);
   bool await_undo(Undo& undo);
   void prepare_undo(Undo& undo);
+  void count_not_kept(const Undo& undo);
   void judge_undo(Undo& undo);
   // world.cc
   bool dials(std::size_t host, const membership::Address& address) const;

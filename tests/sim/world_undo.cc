@@ -195,6 +195,7 @@ void World::check_undo() {
   tell(selection.by.empty() ? text + " all" : text);
   begin_undo(undo);
   if (!await_undo(undo)) return;
+  count_not_kept(undo);
   judge_undo(undo);
   check_final_roots();
 
@@ -212,6 +213,19 @@ void World::check_undo() {
   outcome_.tally.add(Basis::undos, 1);
 }
 
+void World::count_not_kept(const Undo& undo) {
+  const bool is_thinned = std::ranges::any_of(undo.used, [&](std::size_t host) {
+    return !past_of_.at(host).first.ledger.has_rows_of(undo.query.selection.since, {});
+  });
+  outcome_.tally.add(Basis::undone_keys, undo.outcomes.size());
+  if (is_thinned) outcome_.tally.add(Basis::thinned_keys, undo.outcomes.size());
+  for (const auto& [key, outcomes] : undo.outcomes) {
+    if (!outcomes.contains(history::Outcome::not_kept)) continue;
+    add({{"an undo restores every key", text_of_key(key), Exemption::undo_not_kept}});
+    if (is_thinned) outcome_.tally.add(Basis::thinned_keys_not_kept, 1);
+  }
+}
+
 void World::judge_undo(Undo& undo) {
   const auto& judged = hosts_[*undo.used.begin()];
   const auto now_ms = judged->node_time().ms();
@@ -220,13 +234,10 @@ void World::judge_undo(Undo& undo) {
   auto after = views_in(judged->everything(), now_ms);
   for (const auto key : undo.received.at(*undo.used.begin()).keys | std::views::keys)
     after.try_emplace(core::Bytes{key});
-  if (is_first) outcome_.tally.add(Basis::undone_keys, undo.outcomes.size());
   for (auto& [key, view] : after) {
     UndoneKey undone{key, undo.query.selection, {}, undo.outcomes[key], now_ms, undo.began_ms};
     for (const auto host : undo.used)
       undone.hosts.emplace_back(undo.received[host].of(key), undo.shown[host][key]);
-    if (is_first && undone.outcomes.contains(history::Outcome::not_kept))
-      add({{"an undo restores every key", text_of_key(key), Exemption::undo_not_kept}});
     std::string fault;
     if (undo.round == Undo::Round::repeated || !undo.query.range.contains(key)) {
       if (view != before[key]) fault = "it must not change";
