@@ -1,6 +1,6 @@
 """Looking back and undoing on real nodes. The test types the commands that `starling` prints.
 
-    test_undo.py [PART ...] [--keys N]             parts: alone, refusals, small, three, five
+    test_undo.py [PART ...] [--keys N]             parts: alone, types, refusals, small, three, five
     test_undo.py --large [fields|flush] [--keys N]  DEL of 1,000,000 fields; FLUSHDB of 3,000,000 keys
 """
 import argparse
@@ -91,12 +91,15 @@ def objects(node, line, code=0):
 
 
 def contents(node, database=0):
-    reads = {"string": ["GET"], "hash": ["HGETALL"], "set": ["SMEMBERS"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
+    reads = {"string": ["GET"], "hash": ["HGETALL"], "set": ["SMEMBERS"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"],
+             "list": ["LRANGE", 0, -1], "stream": ["XRANGE", "-", "+"]}
     found = {}
     for key in send(node, ["KEYS *"], database)[0]:
         kind = os.fsdecode(send(node, [["TYPE", key]], database)[0])
         field_ttl = [["HPEXPIRETIME", key, "FIELDS", 1, "plan"]] if kind == "hash" else []
         found[key] = send(node, [[reads[kind][0], key, *reads[kind][1:]], ["PEXPIRETIME", key], *field_ttl], database)
+        if kind == "stream":  # Restored entries get new ids.
+            found[key][0] = [fields for _, fields in found[key][0]]
     return found
 
 
@@ -194,6 +197,42 @@ def alone():
             with concurrent.futures.ThreadPoolExecutor(100) as pool:
                 pages = pool.map(lambda _: len(send(node, [["STARLING", "PAST", 0, "AT", at, "KEY", b"\xff\0:"]])[0][0]), range(100))
                 assert min(pages) > 900_000
+
+
+def types():
+    def fill(number):
+        for end in "", ":ttl":
+            send(node, [f"SET string{end} v{number}", f"INCRBY counter{end} {number}", f"HSET hash{end} plan {number} f{number} v",
+                        f"SADD set{end} a {number}", f"ZADD zset{end} {number} a 1 m{number}", f"RPUSH list{end} a {number} b",
+                        f"XADD stream{end} * n {number}", f"XADD stream{end} * m {number}"])
+        send(node, [["EXPIRE", key, 9000 + number] for key in node.redis("KEYS", "*:ttl")])
+
+    with cluster_of(1) as cluster:
+        node, = cluster.nodes
+        fill(2)
+        send(node, ["RPUSH only-imported a"])
+        run(node, f"export {cluster.folder}/bad.resp")
+        mistakes = {"a mass delete": lambda: send(node, [["DEL", *good]]),
+                    "a wrong EXPIRE": lambda: send(node, [["EXPIRE", key, 500] for key in good]),
+                    "a wrong EXPIRE that has ended the keys": lambda: send(node, [["PEXPIRE", key, 1] for key in good]),
+                    "a bad import": lambda: run(node, f"import {cluster.folder}/bad.resp --overwrite")}
+        for number, (name, make) in enumerate(mistakes.items()):
+            with checks.case(f"after {name}, undo and export --at bring every type back from a restore point"):
+                send(node, ["FLUSHALL"])
+                fill(1)
+                good, point = contents(node), f"point-{number}"
+                run(node, f"points add {point}")
+                make()
+                moment(node)
+                bad = contents(node)
+                equal([key for key in good if bad.get(key) == good[key]], [])
+                contains(run(node, f"get list --at {point} --plain"), "a\n", "1\n")
+                run(node, f"undo --all --since {point} --yes")
+                same(contents(node), good)
+                send(node, ["FLUSHALL"])
+                run(node, f"export {cluster.folder}/{point}.resp --at {point}")
+                run(node, f"import {cluster.folder}/{point}.resp")
+                same(contents(node), good)
 
 
 def refusals():
@@ -482,11 +521,11 @@ parser.add_argument("--large", action="store_true")
 parser.add_argument("--keys", type=int)
 parser.add_argument("--verbose", action="store_true", help="print each command with its output")
 options = parser.parse_args()
-parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, refusals, small, three, five))}
+parts = {part.__name__: part for part in ((fields, flush) if options.large else (alone, types, refusals, small, three, five))}
 if not options.parts and not options.large:
     # These mostly wait for the next second, so they run at once, each in its own network namespace.
     isolated = [sys.executable, TOP / "tools/harness/isolate.py", "--", sys.executable, *sys.argv]
-    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "refusals", "small", "five")]:
+    for name, child in [(name, subprocess.Popen([*isolated, name])) for name in ("alone", "types", "refusals", "small", "five")]:
         with checks.case(f"part {name}"):
             equal(child.wait(), 0)
     options.parts = ["three"]
