@@ -12,6 +12,7 @@
 #include "core/prng.h"
 #include "resp/data/arguments.h"
 #include "resp/data/elements.h"
+#include "resp/data/pops.h"
 #include "resp/dispatch/commands.h"
 #include "resp/limits.h"
 
@@ -158,6 +159,7 @@ void srandmember(DataCall& call) { reply_random(call, Type::set, {}); }
 void zrandmember(DataCall& call) { reply_random(call, Type::zset, "withscores"); }
 
 void spop(DataCall& call) {
+  if (!reserve_space_for_job(call)) return;
   if (call.arguments() == 2) return reply_random_element(call, Type::set, true);
   if (call.arguments() > 3) return call.reply.error(texts::syntax);
   const auto count = count_at(call, 2, 0, texts::not_positive);

@@ -101,6 +101,7 @@ bool pop_members(DataCall& call, node::Collection& zset, Direction direction, st
 }
 
 void pop_from_end(DataCall& call, Direction direction) {
+  if (!reserve_space_for_job(call)) return;
   if (call.arguments() > 3) return call.reply.error(texts::syntax);
   const bool has_count = call.arguments() == 3;
   const auto count = has_count ? count_at(call, 2, 0, texts::not_positive) : 1;
@@ -161,7 +162,8 @@ void bzpopmax(DataCall& call) { pop_member_or_block(call, Direction::backwards);
 
 void zmpop(DataCall& call) {
   const auto options = parse_multiple_pop(call, Type::zset);
-  if (!options || (options->timeout_ms && !may_pop(call, *options))) return;
+  if (!options) return;
+  if (options->timeout_ms ? !may_pop(call, *options) : !reserve_space_for_job(call)) return;
   const auto direction = options->is_from_front ? Direction::forwards : Direction::backwards;
   pop_from_first(call, Type::zset, *options, [&](node::Collection& zset, std::size_t index) {
     Gathered popped{call};

@@ -91,9 +91,12 @@ bool may_pop(DataCall& call, const PopOptions& options) {
     refuse_pop(call, no_pops_while_behind);
   } else if (call.records.has_rescued_pops()) {
     refuse_pop(call, no_jobs_before_rescue);
-  } else if (!call.records.reserve_space_for_job()) {
-    refuse_pop(call, no_pops_without_space);
   }
+  return !call.is_stopped && reserve_space_for_job(call);
+}
+
+bool reserve_space_for_job(DataCall& call) {
+  if (!call.records.reserve_space_for_job()) refuse_pop(call, no_pops_without_space);
   return !call.is_stopped;
 }
 

@@ -34,6 +34,8 @@ std::optional<PopOptions> parse_multiple_pop(DataCall& call, types::Type type);
 
 // False: this host may not pop from one of the keys now, and the call is stopped.
 bool may_pop(DataCall& call, const PopOptions& options);
+// The part of may_pop() that also applies to the pops that every host may run, such as SPOP.
+bool reserve_space_for_job(DataCall& call);
 // Notes for `starling doctor` if the key belongs to a library that loses jobs between hosts.
 void note_queue(DataCall& call, std::size_t index);
 

@@ -78,7 +78,8 @@ TEST_CASE("a node whose disk is almost full refuses pops") {
   FakeServer server;
   server.service.settings.pops.prefixes = {""};
   server.node.has_little_space = true;
-  CHECK(server.ask("BRPOP q 0").starts_with("-ERR this host may not pop while its disk"));
+  for (const auto* pop : {"BRPOP q 0", "SPOP q", "ZPOPMIN q", "ZPOPMAX q 2", "ZMPOP 1 q MIN"})
+    CHECK(server.ask(pop).starts_with("-ERR this host may not pop while its disk"));
 }
 
 TEST_CASE("a node that is behind refuses pops") {
