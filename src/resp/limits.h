@@ -79,6 +79,10 @@ inline constexpr std::size_t client_free_bytes = 16 * 1024;
 // time. One that waits for a reservation is read without it if no such command makes progress.
 inline constexpr int reservation_sending_seconds = 2;
 inline constexpr int reservation_waiting_seconds = 3;
+// A client that stops within a large argument holds memory, and is disconnected after this time.
+inline constexpr auto argument_timeout = 10s;
+// The longest wait for that memory while other clients make progress. The client may have gone.
+inline constexpr auto argument_queue_timeout = 60s;
 // A write pauses for seconds under load. A client that has closed its sending side gets this time.
 inline constexpr auto half_closed_timeout = 10s;
 // The memory of OpenSSL for one client, during its handshake and afterwards. Estimated for peers

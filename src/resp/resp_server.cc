@@ -52,6 +52,7 @@ struct Client {
   std::unique_ptr<ClientGate::Place> tls_place;  // Null in clear.
   std::uint64_t blocked_by = 0;                  // Connection::blocked_by() at the last tick.
   core::Instant blocked_at;                      // The first tick at which it was so.
+  core::Instant queued_at{};  // The last tick at which it was left unread in a moving queue.
   bool is_touched = false;
   bool is_awaiting = false;       // Listed in `awaiting`.
   bool is_held_up = false;        // Listed in `held_up`.
@@ -90,6 +91,7 @@ struct RespServer::Inside {
   std::size_t peak_bytes = 0;                      // Of bytes_held(), since the last tick.
   std::size_t told_bytes = 0;                      // To the node.
   std::size_t waiters_served = 0;                  // In this turn.
+  bool has_read_argument = false;                  // Part of a large one, since the last tick.
   net::AtTurnEnd at_turn_end;
   net::Wakeup next_turn;
   net::Timer timer;
@@ -196,6 +198,7 @@ struct RespServer::Inside {
     report_memory();
     serve_waiters();  // They come before commands that were sent after the push.
     client.connection.set_undelivered(client.queued_bytes());
+    has_read_argument |= client.connection.awaits_argument();
     client.connection.receive(bytes);
     // Do not read what cannot be executed now: let it wait in the kernel.
     if (!client.connection.wants_input()) pause(client);
@@ -500,6 +503,24 @@ struct RespServer::Inside {
     return !readers.empty();
   }
 
+  // Whether a command that holds much memory is running, and will free it.
+  bool runs_large_command() const {
+    return std::ranges::any_of(clients, [](const auto& entry) {
+      const auto& connection = entry.second->connection;
+      return connection.blocked_by() != 0 && !connection.may_block_for_long() &&
+             connection.session().held_bytes > limits::client_free_bytes;
+    });
+  }
+
+  // A client that is not read may wait while others make progress. Otherwise its time runs, too:
+  // stalled clients must time out together, not one after another.
+  static bool is_stalled(const Client& client, core::Instant now) {
+    const auto read_at = client.connection.session().active_at;
+    return client.connection.awaits_argument() &&
+           (now - std::max(read_at, client.queued_at) > limits::argument_timeout ||
+            now - read_at > limits::argument_queue_timeout);
+  }
+
   void on_tick() {
     const auto now = loop.now().instant;
     timer.arm(now + tick);
@@ -512,6 +533,7 @@ struct RespServer::Inside {
       service.clients.rejected["memory"] += dropped;
     service.waiters.on_tick();
     service.report_interest();
+    const bool is_queue_moving = std::exchange(has_read_argument, false) || runs_large_command();
     std::vector<Client*> stuck;
     std::vector<std::uint64_t> left;
     for (auto& [id, client] : clients) {
@@ -540,9 +562,8 @@ struct RespServer::Inside {
       const auto& session = client->connection.session();
       const bool is_unproven =
           !session.is_authenticated && now - session.unproven_since > limits::proof_timeout;
-      const bool is_stalled =
-          client->connection.awaits_argument() && now - session.active_at > limits::proof_timeout;
-      if (now - client->moved_at > timeout || is_unproven || is_stalled) {
+      if (client->is_paused && is_queue_moving) client->queued_at = now;
+      if (now - client->moved_at > timeout || is_unproven || is_stalled(*client, now)) {
         stuck.push_back(client.get());
       }
     }

@@ -7,6 +7,7 @@ import signal
 import socket
 import sys
 import tempfile
+import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
 from checks import Checks, equal  # noqa: E402
@@ -17,6 +18,7 @@ CLIENTS = 60  # Their commands together take twice the memory of clients.
 FIELDS = 5000
 PAIRS = b"".join(b"$100\r\n%0100d\r\n$1\r\n1\r\n" % number for number in range(FIELDS))
 LARGE = bytes(700_000)
+START_OF_SET = b"*3\r\n$3\r\nSET\r\n$4\r\nslow\r\n$%d\r\n" % len(LARGE)
 checks = Checks()
 
 
@@ -35,6 +37,17 @@ def swap(port, key):
     with Connection(port, 60) as client:
         client.command("SET", key, LARGE)
         return client.command("GETSET", key, LARGE) == LARGE
+
+
+def set_slowly(port, until):
+    with socket.create_connection(("127.0.0.1", port), 60) as connection:
+        connection.sendall(START_OF_SET)
+        sent = 0
+        while time.monotonic() < until:
+            time.sleep(0.5)  # The pace of a slow client.
+            sent += connection.send(b"\0")
+        connection.sendall(LARGE[sent:] + b"\r\n")
+        return connection.recv(100)
 
 
 def is_answered(client):
@@ -66,6 +79,11 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
     with checks.case("large arguments leave memory for the answers to their commands"):
         with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
             assert all(pool.map(swap, [port] * CLIENTS, range(CLIENTS)))
+    with checks.case("clients that wait behind slow ones outlast the timeout that closes a stalled one"), \
+            socket.create_connection(("127.0.0.1", port), 30) as stalled, concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
+        stalled.sendall(START_OF_SET)
+        equal(set(pool.map(set_slowly, [port] * CLIENTS, [time.monotonic() + 12] * CLIENTS)), {b"+OK\r\n"})
+        equal(stalled.recv(100), b"")
     with checks.case("transactions that hold the memory for each other's answers do not wait for ever"), contextlib.ExitStack() as stack:
         clients = []
         while int(re.search(rb"client_buffers_bytes:(\d+)", cluster.nodes[0].redis("INFO"))[1]) < 21 << 20:
