@@ -376,7 +376,8 @@ struct RespServer::Inside {
       progress_at = loop.now().instant;
     if (loop.now().instant - progress_at < standstill_timeout) return;
     std::ranges::sort(waiting);
-    for (; !waiting.empty() && !can_read_values(); waiting.pop_back())
+    const auto needed = service.awaited_bytes;  // Closing a client resets it.
+    for (; !waiting.empty() && !service.has_room(needed); waiting.pop_back())
       close(*find(waiting.back().second), "memory");
   }
 

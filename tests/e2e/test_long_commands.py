@@ -85,6 +85,8 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, \
         equal(set(pool.map(set_slowly, [port] * CLIENTS, [time.monotonic() + 12] * CLIENTS)), {b"+OK\r\n"})
         equal(stalled.recv(100), b"")
     with checks.case("transactions that hold the memory for each other's answers do not wait for ever"), contextlib.ExitStack() as stack:
+        cluster.nodes[0].stop()  # A value on disk needs its memory in advance, so several clients must go.
+        cluster.nodes[0].start().wait_ready()
         clients = []
         while int(re.search(rb"client_buffers_bytes:(\d+)", cluster.nodes[0].redis("INFO"))[1]) < 21 << 20:
             clients.append(stack.enter_context(Connection(port, 60)))
