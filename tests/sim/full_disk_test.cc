@@ -1,0 +1,196 @@
+// Disks that tombstones or expired values have filled while a member was away. The live data always
+// fits. But a purge needs room for the missed writes too, so most of these cases need larger disks
+// (KI-55). Once that bug is fixed, they must pass without enlarge_disks().
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <format>
+#include <initializer_list>
+#include <utility>
+
+#include "core/key.h"
+#include "sim/fleet.h"
+
+namespace starling::sim::full_disk_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::uint64_t small_disk_bytes = 500'000;  // The reserve is 100,000.
+constexpr std::size_t old_keys = 20;
+
+enum class Garbage { tombstones, expired_values };
+
+struct SmallDisks {
+  SmallDisks(FleetOptions options, std::initializer_list<std::size_t> small) : fleet{options} {
+    fleet.found(options.hosts);
+    fleet.run_for(1min);
+    for (const auto host : small) fleet.host(host).set_room(small_disk_bytes);
+    for (std::size_t key = 0; key < old_keys; ++key) fleet.write(0, key);
+    fleet.run_for(10s);
+  }
+  node::Status status(std::size_t host) {
+    return *fleet.host(host).status(node::Node::Members::none);
+  }
+  bool is_full(std::size_t host) { return fleet.host(host).node().disk().is_full(); }
+
+  // Unlike Fleet::call, this may be refused.
+  void try_call(std::size_t host, const core::Bytes& key, auto body) {
+    node::LocalCall call;
+    call.is_write = call.may_run_again = true;
+    call.keys = {key};
+    call.reply_to = fleet.reply_to(host);
+    call.body = [body](node::RecordAccess& records) {
+      body(records);
+      return core::Bytes{};
+    };
+    fleet.deliver(host, std::move(call));
+  }
+  void write_garbage(std::size_t host, Garbage garbage, std::size_t count) {
+    for (; count > 0 && !is_full(host); --count) {
+      const auto key = core::encode_key(std::format("job:{:0200}", next_key++ * 7'919 % 100'003));
+      const auto expiry_ms =
+          garbage == Garbage::expired_values ? fleet.host(host).node_time().ms() + 5'000 : 0;
+      try_call(host, key, [=](node::RecordAccess& records) { records.put(key, "v", expiry_ms); });
+      fleet.run_for(20ms);
+      if (garbage == Garbage::tombstones)
+        try_call(host, key, [=](node::RecordAccess& records) { records.erase(key); });
+    }
+  }
+  // Writes until a compaction no longer helps the host `small`.
+  void fill(std::size_t small, std::size_t writer, Garbage garbage) {
+    while (!is_full(small)) {
+      write_garbage(writer, garbage, 10);
+      if (is_full(small)) fleet.run_for(5s);
+    }
+  }
+  void write_live(std::size_t host, std::size_t kilobytes) {
+    for (; kilobytes > 0; --kilobytes) {
+      fleet.write_large(host, next_key++, 1'000);
+      fleet.run_for(20ms);
+    }
+  }
+  // The audit notices if one of them returns.
+  void delete_old_keys(std::size_t host) {
+    for (std::size_t key = 0; key < old_keys; ++key) fleet.erase(host, key);
+    fleet.run_for(1s);
+  }
+
+  void enlarge_disks() {
+    fleet.run_for(2min);
+    REQUIRE(fleet.count([](Host& host) { return host.node().disk().is_full(); }) > 0);
+    for (std::size_t host = 0; host < fleet.size(); ++host)
+      fleet.host(host).set_room(4 * small_disk_bytes);
+  }
+  void check_recovery() {
+    const auto is_short = [](Host& host) { return host.node().disk().is_tight(); };
+    CHECK(fleet.run_until([&] { return fleet.count(is_short) == 0 && fleet.is_equal(); }, 3min));
+    for (const auto& broken : fleet.audit()) FAIL_CHECK(broken);
+    for (std::size_t host = 0; host < fleet.size(); ++host) {
+      CAPTURE(host);
+      CHECK_FALSE(is_full(host));
+      CHECK(status(host).is_current);
+      CHECK(status(host).rescued_records + status(host).rescued_unmarked == 0);
+    }
+  }
+
+  Fleet fleet;
+  std::size_t next_key = old_keys;
+};
+
+Garbage each_garbage() {
+  auto garbage = Garbage::tombstones;
+  SUBCASE("tombstones") {}
+  SUBCASE("expired values") { garbage = Garbage::expired_values; }
+  return garbage;
+}
+
+TEST_CASE("equal disks that have filled while a member was off recover when it returns") {
+  const auto garbage = each_garbage();
+  for (const std::size_t offices : {0U, 1U}) {
+    CAPTURE(offices);
+    SmallDisks disks{{.hosts = 3, .offices = offices, .keep_deletes = 24h}, {0, 1, 2}};
+    disks.fleet.kill(2);
+    disks.delete_old_keys(0);
+    disks.write_live(0, 100);
+    disks.fill(1, 1, garbage);
+    disks.fleet.start(2);
+    disks.check_recovery();
+  }
+}
+
+TEST_CASE("more space helps a full node that has missed many dead records") {
+  const auto garbage = each_garbage();
+  SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {1}};
+  disks.fleet.kill(2);
+  disks.fill(1, 0, garbage);
+  disks.write_garbage(0, garbage, 1'000);
+  disks.delete_old_keys(0);
+  disks.fleet.start(2);
+  disks.enlarge_disks();
+  disks.check_recovery();
+}
+
+TEST_CASE("more space helps a full node whose missed writes are older than its dead records") {
+  SmallDisks disks{{.hosts = 2, .keep_deletes = 24h}, {1}};
+  disks.fleet.split(1);
+  disks.write_live(0, 200);
+  disks.delete_old_keys(0);
+  disks.fill(1, 1, each_garbage());
+  disks.fleet.split(0);
+  disks.enlarge_disks();
+  disks.check_recovery();
+}
+
+TEST_CASE("more space helps when all hosts are full after a partition") {
+  const auto garbage = each_garbage();
+  SmallDisks disks{{.hosts = 3, .keep_deletes = 24h}, {0, 1, 2}};
+  disks.fleet.split(2);
+  disks.write_live(0, 100);
+  disks.write_live(2, 100);
+  disks.delete_old_keys(2);
+  disks.fill(0, 0, garbage);
+  disks.fill(2, 2, garbage);
+  disks.fleet.split(0);
+  disks.enlarge_disks();
+  disks.check_recovery();
+}
+
+TEST_CASE("with more space, a full office passes on the writes and deletes of its shops") {
+  const auto garbage = each_garbage();
+  SmallDisks disks{{.hosts = 4, .offices = 1, .keep_deletes = 24h}, {0}};
+  disks.fleet.kill(3);
+  disks.fill(0, 1, garbage);
+  disks.write_live(1, 100);
+  disks.write_live(2, 100);
+  // The office holds neither the value nor the later delete of this key.
+  const auto key = disks.next_key++;
+  disks.fleet.write(2, key);
+  disks.fleet.run_for(1s);
+  disks.fleet.write(1, key);
+  disks.fleet.erase(1, key);
+  disks.delete_old_keys(2);
+  disks.fleet.start(3);
+  disks.enlarge_disks();
+  disks.check_recovery();
+}
+
+TEST_CASE("more space helps a full shop after repeated power cuts") {
+  SmallDisks disks{{.hosts = 3, .offices = 1, .keep_deletes = 24h}, {1}};
+  disks.fleet.kill(2);
+  disks.fill(1, 0, each_garbage());
+  disks.write_live(0, 200);
+  disks.delete_old_keys(0);
+  disks.fleet.start(2);
+  for (std::size_t cut = 1; cut <= 12; ++cut) {
+    disks.fleet.run_for(cut * 3s);
+    disks.fleet.lose_power(cut % 2);
+    disks.fleet.start(cut % 2);
+  }
+  disks.enlarge_disks();
+  disks.check_recovery();
+}
+
+}
+}
