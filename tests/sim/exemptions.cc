@@ -43,9 +43,10 @@ constexpr Terms all_terms[] = {
      "records that a horizon or a first sync passes while another disk has acknowledged under the "
      "id of a member"},
     {Exemption::stamp_of_copies, "stamp_of_copies", accident_and_overlapping, "Unnoticed copies",
-     0.2, Basis::writes,
-     "stamps that two disks have issued under one id, or that one has confirmed for the site of "
-     "the other"},
+     0.2, Basis::writes, "stamps that two disks have issued under one id"},
+    {Exemption::site_of_copy, "site_of_copy", accident_and_overlapping, "Unnoticed copies", 0.2,
+     Basis::writes,
+     "writes that a disk has confirmed for the site of another disk with the same id"},
     {Exemption::conflict_of_copies, "conflict_of_copies", accident_and_overlapping,
      "Unnoticed copies", 2, Basis::entries,
      "losers and siblings, if they or their winner were written under an id after its disk was "
@@ -62,8 +63,7 @@ constexpr Terms all_terms[] = {
     {Exemption::outside_under_rule, "outside_under_rule", accident_and_overlapping,
      "Conflict rules after a join", 0.01, Basis::writes,
      "journaled writes under a conflict rule, if they, their winner or its mark were made outside, "
-     "or the "
-     "winner's host has joined after them"},
+     "or the winner's host has joined after them"},
     {Exemption::false_conflict, "false_conflict", all_profiles, "False conflicts", 0.5,
      Basis::string_entries, "journaled strings that the winner had seen"},
     {Exemption::full_context, "full_context", all_profiles, "False conflicts", 5, Basis::entries,

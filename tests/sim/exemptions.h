@@ -26,6 +26,7 @@ enum class Exemption {
   removed_outside,
   confirmed_by_copy,
   stamp_of_copies,
+  site_of_copy,
   conflict_of_copies,
   corrupt_record,
   older_read_under_rule,

@@ -66,7 +66,7 @@ Violations PairBook::on_confirmed(std::size_t host, node::Ack ack, core::Hlc wri
          std::format("host {} confirms {} of {}, which {} synced", host, text_of_key(version.key),
                      rank_text(version.rank),
                      holds(host) ? "no host that counts has" : "it has not"),
-         excuse_if(holds(host) && std::ranges::any_of(copies, holds), Exemption::stamp_of_copies)});
+         excuse_if(holds(host) && std::ranges::any_of(copies, holds), Exemption::site_of_copy)});
   }
   return found;
 }
