@@ -44,6 +44,17 @@ TEST_CASE("a narrow hub keeps its promises while six spokes write under a confli
   CHECK(outcome.tally.of(Exemption::saturated_host) == 0);
 }
 
+TEST_CASE("a narrow hub keeps its promises while two spokes change collections") {
+  const auto plan = make_plan({.seed = 54400564,
+                               .hosts = 3,
+                               .is_steady = true,
+                               .has_history = false,
+                               .window = Window::none});
+  const auto outcome = World{plan, false}.run();
+  INFO(plan.text(), outcome.text());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("a shop that restarts gets its backlog once") {
   Fleet fleet{{.hosts = 2, .offices = 1}};
   fleet.found(fleet.size());

@@ -371,10 +371,11 @@ void Sessions::perform(reconcile::Fetch&& fetch) {
     found.reserve(results.size());
     bool needs_sync = false;
     for (auto& [key, stored] : results) {
-      const bool is_whole = stored.presence == ports::Presence::found && stored.bytes_left_out == 0;
-      needs_sync |= is_whole && !replica_.writer.may_send(stored.record);
+      const bool is_found = stored.presence == ports::Presence::found;
+      if (is_found && stored.bytes_left_out > 0) break;
+      needs_sync |= is_found && !replica_.writer.may_send(stored.record);
       types::stub_if_expired(key, stored.record, clock_.hlc().ms());
-      found.push_back(is_whole ? std::optional{std::move(stored.record)} : std::nullopt);
+      found.push_back(is_found ? std::optional{std::move(stored.record)} : std::nullopt);
     }
     if (!needs_sync) return answer(done, std::move(found));
     storage_.outbox.after_next_sync(

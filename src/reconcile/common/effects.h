@@ -63,6 +63,7 @@ struct List {
 
 // Asks for the newest stored records. Answered in the order of `keys`, with none for
 // a key that is absent or corrupt. The answer waits until all are durable.
+// If the values exceed the limit of one read, it ends early, after at least one record.
 struct Fetch {
   using Records = std::vector<std::optional<core::Record>>;
 

@@ -175,6 +175,7 @@ void Session::push(std::vector<Pushes::Offer> offers, Fetch::Records records, co
     }
     batch.push_back({std::move(offers[i].key), std::move(*records[i])});
   }
+  for (auto i = records.size(); i < offers.size(); ++i) pushes_.offer(std::move(offers[i]));
   replacements_.hold_back(batch, HeldSide::ours, context_.present_cut);
   send(pushes_.fit(std::move(batch), round), round, now, effects);
   pump(now, effects);

@@ -118,6 +118,7 @@ void PullJob::stop(bool is_complete) {
 
 void PullJob::on_fetched(Fetch::Records records) {
   is_done_ = true;
+  if (records.size() < to_fetch_.size()) reply_.is_complete = false;
   std::size_t bytes = 0;
   for (std::size_t i = 0; i < std::min(records.size(), to_fetch_.size()); ++i) {
     // Corrupt records count as missing and are never sent.

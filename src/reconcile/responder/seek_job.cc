@@ -73,11 +73,12 @@ bool SeekJob::is_answer_due() const {
 void SeekJob::ask(Effects& effects, const Done<>& go_on) {
   if (is_answer_due()) {
     std::vector<core::Bytes> keys;
-    for (auto& offer : found_.take_batch()) keys.push_back(std::move(offer.key));
+    auto offers = found_.take_batch();
+    for (const auto& offer : offers) keys.push_back(offer.key);
     is_fetching_ = true;
-    auto take = [this, keys, go_on](core::Instant now, Effects& next,
-                                    Fetch::Records records) mutable {
-      on_fetched(std::move(keys), std::move(records));
+    auto take = [this, offers = std::move(offers), go_on](core::Instant now, Effects& next,
+                                                          Fetch::Records records) mutable {
+      on_fetched(std::move(offers), std::move(records));
       go_on(now, next);
     };
     effects.push_back(Fetch{std::move(keys), lifetime_.guard(std::move(take))});
@@ -85,13 +86,14 @@ void SeekJob::ask(Effects& effects, const Done<>& go_on) {
   if (!found_.has_full_batch()) search_.ask(effects, go_on);
 }
 
-void SeekJob::on_fetched(std::vector<core::Bytes> keys, Fetch::Records records) {
+void SeekJob::on_fetched(std::vector<Pushes::Offer> offers, Fetch::Records records) {
   std::vector<ports::KeyedRecord> batch;
-  for (std::size_t i = 0; i < std::min(keys.size(), records.size()); ++i) {
+  for (std::size_t i = 0; i < std::min(offers.size(), records.size()); ++i) {
     // Corrupt records count as missing and are never sent.
-    if (!records[i] || index_.has_passed(keys[i], records[i]->head)) continue;
-    batch.push_back({std::move(keys[i]), std::move(*records[i])});
+    if (!records[i] || index_.has_passed(offers[i].key, records[i]->head)) continue;
+    batch.push_back({std::move(offers[i].key), std::move(*records[i])});
   }
+  for (auto i = records.size(); i < offers.size(); ++i) found_.offer(std::move(offers[i]));
   fetched_ = found_.fit(std::move(batch), 0);
   is_fetching_ = false;
 }

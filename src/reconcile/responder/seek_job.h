@@ -44,7 +44,7 @@ class SeekJob {
   bool is_complete() const { return search_.is_done() && found_.waiting() == 0; }
   bool is_answer_due() const;
   void begin_answer();
-  void on_fetched(std::vector<core::Bytes> keys, Fetch::Records records);
+  void on_fetched(std::vector<Pushes::Offer> offers, Fetch::Records records);
 
   const merkle::Index& index_;
   SessionId session_;

@@ -73,6 +73,18 @@ TEST_CASE("values are the newest versions, whatever the cut") {
   CHECK(reply.records[2].key == numbered_key(4000));
 }
 
+TEST_CASE("an answer is incomplete if the store has read only the first values") {
+  Filled ours{10};
+  PullJob job{ours.index(), pull_of(ours, {3, 4, 5}), free_terms, noon};
+  const auto fetch = only<Fetch>(serve(job, ours.side, noon)).at(0);
+  auto records = ours.side.fetch({fetch.keys.front()});
+  testing::answer(fetch, records);
+  const auto reply = job.take_reply();
+  CHECK(reply.records.size() == 1);
+  CHECK_FALSE(reply.is_complete);
+  CHECK_FALSE(reply.withholds);
+}
+
 TEST_CASE("an answer ends at the batch limit, but holds at least one record") {
   testing::Records records;
   for (std::uint64_t i = 0; i < 5; ++i) {
