@@ -1,6 +1,7 @@
 #pragma once
 // The limits that only gossip/ uses, each with its reason. Shared limits: core/limits.h.
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -45,9 +46,12 @@ inline constexpr std::uint64_t round_cuts = 5;
 // If the link's proofs need repairs, these wait this long for the rumours of a round. The repair
 // can then end within two rounds.
 inline constexpr std::uint64_t round_rumour_cuts = 3;
-// A link that is left to repairs tries rumours again after this time.
-inline constexpr auto left_to_repair_for = 60s;
-// But not while a repair takes longer than this: the link is then full even without rumours.
+// A link that is left to repairs tries rumours again after this time. It must outlast the next
+// repair, which rumours would slow down even more.
+constexpr std::chrono::seconds left_to_repair_for(std::uint64_t last_repair_cuts) {
+  return std::chrono::seconds{4 * std::clamp<std::uint64_t>(last_repair_cuts, 15, 75)};
+}
+// That time starts again after a longer repair than this: the link is full even without rumours.
 inline constexpr std::uint64_t slow_repair_cuts = 15;
 // Such a link carries one heartbeat in this many cuts, and no other roots.
 inline constexpr std::uint64_t round_heartbeat_cuts = 2;

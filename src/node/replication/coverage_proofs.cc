@@ -67,6 +67,14 @@ bool CoverageProofs::on_ended(const reconcile::Ended& ended) {
   return true;
 }
 
+// On a saturated link the word comes late, and the next repair is already due. If that one began
+// first, its cut would be too early to confirm a partial proof.
+void CoverageProofs::on_ended_by_peer(core::NodeId peer, reconcile::SessionId session) {
+  const auto* const watched = find(peer, Role::responder, session);
+  if (watched == nullptr || watched->has_given_word || !rumours_.is_saturated(peer)) return;
+  heartbeats_.on_covered(peer, std::nullopt, {core::cut_of(shared_.clock.hlc()).second + 1});
+}
+
 void CoverageProofs::on_covered(core::NodeId peer, const gossip::Covered& theirs) {
   const auto role = theirs.is_answer ? Role::initiator : Role::responder;
   const auto* const watched = find(peer, role, {theirs.session});

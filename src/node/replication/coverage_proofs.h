@@ -37,6 +37,8 @@ class CoverageProofs {
                  const replica::Merger::Merged& merged);
   // A repair that this node had opened has ended. Returns whether it may become a proof.
   bool on_ended(const reconcile::Ended& ended);
+  // The peer has ended a repair that it had opened. Its word may follow.
+  void on_ended_by_peer(core::NodeId peer, reconcile::SessionId session);
   // A message that belongs to no watched repair is ignored.
   void on_covered(core::NodeId peer, const gossip::Covered& theirs);
   // The repairs with this peer, or with all, prove nothing.

@@ -296,9 +296,11 @@ bool RumourTraffic::is_saturated(core::NodeId peer) const {
 void RumourTraffic::on_covered(core::NodeId peer, const gossip::Covered& word) {
   if (!is_saturated(peer)) return;
   forwarding_.on_complete(peer, core::end_of(word.cut));
-  const bool was_slow = word.ended.second > word.cut.second + gossip::limits::slow_repair_cuts;
+  const auto cuts = word.ended.second - std::min(word.ended, word.cut).second;
+  const bool was_slow = cuts > gossip::limits::slow_repair_cuts;
   const bool is_thinning = links_.at(peer).window.is_thinning(clock_.instant());
-  if (word.is_partial && (is_left_to_repair(peer) ? was_slow : is_thinning)) leave_to_repair(peer);
+  if (word.is_partial && (is_left_to_repair(peer) ? was_slow : is_thinning))
+    leave_to_repair(peer, cuts);
 }
 
 void RumourTraffic::resume(core::NodeId peer) {
@@ -308,10 +310,10 @@ void RumourTraffic::resume(core::NodeId peer) {
   may_push_ = true;
 }
 
-void RumourTraffic::leave_to_repair(core::NodeId peer) {
+void RumourTraffic::leave_to_repair(core::NodeId peer, std::uint64_t last_repair_cuts) {
   if (replica_.writer.departure()) return;
   auto& link = links_.at(peer);
-  link.repairs_until = clock_.instant() + gossip::limits::left_to_repair_for;
+  link.repairs_until = clock_.instant() + gossip::limits::left_to_repair_for(last_repair_cuts);
   link.drain.give_up(clock_.instant());
 }
 

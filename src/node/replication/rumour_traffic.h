@@ -154,7 +154,7 @@ class RumourTraffic {
   std::uint64_t repair_due_for(core::NodeId peer) const;
   // Whether rumours pause, to leave the link to that repair.
   bool yields_to_repair(core::NodeId peer) const;
-  void leave_to_repair(core::NodeId peer);
+  void leave_to_repair(core::NodeId peer, std::uint64_t last_repair_cuts = 0);
   void warn_of_backlog(core::NodeId peer, Link& link);
   core::Result<void> on_forwarded(core::NodeId peer, gossip::Rumours rumours);
   // `done` gets the number of records that were refused.

@@ -277,6 +277,8 @@ core::Result<void> Sessions::on_message(core::NodeId from, reconcile::Message me
     }
   }
   if (probe != nullptr) proofs_.on_probe(from, CoverageProofs::Role::responder, *probe);
+  if (std::holds_alternative<reconcile::Abort>(message))
+    proofs_.on_ended_by_peer(from, session_of(message));
   reconcile::Effects effects;
   reconcile_.set_present_cut(core::cut_of(clock_.hlc()));
   auto result = reconcile_.on_message(from, std::move(message), clock_.instant(), effects);

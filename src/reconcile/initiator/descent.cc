@@ -76,6 +76,23 @@ void Descent::begin_at(std::vector<core::Range> ranges, int level, std::uint64_t
   wait_for(std::move(pieces), round);
 }
 
+void Descent::restrict_to(const std::vector<core::Range>& ranges) {
+  for (auto* const pieces : {&to_cut_, &to_list_}) {
+    for (auto& waiting : std::exchange(*pieces, {})) {
+      auto& [begin, end] = waiting.piece.range;
+      const auto first = std::ranges::upper_bound(ranges, begin, {}, &core::Range::end);
+      const auto after = std::ranges::lower_bound(ranges, end, {}, &core::Range::begin);
+      if (first >= after) continue;
+      // A piece that is going to be divided must keep its boundaries.
+      if (waiting.piece.level == list_level) {
+        begin = std::max(begin, first->begin);
+        end = std::min(end, std::prev(after)->end);
+      }
+      pieces->push_back(std::move(waiting));
+    }
+  }
+}
+
 void Descent::wait_for(std::vector<Piece> pieces, std::uint64_t round) {
   for (auto& piece : pieces) {
     auto& waiting = piece.level == list_level ? to_list_ : to_cut_;

@@ -44,6 +44,9 @@ class Descent {
   // An alternative start: walks these ranges, which consist of pieces of `level` and are known to
   // differ.
   void begin_at(std::vector<core::Range> ranges, int level, std::uint64_t round);
+  // Call after the opening division, if only the differences in these ranges are needed. The ranges
+  // are in key order and do not overlap.
+  void restrict_to(const std::vector<core::Range>& ranges);
 
   // Returns the next question, or none. It asks for lists only if `may_list`. It names at most
   // `ranges_max` ranges, or those of one division.

@@ -1,5 +1,6 @@
 #include "reconcile/initiator/held_replacements.h"
 
+#include <set>
 #include <utility>
 
 #include "core/assert.h"
@@ -37,6 +38,18 @@ core::Cut HeldReplacements::begin_check() {
   STARLING_ASSERT(state_ == State::collecting);
   state_ = State::checking;
   return fetched_at_;
+}
+
+std::vector<core::Range> HeldReplacements::ranges_to_check() const {
+  static_assert(core::elements + 1 == core::spaces);
+  // An element may be missing because a newer record in another space has removed it.
+  std::set<core::Range> ranges;
+  ranges.insert({core::Bytes{core::keys_begin}, core::begin_of_elements({})});
+  for (const auto* const held : {&ours_, &theirs_}) {
+    for (const auto& one : held->records)
+      ranges.insert(core::range_beginning(core::begin_of_elements(one.key)));
+  }
+  return {ranges.begin(), ranges.end()};
 }
 
 HeldReplacements::Records HeldReplacements::release(Side from) {

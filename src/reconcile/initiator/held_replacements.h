@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "core/range.h"
 #include "core/stamp.h"
 #include "ports/store.h"
 
@@ -35,6 +36,8 @@ class HeldReplacements {
   State state() const { return state_; }
   // Returns the first cut at which the second walk may compare.
   core::Cut begin_check();
+  // What the second walk must compare, in key order: all but the elements of other keys.
+  std::vector<core::Range> ranges_to_check() const;
   // Returns the next batch; empty: there is none.
   Records release(Side from);
 

@@ -236,7 +236,12 @@ core::Result<void> Session::begin(const ProbeReply& reply) {
   if (!good) return good;
   method_ = reply.sketch ? Method::sketch : Method::walk;
   options_.cut = std::max(options_.cut, basis_.cut);
-  has_walked_all_ |= !reply.sketch && replacements_.state() == HeldReplacements::State::collecting;
+  if (replacements_.state() == HeldReplacements::State::collecting) {
+    has_walked_all_ |= !reply.sketch;
+  } else if (has_walked_all_ && options_.shares_link) {
+    // The first walk is the proof. On a full link, a whole second one would take as long again.
+    descent_.restrict_to(replacements_.ranges_to_check());
+  }
   terms_ = context_.local_state.terms_with(reply.is_current);
   fetches_only_ = reply.gives_only;
   gives_deletes_only_ = reply.takes_deletes_only;

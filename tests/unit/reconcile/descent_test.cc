@@ -63,6 +63,17 @@ TEST_CASE("an outline of a whole range is refused, because the walk would not en
   CHECK(descent.has_pieces());
 }
 
+TEST_CASE("a restricted descent lists from the first needed key of a piece to the last") {
+  Filled ours{0};
+  Descent descent{ours.index()};
+  descent.list_again({"ua", "uc"}, 1);
+  descent.list_again({"uc", "uk"}, 1);
+  descent.list_again({"uk", "uz"}, 1);
+  descent.restrict_to({{"u", "ua"}, {"ud", "ue"}, {"ug", "um"}});
+  CHECK(descent.take_question(ours.basis(), 1, true).value().to_list ==
+        std::vector<core::Range>{{"ud", "uk"}, {"uk", "um"}});
+}
+
 TEST_CASE("an empty answer means that the ranges are equal") {
   Asked one;
   CHECK(one.descent.on_reply({.request = 1}).has_value());

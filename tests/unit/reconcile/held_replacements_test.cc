@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
+
 #include "core/key.h"
 
 namespace starling::reconcile::held_replacements_test {
@@ -21,6 +23,16 @@ TEST_CASE("a replacement that is newer than the present cut is left to the next 
     CHECK(records.empty());
     CHECK(held.is_empty() == (present < made));
     CHECK(held.has_left_any() == (present < made));
+    const auto is_checked = [&](const core::Bytes& key) {
+      return std::ranges::any_of(held.ranges_to_check(),
+                                 [&](const core::Range& range) { return range.contains(key); });
+    };
+    const auto member_of = [](core::BytesView key) {
+      return core::encode_element(core::encode_key(key), core::Kind::member, "a");
+    };
+    CHECK(is_checked(core::encode_key("set")));
+    CHECK(is_checked(member_of("set")) == (present == made));
+    CHECK_FALSE(is_checked(member_of("set2")));
   }
 }
 
