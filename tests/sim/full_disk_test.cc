@@ -80,8 +80,10 @@ struct SmallDisks {
   void enlarge_disks() {
     fleet.run_for(2min);
     REQUIRE(fleet.count([](Host& host) { return host.node().disk().is_full(); }) > 0);
-    for (std::size_t host = 0; host < fleet.size(); ++host)
+    for (std::size_t host = 0; host < fleet.size(); ++host) {
+      CHECK_MESSAGE(status(host).disk_free_bytes > 15'000, "a purge needs part of the reserve");
       fleet.host(host).set_room(4 * small_disk_bytes);
+    }
   }
   void check_recovery() {
     const auto is_short = [](Host& host) { return host.node().disk().is_tight(); };
@@ -183,8 +185,8 @@ TEST_CASE("more space helps a full shop after repeated power cuts") {
   disks.write_live(0, 200);
   disks.delete_old_keys(0);
   disks.fleet.start(2);
-  for (std::size_t cut = 1; cut <= 12; ++cut) {
-    disks.fleet.run_for(cut * 3s);
+  for (std::size_t cut = 1; cut <= 30; ++cut) {
+    disks.fleet.run_for(cut * 1s);
     disks.fleet.lose_power(cut % 2);
     disks.fleet.start(cut % 2);
   }

@@ -34,9 +34,16 @@ bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
 // A full disk takes deletes, because they make room. Those of keys that it lacks only use up the
 // room that their purge needs.
 bool is_burden(const Storage& storage, core::BytesView key, const ports::ReadResult& stored) {
-  return !admission_of(storage.disk).peer_writes && stored.presence == ports::Presence::absent &&
-         storage.records.tombstones() >= limits::many_tombstones &&
+  return stored.presence == ports::Presence::absent &&
+         storage.records.tombstones() >= limits::many_tombstones && !storage.has_room_for({}, 0) &&
          !storage.records.metadata_filter().may_have(key);
+}
+
+// Tombstones take several times the bytes that are counted for them, so a repair could use up the
+// room for their purge between two measurements. A refusal would cost another repair.
+bool awaits_measurement(const Storage& storage) {
+  return storage.records.tombstones() >= limits::many_tombstones &&
+         admission_of(storage.disk).peer_writes && storage.is_disk_used_up();
 }
 
 // The record amends the very version that is stored here.
@@ -169,7 +176,9 @@ void Merger::merge(std::vector<ports::KeyedRecord> records,
     std::ranges::stable_partition(records, is_ordinary);
   }
   work.later = std::move(records);
-  if (work.later.size() <= limits::merge_slice_records) return merge_slice(std::move(work));
+  const bool must_wait = terms && awaits_measurement(storage_);
+  if (!must_wait && work.later.size() <= limits::merge_slice_records)
+    return merge_slice(std::move(work));
   sliced_.push_back(std::move(work));
 }
 
@@ -678,14 +687,15 @@ void Merger::finish(Work work) {
 }
 
 void Merger::on_time() {
-  if (sliced_.empty()) return;
+  if (!next_deadline()) return;
   auto work = std::move(sliced_.front());
   sliced_.pop_front();
   merge_slice(std::move(work));
 }
 
 std::optional<core::Instant> Merger::next_deadline() const {
-  return sliced_.empty() ? std::nullopt : std::optional{clock_.next_turn()};
+  if (sliced_.empty() || awaits_measurement(storage_)) return std::nullopt;
+  return clock_.next_turn();
 }
 
 }

@@ -116,7 +116,7 @@ class Merger {
   LocalWriter& writer_;
   Transaction& transaction_;
   Sweeper& sweeper_;
-  std::deque<Work> sliced_;  // Large batches, each waiting for a turn of the loop.
+  std::deque<Work> sliced_;  // Batches that wait for a turn of the loop, or for the disk.
   std::uint64_t siblings_made_ = 0;
 };
 

@@ -42,6 +42,9 @@ class DiskWatch {
   bool is_almost_full() const { return is_full() || free_ < reserve_ / 4 * 5; }
   // The disk has refused changes that the store still holds.
   bool is_out_of_room() const { return is_out_of_room_; }
+  // The process has started with less than a quarter of the reserve, and has not had half of it
+  // since. Earlier processes may have borrowed that room, and their debts are not stored.
+  bool is_overdrawn() const { return is_overdrawn_; }
   // Whether the disk can take `bytes` of values from peers, counted from the last measurement.
   // Half of the reserve is left for deletes.
   bool has_room_for_peers(std::uint64_t bytes = 0) const {
@@ -61,6 +64,7 @@ class DiskWatch {
   Bounds bounds_;
   State state_ = State::roomy;
   bool is_out_of_room_ = false;
+  bool is_overdrawn_ = false;
   std::uint64_t reserve_ = 0;  // The bound of `full` at the last measurement.
   std::uint64_t free_ = 0;
   std::uint64_t total_ = 0;  // 0: never measured.

@@ -221,7 +221,7 @@ std::uint64_t Storage::bytes_to_purge() const {
 
 bool Storage::borrow_room(std::size_t bytes) {
   const auto debt = borrowed_bytes_ + bytes + limits::record_disk_bytes_least;
-  if (!disk.is_full() || disk.is_out_of_room() ||
+  if (!disk.is_full() || disk.is_out_of_room() || disk.is_overdrawn() ||
       debt > disk.free_bytes() / limits::borrowed_share || debt > bytes_to_purge())
     return false;
   borrowed_bytes_ = debt;
