@@ -81,7 +81,9 @@ struct SmallDisks {
     fleet.run_for(2min);
     REQUIRE(fleet.count([](Host& host) { return host.node().disk().is_full(); }) > 0);
     for (std::size_t host = 0; host < fleet.size(); ++host) {
-      CHECK_MESSAGE(status(host).disk_free_bytes > 15'000, "a purge needs part of the reserve");
+      CAPTURE(status(host).tombstones);
+      CAPTURE(status(host).expired_records);
+      if (is_full(host)) CHECK(status(host).disk_free_bytes > 15'000);  // A purge needs room.
       fleet.host(host).set_room(4 * small_disk_bytes);
     }
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <iterator>
 #include <string>
 #include <utility>
@@ -31,19 +32,25 @@ bool has_room_to_wait(const DiskWatch& disk, std::uint64_t waiting,
   return admission_of(disk).stream_backlog || waiting * bytes <= disk.free_bytes() / share;
 }
 
-// A full disk takes deletes, because they make room. Those of keys that it lacks only use up the
-// room that their purge needs.
-bool is_burden(const Storage& storage, core::BytesView key, const ports::ReadResult& stored) {
-  return stored.presence == ports::Presence::absent &&
-         storage.records.tombstones() >= limits::many_tombstones && !storage.has_room_for({}, 0) &&
-         !storage.records.metadata_filter().may_have(key);
+bool has_many_dead(const RecordTable& records) {
+  return std::ranges::fold_left(records.dead().expired(), records.tombstones(), std::plus{}) >=
+         limits::many_tombstones;
 }
 
-// Tombstones take several times the bytes that are counted for them, so a repair could use up the
-// room for their purge between two measurements. A refusal would cost another repair.
+// A full disk takes deletes, because they make room. Records of keys that it lacks only use up the
+// room that a purge needs. The open batch counts twice, because the purge index repeats its keys.
+bool is_burden(const Storage& storage, core::BytesView key, const ports::ReadResult& stored) {
+  const auto& records = storage.records;
+  return stored.presence == ports::Presence::absent &&
+         !storage.has_room_for({}, records.batch_bytes()) && has_many_dead(records) &&
+         !records.metadata_filter().may_have(key);
+}
+
+// Small records take several times the bytes that are counted for them, so a repair could use up
+// the room for a purge between two measurements. A refusal would cost another repair.
 bool awaits_measurement(const Storage& storage) {
-  return storage.records.tombstones() >= limits::many_tombstones &&
-         admission_of(storage.disk).peer_writes && storage.is_disk_used_up();
+  return storage.is_disk_used_up() && admission_of(storage.disk).peer_writes &&
+         has_many_dead(storage.records);
 }
 
 // The record amends the very version that is stored here.
