@@ -210,8 +210,12 @@ def enlarge_for_purge(cluster, disk):
 def empty_and_join(cluster, disk):
     a, b = cluster.nodes
     values = block_purge(cluster)
-    wait_until(lambda: {entry["winner"] for entry in b.diff(a.name)[1].values()} == {"b"}, 120,
-               "edge-a wins in every key that differs", interval=1)
+
+    def has_nothing_newer():
+        return {entry["winner"] for entry in b.diff(a.name)[1].values()} == {"b"}  # The second side is edge-a.
+    wait_until(has_nothing_newer, 120, "edge-a wins in every key that differs", interval=1)
+    b.cli("freeze", check=True)
+    equal(has_nothing_newer(), True, "the same on the frozen node")
     b.stop()
     wait_until(lambda: a.cli("forget", b.name, "--yes").returncode == 0, 60, "edge-b is forgotten", interval=1)
     subprocess.run(["find", disk.folder, "-mindepth", "1", "-delete"], check=True)
