@@ -202,6 +202,8 @@ def check_recovery(cluster, values):
 
 def enlarge_for_purge(cluster, disk):
     values = block_purge(cluster)
+    refused = cluster["b"].cli("leave", "--yes", "--timeout", "5s")
+    contains(refused.stdout + refused.stderr, "this node's disk is full")
     disk.resize(DISK_MIB + 32)
     wait_until(lambda: cluster["b"].metrics()["starling_dead_bytes"] < 16 << 20, 240, "the purge", interval=1)
     check_recovery(cluster, values)

@@ -193,6 +193,13 @@ std::string Handover::obstacle() const {
   if (!storage_.is_loaded()) return "this node is still reading its store";
   auto peers = candidates();
   std::ranges::sort(peers);
+  const auto is_ready = [this](core::NodeId peer) {
+    const auto reply = asked_of(peer).reply;
+    return reply && reply->availability == Availability::ready;
+  };
+  // A comparison proves nothing while either side refuses records.
+  if (storage_.disk.is_full() && std::ranges::any_of(peers, is_ready))
+    return "this node's disk is full, and it still differs from its peers";
   std::string text;
   for (const auto peer : peers)
     text += (text.empty() ? "" : "; ") + name_of(peer) + clause_of(asked_of(peer).reply);
