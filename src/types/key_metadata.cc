@@ -314,18 +314,22 @@ void KeyMetadata::end_generations(std::uint64_t now_ms, core::Hlc horizon) {
 }
 
 // Expired fields would count as a second type. Or an upper bound would decide the TTL of the key,
-// and other nodes may have another one.
+// or the generation of the next write, and other nodes may have another bound.
 bool KeyMetadata::is_in_doubt(std::uint64_t now_ms) const {
   if (counts.first_expiry_ms == 0 || sweep.is_counting()) return false;
   if (counts.first_expiry_ms <= now_ms && has_two_types()) return true;
   const auto is_loose = [&](const LiveGeneration& one) {
     return one.lasting == 0 && one.is_last_field_gone && one.is_read(now_ms);
   };
+  const auto is_read = [&](const auto& one) { return one.is_read(now_ms); };
   const auto differs = [&](const auto& one) {
-    return one.end_ms() != counts.generations[0].end_ms();
+    const auto& first = counts.generations[0];
+    return one.end_ms() != first.end_ms() ||
+           one.generation.deadline_ms != first.generation.deadline_ms;
   };
-  return std::ranges::any_of(counts.generations, is_loose) &&
-         std::ranges::any_of(counts.generations, differs);
+  const auto loose = std::ranges::count_if(counts.generations, is_loose);
+  if (loose > 1 && loose == std::ranges::count_if(counts.generations, is_read)) return true;
+  return loose > 0 && std::ranges::any_of(counts.generations, differs);
 }
 
 void KeyMetadata::note_hidden(std::uint64_t end_ms, std::uint64_t now_ms) {

@@ -110,12 +110,15 @@ std::optional<types::Candidate> Collection::longest_generation(types::Type type)
     const auto deadline_ms = limit ? limit->expiry_for(base_->stamp.hlc.ms(), 0) : 0;
     longest = {{base_->stamp, deadline_ms}, base_->expiry_ms};
   }
+  // A concurrent EXPIRE skips an empty generation, so avoid one that may be empty.
+  auto occupied = longest;
   for (const auto& one : entry_.counts.generations) {
-    if (one.is_read(now_ms_) && (is_number || !one.generation.id.origin)) {
-      types::prefer(longest, {one.generation, one.end_ms()});
-    }
+    if (!one.is_read(now_ms_) || (!is_number && one.generation.id.origin)) continue;
+    const types::Candidate candidate{one.generation, one.end_ms()};
+    types::prefer(longest, candidate);
+    if (one.lasting > 0 || !one.is_last_field_gone) types::prefer(occupied, candidate);
   }
-  return longest;
+  return occupied && occupied->end_ms == longest->end_ms ? occupied : longest;
 }
 
 core::Generation Collection::generation_to_write(types::Type type) {

@@ -700,6 +700,30 @@ TEST_CASE("a field with a TTL of its own leaves the count when that ends") {
   CHECK(hosts.a.store.records.size() == 2);  // The field, and key metadata.
 }
 
+TEST_CASE("a write does not escape a TTL by joining a generation that has lost its fields") {
+  Hosts hosts;
+  const auto hsetex = [](FakeHost& host, const std::string& name, std::uint64_t ttl_ms) {
+    hset(host, name, "1");
+    change(host, [&](auto& records) {
+      records.collection(k).amend_field(name, records.now_ms() + ttl_ms);
+    });
+  };
+  hosts.partition();
+  hsetex(hosts.a, "f", 900'000);
+  hosts.pass(2s);
+  hsetex(hosts.b, "f", 800'000);
+  hsetex(hosts.b, "g", 900'000);
+  hosts.rejoin();
+  hosts.partition();
+  SUBCASE("the other generation is known to have fields") {}
+  SUBCASE("either may be empty") { hdel(hosts.a, "g"); }
+  expire(hosts.b, 40s);
+  hset(hosts.a, "new", "2");
+  hosts.rejoin();
+  hosts.pass(25s);
+  CHECK(hosts.read_both() == "none");
+}
+
 TEST_CASE("ranks and offsets in a sorted set of many runs") {
   auto options = FakeHost::options_of(1);
   SUBCASE("without a cache") { options.recent_records_bytes = 0; }
