@@ -40,6 +40,19 @@ TEST_CASE("pairs: no write is confirmed without two durable holders") {
   CHECK(confirmed > 500);
 }
 
+// A thief acknowledges for host 1, which then returns with an old date and writes an element.
+TEST_CASE("pairs: a host does not confirm a rumour that it has dropped as a late copy") {
+  const auto plan = make_plan({.seed = 83913449,
+                               .hosts = 4,
+                               .has_history = true,
+                               .has_pairs = true,
+                               .profile = Profile::accident,
+                               .window = Window::ample});
+  const auto outcome = World{plan, false}.run();
+  INFO(outcome.text(), plan.command());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("streams and the filter of stored keys lose no write, confirmed by a pair or not") {
   for (std::uint64_t seed = 1; seed <= 12; ++seed) {
     const auto outcome =

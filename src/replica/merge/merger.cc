@@ -269,9 +269,9 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
   sweeper_.writer_waits().on_record(incoming.record.head.stamp.origin);
   const auto& stored = records.pinned(incoming.key);
   if (!work.terms && has_had(incoming, stored)) {
-    // A node that was only declared complete may never have held it, and must not count as a
-    // holder.
-    if (incoming.record.head.made().hlc > storage_.stability.acknowledged()) ++work.merged.refused;
+    // This node must not count as a holder. It may only have been declared complete, or have
+    // compared itself with a copy of the writer.
+    ++work.merged.refused;
     return;
   }
   if (!may_take(work, incoming, stored)) {
