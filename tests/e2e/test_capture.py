@@ -1,39 +1,17 @@
 """All traffic between the members of a cluster is captured while clients write and the network is partitioned, and nodes are killed
 and join. No key, value or name is in it. The same capture shows them when they are sent in clear, so the test can see."""
-import collections
 import pathlib
 import socket
 import sys
 import tempfile
-import threading
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
-from capture import peer_frames  # noqa: E402
+from capture import Capture  # noqa: E402
 from checks import Checks, equal  # noqa: E402
 from cluster import PEER_PORT, Cluster, wait_until  # noqa: E402
 
 MARKS = (b"tell-no-key", b"tell-no-value", b"edge-a", b"edge-b", b"edge-c")
 checks = Checks()
-
-
-class Capture:
-    """Counts the packets from and to peer ports, and those that contain a mark."""
-
-    def __enter__(self):
-        self.packets, self.found = 0, collections.Counter()
-        self.is_over = False
-        self.thread = threading.Thread(target=self.run)
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.is_over = True
-        self.thread.join()
-
-    def run(self):
-        for frame in peer_frames(lambda: self.is_over):
-            self.packets += 1
-            self.found.update(mark for mark in MARKS if mark in frame)
 
 
 def write(node, first, count=300):
@@ -59,14 +37,14 @@ def trouble(cluster):
 
 
 def main(folder):
-    with checks.case("what is sent to a peer port in clear is seen"), Capture() as capture, \
+    with checks.case("what is sent to a peer port in clear is seen"), Capture(*MARKS) as capture, \
             socket.create_server(("127.0.0.99", PEER_PORT)) as server, \
             socket.create_connection(server.getsockname()) as connection:
         # More than once, because the capture may only be beginning.
         wait_until(lambda: connection.sendall(b" ".join(MARKS)) or set(capture.found) == set(MARKS), 10,
                    lambda: f"all marks; found {capture.found}")
     with checks.case("what members send shows no key, value or name"):
-        with Capture() as capture, Cluster(folder / "c", 3) as cluster:
+        with Capture(*MARKS) as capture, Cluster(folder / "c", 3) as cluster:
             trouble(cluster)
             groups = {member["key_exchange"] for node in cluster.nodes for member in node.members().values()}
         print(f"      {capture.packets} packets captured")

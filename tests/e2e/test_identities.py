@@ -3,7 +3,6 @@ travels in clear."""
 import contextlib
 import pathlib
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -11,13 +10,13 @@ import threading
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools/harness"))
+from capture import Capture  # noqa: E402
 from checks import Checks, contains, equal  # noqa: E402
-from cluster import PEER_PORT, Cluster, copy_unnoticed, iptables, wait_until  # noqa: E402
+from cluster import Cluster, copy_unnoticed, iptables, wait_until  # noqa: E402
 from resp import ReplyError  # noqa: E402
 from timing import timed  # noqa: E402
 
 checks = Checks()
-ETH_P_ALL = 3
 
 
 def invitation(node, *words):
@@ -28,34 +27,6 @@ def refused_join(node, line, *parts):
     done = node.cli("join", line)
     equal(done.returncode, 2, done.stdout)
     contains(done.stderr, *parts)
-
-
-class Capture:
-    """Everything that passes the loopback interface."""
-
-    def __enter__(self):
-        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
-        self.socket.bind(("lo", 0))
-        self.socket.settimeout(0.2)
-        self.bytes, self.is_over = bytearray(), False
-        self.thread = threading.Thread(target=self._listen)
-        self.thread.start()
-        return self
-
-    def _listen(self):
-        port = PEER_PORT.to_bytes(2, "big")
-        while not self.is_over:
-            try:
-                packet = self.socket.recv(65536)
-            except TimeoutError:
-                continue
-            if port in (packet[34:36], packet[36:38]):  # Behind the headers of Ethernet and IPv4.
-                self.bytes += packet
-
-    def __exit__(self, *_):
-        self.is_over = True
-        self.thread.join()
-        self.socket.close()
 
 
 def joins(a, b, c):
@@ -93,14 +64,16 @@ def joins(a, b, c):
 
 
 def nothing_in_clear(a, b):
-    with checks.case("no key, value or name of a node passes the network in clear"), Capture() as capture:
-        for number in range(200):
-            a.redis("SET", f"clandestine:{number}", "confidential" * 20)
-        wait_until(lambda: b.redis("GET", "clandestine:199"), 10, "the last key")
-        time.sleep(2)  # Heartbeats and probes, too.
-    assert len(capture.bytes) > 200 * 240, "the capture has seen the link"
-    for word in (b"clandestine", b"confidential", b"edge-a", b"edge-b"):
-        assert word not in capture.bytes, f"{word} in clear"
+    with checks.case("no key, value or name of a node passes the network in clear"):
+        with Capture(b"clandestine", b"confidential", b"edge-a", b"edge-b") as capture:
+            def write_one():
+                key = f"clandestine:{time.monotonic_ns()}"
+                a.redis("SET", key, "confidential")
+                wait_until(lambda: b.redis("GET", key), 10, "the key on the other node")
+
+            wait_until(lambda: write_one() or capture.packets > 100, 60, "100 captured packets")
+            time.sleep(2)  # Heartbeats and probes, too.
+        equal(dict(capture.found), {}, "words in clear")
 
 
 def strangers(a):
