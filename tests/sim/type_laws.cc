@@ -72,14 +72,18 @@ class TypeBook::Ttls {
     std::uint64_t ms;
   };
   struct Options {
-    bool may_hide;   // Hosts may have held more than they read.
-    bool may_stray;  // See Entry::is_stray.
+    bool may_hide;          // Hosts may have held more than they read.
+    bool may_reach_unread;  // The same, but only for TTL commands: no write escapes a TTL that way.
+    bool may_stray;         // See Entry::is_stray.
     std::function<bool(const Entry&)> is_certain;
   };
 
   // `scope`: a field, or the key itself.
   Ttls(const Key& key, Item scope, const Options& options)
-      : key_{key}, scope_{std::move(scope)}, may_hide_{options.may_hide} {
+      : key_{key},
+        scope_{std::move(scope)},
+        may_hide_{options.may_hide},
+        may_reach_unread_{options.may_reach_unread} {
     for (const auto& entry : key.entries) {
       if (!entry.has_run || entry.amount == 0 || (!is_of_key() && entry.item != scope_)) continue;
       writes_.push_back(&entry);
@@ -163,7 +167,8 @@ class TypeBook::Ttls {
   }
   Writes kin_of(const Entry& origin) const { return kin_[index_of(origin)] | origin.amount; }
   Writes read_by(const Entry& command) const {
-    return command.maybe_visible | (may_hide_ ? command.heard_of : 0);
+    const bool may_hold_more = may_hide_ || (may_reach_unread_ && command.act == Act::expire);
+    return command.maybe_visible | (may_hold_more ? command.heard_of : 0);
   }
 
   Writes origins_of(Writes writes) {
@@ -249,6 +254,7 @@ class TypeBook::Ttls {
   const Key& key_;
   const Item scope_;
   const bool may_hide_;
+  const bool may_reach_unread_;
   std::vector<const Entry*> writes_;
   std::vector<const Entry*> uncertain_;  // TTL commands that may have been lost or set aside.
   Writes all_ = 0;
@@ -273,7 +279,7 @@ class TypeBook::Judge {
       return is_whole(one) &&
              !((one.is_outside || one.is_set_aside) && grants(Exemption::ttl_from_outside));
     };
-    const Ttls::Options options{may_hold_more() || grants(Exemption::ttl_of_whole_key),
+    const Ttls::Options options{may_hold_more(), grants(Exemption::ttl_of_whole_key),
                                 grants(Exemption::write_before_catching_up), is_certain_ttl};
     for (const auto& entry : key.entries) {
       for (const auto& scope : scopes_of(entry)) {
