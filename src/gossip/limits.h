@@ -49,7 +49,8 @@ inline constexpr std::uint64_t round_rumour_cuts = 3;
 // A link that is left to repairs tries rumours again after this time. It must outlast the next
 // repair, which rumours would slow down even more.
 constexpr std::chrono::seconds left_to_repair_for(std::uint64_t last_repair_cuts) {
-  return std::chrono::seconds{4 * std::clamp<std::uint64_t>(last_repair_cuts, 15, 75)};
+  constexpr std::uint64_t safety_factor = 4;
+  return std::clamp(std::chrono::seconds{safety_factor * last_repair_cuts}, 60s, 300s);
 }
 // That time starts again after a longer repair than this: the link is full even without rumours.
 inline constexpr std::uint64_t slow_repair_cuts = 15;
