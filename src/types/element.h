@@ -72,6 +72,8 @@ struct JoinedShares {
   core::Record record;
   bool has_new_increments = false;  // `theirs` has increments that `ours` lacks.
   bool has_diverged = false;        // See have_diverged().
+  // The increments of `ours` that `theirs` withdraws after a type conflict, as a share.
+  std::optional<core::Record> withdrawn{};
 };
 // Merges two versions of a share that have the same stamp.
 JoinedShares join_shares(const core::ElementKey& key, const core::Record& ours,

@@ -187,6 +187,13 @@ Type KeyMetadata::winning_type(bool has_fields) const {
   return found;
 }
 
+std::optional<core::Stamp> KeyMetadata::winner_to_journal(Type type, const core::Stamp& withdrawal,
+                                                          std::uint64_t now_ms) const {
+  const auto shown = type_at(now_ms);
+  if (shown <= type) return withdrawal;
+  return sweep.journaled_for > type ? std::nullopt : std::optional{of(shown).newest};
+}
+
 bool KeyMetadata::needs_sweep() const {
   return sweep.needs_recount() || sweep.blocks_calls() || sweep.is_removing() ||
          indexes.has_obsolete || sweep.may_release ||
@@ -319,7 +326,7 @@ bool KeyMetadata::is_in_doubt(std::uint64_t now_ms) const {
   if (counts.first_expiry_ms == 0 || sweep.is_counting()) return false;
   if (counts.first_expiry_ms <= now_ms && has_two_types()) return true;
   const auto is_loose = [&](const LiveGeneration& one) {
-    return one.lasting == 0 && one.is_last_field_gone && one.is_read(now_ms);
+    return one.may_be_empty() && one.is_read(now_ms);
   };
   const auto is_read = [&](const auto& one) { return one.is_read(now_ms); };
   const auto differs = [&](const auto& one) {

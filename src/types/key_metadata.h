@@ -25,6 +25,8 @@ struct LiveGeneration {
   bool is_last_field_gone = false;  // or only an upper bound for it.
   Decimal gain{};                   // Of its shares of a counter.
 
+  // All its remaining fields may have expired; only a recount can tell.
+  bool may_be_empty() const { return lasting == 0 && is_last_field_gone; }
   std::uint64_t end_ms() const { return earlier_end(ttl.ms, generation.deadline_ms); }
   bool has_ended(std::uint64_t now_ms, core::Hlc horizon) const {
     return is_over(end_ms(), now_ms) || ttl.is_final(horizon);
@@ -154,6 +156,10 @@ struct KeyMetadata {
   bool may_hide_writes() const { return has_two_types() || (may_have_siblings && elements() > 0); }
   // The type that hides all others. `has_fields`: not all fields have expired.
   Type winning_type(bool has_fields = true) const;
+  // What the journal names as the winner over a write of this type that a peer has withdrawn: the
+  // type that hides it, or else the withdrawal. None if it is hidden and already journaled.
+  std::optional<core::Stamp> winner_to_journal(Type type, const core::Stamp& withdrawal,
+                                               std::uint64_t now_ms) const;
   // The key counts for DBSIZE, and its base record does not.
   bool is_key() const { return !has_live_string && !is_empty(); }
   // When the first counted generation ends, or the last field with a TTL; 0: never.

@@ -4,6 +4,7 @@
 //             if there is a tail: the number of older runs, their total and gain with the base,
 //             and the amount taken from the newest run
 //             `heard` and `sent`, if either is set
+//             `withdrawn`, unless it is zero
 //   tail      `added` without its newest run; the number of runs in `taken`, then `taken`
 //
 // Numbers are varints, and each clock reading is relative to the one before it. An entry of `taken`
@@ -154,7 +155,13 @@ class ShareReader {
 };
 
 struct ShareSummary {
-  enum Flag : unsigned { with_gain = 1, with_heard = 2, with_tail = 4, all_flags = 7 };
+  enum Flag : unsigned {
+    with_gain = 1,
+    with_heard = 2,
+    with_tail = 4,
+    with_withdrawn = 8,
+    all_flags = 15
+  };
 
   bool has_gain = false;
   Run newest{};
@@ -164,6 +171,7 @@ struct ShareSummary {
   Amount taken_of_newest{};
   Total heard{};
   Total sent{};
+  core::Hlc withdrawn{};
   core::BytesView tail{};  // Empty if there is only the newest run, and nothing is taken.
 
   static ShareSummary of(const Share& share, core::BytesView tail);
@@ -175,7 +183,7 @@ struct ShareSummary {
 };
 
 ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
-  const auto& [added, taken, heard, sent] = share;
+  const auto& [added, taken, heard, sent, withdrawn] = share;
   const auto& newest = added.runs.back();
   const Tally older{added.base, {added.runs.begin(), added.runs.end() - 1}};
   const bool is_newest_taken = !taken.runs.empty() && taken.runs.back().id == newest.id;
@@ -187,6 +195,7 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
           .taken_of_newest = is_newest_taken ? taken.runs.back().total.sum : Amount{},
           .heard = heard,
           .sent = sent,
+          .withdrawn = withdrawn,
           .tail = tail};
 }
 
@@ -195,15 +204,17 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
   const auto flags = in.number(all_flags);
   const bool has_tail = (flags & with_tail) != 0;
   const bool has_heard = (flags & with_heard) != 0;
-  const ShareSummary summary{.has_gain = (flags & with_gain) != 0,
-                             .newest = in.run(),
-                             .older_runs = has_tail ? in.number(Tally::runs_max - 1) : 0,
-                             .older = has_tail ? in.total() : Total{},
-                             .older_gain = has_tail ? in.amount() : Amount{},
-                             .taken_of_newest = has_tail ? in.amount() : Amount{},
-                             .heard = has_heard ? in.total() : Total{},
-                             .sent = has_heard ? in.total() : Total{},
-                             .tail = in.rest()};
+  const ShareSummary summary{
+      .has_gain = (flags & with_gain) != 0,
+      .newest = in.run(),
+      .older_runs = has_tail ? in.number(Tally::runs_max - 1) : 0,
+      .older = has_tail ? in.total() : Total{},
+      .older_gain = has_tail ? in.amount() : Amount{},
+      .taken_of_newest = has_tail ? in.amount() : Amount{},
+      .heard = has_heard ? in.total() : Total{},
+      .sent = has_heard ? in.total() : Total{},
+      .withdrawn = (flags & with_withdrawn) != 0 ? in.reading() : core::Hlc{},
+      .tail = in.rest()};
   if (!in.is_valid() || summary.tail.empty() == has_tail) return std::nullopt;
   return summary;
 }
@@ -213,7 +224,7 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
   ShareWriter out{buffer.data(), {}};
   const bool has_heard = heard.count > 0 || sent.count > 0;
   out.number((has_gain ? with_gain : 0U) | (has_heard ? with_heard : 0U) |
-             (tail.empty() ? 0U : with_tail));
+             (tail.empty() ? 0U : with_tail) | (withdrawn != core::Hlc{} ? with_withdrawn : 0U));
   out.run(newest);
   if (!tail.empty()) {
     out.number(older_runs);
@@ -225,6 +236,7 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
     out.total(heard);
     out.total(sent);
   }
+  if (withdrawn != core::Hlc{}) out.reading(withdrawn);
   return core::concatenate(core::BytesView{buffer.data(), out.end()}, tail);
 }
 
@@ -243,7 +255,7 @@ void ShareSummary::note_heard(IsHeard is_heard) {
 }
 
 [[gnu::flatten]] core::Bytes encode_tail(const Share& share) {
-  const auto& [added, taken, heard, sent] = share;
+  const auto& [added, taken, heard, sent, withdrawn] = share;
   const auto older = std::span{added.runs}.first(added.runs.size() - 1);
   if (older.empty() && added.base == Run{} && taken == Tally{}) return {};
   core::Bytes tail((older.size() + taken.runs.size() + 3) * run_bytes_max, '\0');
@@ -307,7 +319,7 @@ core::Bytes Share::encode() const {
 std::optional<Share> Share::decode(core::BytesView payload) {
   const auto summary = ShareSummary::decode(payload);
   if (!summary) return std::nullopt;
-  Share share{.heard = summary->heard, .sent = summary->sent};
+  Share share{.heard = summary->heard, .sent = summary->sent, .withdrawn = summary->withdrawn};
   if (!decode_tail(*summary, share.added, share.taken)) return std::nullopt;
   share.added.runs.push_back(summary->newest);
   const bool is_consistent = has_ascending_runs(share.added) && has_ascending_runs(share.taken) &&
@@ -319,7 +331,8 @@ std::optional<Share> Share::decode(core::BytesView payload) {
 Share join(const Share& a, const Share& b) {
   const auto heard = std::max(a.heard, b.heard);
   const auto sent = std::max(a.sent, b.sent);
-  return {join(a.added, b.added), join(a.taken, b.taken), heard, sent > heard ? sent : Total{}};
+  return {join(a.added, b.added), join(a.taken, b.taken), heard, sent > heard ? sent : Total{},
+          std::max(a.withdrawn, b.withdrawn)};
 }
 
 void describe_share(core::RecordHead& head, core::BytesView payload,
@@ -354,7 +367,7 @@ core::Bytes incremented(core::BytesView payload, const Increment& increment,
   summary->has_gain = true;
   if (continues && summary->older_runs < increment.runs_kept) return summary->encode();
 
-  Share share{.heard = summary->heard, .sent = summary->sent};
+  Share share{.heard = summary->heard, .sent = summary->sent, .withdrawn = summary->withdrawn};
   decode_tail(*summary, share.added, share.taken);  // It was checked before it was stored.
   share.added.runs.push_back(summary->newest);
   if (!continues) share.added.runs.push_back(first);

@@ -25,6 +25,8 @@ struct Share {
   // knows which increments to rescue. `sent` is the next candidate: larger, or zero.
   Total heard{};
   Total sent{};
+  // The last increment that was taken because another type hid it, rather than by a command.
+  core::Hlc withdrawn{};
 
   // A share with a single increment.
   static Share of(Amount amount, core::Hlc at) { return {{.runs = {{{at}, {1, at, amount}}}}}; }

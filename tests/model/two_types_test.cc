@@ -4,10 +4,10 @@
 //   1. Once the members have covered each other, they hold live writes of one type only.
 //   2. A write is withdrawn only for a higher type that its writer did not know to be deleted. So
 //      two values never withdraw each other, and a change of type loses nothing.
-//   3. The host that withdraws a write has it in its journal.
+//   3. The host that withdraws a write has it in its journal. Every host whose clients could still
+//      read that write journals it when the withdrawal arrives, however late that is.
 //   4. A host that waits alone keeps a hidden write only if that may be a change of type: it is
-//   newer
-//      than the winner, and the host has not covered its writer well after it.
+//      newer than the winner, and the host has not covered its writer well after it.
 
 #include <doctest/doctest.h>
 
@@ -16,6 +16,7 @@
 #include <chrono>
 #include <deque>
 #include <map>
+#include <ranges>
 #include <set>
 #include <string>
 #include <vector>
@@ -77,7 +78,7 @@ class World {
     return broken_;
   }
 
-  std::size_t withdrawals() const { return withdrawals_; }
+  std::size_t withdrawals() const { return withdrawals_.size(); }
 
  private:
   struct Write {
@@ -168,13 +169,30 @@ class World {
     }
   }
 
+  void take(Host& host, const std::vector<ports::KeyedRecord>& records) {
+    const auto live = live_writes(host);
+    const auto older_entries = std::ssize(host.store.conflicts);
+    require(host.take(records, true), "a record is refused");
+    for (const auto& [place, record] : records) {
+      const auto& stamp = record.head.stamp;
+      const auto stored = host.store.records.find(place);
+      if (live.empty() || !live.contains({live.rbegin()->first, stamp}) ||
+          !withdrawals_.contains(record.head) || stored == host.store.records.end() ||
+          stored->second.head != record.head || live_writes(host).contains({type_at(place), stamp}))
+        continue;
+      require(std::ranges::any_of(host.store.conflicts | std::views::drop(older_entries),
+                                  [&](const auto& one) { return one.record.head.stamp == stamp; }),
+              "a visible write is withdrawn without a new journal entry");
+    }
+  }
+
   void transfer(const Step& step) {
     auto& host = hosts_[step.host];
     auto records = hosts_[step.argument].tree();
     std::size_t at = 0;
     if (step.act == Act::hear)
       std::erase_if(records, [&](const auto&) { return (step.records >> at++ % 64 & 1) == 0; });
-    require(host.take(records, true), "a record is refused");
+    take(host, records);
     if (step.act == Act::hear) return;
     const core::Cut cut{static_cast<std::uint64_t>(now_.wall.ms) / 1000 - 1};
     auto& stability = host.replica().storage.stability;
@@ -223,7 +241,7 @@ class World {
 
   void judge_withdrawal(const Host& host, const ports::KeyedRecord& withdrawn) {
     if (core::is_ttl_record(withdrawn.key)) return;
-    ++withdrawals_;
+    withdrawals_.insert(withdrawn.record.head);
     const auto& stamp = withdrawn.record.head.stamp;
     const auto is_rival = [&](const auto& other) {
       return type_at(other.second.place) > type_at(withdrawn.key) &&
@@ -241,7 +259,7 @@ class World {
   std::map<core::Stamp, Write> writes_;
   std::array<std::map<core::NodeId, std::uint64_t>, 3> covered_ms_;
   std::set<std::size_t> incremented_;
-  std::size_t withdrawals_ = 0;
+  std::set<core::RecordHead> withdrawals_;
   std::string broken_;
 };
 
@@ -306,6 +324,22 @@ TEST_CASE("a third host withdraws the loser while both writers are offline") {
                             {hear, 0, 1, 1},
                             {cover, 0, 2},
                             {wait, 0}}) == "");
+  }
+}
+
+TEST_CASE("a value that has appeared is journaled when a host returns that has withdrawn it") {
+  using enum Act;
+  for (const auto& loser : {writes(0, Type::string), writes(0, Type::hash), writes(0, Type::zset),
+                            Step{increment, 0}}) {
+    World world{false};
+    CHECK(world.run({loser,
+                     writes(1, Type::list),
+                     {hear, 1, 0, 1},
+                     {hear, 2, 1, 0b11},
+                     {remove, 1},
+                     {cover, 0, 1},
+                     {wait, 2}}) == "");
+    CHECK(world.withdrawals() > 0);
   }
 }
 

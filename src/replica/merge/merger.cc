@@ -18,6 +18,7 @@
 #include "stability/replacement.h"
 #include "stability/rules.h"
 #include "types/generations.h"
+#include "types/key_metadata.h"
 #include "types/stub.h"
 
 namespace starling::replica {
@@ -161,6 +162,33 @@ void account_for_stored(Storage& storage, LocalWriter& writer, const core::Stamp
   // handed over, and must not void that.
   if (writer.departure() != Refusal::left && writer.departure() != Refusal::not_running)
     writer.set_handed_over_to({});
+}
+
+// Collection::journal_withdrawn() for strings and siblings, whose key may have no metadata. Call it
+// before `incoming`, which has its value, is stored at `place`.
+void journal_if_withdrawn(Storage& storage, const core::Bytes& place, const core::Record& incoming,
+                          core::Hlc now) {
+  if (!types::is_withdrawal(incoming.head) || core::is_element(place)) return;
+  auto& records = storage.records;
+  const auto& stored = records.pinned(place);
+  const auto& head = stored.record.head;
+  if (!amends(incoming.head, stored) || incoming.head <= head || !head.is_live(now.ms())) return;
+  const auto base = core::key_for_users(place);
+  const auto at = core::metadata_key(base);
+  types::KeyMetadata metadata;
+  if (records.is_pinned(at) && records.pinned(at).presence == ports::Presence::found)
+    types::KeyMetadata::decode(records.pinned(at).record.value, metadata);
+  const auto winner =
+      metadata.winner_to_journal(types::Type::string, incoming.head.made(), now.ms());
+  if (!winner) return;
+  auto lost = incoming;
+  lost.head = head;
+  records.journal({core::Bytes{base},
+                   std::move(lost),
+                   {{.stamp = *winner}, {}, true},
+                   now,
+                   incoming.value.size()});
+  ++storage.counters.conflicts;
 }
 
 void report_rollback(Storage& storage, const core::ElementKey& share) {
@@ -334,11 +362,13 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   const auto older = is_older ? std::optional{record} : std::nullopt;
   const bool is_joined = is_found && split.is_share && ours.head.stamp == record.head.stamp;
   bool shows_rollback = false;
+  std::optional<core::Record> withdrawn;
   if (is_joined) {
     auto joined = types::join_shares(split, ours, record);
     shows_rollback =
         joined.has_diverged || (joined.has_new_increments && split.owner() == storage_.options.id);
     record = std::move(joined.record);
+    withdrawn = std::move(joined.withdrawn);
   } else if (record.is_bare && amends(record.head, *stored)) {
     record.value = ours.value;
     record.is_bare = false;
@@ -348,6 +378,11 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
       split.is_ttl ||
       (is_found && !split.is_share &&
        (have_equal_payloads(split, ours, record) || (wins && collection.is_hidden(split, ours))));
+  if (wins && split.suffix.empty() && types::is_withdrawal(record.head) &&
+      amends(record.head, *stored))
+    withdrawn = ours;
+  if (withdrawn && !collection.is_hidden(split, ours))
+    collection.journal_withdrawn(key, *std::move(withdrawn), record.head);
   const auto waiting = collection.entry().stream.waiting;
   if (wins) collection.stage(key, record);
   if (!transaction.finish()) return take_again(work, std::move(incoming));
@@ -541,6 +576,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
 
 void Merger::merge_in(Work& work, const core::Bytes& key, core::Record&& record) {
   const auto made = record.head.made();
+  journal_if_withdrawn(storage_, key, record, clock_.hlc());
   const auto outcome = storage_.records.merge_in(key, std::move(record));
   if (outcome == MergeOutcome::taken) {
     account_for_stored(storage_, writer_, made);
@@ -567,6 +603,7 @@ void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
   if (record.is_bare && has_value) record.value = stored.record.value;
   record.is_bare = false;
   const auto made = record.head.made();
+  if (has_value) journal_if_withdrawn(storage_, place, record, clock_.hlc());
   if (has_value && records.merge_in(place, std::move(record)) == MergeOutcome::taken)
     account_for_stored(storage_, writer_, made);
   records.unpin(*pin);

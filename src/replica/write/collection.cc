@@ -535,17 +535,20 @@ void Collection::take_shares(const core::Range& range, core::Hlc begun_up_to) {
     }
     return keys.size() <= core::limits::call_records_max;
   });
-  for (const auto& key : keys) {
-    const auto* const stored = transaction_.hold(key, ports::Want::values);
-    if (stored == nullptr || stored->presence != ports::Presence::found) continue;
-    const auto head = stored->record.head;
-    const auto value = types::split_value(core::split_element(key), stored->record.value);
-    auto share = types::Share::decode(value.payload);
-    if (!share) continue;
-    share->take_all();
-    write_share(key, value.long_name, share->encode(), head.stamp,
-                transaction_.stamp_above(head.made().hlc));
-  }
+  for (const auto& key : keys) take_share(key, TakenBy::command);
+}
+
+void Collection::take_share(core::BytesView key, TakenBy by) {
+  const auto* const stored = transaction_.hold(key, ports::Want::values);
+  if (stored == nullptr || stored->presence != ports::Presence::found) return;
+  const auto head = stored->record.head;
+  const auto value = types::split_value(core::split_element(key), stored->record.value);
+  auto share = types::Share::decode(value.payload);
+  if (!share) return;
+  share->take_all();
+  if (by == TakenBy::withdrawal) share->withdrawn = std::max(share->withdrawn, share->added.last());
+  write_share(key, value.long_name, share->encode(), head.stamp,
+              transaction_.stamp_above(head.made().hlc));
 }
 
 // Expired increments are replaced too, because another host may have extended their TTL.

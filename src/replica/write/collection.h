@@ -155,6 +155,10 @@ class Collection {
   // Puts a record for which ended_by() has named `ender` into the journal, if that delete had not
   // seen it, or if it was written after that TTL was over.
   void journal_dead(core::BytesView key, const core::Record& dead, core::BytesView ender);
+  // A peer has withdrawn this element or share after a type conflict. The winner may have ended
+  // here, or never have arrived, so clients may still read it. Call this before stage().
+  void journal_withdrawn(core::BytesView key, core::Record lost,
+                         const core::RecordHead& withdrawal);
   // Removes the record at this place from the node, for the delete of its key.
   void remove_deleted(core::BytesView key);
   // The caller is about to store this base record, element, share or TTL record.
@@ -254,6 +258,8 @@ class Collection {
   void note_share(const core::ElementKey& key);
   void write_share(core::BytesView key, core::BytesView long_name, core::Bytes payload,
                    const core::Stamp& since, const core::Stamp& now);
+  enum class TakenBy : std::uint8_t { command, withdrawal };
+  void take_share(core::BytesView key, TakenBy by);
   void take_shares(const core::Range& range, core::Hlc begun_up_to = {~std::uint64_t{0}});
   void take_shares_of(core::BytesView element);
   void take(const history::Take& planned);
@@ -274,6 +280,7 @@ class Collection {
   void journal(core::BytesView key, core::Record loser, core::Record winner);
   void journal_if_dead(core::BytesView key);
   void journal_gains(core::BytesView element);
+  void journal_gains_if_withdrawn(core::BytesView key, const core::RecordHead& head);
 
   Storage& storage_;
   Clock& clock_;

@@ -132,6 +132,35 @@ void Collection::journal_gains(core::BytesView element) {
   });
 }
 
+void Collection::journal_withdrawn(core::BytesView key, core::Record lost,
+                                   const core::RecordHead& withdrawal) {
+  if (!lost.head.is_live(now_ms_)) return;
+  const auto type = types::type_of(core::split_element(key).kind);
+  if (const auto winner = entry_.winner_to_journal(type, withdrawal.made(), now_ms_))
+    journal(key, std::move(lost), {{.stamp = *winner}, {}, true});
+}
+
+// The increments of a string or field end with it. Its own record or its TTL record may come first.
+void Collection::journal_gains_if_withdrawn(core::BytesView key, const core::RecordHead& head) {
+  if (!entry_.has_shares || !head.is_amended() || core::is_share(key)) return;
+  const auto split = core::is_element(key) ? core::split_element(key) : core::ElementKey{};
+  const auto value = split.is_ttl ? split.first_generation() : head.stamp;
+  if (!value.origin || head.expiry_ms != types::end_if_withdrawn(value)) return;
+  const bool is_string = key == key_ || split.kind == Kind::ttl;
+  const auto element =
+      is_string ? core::encode_element(key_, Kind::number, {}) : core::Bytes{split.element};
+  const core::Range shares{core::encode_field_ttl(element, {value.hlc, {}}),
+                           core::encode_field_ttl(element, {{value.hlc.value + 1}, {}})};
+  transaction_.each(shares, Direction::forwards, 0, [&](const Row& row) {
+    const auto share = core::split_element(row.key);
+    Reading one;
+    one.add(share, row, entry_.floors(), now_ms_, is_listed());
+    if (one.gain && share.first_generation() == value)
+      journal_withdrawn(row.key, record_of(row), head);
+    return true;
+  });
+}
+
 // The record of a live row, without its amendment.
 core::Record Collection::record_of(const Row& row) {
   return {{.stamp = row.stamp,
@@ -174,6 +203,7 @@ void Collection::stage(core::BytesView key, const core::Record& record) {
       !key.starts_with(core::begin_of_elements(key_, types::kind_of(entry_.winning_type())))) {
     transaction_.sweeper_.visit(key_);
   }
+  journal_gains_if_withdrawn(key, record.head);
   if (!core::is_element(key)) return stage_base(record);
   const auto split = core::split_element(key);
   if (split.kind == Kind::ttl) {

@@ -116,7 +116,7 @@ std::optional<types::Candidate> Collection::longest_generation(types::Type type)
     if (!one.is_read(now_ms_) || (!is_number && one.generation.id.origin)) continue;
     const types::Candidate candidate{one.generation, one.end_ms()};
     types::prefer(longest, candidate);
-    if (one.lasting > 0 || !one.is_last_field_gone) types::prefer(occupied, candidate);
+    if (!one.may_be_empty()) types::prefer(occupied, candidate);
   }
   return occupied && occupied->end_ms == longest->end_ms ? occupied : longest;
 }

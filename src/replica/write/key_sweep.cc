@@ -386,7 +386,7 @@ void KeySweep::withdraw_some() {
   for (const auto& place : hidden) {
     const auto key = core::split_element(place);
     collection_.change_element(key.element, Collection::no_generation, [&](const auto& before) {
-      if (key.is_share) return collection_.take_shares({place, place + '\0'});
+      if (key.is_share) return collection_.take_share(place, Collection::TakenBy::withdrawal);
       if (!before.payload) return;  // It is not in memory, or corrupt.
       const auto end_ms = types::end_if_withdrawn(before.written);
       if (key.kind == core::Kind::field) {

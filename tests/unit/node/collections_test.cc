@@ -585,6 +585,53 @@ TEST_CASE("a host withdraws a hidden value while the other host is offline") {
   }
 }
 
+TEST_CASE("a late withdrawal journals the increments that it takes, and leaves later ones") {
+  Hosts hosts;
+  incr(hosts.b, 5);
+  hosts.pass(1ms, 1ms);
+  rows_for(hosts.a, [](auto& key, auto) { replica::List{key}.push({}, "job"); });
+  hosts.pass(100ms, 10ms);
+  REQUIRE(hosts.read_both().starts_with("list 1"));
+  hosts.partition();
+  rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.pop({}); });
+  incr(hosts.b, 100);
+  hosts.pass(125s);
+  hosts.b.store.conflicts.clear();  // As after seven days.
+  hosts.rejoin();
+  CHECK(hosts.read_both() == "string 100");
+  REQUIRE(hosts.b.store.conflicts.size() == 1);
+  const auto& lost = hosts.b.store.conflicts.front();
+  CHECK(types::share_in(core::split_element(lost.key), lost.record)->gain() ==
+        types::Amount{Decimal::from_integer(5)});
+}
+
+TEST_CASE("a late withdrawal journals a number together with its later increments") {
+  for (const bool is_field : {false, true}) {
+    Hosts hosts;
+    is_field ? void(hset(hosts.b, "f", "5")) : void(hosts.b.set("k", "5"));
+    hosts.pass(1ms, 1ms);
+    rows_for(hosts.a, [](auto& key, auto) { replica::List{key}.push({}, "job"); });
+    hosts.pass(100ms, 10ms);
+    REQUIRE(hosts.read_both().starts_with("list 1"));
+    hosts.partition();
+    rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.pop({}); });
+    rows_for(hosts.b, [&](auto& key, auto) {
+      const auto amount = Decimal::from_integer(100);
+      is_field ? void(key.add_to_field("f", amount)) : void(key.add(amount));
+    });
+    hosts.pass(125s);
+    auto& journal = hosts.b.store.conflicts;
+    journal.clear();
+    hosts.link();
+    for (int step = 0; step < 300 && read(hosts.b) != "none"; ++step) hosts.pass(100ms, 10ms);
+    hosts.pass(100ms, 10ms);
+    CHECK(read(hosts.b) == "none");
+    const auto is_share = [](const auto& entry) { return core::is_share(entry.key); };
+    CHECK(std::ranges::any_of(journal, is_share));
+    CHECK_FALSE(std::ranges::all_of(journal, is_share));
+  }
+}
+
 TEST_CASE("a host that is cut off waits before it withdraws, because the winner may be gone") {
   Hosts hosts;
   hset(hosts.a, "f", "1");
