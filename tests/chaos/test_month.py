@@ -137,6 +137,13 @@ class Nodes(Case):
         self.finds("false alarm", closed, alarm)
         self.finds(None, closed, Condition(5, "shop1", "apart"), alarm, excused=exemptions.APART)
 
+    def test_only_a_shop_that_is_apart_and_its_office_may_fail_to_catch_up(self):
+        closed, apart = Condition(0, "shop1", "away", until=5), Condition(5, "shop1", "apart")
+        for host, rule in (("shop1", None), ("office", None), ("shop2", "false alarm")):
+            warning = Notice(65, host, "log", "catch-up", "this node cannot catch up")
+            self.finds("false alarm", closed, warning)
+            self.finds(rule, closed, apart, warning, excused=exemptions.APART)
+
 
 class Traces(unittest.TestCase):
     ENTRIES = Write(0, "office", "add", "sales", 1), audit(1, {"sales": 1}), End(2, {"power cuts": 1})

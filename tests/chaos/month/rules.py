@@ -184,6 +184,8 @@ def cause_of(notice, conditions):
             return "an absent member holds back purges"
         case "log", "clock" if holds("apart", {*named, notice.host}):
             return "a clock is over a week behind"
+        case "log", "catch-up" if any(one.kind == "apart" and notice.host in (one.host, "office") for one in conditions):
+            return "hosts that are apart cannot catch up"
         case "doctor", "standing" if holds("new", {notice.host}):
             return "a new host has not met all members"
         case _ if notice.text.startswith("RocksDB is a debug build"):
