@@ -233,6 +233,29 @@ TEST_CASE("after a long backoff, a repair starts as soon as the refused records 
   CHECK(pair.b.node.status(pair.b.now).live_records[0] == 100);
 }
 
+TEST_CASE("a node catches up within seconds when its disk has room again") {
+  for (const auto full_for : {15s, 20s, 25s, 30s, 60s}) {
+    FakePair pair;
+    pair.start();
+    const auto measure = [&](std::uint64_t free_bytes) {
+      pair.b.deliver(DiskMeasured{
+          .free_bytes = free_bytes, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
+    };
+    measure(4'000'000);
+    for (int i = 0; i < 100; ++i) pair.a.set(std::to_string(i), std::string(4'000, 'v'));
+    const auto write_for = [&](core::Duration time) {
+      for (; time > 0s; time -= 1s) {
+        pair.a.set("hot", "v");
+        pair.pass(1s);
+      }
+    };
+    write_for(full_for);
+    measure(900'000'000);
+    write_for(4s);
+    CHECK(pair.b.node.status(pair.b.now).live_records[0] == 101);
+  }
+}
+
 TEST_CASE("a missed write ends a long backoff, unless writes are missed again and again") {
   RepairBackoff backoff;
   core::Instant now{};
