@@ -113,7 +113,7 @@ Status Node::status(core::Now now, Members members) {
   status.is_sketch_complete = index.has_sketch();
   status.settling_bytes = index.settling_bytes();
   status.settling_versions = index.settling_changes();
-  status.pending_calls = storage_.pending_reads().operations() + local_calls_.paused();
+  status.pending_calls = storage_.pending_reads().operations() + local_calls_.waiting();
   status.sessions_open = sessions_.open();
   status.conflicts_last_hour = conflict_watch_.last_hour();
   status.conflict_alarm = options_.conflict_alarm;

@@ -328,7 +328,7 @@ constexpr Metric rows[] = {
     gauge("record_lag_p99", Unit::duration,
           "99th percentile of the delay between a write on another member and its arrival here.",
           status<&Status::record_lag_p99>),
-    gauge("pending_calls", Unit::count, "Client requests that wait for the disk or for a cut.",
+    gauge("pending_calls", Unit::count, "Client requests that are waiting to run.",
           status<&Status::pending_calls>),
     gauge("waits", Unit::count, "Clients blocked in WAIT.", status<&Status::waits>),
     gauge("sessions_open", Unit::count, "Open sessions with peers, in both directions.",

@@ -102,6 +102,19 @@ TEST_CASE("pairs: a clone at another site may confirm what only its original hol
   CHECK(outcome.violations.empty());
 }
 
+// The last command still waits when the hosts are first equal. The audit must not begin before it.
+TEST_CASE("pairs: a call counts as pending whatever it waits for") {
+  const auto plan = make_plan({.seed = 84003219,
+                               .hosts = 4,
+                               .has_history = true,
+                               .has_pairs = true,
+                               .profile = Profile::ordinary,
+                               .window = Window::ample});
+  const auto outcome = World{plan, false}.run();
+  INFO(outcome.text(), plan.command());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("pairs: every host finds a partner at another site") {
   FleetOptions options;
   SUBCASE("all but one host share a site") { options = {.hosts = 20, .hosts_per_site = 19}; }

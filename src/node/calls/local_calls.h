@@ -50,7 +50,8 @@ class LocalCalls {
   // turn has read are in memory until its answers leave.
   void on_time();
   std::optional<core::Instant> next_deadline() const;
-  std::size_t paused() const { return calls_.count(WaitReason::store_backlog); }
+  // The calls that have yet to run, except those that replica::PendingReads counts.
+  std::size_t waiting() const { return calls_.size() - calls_.count(WaitReason::records); }
   bool has_split_call() const { return !split_call_.is_idle(); }
   // Number of the turn that ended last, as in Ran::turn.
   std::uint64_t last_turn() const { return turn_ - 1; }
@@ -126,6 +127,7 @@ class LocalCalls {
   std::optional<Refusal> refusal_now(const LocalCall& call);
   // The disk is full, and only `pop_grace_` lets this call add data.
   bool needs_grace(const LocalCall& call) const;
+  std::size_t paused() const { return calls_.count(WaitReason::store_backlog); }
   bool must_pause(const LocalCall& call) const;
   void refuse(WaitingCall& call, Refusal why);
 

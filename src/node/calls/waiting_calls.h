@@ -69,6 +69,7 @@ class WaitingCalls {
   WaitingCall* find(CallId id);
   // The oldest call that waits for this reason and has arrived after `after`; null: there is none.
   WaitingCall* next(WaitReason reason, CallId after = CallId::none);
+  std::size_t size() const { return calls_.size(); }
   std::size_t count(WaitReason reason) const { return queue_of(reason).ids.size(); }
   // The earliest `throttled_until` in the queue of WaitReason::second_host.
   std::optional<core::Instant> next_timeout() const;
