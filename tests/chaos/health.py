@@ -9,7 +9,9 @@ import collections
 import exemptions
 from history import NEVER
 
-CONVERGED_WITHIN = 5.0  # Seconds after a heal, without the time to transfer records.
+# Seconds after a heal, without the time to transfer records. The manual promises 10. If the delayed rumours leave a difference, the
+# timers add up to about 7: rumours 1, gossip::limits::catch_up_quiet 2, next heartbeat 1, repair 1, and 2 until a later cut has settled.
+CONVERGED_WITHIN = 7.0
 REPAIR_RATE = 2000  # Records per second: a low estimate, so that the time limit is never too short.
 MEMORY_MAX = 256 * 1024 * 1024  # For a node with less than a million small records.
 CHECKED_WITHIN = 120  # Seconds for `starling check --all` under writes. network.md: "`check` can need `--within 2m`".
