@@ -55,16 +55,21 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
   if (is_entry(changes)) return;
   nodes_[node].marks.push_back({batch, nodes_[node].horizon, nodes_[node].completeness});
   // A horizon that arrives with a roster belongs to the members of that roster.
+  Joiners joiners;
   for (const auto& [meta, bytes] : changes.meta) {
     if (meta != ports::Meta::roster) continue;
     const auto roster = membership::Roster::decode(bytes);
-    if (roster) nodes_[node].roster = roster->ids();
+    if (!roster) continue;
+    const auto former = std::exchange(nodes_[node].roster, roster->ids());
+    for (const auto& interval : roster->membership_history().intervals()) {
+      if (!std::ranges::contains(former, interval.id)) joiners[interval.id] = interval.since;
+    }
   }
   for (const auto& [meta, bytes] : changes.meta) {
     if (meta == ports::Meta::completeness) {
       nodes_[node].completeness = {node::decode_meta_number(bytes)};
     } else if (meta == ports::Meta::horizon) {
-      set_horizon(node, {node::decode_meta_number(bytes)});
+      set_horizon(node, {node::decode_meta_number(bytes)}, joiners);
     }
   }
 }
@@ -209,7 +214,7 @@ void Holdings::change(core::NodeId id, std::uint64_t batch, const testing::Write
   node.unsynced.push_back({batch, change.key, version});
 }
 
-void Holdings::set_horizon(core::NodeId id, core::Hlc horizon) {
+void Holdings::set_horizon(core::NodeId id, core::Hlc horizon, const Joiners& joiners) {
   auto& node = nodes_[id];
   if (horizon < node.horizon) {
     add("horizons rise", id, std::format("{} after {}", horizon.ms(), node.horizon.ms()));
@@ -218,7 +223,7 @@ void Holdings::set_horizon(core::NodeId id, core::Hlc horizon) {
   for (const auto member : node.roster) {
     for (const auto* holder : holders_of(member)) former = std::max(former, holder->horizon);
   }
-  if (horizon > former) check_horizon(id, horizon, former);
+  if (horizon > former) check_horizon(id, horizon, former, joiners);
   nodes_[id].horizon = horizon;
 }
 
@@ -233,8 +238,12 @@ std::vector<const Holdings::Node*> Holdings::holders_of(core::NodeId id) const {
 // Every member of the roster must durably hold all records at or below the horizon that any of them
 // holds. Records below the former horizon are not checked again. If several hosts run under one id,
 // any of them may have acknowledged for that member.
-void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc former) {
-  const auto roster = nodes_[id].roster;
+void Holdings::check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc former,
+                             const Joiners& joiners) {
+  auto roster = nodes_[id].roster;
+  // A node may move its horizon, and then admit a host above it, before the batch is written.
+  std::erase_if(roster,
+                [&](auto one) { return joiners.contains(one) && joiners.at(one) >= horizon; });
   // By key, and by whether a copy of the holder's disk may have acknowledged without the record.
   std::map<std::pair<core::Bytes, bool>, Version> demands;
   for (const auto member : roster) {

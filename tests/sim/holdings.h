@@ -127,8 +127,10 @@ class Holdings {
   void remove(core::NodeId id, std::uint64_t batch, const ports::Removal& removal,
               const ports::Batch& changes, core::Hlc now);
   void change(core::NodeId id, std::uint64_t batch, const testing::Write& change);
-  void set_horizon(core::NodeId id, core::Hlc horizon);
-  void check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc former);
+  using Joiners =
+      std::map<core::NodeId, core::Hlc>;  // The members that a batch adds, and since when.
+  void set_horizon(core::NodeId id, core::Hlc horizon, const Joiners& joiners);
+  void check_horizon(core::NodeId id, core::Hlc horizon, core::Hlc former, const Joiners& joiners);
   // All hosts that ran under this id: any of them may have sent its acknowledgements.
   std::vector<const Node*> holders_of(core::NodeId id) const;
   bool was_dropped(core::NodeId id, const ports::Removal& removal) const;

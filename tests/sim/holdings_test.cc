@@ -113,6 +113,22 @@ TEST_CASE("a horizon must not pass a record that a member lacks or has not synce
   CHECK(pair.broken() == "every member holds what a horizon passes");
 }
 
+TEST_CASE("a horizon need not wait for a host that the same batch admits above it") {
+  for (const std::uint64_t since_ms : {4, 5}) {
+    Pair pair;
+    for (const auto node : {node_a, node_b}) pair.hold(node, tombstone_at(at(2)));
+    auto roster = testing::make_roster({{node_a, "a", ""}, {node_b, "b", ""}});
+    auto history = roster.membership_history();
+    history.add({.id = {12}, .since = core::Hlc::from_ms(since_ms)});
+    REQUIRE(roster.follow(history));
+    ports::Batch batch;
+    batch.meta.emplace_back(Meta::horizon, core::little_endian(core::Hlc::from_ms(5).value));
+    batch.meta.emplace_back(Meta::roster, roster.encode());
+    pair.write(node_a, batch);
+    CHECK(pair.broken() == (since_ms < 5 ? "every member holds what a horizon passes" : ""));
+  }
+}
+
 TEST_CASE("a record above the horizon may be unknown to other members") {
   Pair pair;
   pair.hold(node_a, tombstone_at(at(6)));
