@@ -102,6 +102,16 @@ core::Bytes encoded_error(core::BytesView text) {
   return reply.take();
 }
 
+// A large reply keeps its buffer if the earlier output fits in, so that it is not in memory twice.
+void append_reply(core::Bytes& output, core::Bytes&& reply) {
+  const bool has_room = output.size() <= reply.capacity() - reply.size();
+  if (reply.size() > limits::output_soft_bytes && has_room) {
+    output = std::move(reply.insert(0, output));
+  } else {
+    output += reply;
+  }
+}
+
 // A client that wants no replies still gets messages, and hears that it has subscribed. In RESP2
 // these look like other arrays.
 bool tells_of_subscription(core::BytesView reply, const Command* command) {
@@ -791,7 +801,7 @@ Connection::Slot& Connection::open_slot(std::uint64_t ticket) {
 void Connection::answer(core::Bytes bytes) {
   const bool is_dropped = is_muted() && !tells_of_subscription(bytes, session_.last_command);
   if (slots_.empty()) {
-    if (!is_dropped) output_ += bytes;
+    if (!is_dropped) append_reply(output_, std::move(bytes));
     return;
   }
   auto& slot = open_slot(service_.next_ticket());

@@ -36,6 +36,16 @@ void keep_choices(Service& service, node::ClientId client, Choices chosen) {
   if (at != service.sessions.end()) static_cast<Choices&>(*at->second) = std::move(chosen);
 }
 
+// Reserves room for the replies that exist already, and for some small ones. A buffer that grows by
+// doubling leaves up to twice its size in freed pages, which stay resident until the turn ends.
+core::Bytes make_reply_buffer(const std::vector<QueuedCommand>& steps) {
+  std::size_t bytes = 0;
+  for (const auto& [request, made] : steps) bytes += made.size();
+  core::Bytes buffer;
+  if (bytes > limits::client_free_bytes) buffer.reserve(bytes + limits::client_free_bytes);
+  return buffer;
+}
+
 // The reply. A command that fails does not keep the others from taking effect. But if all together
 // exceed a limit, nothing must: the error says which. Empty if records are lacking.
 std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& steps,
@@ -43,7 +53,7 @@ std::expected<core::Bytes, std::string> run_all(std::vector<QueuedCommand>& step
                                                 Service& service, PartRoom& room) {
   const auto reply_bytes_max = service.settings.reply_bytes_max();
   const auto call_bytes_max = service.settings.call_bytes_max();
-  Reply reply{protocol, reply_bytes_max};
+  Reply reply{protocol, reply_bytes_max, make_reply_buffer(steps)};
   reply.array(steps.size());
   const auto script_steps_max = service.script_steps + service.settings.script_steps;
   const bool runs_once = records.runs_once();
