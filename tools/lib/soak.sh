@@ -11,7 +11,7 @@ model      computing  10  fresh random walks of the model of deletes
 mutants    computing   2  the checkers notice the wrong algorithms of tests/support/mutants.py
 properties computing   5  the laws of codecs, merges and the index, with fresh inputs
 power      computing  30  a power loss at every step of the work of 200 stores
-scenes     computing   3  simulations of 1,250 hosts, of halves that unite, and of a whole day
+scenes     computing  15  simulations of 1,250 hosts, of halves that unite, and of a whole day
 large      computing  15  fresh simulations of 9 to 100 hosts
 sim-asan   computing  10  fresh simulations under ASan and UBSan
 sim        computing  20  fresh simulations of 2 to 8 hosts
@@ -62,10 +62,13 @@ soak_steps() {
       echo "RC_PARAMS=seed=$seed tools/dev test suite property -sfe='*/power_test.cc'"
       ;;
     power)
-      seq -w 0 5 195 | sed "s|.*|STARLING_POWER_SEED=$seed& STARLING_POWER_WORKLOADS=5 STARLING_POWER_CUTS=all \
+      seq -w 0 199 | sed "s|.*|STARLING_POWER_SEED=$seed& STARLING_POWER_WORKLOADS=1 STARLING_POWER_CUTS=all \
 tools/dev test suite property -sf='*/power_test.cc'|"
       ;;
-    scenes) echo "tools/dev test suite sim --test-suite=long" ;;
+    scenes)
+      seq "$(cat tests/sim/*_test.cc | grep -c 'test_suite("long")')" | shuffled |
+        sed 's|.*|tools/dev test suite sim --test-suite=long --first=& --last=&|'
+      ;;
     large) echo "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10 --minutes $2" ;;
     sim-asan) echo "tools/dev --preset asan sim --streams --seed ${seed}20000 --minutes $2" ;;
     sim) echo "tools/dev sim --streams --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
@@ -156,6 +159,7 @@ parts_of() { # parts_of LANE_PATTERN: name and minutes of its wanted parts.
 build_for_soak() {
   # Unlike the gate, the soak runs real stores on the RocksDB that is released.
   [ -z "$(parts_of 'chaos|daemons|alone'; parts_of computing | grep '^power ')" ] || inside step release_rocksdb
+  ! parts_of . | grep -q '^properties ' || slowly "building unit tests" "$results/build.log" tools/dev test unit wire resp
   parts_of . | while read -r part _; do
     case $part in
       model) echo release starling_model_test ;;
