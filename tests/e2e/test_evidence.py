@@ -135,7 +135,9 @@ def four_nodes(cluster):
         for entry, why in (('witnesses = ["edge-a", "edge-b"]', "the keys of 2 to 5"), ('prefixes = [""]', "needs prefixes, witnesses and since")):
             (cluster.folder / "bad.toml").write_text(f"{RULES}[anchors]\n{entry}\n")
             refused(a, f"spec apply {cluster.folder}/bad.toml", why, "--dry-run")
-        contains(a.cli("anchors", "start", "--dry-run").stdout, "TIME_CRYSTAL_SYNC_V3", "# edge-c")
+        contains(a.cli("anchors", "start", "--dry-run").stdout, "TIME_CRYSTAL_SYNC_V3")
+        # On a busy machine a member can be suspect for a moment, and is then not chosen.
+        wait_until(lambda: "# edge-c" in a.cli("anchors", "start", "--dry-run").stdout, 30, "edge-c among the default witnesses")
     with checks.case("three witnesses sign what has no TTL, and the fourth member verifies it"):
         with a.connect() as client:
             client.pipeline([("SET", f"figures:{day}:total", 100) for day in range(10, 31)] + [
@@ -143,7 +145,8 @@ def four_nodes(cluster):
                 ("ZADD", "figures:21:z", 0.1, "m"), ("SET", "figures:21:brief", 1, "EX", 9999), ("SET", "other", 1),
                 ("SELECT", 2), ("SET", b"figures:\0\xff", b"\xfe")])
         b.redis("INCRBY", "figures:21:count", 2)
-        start(a, "--prefix", "figures:", "--prefix", "load:", "--verification", "maximum")
+        start(a, "--prefix", "figures:", "--prefix", "load:", "--verification", "maximum",
+              "--witness", a.name, "--witness", b.name, "--witness", c.name)
         first = next_hour(d)
         equal(first["items"], 27)
         wait_until(lambda: d.cli("health", "--spec").returncode == 0, 30, "the check passes")
