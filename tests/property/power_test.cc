@@ -246,7 +246,8 @@ TEST_CASE("after a power loss all synced batches are there, followed by a prefix
     std::fflush(stdout);
   }
   MESSAGE(cuts, " cuts, ", leaves, " saved leaves found");
-  CHECK(leaves > cuts / 2);
+  // The default workloads must reach the saved leaves. A single fresh one may save none.
+  if (told.empty()) CHECK(leaves > cuts / 2);
 }
 
 }
