@@ -136,7 +136,7 @@ def four_nodes(cluster):
             (cluster.folder / "bad.toml").write_text(f"{RULES}[anchors]\n{entry}\n")
             refused(a, f"spec apply {cluster.folder}/bad.toml", why, "--dry-run")
         contains(a.cli("anchors", "start", "--dry-run").stdout, "TIME_CRYSTAL_SYNC_V3")
-        # On a busy machine a member can be suspect for a moment, and is then not chosen.
+        # On a busy machine a member can be suspect or report a problem for a moment, and is then not chosen.
         wait_until(lambda: "# edge-c" in a.cli("anchors", "start", "--dry-run").stdout, 30, "edge-c among the default witnesses")
     with checks.case("three witnesses sign what has no TTL, and the fourth member verifies it"):
         with a.connect() as client:

@@ -18,7 +18,7 @@ sim        computing  20  fresh simulations of 2 to 8 hosts
 profiles   computing  24  fresh simulations of each fault profile, also with stars, steady writes and pairs
 pairs      computing  10  fresh simulations of writes that wait for a second host
 votes      computing   3  fresh simulations of voters, of which some lie
-queues     computing   5  fresh simulations of lists and streams
+queues     computing  20  fresh simulations of lists and streams
 steady     computing  20  fresh simulations with writers that never pause
 stars      computing  15  fresh simulations of two offices and their shops, 12 to 60 hosts
 fuzz       computing  70  every fuzzer, under ASan and UBSan
@@ -81,7 +81,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
       ;;
     pairs) echo "tools/dev sim --pairs --seed ${seed}60000 --nodes 2-8 --minutes $2" ;;
     votes) echo "tools/dev sim --votes --seed ${seed}70000 --runs 2000" ;;
-    queues) for part in 0 1 2 3 4; do echo "tools/dev sim --queues --seed ${seed}8${part}000 --runs 200"; done ;;
+    queues) seq -w 0 25 975 | sed "s|.*|tools/dev sim --queues --seed ${seed}80& --runs 25|" ;;
     steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
     stars) echo "tools/dev sim --star --seed ${seed}50000 --nodes 12-60 --minutes $2" ;;
     fuzz) echo "tools/dev fuzz --seed $seed --minutes $(each "$2" "$(ls tests/fuzz/corpus | wc -l)")" ;;
