@@ -185,12 +185,8 @@ JoinedShares join_shares(const core::ElementKey& key, const core::Record& ours,
   JoinedShares joined{theirs, share.added != a->added, have_diverged(a->added, b->added)};
   joined.record.head.amended = std::max(ours.head.amended, theirs.head.amended);
   set_share(key, joined.record, share);
-  if (b->withdrawn > a->withdrawn) {
-    const Share lost{meet(a->added, share.taken), a->taken};
-    if (lost.has_gain()) joined.withdrawn = ours;
-    // Without a run, the part cannot be encoded, and the whole share stands for it.
-    if (lost.has_gain() && !lost.added.runs.empty()) set_share(key, *joined.withdrawn, lost);
-  }
+  if (const auto lost = withdrawn_between(*a, share))
+    set_share(key, joined.withdrawn.emplace(ours), *lost);
   return joined;
 }
 

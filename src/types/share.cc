@@ -4,8 +4,8 @@
 //             if there is a tail: the number of older runs, their total and gain with the base,
 //             and the amount taken from the newest run
 //             `heard` and `sent`, if either is set
-//             `withdrawn`, unless it is zero
 //   tail      `added` without its newest run; the number of runs in `taken`, then `taken`
+//             `replaced` in the same form, if it is set
 //
 // Numbers are varints, and each clock reading is relative to the one before it. An entry of `taken`
 // that equals one in the tail of `added` is only an index. A run typically takes 12 bytes.
@@ -155,13 +155,7 @@ class ShareReader {
 };
 
 struct ShareSummary {
-  enum Flag : unsigned {
-    with_gain = 1,
-    with_heard = 2,
-    with_tail = 4,
-    with_withdrawn = 8,
-    all_flags = 15
-  };
+  enum Flag : unsigned { with_gain = 1, with_heard = 2, with_tail = 4, all_flags = 7 };
 
   bool has_gain = false;
   Run newest{};
@@ -171,7 +165,6 @@ struct ShareSummary {
   Amount taken_of_newest{};
   Total heard{};
   Total sent{};
-  core::Hlc withdrawn{};
   core::BytesView tail{};  // Empty if there is only the newest run, and nothing is taken.
 
   static ShareSummary of(const Share& share, core::BytesView tail);
@@ -183,7 +176,7 @@ struct ShareSummary {
 };
 
 ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
-  const auto& [added, taken, heard, sent, withdrawn] = share;
+  const auto& [added, taken, heard, sent, replaced] = share;
   const auto& newest = added.runs.back();
   const Tally older{added.base, {added.runs.begin(), added.runs.end() - 1}};
   const bool is_newest_taken = !taken.runs.empty() && taken.runs.back().id == newest.id;
@@ -195,7 +188,6 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
           .taken_of_newest = is_newest_taken ? taken.runs.back().total.sum : Amount{},
           .heard = heard,
           .sent = sent,
-          .withdrawn = withdrawn,
           .tail = tail};
 }
 
@@ -204,17 +196,15 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
   const auto flags = in.number(all_flags);
   const bool has_tail = (flags & with_tail) != 0;
   const bool has_heard = (flags & with_heard) != 0;
-  const ShareSummary summary{
-      .has_gain = (flags & with_gain) != 0,
-      .newest = in.run(),
-      .older_runs = has_tail ? in.number(Tally::runs_max - 1) : 0,
-      .older = has_tail ? in.total() : Total{},
-      .older_gain = has_tail ? in.amount() : Amount{},
-      .taken_of_newest = has_tail ? in.amount() : Amount{},
-      .heard = has_heard ? in.total() : Total{},
-      .sent = has_heard ? in.total() : Total{},
-      .withdrawn = (flags & with_withdrawn) != 0 ? in.reading() : core::Hlc{},
-      .tail = in.rest()};
+  const ShareSummary summary{.has_gain = (flags & with_gain) != 0,
+                             .newest = in.run(),
+                             .older_runs = has_tail ? in.number(Tally::runs_max - 1) : 0,
+                             .older = has_tail ? in.total() : Total{},
+                             .older_gain = has_tail ? in.amount() : Amount{},
+                             .taken_of_newest = has_tail ? in.amount() : Amount{},
+                             .heard = has_heard ? in.total() : Total{},
+                             .sent = has_heard ? in.total() : Total{},
+                             .tail = in.rest()};
   if (!in.is_valid() || summary.tail.empty() == has_tail) return std::nullopt;
   return summary;
 }
@@ -224,7 +214,7 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
   ShareWriter out{buffer.data(), {}};
   const bool has_heard = heard.count > 0 || sent.count > 0;
   out.number((has_gain ? with_gain : 0U) | (has_heard ? with_heard : 0U) |
-             (tail.empty() ? 0U : with_tail) | (withdrawn != core::Hlc{} ? with_withdrawn : 0U));
+             (tail.empty() ? 0U : with_tail));
   out.run(newest);
   if (!tail.empty()) {
     out.number(older_runs);
@@ -236,7 +226,6 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
     out.total(heard);
     out.total(sent);
   }
-  if (withdrawn != core::Hlc{}) out.reading(withdrawn);
   return core::concatenate(core::BytesView{buffer.data(), out.end()}, tail);
 }
 
@@ -255,10 +244,11 @@ void ShareSummary::note_heard(IsHeard is_heard) {
 }
 
 [[gnu::flatten]] core::Bytes encode_tail(const Share& share) {
-  const auto& [added, taken, heard, sent, withdrawn] = share;
+  const auto& [added, taken, heard, sent, replaced] = share;
   const auto older = std::span{added.runs}.first(added.runs.size() - 1);
   if (older.empty() && added.base == Run{} && taken == Tally{}) return {};
-  core::Bytes tail((older.size() + taken.runs.size() + 3) * run_bytes_max, '\0');
+  const auto replaced_runs = replaced ? replaced->runs.size() + 2 : 0;
+  core::Bytes tail((older.size() + taken.runs.size() + 3 + replaced_runs) * run_bytes_max, '\0');
   ShareWriter out{tail.data(), added.runs.back().id.began};
   out.run(added.base);
   for (const auto& run : older) out.run(run);
@@ -271,16 +261,21 @@ void ShareSummary::note_heard(IsHeard is_heard) {
     out.number(0);
     out.run(run);
   };
-  out.number(taken.runs.size());
-  write_taken(taken.base);
-  std::ranges::for_each(taken.runs, write_taken);
+  const auto write_tally = [&](const Tally& tally) {
+    out.number(tally.runs.size());
+    write_taken(tally.base);
+    std::ranges::for_each(tally.runs, write_taken);
+  };
+  write_tally(taken);
+  if (replaced) write_tally(*replaced);
   tail.resize(static_cast<std::size_t>(out.end() - tail.data()));
   return tail;
 }
 
-// Fills `taken`, and `added` without its newest run. Returns false for malformed bytes.
-[[gnu::flatten]] bool decode_tail(const ShareSummary& summary, Tally& added, Tally& taken) {
+// Fills the tallies, except for the newest run of `added`. Returns false for malformed bytes.
+[[gnu::flatten]] bool decode_tail(const ShareSummary& summary, Share& share) {
   if (summary.tail.empty()) return true;
+  auto& added = share.added;
   ShareReader in{summary.tail, summary.newest.id.began};
   added.base = in.run();
   added.runs.reserve(summary.older_runs + 1);
@@ -289,9 +284,13 @@ void ShareSummary::note_heard(IsHeard is_heard) {
     const auto index = in.number(1 + added.runs.size());
     return index == 0 ? in.run() : index == 1 ? added.base : added.runs[index - 2];
   };
-  taken.runs.resize(in.number(Tally::runs_max));
-  taken.base = read_taken();
-  std::ranges::generate(taken.runs, read_taken);
+  const auto read_tally = [&](Tally& tally) {
+    tally.runs.resize(in.number(Tally::runs_max));
+    tally.base = read_taken();
+    std::ranges::generate(tally.runs, read_taken);
+  };
+  read_tally(share.taken);
+  if (!in.rest().empty()) read_tally(share.replaced.emplace());
   return in.is_valid() && in.rest().empty();
 }
 
@@ -299,6 +298,19 @@ bool has_ascending_runs(const Tally& tally) {
   auto previous = tally.base.id;
   const auto ascends = [&](const Run& run) { return std::exchange(previous, run.id) < run.id; };
   return std::ranges::all_of(tally.runs, ascends);
+}
+
+const Tally& taken_by_commands(const Share& share) {
+  return share.replaced ? *share.replaced : share.taken;
+}
+
+void set_replaced(Share& share, Tally replaced) {
+  share.replaced = std::move(replaced);
+  if (share.replaced == share.taken) share.replaced.reset();
+}
+
+bool is_proper_part(const Tally& part, const Tally& whole) {
+  return has_ascending_runs(part) && whole.includes(part) && part != whole;
 }
 
 // The newest run may also be one that this node has forgotten. A score that is fully taken begins
@@ -311,6 +323,23 @@ bool continues_newest_run(const ShareSummary& summary, const Increment& incremen
 
 }
 
+void Share::take_all() {
+  taken = added;
+  replaced.reset();
+}
+
+void Share::take_up_to(const Tally& seen) {
+  const auto part = meet(added, seen);
+  taken = join(taken, part);
+  if (replaced) set_replaced(*this, join(*replaced, part));
+}
+
+void Share::withdraw() {
+  auto by_commands = taken_by_commands(*this);
+  taken = added;
+  set_replaced(*this, std::move(by_commands));
+}
+
 core::Bytes Share::encode() const {
   STARLING_ASSERT(!added.runs.empty());
   return ShareSummary::of(*this, encode_tail(*this)).encode();
@@ -319,11 +348,12 @@ core::Bytes Share::encode() const {
 std::optional<Share> Share::decode(core::BytesView payload) {
   const auto summary = ShareSummary::decode(payload);
   if (!summary) return std::nullopt;
-  Share share{.heard = summary->heard, .sent = summary->sent, .withdrawn = summary->withdrawn};
-  if (!decode_tail(*summary, share.added, share.taken)) return std::nullopt;
+  Share share{.heard = summary->heard, .sent = summary->sent};
+  if (!decode_tail(*summary, share)) return std::nullopt;
   share.added.runs.push_back(summary->newest);
   const bool is_consistent = has_ascending_runs(share.added) && has_ascending_runs(share.taken) &&
                              share.added.includes(share.taken) &&
+                             (!share.replaced || is_proper_part(*share.replaced, share.taken)) &&
                              ShareSummary::of(share, summary->tail) == summary;
   return is_consistent ? std::optional{std::move(share)} : std::nullopt;
 }
@@ -331,8 +361,19 @@ std::optional<Share> Share::decode(core::BytesView payload) {
 Share join(const Share& a, const Share& b) {
   const auto heard = std::max(a.heard, b.heard);
   const auto sent = std::max(a.sent, b.sent);
-  return {join(a.added, b.added), join(a.taken, b.taken), heard, sent > heard ? sent : Total{},
-          std::max(a.withdrawn, b.withdrawn)};
+  Share share{join(a.added, b.added), join(a.taken, b.taken), heard, sent > heard ? sent : Total{}};
+  if (a.replaced || b.replaced)
+    set_replaced(share, join(taken_by_commands(a), taken_by_commands(b)));
+  return share;
+}
+
+std::optional<Share> withdrawn_between(const Share& before, const Share& after) {
+  if (!after.replaced) return std::nullopt;
+  Share lost{meet(before.added, after.taken), before.taken};
+  lost.take_up_to(*after.replaced);
+  // Tallies with the same increments differ if one of them has folded more runs.
+  if (lost.added.total().count <= lost.taken.total().count) return std::nullopt;
+  return Share::of(lost.gain(), lost.added.last());
 }
 
 void describe_share(core::RecordHead& head, core::BytesView payload,
@@ -367,8 +408,8 @@ core::Bytes incremented(core::BytesView payload, const Increment& increment,
   summary->has_gain = true;
   if (continues && summary->older_runs < increment.runs_kept) return summary->encode();
 
-  Share share{.heard = summary->heard, .sent = summary->sent, .withdrawn = summary->withdrawn};
-  decode_tail(*summary, share.added, share.taken);  // It was checked before it was stored.
+  Share share{.heard = summary->heard, .sent = summary->sent};
+  decode_tail(*summary, share);  // It was checked before it was stored.
   share.added.runs.push_back(summary->newest);
   if (!continues) share.added.runs.push_back(first);
   share.added.fold(increment.runs_kept);

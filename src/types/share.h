@@ -25,17 +25,20 @@ struct Share {
   // knows which increments to rescue. `sent` is the next candidate: larger, or zero.
   Total heard{};
   Total sent{};
-  // The last increment that was taken because another type hid it, rather than by a command.
-  core::Hlc withdrawn{};
+  // The part of `taken` that commands have taken, unless that is all of it. The rest was withdrawn
+  // because another type hid it.
+  std::optional<Tally> replaced{};
 
   // A share with a single increment.
   static Share of(Amount amount, core::Hlc at) { return {{.runs = {{{at}, {1, at, amount}}}}}; }
 
   bool has_gain() const { return added != taken; }
   Amount gain() const { return difference(added, taken); }
-  void take_all() { taken = added; }
+  void take_all();
   // Takes the increments that `seen` includes, too.
-  void take_up_to(const Tally& seen) { taken = join(taken, meet(added, seen)); }
+  void take_up_to(const Tally& seen);
+  // Takes all increments because the number has lost a type conflict.
+  void withdraw();
 
   // Requires at least one run in `added`.
   core::Bytes encode() const;
@@ -47,6 +50,10 @@ struct Share {
 
 // Merges two versions of one share. Commutative, associative, idempotent.
 Share join(const Share& a, const Share& b);
+
+// The increments that count in `before`, and that the later version `after` has withdrawn, as a
+// share of their own. None if there are none, or if a command has taken them as well.
+std::optional<Share> withdrawn_between(const Share& before, const Share& after);
 
 // Sets the kind and the expiry of the record that holds this encoded share.
 void describe_share(core::RecordHead& head, core::BytesView payload,

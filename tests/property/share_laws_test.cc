@@ -40,6 +40,8 @@ std::vector<Share> some_versions(core::Prng& prng) {
       REQUIRE(next.encode() == bytes);  // Otherwise equal shares would differ in their hashes.
     } else if (prng.chance(1, 2)) {
       next = join(next, other);
+    } else if (prng.chance(1, 3)) {
+      next.withdraw();
     } else {
       prng.chance(1, 2) ? next.take_all() : next.take_up_to(other.added);
     }

@@ -545,8 +545,11 @@ void Collection::take_share(core::BytesView key, TakenBy by) {
   const auto value = types::split_value(core::split_element(key), stored->record.value);
   auto share = types::Share::decode(value.payload);
   if (!share) return;
-  share->take_all();
-  if (by == TakenBy::withdrawal) share->withdrawn = std::max(share->withdrawn, share->added.last());
+  if (by == TakenBy::withdrawal) {
+    share->withdraw();
+  } else {
+    share->take_all();
+  }
   write_share(key, value.long_name, share->encode(), head.stamp,
               transaction_.stamp_above(head.made().hlc));
 }

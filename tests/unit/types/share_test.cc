@@ -51,6 +51,32 @@ TEST_CASE("a reset takes the increments that it has seen, even if they are folde
   CHECK(join(seen, writer.share()).gain().decimal.text() == "20");
 }
 
+TEST_CASE("increments that a command has taken do not count as withdrawn") {
+  for (const int days_between : {0, 10}) {
+    Writer writer;
+    const auto withdraw = [&] {
+      auto share = writer.share();
+      share.withdraw();
+      writer.bytes = share.encode();
+    };
+    writer.add({Decimal::from_integer(5)});
+    const auto first = writer.share();
+    writer.add({Decimal::from_integer(30)});
+    const auto second = writer.share();
+    writer.bytes = join(second, reset(first)).encode();
+    writer.work_for_days(days_between);
+    withdraw();
+    CHECK_FALSE(withdrawn_between(first, writer.share()));
+    CHECK(withdrawn_between(second, writer.share()).value().gain().decimal.text() == "30");
+
+    writer.add({Decimal::from_integer(100)});
+    const Share unaware{writer.share().added};
+    CHECK(withdrawn_between(unaware, writer.share()).value().gain().decimal ==
+          Decimal::from_integer(30 + 2 * days_between));
+    CHECK_FALSE(withdrawn_between(unaware, reset(writer.share())));
+  }
+}
+
 TEST_CASE("a share stays small, and shrinks when its node keeps fewer runs") {
   Writer writer{.runs_kept = Tally::runs_kept_offline};
   writer.work_for_days(1);
