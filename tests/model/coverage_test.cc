@@ -9,7 +9,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <format>
 #include <optional>
 #include <ranges>
@@ -17,6 +16,7 @@
 #include <vector>
 
 #include "core/prng.h"
+#include "model/walks.h"
 #include "stability/stability.h"
 #include "support/guards.h"
 
@@ -239,12 +239,7 @@ std::string walk(std::uint64_t seed) {
 }
 
 std::string first_broken() {
-  const auto number = [](const char* name, std::uint64_t otherwise) -> std::uint64_t {
-    const char* const given = std::getenv(name);
-    return given == nullptr ? otherwise : std::strtoull(given, nullptr, 10);
-  };
-  const auto first = number("STARLING_MODEL_SEED", 1);
-  for (auto seed = first; seed < first + number("STARLING_MODEL_WALKS", 10'000); ++seed) {
+  for (const auto seed : seeds_of_walks(10'000)) {
     if (auto broken = walk(seed); !broken.empty()) return broken;
   }
   return {};

@@ -54,8 +54,14 @@ soak_steps() {
   each() { awk "BEGIN { printf \"%.2f\", $1 / $2 }"; }
   times_over() { awk "BEGIN { print int($1 * $2 + 0.999) }"; }
   case $1 in
-    model) seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -tc='*long*,under a max_ttl*,in a chain*'|" |
-      sed '1a tools/dev test suite model --test-suite=long' ;;
+    model)
+      {
+        for file in $(grep -l seeds_of_walks tests/model/*_test.cc); do
+          seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -sf='*/${file##*/}'|"
+        done
+        long_tests model
+      } | shuffled
+      ;;
     mutants) echo "tools/dev test suite mutants --test-suite=mutants" ;;
     properties)
       echo "RC_PARAMS='seed=$seed max_success=2000' tools/dev test unit wire resp"
@@ -65,10 +71,7 @@ soak_steps() {
       seq -w 0 199 | sed "s|.*|STARLING_POWER_SEED=$seed& STARLING_POWER_WORKLOADS=1 STARLING_POWER_CUTS=all \
 tools/dev test suite property -sf='*/power_test.cc'|"
       ;;
-    scenes)
-      seq "$(cat tests/sim/*_test.cc | grep -c 'test_suite("long")')" | shuffled |
-        sed 's|.*|tools/dev test suite sim --test-suite=long --first=& --last=&|'
-      ;;
+    scenes) long_tests sim | shuffled ;;
     large) echo "tools/dev sim --seed ${seed}10000 --nodes 9-100 --seconds 10 --minutes $2" ;;
     sim-asan) echo "tools/dev --preset asan sim --streams --seed ${seed}20000 --minutes $2" ;;
     sim) echo "tools/dev sim --streams --seed ${seed}30000 --nodes 2-8 --minutes $2" ;;
@@ -80,7 +83,7 @@ tools/dev test suite property -sf='*/power_test.cc'|"
       done
       ;;
     pairs) echo "tools/dev sim --pairs --seed ${seed}60000 --nodes 2-8 --minutes $2" ;;
-    votes) echo "tools/dev sim --votes --seed ${seed}70000 --runs 2000" ;;
+    votes) seq -w 0 200 1800 | sed "s|.*|tools/dev sim --votes --seed ${seed}7& --runs 200|" ;;
     queues) seq -w 0 25 975 | sed "s|.*|tools/dev sim --queues --seed ${seed}80& --runs 25|" ;;
     steady) echo "tools/dev sim --steady --seed ${seed}40000 --nodes 2-8 --minutes $2" ;;
     stars) echo "tools/dev sim --star --seed ${seed}50000 --nodes 12-60 --minutes $2" ;;
@@ -106,6 +109,11 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     e2e-asan) e2e_names | grep -vxF "$(echo "$not_sanitized" | xargs -n 1)" | shuffled | sed 's|^|tools/dev --preset asan test e2e |' ;;
     timed) e2e_names | shuffled | sed 's|^|tools/dev test e2e |' ;;
   esac
+}
+
+long_tests() { # long_tests SUITE: a step for each of its long tests.
+  seq "$(cat tests/"$1"/*_test.cc | grep -c 'test_suite("long")')" |
+    sed "s|.*|tools/dev test suite $1 --test-suite=long --first=& --last=&|"
 }
 
 shuffled() { awk -v seed="$seed" 'BEGIN { srand(seed) } { printf "%.9f %s\n", rand(), $0 }' | sort | cut -d ' ' -f 2-; }
