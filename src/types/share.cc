@@ -371,9 +371,14 @@ std::optional<Share> withdrawn_between(const Share& before, const Share& after) 
   if (!after.replaced) return std::nullopt;
   Share lost{meet(before.added, after.taken), before.taken};
   lost.take_up_to(*after.replaced);
-  // Tallies with the same increments differ if one of them has folded more runs.
-  if (lost.added.total().count <= lost.taken.total().count) return std::nullopt;
-  return Share::of(lost.gain(), lost.added.last());
+  const auto all = lost.added.total();
+  const auto earlier = lost.taken.total();
+  if (all.count <= earlier.count) return std::nullopt;
+  // A share needs a run, and `lost` may have only a base.
+  const RunId run{all.last};
+  Share share{{.runs = {{run, {all.count, all.last, lost.gain()}}}}};
+  if (earlier.count > 0) share.taken.runs = {{run, {earlier.count, earlier.last}}};
+  return share;
 }
 
 void describe_share(core::RecordHead& head, core::BytesView payload,

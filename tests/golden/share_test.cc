@@ -24,6 +24,19 @@ TEST_CASE("a share with one increment") {
   check_form(Share::of({.score = 2}, Hlc::from_ms(1)), "\x01\x01\x04\x02\x40\x00\x00\x00"sv);
 }
 
+TEST_CASE("a withdrawn share") {
+  auto share = Share::of({Decimal::from_integer(1)}, Hlc::from_ms(1));
+  share.withdraw();
+  check_form(share,
+             "\x04"                      // Flags.
+             "\x01\x04\x08\x00\x00\x00"  // The newest run.
+             "\x00\x00\x00\x08"          // The summary of the tail.
+             "\x00"                      // No base.
+             "\x01\x01\x00"              // Taken: the base,
+             "\x01\x00\x08\x00\x00\x00"  // and the newest run.
+             "\x00\x01"sv);              // Replaced: only the base.
+}
+
 TEST_CASE("a share with a base and two runs, partly taken") {
   const auto run = [](std::uint64_t began_ms, std::uint8_t count) {
     return Run{{Hlc::from_ms(began_ms), 0xBBAA},

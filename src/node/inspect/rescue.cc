@@ -61,7 +61,8 @@ std::optional<history::Take> unheard_take(replica::Transaction& transaction,
   const auto key = core::split_element(listed.key);
   if (!types::is_well_formed(key, listed.record)) return std::nullopt;
   const auto known = present_share(transaction, listed);
-  auto up_to = meet(types::share_in(key, listed.record)->taken, known.added);
+  const auto rescued = *types::share_in(key, listed.record);
+  auto up_to = meet(rescued.replaced.value_or(rescued.taken), known.added);
   if (known.taken.includes(up_to)) return std::nullopt;
   return history::Take{listed.key, listed.record.head.stamp, std::move(up_to)};
 }

@@ -50,6 +50,17 @@ bool Collection::is_hidden(const core::ElementKey& key, const core::Record& reco
 }
 
 void Collection::journal(core::BytesView key, core::Record loser, core::Record winner) {
+  const auto share =
+      core::is_share(key) ? types::share_in(core::split_element(key), loser) : std::nullopt;
+  if (share) {
+    // An entry replaces one with the same stamp, and a share can lose increments more than once.
+    // So the stamps of its entry span only the lost increments.
+    auto& head = loser.head;
+    const auto last = share->added.last();
+    const auto after_taken = std::min(core::Hlc{share->taken.last().value + 1}, last);
+    head.stamp.hlc = std::max(head.stamp.hlc, after_taken);
+    head.amended = last > head.stamp.hlc ? core::Stamp{last, head.stamp.origin} : core::Stamp{};
+  }
   const auto bytes = loser.value.size();
   if (winner.value.size() > limits::conflict_winner_bytes_max) {
     winner = {winner.head, {}, true};

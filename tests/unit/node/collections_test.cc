@@ -605,6 +605,28 @@ TEST_CASE("a late withdrawal journals the increments that it takes, and leaves l
         types::Amount{Decimal::from_integer(5)});
 }
 
+TEST_CASE("each type conflict of a counter leaves its own journal entry, which can be restored") {
+  Hosts hosts;
+  std::set<core::Stamp> stamps;
+  for (const int amount : {5, 30}) {
+    hosts.partition();
+    incr(hosts.b, amount);
+    incr(hosts.b, amount);
+    hosts.pass(1ms, 1ms);
+    rows_for(hosts.a, [](auto& key, auto) { replica::List{key}.push({}, "job"); });
+    hosts.rejoin();
+    hosts.pass(30s);
+    REQUIRE_FALSE(hosts.b.store.conflicts.empty());
+    const auto lost = hosts.b.store.conflicts.back();
+    const auto place = core::split_element(lost.key);
+    REQUIRE(types::is_well_formed(place, lost.record));
+    CHECK(types::share_in(place, lost.record)->gain().decimal == Decimal::from_integer(2 * amount));
+    CHECK(stamps.insert(lost.record.head.stamp).second);
+    rows_for(hosts.a, [](auto& key, auto) { replica::List{key}.pop({}); });
+    hosts.pass(100ms, 10ms);
+  }
+}
+
 TEST_CASE("a late withdrawal journals a number together with its later increments") {
   for (const bool is_field : {false, true}) {
     Hosts hosts;
