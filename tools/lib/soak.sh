@@ -57,7 +57,7 @@ soak_steps() {
     model)
       {
         for file in $(grep -l seeds_of_walks tests/model/*_test.cc); do
-          seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -sf='*/${file##*/}'|"
+          seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -sf='*/${file##*/}' -tse=long|"
         done
         long_tests model
       } | shuffled
