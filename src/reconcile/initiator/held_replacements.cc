@@ -17,14 +17,17 @@ void HeldReplacements::hold_back(Records& records, Side from, core::Cut present)
   auto& held = of(from);
   std::erase_if(records, [&](const ports::KeyedRecord& one) {
     if (!stability::is_replacement(one.key, one.record.head)) return false;
+    const auto made = one.record.head.made();
+    const bool is_wanted = state_ == State::collecting ||
+                           (state_ == State::checking && core::cut_of(made.hlc) <= holds_until_ &&
+                            !seen_.contains(made));
     const bool has_room =
-        ours_.records.size() + theirs_.records.size() < limits::held_replacements_max &&
-        bytes_ < limits::held_replacement_bytes_max;
+        size() < limits::held_replacements_max && bytes_ < limits::held_replacement_bytes_max;
     // If this node's clock is behind, the second walk would not see the elements.
-    const bool is_ahead =
-        from == Side::theirs && core::cut_of(one.record.head.made().hlc) > present;
-    if (state_ == State::collecting && has_room && !held.is_given_up && !is_ahead) {
-      held.records.push_back(one);
+    const bool is_ahead = from == Side::theirs && core::cut_of(made.hlc) > present;
+    if (is_wanted && has_room && !held.is_given_up && !is_ahead) {
+      held.fetched.push_back(one);
+      seen_.insert(made);
       bytes_ += size_of(one);
       fetched_at_ = present;
     } else if (state_ == State::collecting) {
@@ -34,8 +37,14 @@ void HeldReplacements::hold_back(Records& records, Side from, core::Cut present)
   });
 }
 
-core::Cut HeldReplacements::begin_check() {
-  STARLING_ASSERT(state_ == State::collecting);
+std::size_t HeldReplacements::size() const {
+  return ours_.fetched.size() + ours_.due.size() + theirs_.fetched.size() + theirs_.due.size();
+}
+
+core::Cut HeldReplacements::begin_check(bool is_last) {
+  STARLING_ASSERT(!has_due());
+  for (auto* const held : {&ours_, &theirs_}) held->due = std::exchange(held->fetched, {});
+  holds_until_ = is_last ? core::Cut{} : fetched_at_;
   state_ = State::checking;
   return fetched_at_;
 }
@@ -46,7 +55,7 @@ std::vector<core::Range> HeldReplacements::ranges_to_check() const {
   std::set<core::Range> ranges;
   ranges.insert({core::Bytes{core::keys_begin}, core::begin_of_elements({})});
   for (const auto* const held : {&ours_, &theirs_}) {
-    for (const auto& one : held->records)
+    for (const auto& one : held->due)
       ranges.insert(core::range_beginning(core::begin_of_elements(one.key)));
   }
   return {ranges.begin(), ranges.end()};
@@ -55,7 +64,7 @@ std::vector<core::Range> HeldReplacements::ranges_to_check() const {
 HeldReplacements::Records HeldReplacements::release(Side from) {
   STARLING_ASSERT(state_ != State::collecting);
   state_ = State::releasing;
-  auto& held = of(from).records;
+  auto& held = of(from).due;
   Records batch;
   std::size_t bytes = 0;
   while (!held.empty() && bytes < core::limits::batch_bytes_max &&

@@ -10,7 +10,7 @@
 // When either side drops a cut during the walk, the session probes again and walks the remaining
 // pieces at the newer cut. A repair that is
 // answered with cells decodes them instead of walking; it walks if that does not make the roots
-// equal. A repair that has found replacements waits and walks once more: held_replacements.h.
+// equal. A repair that has found replacements waits and walks again: held_replacements.h.
 
 #include <algorithm>
 #include <cstddef>

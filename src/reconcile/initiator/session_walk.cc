@@ -193,8 +193,11 @@ void Session::send(std::vector<ports::KeyedRecord> batch, std::uint64_t round, c
 
 // Requires that all other records have moved.
 void Session::move_replacements(core::Instant now, Effects& effects) {
-  if (replacements_.state() == HeldReplacements::State::collecting) {
-    return walk_again(replacements_.begin_check(), now, effects);
+  if (!replacements_.has_due()) {
+    // A third walk cannot make the nodes equal if the link is full, or if records may not move.
+    const bool is_last = options_.shares_link || is_for_others() ||
+                         replacements_.state() != HeldReplacements::State::collecting;
+    return walk_again(replacements_.begin_check(is_last), now, effects);
   }
   store(replacements_.release(HeldSide::theirs), effects);
   send(replacements_.release(HeldSide::ours), rounds(), now, effects);

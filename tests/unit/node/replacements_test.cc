@@ -183,6 +183,27 @@ TEST_CASE("a repair brings a replacement after its elements, also if the key kee
   });
 }
 
+TEST_CASE("one repair also brings the replacements that were too new for its first cut") {
+  for (auto phase = 0ms; phase < 1s; phase += 200ms) {
+    Hosts hosts;
+    hosts.watch(phase);
+    hosts.passes = [](auto&) { return false; };
+    const auto other = core::encode_key("other");
+    hosts.a.call({other}, true, [&](RecordAccess& records) {
+      records.erase(other);
+      records.collection(other).put(Type::set, {.name = "member"});
+      return core::Bytes{};
+    });
+    hosts.watch(1700ms);
+    replace(hosts.a, "new");
+    hosts.watch(100ms);
+    hosts.passes = [](auto&) { return true; };
+    hosts.watch(6s);
+    CHECK(read(hosts.b) == "100 new");
+    CHECK_FALSE(hosts.has_missed);
+  }
+}
+
 TEST_CASE("a node that refuses an element in a repair refuses the replacement, too") {
   Hosts hosts;
   hosts.passes = [](auto&) { return false; };

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <string>
 
 #include "core/key.h"
 
@@ -23,6 +24,7 @@ TEST_CASE("a replacement that is newer than the present cut is left to the next 
     CHECK(records.empty());
     CHECK(held.is_empty() == (present < made));
     CHECK(held.has_left_any() == (present < made));
+    held.begin_check(true);
     const auto is_checked = [&](const core::Bytes& key) {
       return std::ranges::any_of(held.ranges_to_check(),
                                  [&](const core::Range& range) { return range.contains(key); });
@@ -34,6 +36,35 @@ TEST_CASE("a replacement that is newer than the present cut is left to the next 
     CHECK(is_checked(member_of("set")) == (present == made));
     CHECK_FALSE(is_checked(member_of("set2")));
   }
+}
+
+TEST_CASE("a replacement that the second walk finds waits for a third one") {
+  constexpr auto side = HeldReplacements::Side::theirs;
+  HeldReplacements held;
+  const auto fetch = [&](std::initializer_list<std::uint64_t> seconds, core::Cut present) {
+    HeldReplacements::Records records;
+    for (const auto second : seconds) {
+      const core::RecordHead head{.tombstone = true,
+                                  .kind = core::ChangeKind::replacement,
+                                  .amended = {core::end_of(core::Cut{second}), {1}}};
+      records.push_back({core::encode_key(std::to_string(second)), {head}});
+    }
+    held.hold_back(records, side, present);
+    CHECK(records.empty());
+  };
+  const auto releases_only = [&](core::BytesView key) {
+    const auto batch = held.release(side);
+    return batch.size() == 1 && batch[0].key == core::encode_key(key) && !held.has_due();
+  };
+  fetch({97}, {100});
+  CHECK(held.begin_check(false) == core::Cut{100});
+  fetch({97, 100, 101}, {102});
+  CHECK(releases_only("97"));
+  CHECK(held.begin_check(true) == core::Cut{102});
+  fetch({99, 100, 101}, {104});
+  CHECK(releases_only("100"));
+  CHECK(held.is_empty());
+  CHECK_FALSE(held.has_left_any());
 }
 
 }
