@@ -62,14 +62,17 @@ Reconcile::Reconcile(ReconcileOptions options, const merkle::Index& index, core:
 void Reconcile::set_local_state(const LocalState& local_state, core::Instant now,
                                 Effects& effects) {
   const bool ends = ends_repairs(local_state_, local_state);
+  const bool has_room_again = local_state.has_room && !local_state_.has_room;
   local_state_ = local_state;
-  if (!ends) return;
-  for (auto& [id, session] : sessions_) {
-    session->give_up("the roster, horizon, currency, disk or freeze of this node has changed", now,
-                     effects);
+  if (ends) {
+    for (auto& [id, session] : sessions_) {
+      session->give_up("the roster, horizon, currency, disk or freeze of this node has changed",
+                       now, effects);
+    }
+    responder_.close_repairs(effects);
+    reap(now);
   }
-  responder_.close_repairs(effects);
-  reap(now);
+  if (has_room_again) scheduler_.forget_failures();
 }
 
 // ---- opening ----------------------------------------------------------------------------------

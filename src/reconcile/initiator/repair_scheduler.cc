@@ -60,6 +60,13 @@ void RepairScheduler::on_failed(core::NodeId peer, bool was_unreachable, core::I
   planned_.erase(peer);
 }
 
+void RepairScheduler::forget_failures() {
+  for (auto& [id, peer] : peers_) {
+    peer.quiet_until = {};
+    peer.backoff.reset();
+  }
+}
+
 std::vector<RepairScheduler::Candidate> RepairScheduler::take_due(core::Instant now) {
   std::vector<Candidate> due;
   for (auto planned = planned_.begin(); planned != planned_.end();) {

@@ -37,6 +37,8 @@ class RepairScheduler {
   // The peer refused for the moment; the delay before the next attempt is short.
   void on_refused(core::NodeId peer, core::Instant now);
   void on_failed(core::NodeId peer, bool was_unreachable, core::Instant now);
+  // What made sessions fail has ended on this node: the next ones need not wait.
+  void forget_failures();
 
   std::vector<Candidate> take_due(core::Instant now);
   std::optional<core::Instant> next_deadline() const;

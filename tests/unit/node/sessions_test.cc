@@ -234,6 +234,9 @@ TEST_CASE("after a long backoff, a repair starts as soon as the refused records 
 }
 
 TEST_CASE("a node catches up within seconds when its disk has room again") {
+  std::size_t value_bytes = 4'000;
+  SUBCASE("repairs have paused, because they wasted much") {}
+  SUBCASE("repairs have failed again and again") { value_bytes = 1; }
   for (const auto full_for : {15s, 20s, 25s, 30s, 60s}) {
     FakePair pair;
     pair.start();
@@ -242,7 +245,7 @@ TEST_CASE("a node catches up within seconds when its disk has room again") {
           .free_bytes = free_bytes, .total_bytes = 1'000'000'000, .needed_bytes = 10'000'000});
     };
     measure(4'000'000);
-    for (int i = 0; i < 100; ++i) pair.a.set(std::to_string(i), std::string(4'000, 'v'));
+    for (int i = 0; i < 100; ++i) pair.a.set(std::to_string(i), std::string(value_bytes, 'v'));
     const auto write_for = [&](core::Duration time) {
       for (; time > 0s; time -= 1s) {
         pair.a.set("hot", "v");
