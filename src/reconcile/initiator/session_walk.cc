@@ -243,8 +243,10 @@ core::Result<void> Session::on(OfferReply reply, core::Instant now, Effects& eff
 }
 
 core::Result<void> Session::on(Abort, core::Instant now, Effects& effects) {
+  // A probe that has crossed the abort opens the session on the peer again.
+  const bool is_probing = state_ == State::probing || state_ == State::verifying;
   // Nothing to warn of: the peer may prefer another source, or have a new horizon.
-  end(Outcome::failed, {}, SendAbort::no, now, effects);
+  end(Outcome::failed, {}, is_probing ? SendAbort::yes : SendAbort::no, now, effects);
   return {};
 }
 

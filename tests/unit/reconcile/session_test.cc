@@ -179,9 +179,9 @@ TEST_CASE("a lost link, an abort and our own decision end a session") {
     CHECK(one.session.was_unreachable());
     CHECK(sent<Abort>(one.effects).empty());
   }
-  SUBCASE("an abort") {
+  SUBCASE("an abort that has crossed our probe, which would stay open on the peer") {
     REQUIRE(one.hear(Abort{{5}}));
-    CHECK(sent<Abort>(one.effects).empty());
+    CHECK(sent<Abort>(one.effects).size() == 1);
   }
   SUBCASE("our own decision") {
     one.session.give_up("frozen", noon, one.effects);
