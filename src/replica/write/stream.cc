@@ -21,6 +21,12 @@ using types::Type;
 
 namespace {
 
+// The last reading of this writer that the floor ends. At the floor's own reading, the ids decide.
+core::Hlc last_deleted(const core::Stamp& floor, core::NodeId writer) {
+  if (writer <= floor.origin || floor.hlc == core::Hlc{}) return floor.hlc;
+  return {floor.hlc.value - 1};
+}
+
 // A new epoch forgets the dead entries of this writer, which other nodes may not have got yet.
 // Returns an upper bound for their readings.
 core::Hlc last_forgotten(const types::KeyMetadata& metadata, core::NodeId writer) {
@@ -29,8 +35,9 @@ core::Hlc last_forgotten(const types::KeyMetadata& metadata, core::NodeId writer
   if (bound == writers.end() && writers.size() >= core::limits::context_entries_max) {
     bound = std::ranges::min_element(writers);
   }
-  if (metadata.indexes.epoch == 0 || bound == writers.end()) return metadata.floor.hlc;
-  return std::max(metadata.floor.hlc, bound->hlc);
+  const auto deleted = last_deleted(metadata.floor, writer);
+  if (metadata.indexes.epoch == 0 || bound == writers.end()) return deleted;
+  return std::max(deleted, bound->hlc);
 }
 
 // The value of an entry in the index of waiting entries.
@@ -264,7 +271,7 @@ core::Hlc Stream::last_shown(core::NodeId writer) {
 std::optional<core::Hlc> Stream::awaited(const core::Stamp& entry, core::BytesView wait) {
   if (wait.empty()) return std::nullopt;
   const auto predecessor = types::predecessor_of(wait);
-  const bool is_dead = predecessor <= collection_.entry_.floor.hlc;
+  const bool is_dead = predecessor <= last_deleted(collection_.entry_.floor, entry.origin);
   return types::awaited_by(
       {entry.hlc, is_dead ? core::Hlc{} : predecessor, last_shown(entry.origin)});
 }
