@@ -57,6 +57,7 @@ void OpenRecords::close(Entry& entry) {
   if (--size_ == 0 && buckets_.size() > 8 * spare_entries_max) {
     rehash(buckets_min);
     unsorted_.shrink_to_fit();
+    spare_.clear();  // After such a burst they are scattered, and keep many pages in use.
   }
 
   const auto& record = entry.stored.record;

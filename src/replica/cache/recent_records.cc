@@ -27,11 +27,17 @@ RecentRecords::RecentRecords(std::size_t bytes_max)
 // A cache that shrinks evicts many records at once. If it evicted one for each new one, the
 // allocator would put the new record into the place that has just become free. The cache would stay
 // scattered over all the pages that it ever had, and none could be returned.
+//
+// The remaining records are scattered, too: a twentieth of them keeps nearly all pages in use. So a
+// cache that must lose more than a quarter starts afresh. Its size is zero until it is empty.
 void RecentRecords::limit(std::size_t bytes_max) {
   const auto table = sets_.size() * sizeof(Set);
-  bytes_max_ = std::max(bytes_max, table) - table;
+  const auto allowed = std::max(bytes_max, table) - table;
+  const bool starts_afresh = bytes_max_ == 0 || allowed < bytes_ / 4 * 3;
+  bytes_max_ = starts_afresh ? 0 : allowed;
   const auto excess = std::min(bytes_ - std::min(bytes_, bytes_max_), evicted_at_once_max);
   make_room(std::max(excess, sets_.size() * Set::places * bytes_per_place / share_max));
+  if (bytes_ == 0) bytes_max_ = allowed;
 }
 
 RecentRecords::Header RecentRecords::header_of(const Block& block) {

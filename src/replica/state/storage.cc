@@ -248,14 +248,16 @@ void Storage::limit_cache() {
   const auto for_tree = tree_bytes - std::min(tree_bytes, bytes / 3);
 
   if (clock_.instant() > large_call_at_ + limits::large_call_remembered) large_call_bytes_ = 0;
-  // A request or reply is in memory about three times while its call runs. The changes of a call
-  // are there twice: here and in the store.
-  const auto wanted = std::max(3 * clients_bytes_, 2 * large_call_bytes_);
+  // A reply is in memory about four times while its call runs: in the store, as records, in its
+  // buffer, and in the buffers that it has outgrown. The changes of a call are there twice: here
+  // and in the store.
+  const auto wanted = std::max(4 * clients_bytes_, 2 * large_call_bytes_);
   // The log of cuts gives first: it drops old cuts, and has room that it does not use.
   const auto cuts_max = options.cut_sums_bytes_max;
-  index.lend(std::min(wanted, cuts_max / 2));
-  const auto from_cuts = cuts_max - std::min(cuts_max, index.settling_bytes());
-  const auto for_calls = std::min(wanted - std::min(wanted, from_cuts), bytes / 5 * 4);
+  const auto lent = std::min(wanted, cuts_max / 2);
+  index.lend(lent);
+  const auto from_cuts = std::min(lent, cuts_max - std::min(cuts_max, index.settling_bytes()));
+  const auto for_calls = std::min(wanted - from_cuts, bytes / 5 * 4);
   records.limit_cache(bytes - std::min(bytes, for_tree + for_calls));
 }
 

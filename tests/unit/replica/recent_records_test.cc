@@ -110,7 +110,16 @@ TEST_CASE("a large cache that must become smaller does so in steps") {
   recent.limit(budget / 4);
   CHECK(recent.bytes() > budget / 4);
   for (int turn = 0; turn < 100; ++turn) recent.limit(budget / 4);
-  CHECK(recent.bytes() <= budget / 4);
+  CHECK(recent.bytes() == 0);
+}
+
+TEST_CASE_FIXTURE(Fixture, "a cache that must become much smaller starts afresh, once") {
+  for (int i = 0; i < 10'000; ++i) keep(i);
+  recent.limit(room / 2);
+  CHECK(recent.bytes() == 0);
+  for (int i = 0; i < 10'000; ++i) keep(i);
+  recent.limit(room / 2);
+  CHECK(recent.bytes() > room / 4);
 }
 
 TEST_CASE_FIXTURE(Fixture,
@@ -119,6 +128,7 @@ TEST_CASE_FIXTURE(Fixture,
   const auto before = recent.bytes();
   for (auto limit = room; recent.bytes() == before; --limit) recent.limit(limit);
   CHECK(recent.bytes() + 10 * 100 < before);
+  CHECK(recent.bytes() > before / 4 * 3);
 }
 
 TEST_CASE("a cache of size zero keeps nothing") {
