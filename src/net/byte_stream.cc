@@ -247,9 +247,17 @@ struct ByteStream::Inside final : Polled {
     if (sent >= 0) return on_sent(static_cast<std::size_t>(sent));
     if (would_block(errno)) {
       kernel_is_full = true;
+      free_sent_part();
     } else if (errno != EINTR) {
       broken = std::strerror(errno);
     }
+  }
+
+  // Only unsent bytes are charged, and a reader may stop just before the end of a large write.
+  void free_sent_part() {
+    auto& bytes = queue.front().bytes;
+    if (sent_of_first < std::max(gathered_bytes, bytes.size() / 2)) return;
+    core::Bytes{bytes, std::exchange(sent_of_first, 0)}.swap(bytes);
   }
 
   void on_sent(std::size_t sent) {

@@ -6,8 +6,10 @@ connection is closed, and a value that is too large to be returned is refused by
 import argparse
 import collections
 import concurrent.futures
+import contextlib
 import os
 import pathlib
+import socket
 import sys
 import tempfile
 
@@ -32,6 +34,20 @@ def read(node, size):
     return seen
 
 
+def stop_before_the_end(node, size, clients):
+    """Clients that stop reading near the end of a reply do not keep all of it in the node's memory."""
+    before = node.resident_bytes()
+    with contextlib.ExitStack() as sockets:
+        for _ in range(clients):
+            client = sockets.enter_context(socket.socket(socket.AF_UNIX))
+            client.connect(str(node.socket_path))
+            client.sendall(f"GET {size}:0\r\n".encode())
+            wanted = size - 2 * client.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF)
+            equal(len(client.recv(wanted, socket.MSG_WAITALL)), wanted, "the first part of a reply")
+        grown = node.resident_bytes() - before
+        assert grown < clients * size / 2, f"{clients} unfinished replies take {grown / MIB:.0f} MiB"
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--clients", type=int, default=20)
@@ -52,6 +68,7 @@ def main():
                 seen = sum(pool.map(read, [small] * options.clients, [size] * options.clients), collections.Counter())
             answer = size if mebibytes <= 5 else "ERR the reply exceeds the output limit of a connection"
             equal(seen, {answer: VALUES * options.clients}, f"{options.clients} clients that read values of {mebibytes} MiB")
+        stop_before_the_end(large, 10 * MIB, clients=7)  # With more, the node closes the first ones.
     print("all clients were served")
 
 
