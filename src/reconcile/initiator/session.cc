@@ -138,7 +138,7 @@ void Session::on_wait_over(core::Instant now, Effects& effects) {
   } else if (now >= wait_ends_at_) {
     const auto* why = context_.local_state.is_ready ? "this node did not reach the cut in time"
                                                     : "this node has no root to compare yet";
-    end(Outcome::refused, why, SendAbort::no, now, effects);
+    end(Outcome::refused, why, SendAbort::yes, now, effects);
   } else {
     wake_at_ = now + cut_poll;
   }

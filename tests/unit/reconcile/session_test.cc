@@ -147,6 +147,17 @@ TEST_CASE("if our cut was dropped before the opening division arrived, the sessi
   CHECK(sent<Probe>(one.effects).at(0).basis.cut == one.ours.index().newest_cut());
 }
 
+TEST_CASE("a session that ends for lack of a cut tells the peer that has admitted it") {
+  Played one;
+  one.start();
+  one.ours.age();
+  one.local_state.is_ready = false;
+  REQUIRE(one.hear(ProbeReply{.verdict = Verdict::differ}));
+  one.session.on_time(noon + 8s, one.effects);
+  CHECK(one.ended().outcome == Outcome::refused);
+  CHECK(sent<Abort>(one.effects).size() == 1);
+}
+
 TEST_CASE("malformed and unrequested messages are refused and change nothing") {
   Played one;
   one.start();
