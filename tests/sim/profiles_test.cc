@@ -234,6 +234,18 @@ TEST_CASE("an overlapping run only counts what its class does not promise") {
   CHECK(lenient.counted.size() == strict.violations.size());
 }
 
+TEST_CASE("seeds that once failed pass") {
+  PlanOptions options{.has_history = true, .profile = Profile::ordinary, .window = Window::ample};
+  SUBCASE("the horizon moves just before the audit of typed keys") {
+    options.seed = 84305127;
+    options.hosts = 4;
+    options.has_streams = options.is_metered = true;
+  }
+  const auto outcome = World{make_plan(options), false}.run();
+  INFO(outcome.text());
+  CHECK(outcome.violations.empty());
+}
+
 TEST_CASE("an overlapping run fails if an outsider gets in") {
   const auto outcome = run(Profile::overlapping, {{FaultKind::stranger, 6s, 3s, {0}}},
                            core::Guard::other_key_refused);

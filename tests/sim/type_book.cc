@@ -492,6 +492,8 @@ std::uint64_t TypeBook::last_event_ms(const core::Bytes& key) const {
   for (const auto& entry : keys_.at(key).entries) {
     last_ms = std::max({last_ms, entry.made.hlc.ms(), entry.end_ms == no_end ? 0 : entry.end_ms});
   }
+  for (const auto& withdrawal : keys_.at(key).withdrawals)
+    last_ms = std::max<std::uint64_t>(last_ms, withdrawal.record.head.made().hlc.ms());
   return last_ms;
 }
 

@@ -313,14 +313,21 @@ void World::check_types(const TypedSnapshots& early) {
     }
   }
   for (const auto& [host, snapshot] : last) {
-    const auto stored = stored_on(host);
-    add(check_metadata(host, stored));
-    add(check_swept(host, stored));
+    add(check_metadata(host, stored_on(host)));
     const auto passed = std::min(purgeable_until(), holdings_.horizon_of(book_of(host)));
-    for (const auto& [key, view] : snapshot.views) {
-      if (view == KeyView{} && book.last_event_ms(key) < passed.ms())
-        add(check_gone(host, stored, key));
-    }
+    const auto leftovers = [&] {
+      const auto stored = stored_on(host);
+      auto found = check_swept(host, stored);
+      for (const auto& [key, view] : snapshot.views) {
+        if (view == KeyView{} && book.last_event_ms(key) < passed.ms())
+          std::ranges::move(check_gone(host, stored, key), std::back_inserter(found));
+      }
+      return found;
+    };
+    // The horizon may have moved a moment ago. A purge can take two passes, a second apart.
+    for (int i = 0; i < 20 && !leftovers().empty(); ++i)
+      timeline_.run_until(timeline_.time() + 170ms);
+    add(leftovers());
   }
 }
 
