@@ -241,6 +241,10 @@ TEST_CASE("seeds that once failed pass") {
     options.hosts = 4;
     options.has_streams = options.is_metered = true;
   }
+  SUBCASE("the writers of two types have no link") {
+    options.seed = 84300154;
+    options.hosts = 14;
+  }
   const auto outcome = World{make_plan(options), false}.run();
   INFO(outcome.text());
   CHECK(outcome.violations.empty());

@@ -7,6 +7,7 @@
 #include "core/limits.h"
 #include "gossip/limits.h"
 #include "node/limits.h"
+#include "replica/limits.h"
 #include "sim/world.h"
 
 namespace starling::sim {
@@ -103,8 +104,11 @@ bool World::await_withdrawals() {
     return host->is_up() && may_have_two_types(stored_on(host->index()));
   };
   if (std::ranges::none_of(hosts_, is_pending)) return true;
+  // In a large cluster, the two writers may have no link. The loser then waits for its timeout.
+  const core::Duration unlinked =
+      std::chrono::milliseconds{2 * replica::limits::withdrawal_timeout_ms};
   const auto timeout = timeline_.time() + acknowledged_within + purge_delay_if_metered() +
-                       (is_large() ? round_if_large : 0s);
+                       (is_large() ? unlinked : 0s);
   while (timeline_.time() < timeout && std::ranges::any_of(hosts_, is_pending))
     timeline_.run_until(timeline_.time() + 2s);
   for (const auto& host : hosts_) {
