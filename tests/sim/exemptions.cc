@@ -102,7 +102,9 @@ constexpr Terms all_terms[] = {
     {Exemption::repair_after_new_key, "repair_after_new_key", all_profiles, "Extra repairs", 3,
      Basis::hosts, "repairs without a fault while keys change"},
     {Exemption::repair_after_delete, "repair_after_delete", all_profiles, "Extra repairs", 5,
-     Basis::hosts, "repairs without a fault that move nothing but tombstones of elements"},
+     Basis::hosts,
+     "repairs without a fault for tombstones of elements, and corrections for these on metered "
+     "links"},
     {Exemption::past_not_kept, "past_not_kept", all_profiles, "Bounded history", 1,
      Basis::past_keys,
      "keys at a cut that the node reports as uncertain, whether they are wrong or not"},

@@ -245,6 +245,12 @@ TEST_CASE("seeds that once failed pass") {
     options.seed = 84300154;
     options.hosts = 14;
   }
+  SUBCASE("a resent tombstone of a deleted key makes roots differ across a metered link") {
+    options.seed = 84505090;
+    options.hosts = 4;
+    options.has_streams = options.is_metered = true;
+    options.window = Window::brief;
+  }
   const auto outcome = World{make_plan(options), false}.run();
   INFO(outcome.text());
   CHECK(outcome.violations.empty());

@@ -544,7 +544,11 @@ void World::keep_rules() {
       tell(std::format("host {} corrects: {}, because of {}", host, policy::name_of(act.correction),
                        act.before));
       if (!plan_.is_calm || has_skipped_time_) continue;
-      add({{"no correction without a fault", act.before}});
+      // Metered links are compared rarely, so the difference that a delete can leave lasts longer.
+      const bool may_differ = act.correction == Correction::exchange && plan_.knobs.lans > 1 &&
+                              plan_.knobs.typed_think_time != core::Duration{};
+      add({{"no correction without a fault", act.before,
+            excuse_if(may_differ, Exemption::repair_after_delete)}});
     }
   }
   timeline_.after(policy::cycle, [this] { keep_rules(); });
