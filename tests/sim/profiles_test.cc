@@ -245,6 +245,10 @@ TEST_CASE("seeds that once failed pass") {
     options.seed = 84300154;
     options.hosts = 14;
   }
+  SUBCASE("a host restarts, and compares before the cut of its last writes") {
+    options.seed = 84600058;
+    options.hosts = 2;
+  }
   SUBCASE("a resent tombstone of a deleted key makes roots differ across a metered link") {
     options.seed = 84505090;
     options.hosts = 4;

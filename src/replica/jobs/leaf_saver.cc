@@ -11,7 +11,7 @@
 namespace starling::replica {
 namespace {
 
-constexpr std::uint64_t format_version = 1;
+constexpr std::uint64_t format_version = 2;
 
 // Saving a leaf and deleting its entry again takes about 100 bytes of the log, so this keeps the
 // cost at 2 % of what is written.
@@ -24,13 +24,15 @@ constexpr std::size_t leaves_per_cut_quiet = 4 * 1024;
 constexpr std::size_t leaves_per_turn_at_stop = 16 * 1024;
 
 // A row of numbers: format and digest version, a hash that identifies the cluster secret, the
-// horizon of the tree, then the newest stamp of each origin (origins_seen.h).
+// horizon of the tree, its largest clock reading, then the newest stamp of each origin
+// (origins_seen.h).
 core::Bytes encode(const Storage& storage) {
   core::Bytes bytes;
   const auto put = [&](std::uint64_t number) { bytes += core::little_endian(number); };
   put(format_version << 32 | merkle::digest_version);
   put(storage.index.digest_key().key_hash({}));
   put(storage.index.passed().hlc.value);
+  put(storage.index.largest_hlc().value);
   for (const auto& [origin, hlc] : storage.origins.all()) {
     put(origin.value);
     put(hlc.value);
@@ -48,7 +50,7 @@ std::vector<std::uint64_t> decode(core::BytesView bytes) {
 
 // Leaves saved under a later horizon lack tombstones that the tree must hold under this one.
 bool are_ours(const std::vector<std::uint64_t>& told, const Storage& storage, core::Hlc horizon) {
-  return told.size() >= 3 && told[0] == (format_version << 32 | merkle::digest_version) &&
+  return told.size() >= 4 && told[0] == (format_version << 32 | merkle::digest_version) &&
          told[1] == storage.index.digest_key().key_hash({}) && told[2] <= horizon.value;
 }
 
@@ -65,12 +67,10 @@ bool restore(Storage& storage, const Persisted& persisted) {
     if (!leaf) return false;
     leaves.push_back(*std::move(leaf));
   }
-  core::Hlc largest;
-  for (std::size_t i = 3; i + 1 < told.size(); i += 2) {
+  for (std::size_t i = 4; i + 1 < told.size(); i += 2) {
     storage.origins.note(core::Stamp{{told[i + 1]}, {told[i]}});
-    largest = std::max(largest, core::Hlc{told[i + 1]});
   }
-  if (!storage.index.restore(leaves, largest)) return false;
+  if (!storage.index.restore(leaves, core::Hlc{told[3]})) return false;
   // The leaves of these keys may have been saved before the horizon passed the records.
   for (const auto& key : purgeable.passed_keys) storage.index.recount(key);
   return true;
