@@ -128,7 +128,12 @@ void survey_key(const KeyPart& part, const UndoTerms& terms, KeySurvey& survey) 
     // A row that cannot be read may be that of a selected change.
     if (item.is_damaged || item.is_selected) survey.is_selected = 1;
     for (const auto& share : item.shares) {
-      if (may_hide_selected(share, terms)) survey.is_selected = 1;
+      // After a merge with another host's reset, no stamp shows the last increment.
+      const auto ends_with_selected = [&](const Version& one) {
+        return one.has_value() && terms.selection.has(core::Stamp{share_in(share, one).added.last(),
+                                                                  one.head.stamp.origin});
+      };
+      if (share.last(ends_with_selected) || may_hide_selected(share, terms)) survey.is_selected = 1;
     }
   });
 }
