@@ -245,6 +245,18 @@ TEST_CASE("seeds that once failed pass") {
     options.seed = 84300154;
     options.hosts = 14;
   }
+  SUBCASE("an undo selects increments that arrived only with another host's reset") {
+    options.seed = 84703055;
+    options.hosts = 4;
+    options.has_pairs = true;
+    options.window = Window::brief;
+  }
+  SUBCASE("both hosts get new addresses early in a long partition") {
+    options.seed = 84703096;
+    options.hosts = 2;
+    options.has_pairs = true;
+    options.window = Window::brief;
+  }
   SUBCASE("a host restarts, and compares before the cut of its last writes") {
     options.seed = 84600058;
     options.hosts = 2;

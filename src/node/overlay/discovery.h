@@ -21,7 +21,7 @@ class Discovery {
  public:
   // The bounds of the pause between beacons. A site may have a thousand hosts that all send them.
   static constexpr core::Duration pause_least = std::chrono::seconds{2};
-  static constexpr core::Duration pause_most = std::chrono::minutes{1};
+  static constexpr core::Duration pause_most = std::chrono::seconds{20};
   // One beacon makes this node dial its address for this long. So a replayed beacon causes few
   // connections, and only to addresses where a member once was.
   static constexpr core::Duration dialled_for = std::chrono::seconds{30};
