@@ -437,6 +437,14 @@ void TypeBook::on_disk_lost(std::size_t host) {
   }
 }
 
+void TypeBook::on_discarded(std::size_t host) {
+  for (auto& [name, key] : keys_) {
+    for (auto& entry : key.entries) {
+      if (entry.host != host) entry.lost_by[host] = entry.stored_by[host];
+    }
+  }
+}
+
 void TypeBook::excuse_removals(const std::function<bool(const core::Stamp&)>& is_outside) {
   for (auto& [name, key] : keys_) {
     for (auto& entry : key.entries) entry.is_outside = entry.stamp && is_outside(entry.made);

@@ -117,6 +117,8 @@ class TypeBook {
   void set_behind(std::size_t host, bool is_behind) { behind_[host] = is_behind; }
   // The host loses all that it has stored so far.
   void on_disk_lost(std::size_t host);
+  // The host is gone for good, with its copies of other hosts' commands. Its own must survive.
+  void on_discarded(std::size_t host);
   // Commands with these stamps were made outside the cluster: what they removed may be there.
   void excuse_removals(const std::function<bool(const core::Stamp&)>& is_outside);
 

@@ -171,6 +171,7 @@ class World final : private Receiver, private Surroundings {
   bool allows(Exemption exemption) const;
   bool has_joined_after(core::NodeId id, const core::Stamp& stamp) const;
   void excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next_disk);
+  void note_discarded_disk(std::size_t host);
   void excuse_purged(core::NodeId book);
   Excuse excuse_for_repair() const;
   bool may_change_ids() const;

@@ -27,6 +27,20 @@ void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next
   });
 }
 
+// The copies on a removed host do not protect against an earlier or later loss of another disk.
+void World::note_discarded_disk(std::size_t host) {
+  const auto book = book_of(host);
+  holdings_.on_destroyed(book);
+  typed_.book().on_discarded(host);
+  siblings_.on_start(host, {});
+  clients_.history().lose(Exemption::lost_disk, [&](const Write& write) {
+    const auto& key = write.intent.key;
+    const bool has_writer_lost_disk = write.fate == Fate::acknowledged && write.batches == 0;
+    return has_writer_lost_disk && holdings_.holds(book, key, *write.at_least) &&
+           !holdings_.is_safe(key, *write.at_least);
+  });
+}
+
 // The node joins others, and cannot pass on the deletes that it has purged.
 void World::excuse_purged(core::NodeId book) {
   clients_.history().lose(Exemption::purged_before_join, [&](const Write& write) {

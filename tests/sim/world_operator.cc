@@ -265,7 +265,7 @@ void World::remove_leaving_host() {
   const auto remove = [this, host] {
     take_down(host, FaultKind::stop);
     set_aside_.merge(at(host).set_aside());
-    holdings_.on_destroyed(book_of(host));  // Its copies no longer protect against a lost disk.
+    note_discarded_disk(host);
     at(host).decommission();
     departed_ = at(host).id();
     retire(departed_);
