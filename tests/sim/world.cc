@@ -694,6 +694,19 @@ void World::on_send(std::size_t host, node::SendDatagram&& effect) {
   network_.send_datagram(host, to->second, **std::move(bytes));
 }
 
+// An element that arrives after the delete of its key is missing from the cuts in between. A repair
+// at such a cut sends the element's newest version.
+bool World::may_differ_by_delete(std::size_t host, const ports::KeyedRecord& given, core::Hlc now) {
+  if (!core::is_element(given.key)) return false;
+  if (given.record.head.tombstone) return true;
+  const auto contents = contents_of(host);
+  const auto base = contents.find(core::Bytes{core::key_for_users(given.key)});
+  if (base == contents.end() || !base->second.head.tombstone) return false;
+  const auto kept_until =
+      core::cut_of(base->second.head.stamp.hlc).second + core::limits::cuts_kept;
+  return core::cut_of(now).second <= kept_until;
+}
+
 void World::on_send(std::size_t host, node::SendFrame&& effect) {
   if (const auto given = given_records(effect.frame); !given.empty() && !is_thief(host)) {
     const auto status = at(host).status(node::Node::Members::none);
@@ -704,9 +717,11 @@ void World::on_send(std::size_t host, node::SendFrame&& effect) {
              std::ranges::contains(given, one.second, &ports::KeyedRecord::key);
     });
     add(with_excuse(check_gives(*status, given), excuse_if(is_rotten, Exemption::corrupt_record)));
-    has_repaired_values_ |= std::ranges::any_of(given, [](const auto& one) {
-      return !core::is_element(one.key) || !one.record.head.tombstone;
-    });
+    if (plan_.is_calm && !has_repaired_values_) {
+      has_repaired_values_ = !std::ranges::all_of(given, [&](const auto& one) {
+        return may_differ_by_delete(host, one, effect.frame.hlc);
+      });
+    }
   }
   const auto* rumours = std::get_if<gossip::Rumours>(&effect.frame.body);
   if (rumours != nullptr && rumours->route == gossip::Route::own) {

@@ -174,6 +174,7 @@ class World final : private Receiver, private Surroundings {
   void note_discarded_disk(std::size_t host);
   void excuse_purged(core::NodeId book);
   Excuse excuse_for_repair() const;
+  bool may_differ_by_delete(std::size_t host, const ports::KeyedRecord& given, core::Hlc now);
   bool may_change_ids() const;
   Excuse excuse_for_refusal(std::size_t host, node::Refusal why) const;
   Excuse excuse_for_gain(std::uint64_t records) const;
@@ -367,7 +368,7 @@ class World final : private Receiver, private Surroundings {
   std::set<core::NodeId> copied_;  // Ids under which two hosts have run at once.
   // Ids that were used with a second disk, and their newest stamp that both disks have.
   std::map<core::NodeId, core::Hlc> forked_;
-  bool has_repaired_values_ = false;                // Other records than tombstones of elements.
+  bool has_repaired_values_ = false;                // Records that no delete explains.
   stability::MembershipHistory last_history_;       // At the end of the run.
   std::set<core::NodeId> forgotten_with_expelled_;  // By the members themselves.
   std::set<std::size_t> separate_;                  // Hosts that have warned of separate rosters.
