@@ -120,6 +120,11 @@ void CoverageProofs::prove(core::NodeId peer, const gossip::Covered& theirs) {
   rumours_.on_equal(peer, repair->cut);
 }
 
+// A repair may go on. If it were forgotten, its next probe would count as its first.
+void CoverageProofs::on_terms_changed() {
+  for (auto& [repair, watched] : watched_) watched.is_spoiled = true;
+}
+
 void CoverageProofs::on_link_ended(core::NodeId peer) {
   watched_.erase({peer, Role::initiator});
   watched_.erase({peer, Role::responder});

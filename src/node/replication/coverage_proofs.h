@@ -43,7 +43,7 @@ class CoverageProofs {
   void on_covered(core::NodeId peer, const gossip::Covered& theirs);
   // The repairs with this peer, or with all, prove nothing.
   void on_link_ended(core::NodeId peer);
-  void on_terms_changed() { watched_.clear(); }
+  void on_terms_changed();
 
  private:
   // Changes whenever what was known about other members no longer counts.
