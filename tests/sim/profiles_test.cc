@@ -235,41 +235,33 @@ TEST_CASE("an overlapping run only counts what its class does not promise") {
 }
 
 TEST_CASE("seeds that once failed pass") {
-  PlanOptions options{.has_history = true, .profile = Profile::ordinary, .window = Window::ample};
-  SUBCASE("the horizon moves just before the audit of typed keys") {
-    options.seed = 84305127;
-    options.hosts = 4;
-    options.has_streams = options.is_metered = true;
-  }
-  SUBCASE("the writers of two types have no link") {
-    options.seed = 84300154;
-    options.hosts = 14;
-  }
-  SUBCASE("an undo selects increments that arrived only with another host's reset") {
-    options.seed = 84703055;
-    options.hosts = 4;
-    options.has_pairs = true;
-    options.window = Window::brief;
-  }
-  SUBCASE("both hosts get new addresses early in a long partition") {
-    options.seed = 84703096;
-    options.hosts = 2;
-    options.has_pairs = true;
-    options.window = Window::brief;
-  }
-  SUBCASE("a host restarts, and compares before the cut of its last writes") {
-    options.seed = 84600058;
-    options.hosts = 2;
-  }
-  SUBCASE("a resent tombstone of a deleted key makes roots differ across a metered link") {
-    options.seed = 84505090;
-    options.hosts = 4;
-    options.has_streams = options.is_metered = true;
-    options.window = Window::brief;
-  }
-  const auto outcome = World{make_plan(options), false}.run();
-  INFO(outcome.text());
-  CHECK(outcome.violations.empty());
+  using enum Profile;
+  using enum Window;
+  enum Variant { plain, pairs, metered };
+  const auto replay = [](std::uint64_t seed, std::size_t hosts, Profile profile, Window window,
+                         Variant variant) {
+    const auto plan = make_plan({.seed = seed,
+                                 .hosts = hosts,
+                                 .has_history = true,
+                                 .has_pairs = variant == pairs,
+                                 .has_streams = variant == metered,
+                                 .is_metered = variant == metered,
+                                 .profile = profile,
+                                 .window = window});
+    const auto outcome = World{plan, false}.run();
+    for (const auto& violation : outcome.violations)
+      FAIL_CHECK(plan.command(), ": ", violation.detail);
+  };
+  replay(84300154, 14, ordinary, ample, plain);   // The writers of two types have no link.
+  replay(84305127, 4, ordinary, ample, metered);  // The horizon moves just before the audit.
+  replay(84505090, 4, ordinary, brief, metered);  // A redundant tombstone is sent again.
+  replay(84600058, 2, ordinary, ample, plain);    // A host compares right after a restart.
+  replay(84703055, 4, ordinary, brief, pairs);    // Undo of increments that came with a reset.
+  replay(84703096, 2, ordinary, brief, pairs);    // Both hosts move during a long partition.
+  replay(84705098, 5, ordinary, none, metered);   // An element crosses the delete of its key.
+  replay(84800086, 14, ordinary, brief, plain);   // Repairs start over during the founding.
+  replay(84815070, 2, accident, none, metered);   // A disk is lost, and then a copy is discarded.
+  replay(84815175, 4, accident, brief, metered);  // The same in reverse order.
 }
 
 TEST_CASE("an overlapping run fails if an outsider gets in") {

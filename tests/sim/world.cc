@@ -167,7 +167,9 @@ Outcome World::run() {
 void World::run_calm() {
   timeline_.run_until(began_ + plan_.settled_after());
   // The first key rotation can cut the links of a first sync, which then gets its time again.
-  if (plan_.changes_keys && !std::ranges::all_of(statuses(), &node::Status::is_ready))
+  // Among many new hosts, repairs start over whenever one of their two hosts becomes current.
+  if (is_large() ||
+      (plan_.changes_keys && !std::ranges::all_of(statuses(), &node::Status::is_ready)))
     timeline_.run_until(began_ + std::min(plan_.trouble, keys_last + plan_.settled_after()));
   const auto settled = statuses();
   const auto refused = clients_.refused() + typed_.refused();
