@@ -258,6 +258,7 @@ TEST_CASE("seeds that once failed pass") {
   replay(84600058, 2, ordinary, ample, plain);    // A host compares right after a restart.
   replay(84703055, 4, ordinary, brief, pairs);    // Undo of increments that came with a reset.
   replay(84703096, 2, ordinary, brief, pairs);    // Both hosts move during a long partition.
+  replay(84705097, 4, ordinary, ample, metered);  // A needless repair sends a sibling.
   replay(84705098, 5, ordinary, none, metered);   // An element crosses the delete of its key.
   replay(84800086, 14, ordinary, brief, plain);   // Repairs start over during the founding.
   replay(84815070, 2, accident, none, metered);   // A disk is lost, and then a copy is discarded.

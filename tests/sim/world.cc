@@ -697,9 +697,10 @@ void World::on_send(std::size_t host, node::SendDatagram&& effect) {
 }
 
 // An element that arrives after the delete of its key is missing from the cuts in between. A repair
-// at such a cut sends the element's newest version.
+// at such a cut sends the element's newest version, and any sibling that the peer has just
+// replaced.
 bool World::may_differ_by_delete(std::size_t host, const ports::KeyedRecord& given, core::Hlc now) {
-  if (!core::is_element(given.key)) return false;
+  if (!core::is_element(given.key)) return core::space_of(given.key) == core::siblings;
   if (given.record.head.tombstone) return true;
   const auto contents = contents_of(host);
   const auto base = contents.find(core::Bytes{core::key_for_users(given.key)});
