@@ -155,9 +155,16 @@ class ShareReader {
 };
 
 struct ShareSummary {
-  enum Flag : unsigned { with_gain = 1, with_heard = 2, with_tail = 4, all_flags = 7 };
+  enum Flag : unsigned {
+    with_gain = 1,
+    with_heard = 2,
+    with_tail = 4,
+    with_replaced = 8,
+    all_flags = 15
+  };
 
   bool has_gain = false;
+  bool has_replaced = false;
   Run newest{};
   std::size_t older_runs = 0;
   Total older{};  // These two include the base.
@@ -181,6 +188,7 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
   const Tally older{added.base, {added.runs.begin(), added.runs.end() - 1}};
   const bool is_newest_taken = !taken.runs.empty() && taken.runs.back().id == newest.id;
   return {.has_gain = share.has_gain(),
+          .has_replaced = replaced.has_value(),
           .newest = newest,
           .older_runs = older.runs.size(),
           .older = older.total(),
@@ -197,6 +205,7 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
   const bool has_tail = (flags & with_tail) != 0;
   const bool has_heard = (flags & with_heard) != 0;
   const ShareSummary summary{.has_gain = (flags & with_gain) != 0,
+                             .has_replaced = (flags & with_replaced) != 0,
                              .newest = in.run(),
                              .older_runs = has_tail ? in.number(Tally::runs_max - 1) : 0,
                              .older = has_tail ? in.total() : Total{},
@@ -214,7 +223,7 @@ ShareSummary ShareSummary::of(const Share& share, core::BytesView tail) {
   ShareWriter out{buffer.data(), {}};
   const bool has_heard = heard.count > 0 || sent.count > 0;
   out.number((has_gain ? with_gain : 0U) | (has_heard ? with_heard : 0U) |
-             (tail.empty() ? 0U : with_tail));
+             (tail.empty() ? 0U : with_tail) | (has_replaced ? with_replaced : 0U));
   out.run(newest);
   if (!tail.empty()) {
     out.number(older_runs);
@@ -290,7 +299,7 @@ void ShareSummary::note_heard(IsHeard is_heard) {
     std::ranges::generate(tally.runs, read_taken);
   };
   read_tally(share.taken);
-  if (!in.rest().empty()) read_tally(share.replaced.emplace());
+  if (summary.has_replaced) read_tally(share.replaced.emplace());
   return in.is_valid() && in.rest().empty();
 }
 

@@ -28,7 +28,7 @@ TEST_CASE("a withdrawn share") {
   auto share = Share::of({Decimal::from_integer(1)}, Hlc::from_ms(1));
   share.withdraw();
   check_form(share,
-             "\x04"                      // Flags.
+             "\x0C"                      // Flags.
              "\x01\x04\x08\x00\x00\x00"  // The newest run.
              "\x00\x00\x00\x08"          // The summary of the tail.
              "\x00"                      // No base.
