@@ -23,6 +23,7 @@ class UndoBounds {
 
   std::map<Item, Writes> allowed;
   std::map<Item, Writes> needed;
+  std::map<Item, Writes> expired;  // Only a TTL keeps these from being allowed.
 
  private:
   enum class Fate : std::uint8_t { expired, either, lives };
@@ -85,7 +86,7 @@ class UndoBounds {
   }
 
   void add(core::BytesView place, Fate fate, Writes may, Writes must) {
-    if (fate != Fate::expired) allowed[item_at(place)] |= may;
+    (fate == Fate::expired ? expired : allowed)[item_at(place)] |= may;
     if (fate == Fate::lives) needed[item_at(place)] |= must;
   }
 
@@ -155,12 +156,29 @@ Writes writes_of_item(const KeyView& view, const Item& item) {
   return view.type == item.type && view.values.contains(item.name) ? view.values.at(item.name) : 0;
 }
 
+// Writes that are neither selected nor replaced, and have counted before the undo only because the
+// record of their TTL was purged. The audit has judged that, and an undo need not repair it.
+std::map<Item, Writes> revived_writes(const UndoneKey& undone, const KeyView& before) {
+  std::map<Item, Writes> revived;
+  if (is_ruled(core::Bytes{undone.key})) return revived;
+  for (const auto& host : undone.hosts) {
+    const UndoBounds bounds{undone, host};
+    const auto unpurged = view_at(undone.key, host.received, last_reading, undone.now_ms);
+    for (const auto& [item, expired] : bounds.expired) {
+      const auto writes = expired & writes_of_item(before, item) & ~writes_of_item(unpurged, item);
+      if (writes != 0) revived[item] |= writes;
+    }
+  }
+  return revived;
+}
+
 // `may_leave`: a host has reported a reason to leave items as they are.
 std::string fault_of_values(const UndoneKey& undone, const KeyView& before, const KeyView& after,
                             bool may_leave) {
   // Hosts with different versions may each decide some items.
   UndoBounds first{undone, undone.hosts.front()};
   UndoBounds second{undone, undone.hosts.back()};
+  for (const auto& [item, writes] : revived_writes(undone, before)) first.allowed[item] |= writes;
   const auto is_left = [&](const Item& item) {
     const bool has_come_to_light = item.type == after.type && before.type > after.type;
     return may_leave &&
@@ -219,7 +237,8 @@ std::string fault_of_undo(const UndoneKey& undone, const KeyView& before, const 
   // A hidden collection of another type is not restored, and neither is its longer TTL.
   if (then.type > types::Type::string && types.size() > 1 + types.count(types::Type::string))
     then.end_ms = std::min(then.end_ms, after.end_ms);
-  if (!has_others && !may_leave && is_agreed && after != then)
+  if (!has_others && !may_leave && is_agreed && after != then &&
+      revived_writes(undone, before).empty())
     return "all changes are selected, and it was " + view_text(key, then);
   if (!is_ruled(core::Bytes{key})) return fault_of_values(undone, before, after, may_leave);
   return after == before || after == then || !is_agreed ? "" : "it had another value";
