@@ -330,8 +330,9 @@ class ItemPlanner {
         item_.is_string() ? GenerationTtl{} : ttl_of(string_, key.generation().id, written);
     const auto end_ms = types::earlier_end(own.actual_ms, of_key.actual_ms);
     const bool has_gain = place.at(now_) != nullptr && all.has_gain();
+    // Only present TTL records count: clients read a share that has arrived after their purge.
     const bool is_live = has_gain && !is_over(item_.end_of(key.first_generation(), now_)) &&
-                         !is_over(of_key.actual_ms);
+                         (item_.is_string() || !is_over(string_.end_of(key.generation().id, now_)));
     // That write may be an earlier undo, which has moved these increments into its value.
     const bool precedes_write = start_ > terms_.since() && begun.hlc <= written_.hlc;
     if (!is_live && precedes_write && types::is_over(end_ms, start_.ms())) return;
