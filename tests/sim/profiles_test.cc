@@ -263,6 +263,8 @@ TEST_CASE("seeds that once failed pass") {
   replay(84800086, 14, ordinary, brief, plain);   // Repairs start over during the founding.
   replay(84815070, 2, accident, none, metered);   // A disk is lost, and then a copy is discarded.
   replay(84815175, 4, accident, brief, metered);  // The same in reverse order.
+  replay(84910046, 2, accident, brief, plain);    // Undo meets a write whose TTL was purged.
+  replay(84913070, 2, accident, brief, pairs);    // The same with a selected increment.
 }
 
 TEST_CASE("an overlapping run fails if an outsider gets in") {
