@@ -170,7 +170,9 @@ TEST_CASE("a store that enters twice remembers the former id that its inviter kn
   Home home;
   const auto known = home.recall().id;
   const membership::Roster members{membership::Contact{known}};
-  REQUIRE(write_durably(home.store, {.meta = {{ports::Meta::roster, members.encode()}}}));
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::roster, members.encode());
+  REQUIRE(write_durably(home.store, batch));
   REQUIRE(renew_identity(home.store));
   const auto between = home.recall().id;
   CHECK(read_roster(home.store)->contains(known));
@@ -183,7 +185,9 @@ TEST_CASE("a store that enters twice remembers the former id that its inviter kn
 TEST_CASE("a restored store knows its cluster until it has joined, also under a new id") {
   Home home;
   const membership::Roster members{membership::Contact{{8}}};
-  REQUIRE(write_durably(home.store, {.meta = {{ports::Meta::roster, members.encode()}}}));
+  ports::Batch batch;
+  batch.meta.emplace_back(ports::Meta::roster, members.encode());
+  REQUIRE(write_durably(home.store, batch));
   REQUIRE(set_restored_from(home.folder, core::ClusterId{7}));
   home.recall();
   REQUIRE(keep_next_secret(home.folder, std::string(32, 's'), 4));  // This join is abandoned.
