@@ -14,6 +14,7 @@
 
 #include "model/histories.h"
 #include "model/plays.h"
+#include "model/walks.h"
 
 namespace starling::model::guards_test {
 namespace {
@@ -87,12 +88,6 @@ TEST_CASE("each guard has its history") {
 
 constexpr std::uint64_t walks = 100'000;
 constexpr int steps = 80;
-
-// Whether an environment variable allows this number.
-bool is_wanted(const char* name, int number) {
-  const char* only = std::getenv(name);
-  return only == nullptr || std::atoi(only) == number;
-}
 
 // Prints a history in the form used by histories.h.
 void print_history(Guard guard, const Play& play, const std::vector<Action>& way) {

@@ -1,6 +1,7 @@
 // The rules for deletes keep their promises in all small histories and in many long ones.
 //
 // STARLING_MODEL_WALKS sets the number of long histories for each play.
+// STARLING_MODEL_PLAY limits the breadth-first searches to one play, by number.
 
 #include <doctest/doctest.h>
 
@@ -21,6 +22,7 @@ constexpr int steps = 120;
 void search_plays(std::uint64_t states_max) {
   for (const bool is_coarse : {false, true}) {
     for (const auto& play : plays) {
+      if (!is_wanted("STARLING_MODEL_PLAY", static_cast<int>(&play - plays.data()))) continue;
       auto bounds = play.bounds;
       bounds.is_coarse = is_coarse;
       bounds.is_fine = !is_coarse;

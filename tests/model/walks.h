@@ -1,5 +1,5 @@
 #pragma once
-// Which random walks the tests of the model take.
+// Which plays and random walks the tests of the model take.
 
 #include <cstdint>
 #include <cstdlib>
@@ -7,6 +7,12 @@
 #include <string>
 
 namespace starling::model {
+
+// Whether an environment variable allows this number.
+inline bool is_wanted(const char* name, int number) {
+  const char* only = std::getenv(name);
+  return only == nullptr || std::atoi(only) == number;
+}
 
 // The seeds of `count` walks, from 1 on. STARLING_MODEL_WALKS sets another count. With
 // STARLING_MODEL_SEED=N the first N times as many seeds are passed over, so no two N share a walk.

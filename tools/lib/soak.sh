@@ -54,14 +54,7 @@ soak_steps() {
   each() { awk "BEGIN { printf \"%.2f\", $1 / $2 }"; }
   times_over() { awk "BEGIN { print int($1 * $2 + 0.999) }"; }
   case $1 in
-    model)
-      {
-        for file in $(grep -l seeds_of_walks tests/model/*_test.cc); do
-          seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& tools/dev test suite model -sf='*/${file##*/}' -tse=long|"
-        done
-        long_tests model
-      } | shuffled
-      ;;
+    model) model_steps | shuffled ;;
     mutants) echo "tools/dev test suite mutants --test-suite=mutants" ;;
     properties)
       echo "RC_PARAMS='seed=$seed max_success=2000' tools/dev test unit wire resp"
@@ -109,6 +102,18 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     e2e-asan) e2e_names | grep -vxF "$(echo "$not_sanitized" | xargs -n 1)" | shuffled | sed 's|^|tools/dev --preset asan test e2e |' ;;
     timed) e2e_names | shuffled | sed 's|^|tools/dev test e2e |' ;;
   esac
+}
+
+# model_test.cc takes far longer than the other files, so its walks and its deeper search have smaller steps.
+model_steps() {
+  suite='tools/dev test suite model'
+  for file in $(ls tests/model/*_test.cc | grep -v /model_test.cc); do
+    ! grep -q seeds_of_walks "$file" || seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& $suite -sf='*/${file##*/}' -tse=long|"
+    ! grep -q 'test_suite("long")' "$file" || echo "$suite -sf='*/${file##*/}' -ts=long"
+  done
+  seq -w 0 49 | sed "s|.*|STARLING_MODEL_SEED=$seed& STARLING_MODEL_WALKS=300 $suite -tc='no long history*'|"
+  plays=$(sed -n 's/.*array<Play, \([0-9]*\)> plays.*/\1/p' tests/model/plays.h)
+  seq 0 $((plays - 1)) | sed "s|.*|STARLING_MODEL_PLAY=& $suite -sf='*/model_test.cc' -ts=long|"
 }
 
 long_tests() { # long_tests SUITE: a step for each of its long tests.
