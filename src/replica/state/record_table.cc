@@ -516,6 +516,16 @@ bool RecordTable::is_missing_in(const core::Range& range) const {
   return at != missing_.end() && *at < range.end;
 }
 
+std::set<core::Bytes> RecordTable::missing_from_index(const core::Range& range) const {
+  std::set<core::Bytes> keys{missing_.lower_bound(range.begin), missing_.lower_bound(range.end)};
+  const auto add = [&](const ports::Change& change) {
+    if (change.is_before_corrupt && range.contains(change.key)) keys.emplace(change.key);
+  };
+  std::ranges::for_each(in_flight_.all() | std::views::drop(settled_), add);
+  std::ranges::for_each(batch_.records.all(), add);
+  return keys;
+}
+
 ports::Batch RecordTable::take_batch(std::uint64_t batch) {
   STARLING_ASSERT(settled_ == changed_in_flight_.size());
   for (const auto& removal : batch_.removals) index_.on_touch(removal.key);
@@ -609,8 +619,11 @@ bool RecordTable::pass(const core::PurgePoint& point, std::vector<ports::Purgeab
   const auto changes = watch_.end();
   if (!changes) return false;
   std::vector<merkle::KeyHead> leaving;
+  const auto missing =
+      missing_from_index({core::Bytes{core::keys_begin}, core::Bytes{core::keys_end}});
   for (auto& [key, head, value_bytes] : listed) {
-    if (!changes->contains(key) && !is_missing(key)) leaving.push_back({std::move(key), head});
+    if (!changes->contains(key) && !missing.contains(key))
+      leaving.push_back({std::move(key), head});
   }
   // For keys that changed since the snapshot, the present record decides.
   for (const auto& [key, head] : *changes) {

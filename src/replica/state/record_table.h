@@ -132,6 +132,9 @@ class RecordTable {
   void limit_ranges() { ranges_.limit(ranges_bytes_max_); }
   // The stored record is unreadable and has not been replaced yet.
   bool is_missing(core::BytesView key) const { return missing_.contains(key); }
+  // The keys of corrupt records that have left the index, but that a listing can still return.
+  // Unlike is_missing(), it includes those whose replacement has not reached the index yet.
+  std::set<core::Bytes> missing_from_index(const core::Range& range) const;
   std::size_t missing_count() const { return missing_.size(); }
 
   // Cached ranges of elements and of score and expiry indexes, with all changes so far.

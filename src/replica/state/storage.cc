@@ -71,7 +71,7 @@ void Storage::list_heads(const core::Range& range, std::size_t records_max, OnHe
   constexpr auto unbounded = std::numeric_limits<std::size_t>::max();
   list(
       range, {ports::Want::heads, records_max, unbounded},
-      [this, corrupt_before = counters.corrupt_records,
+      [this, corrupt_before = counters.corrupt_records, missing = records.missing_from_index(range),
        done = std::move(done)](ports::Listing listing) mutable {
         // The index may have held such a record when it asked for the listing, and would split its
         // leaf wrongly without it.
@@ -82,6 +82,8 @@ void Storage::list_heads(const core::Range& range, std::size_t records_max, OnHe
         std::vector<merkle::KeyHead> heads;
         heads.reserve(listing.records.size());
         for (auto& listed : listing.records) {
+          // The index adds a replacement that has come meanwhile, and must not count both.
+          if (missing.contains(listed.key)) continue;
           heads.push_back({std::move(listed.key), listed.record.head});
         }
         done(listing.covered.end, std::move(heads));
