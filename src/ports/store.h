@@ -160,6 +160,8 @@ struct Batch {
   ChangeList records;                        // With the derived entries. Applied in order.
   std::vector<core::Bytes> rescues_dropped;  // Places on the rescue list. Applied first.
   std::vector<Rescued> rescues;
+  // Journal entries to remove, by key and stamp. Applied first. They come with a changed record.
+  std::vector<Kept> conflicts_dropped;
   std::vector<Kept> conflicts;  // For the journal, which the store limits in size and age.
   std::vector<Row> rows;        // For the history, which the store limits, too.
   std::vector<KeptValue> values_kept;

@@ -355,6 +355,8 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
     out.Put(families[rescue], ports::rescue_place(key, record.head, mark),
             core::encode_record(record));
   }
+  for (const auto& conflict : batch.conflicts_dropped)
+    out.Delete(families[conflicts], conflict_key(conflict));
   for (const auto& conflict : batch.conflicts) {
     out.Put(families[conflicts], conflict_key(conflict), conflict_value(conflict));
   }

@@ -175,6 +175,11 @@ void set_share(const core::ElementKey& key, core::Record& record, const Share& s
   record.head.value_hash = merkle::value_hash(record.value);
 }
 
+core::Stamp stamp_of_gain(const core::RecordHead& head, const Share& share) {
+  const auto after_taken = std::min(core::Hlc{share.taken.last().value + 1}, share.added.last());
+  return {std::max(head.stamp.hlc, after_taken), head.stamp.origin};
+}
+
 JoinedShares join_shares(const core::ElementKey& key, const core::Record& ours,
                          const core::Record& theirs) {
   STARLING_ASSERT(ours.head.stamp == theirs.head.stamp);
@@ -187,6 +192,8 @@ JoinedShares join_shares(const core::ElementKey& key, const core::Record& ours,
   set_share(key, joined.record, share);
   if (const auto lost = withdrawn_between(*a, share))
     set_share(key, joined.withdrawn.emplace(ours), *lost);
+  if (a->taken.last() < share.taken.last() && share.taken.last() < a->added.last())
+    joined.divided = stamp_of_gain(ours.head, *a);
   return joined;
 }
 

@@ -74,7 +74,12 @@ struct JoinedShares {
   bool has_diverged = false;        // See have_diverged().
   // The increments of `ours` that `theirs` withdraws after a type conflict, as a share.
   std::optional<core::Record> withdrawn{};
+  // If `theirs` takes only a part of the gain of `ours`: stamp_of_gain() before that.
+  std::optional<core::Stamp> divided{};
 };
+// Identifies the gain of a share in the conflict journal. It moves with each take, because a share
+// can lose increments more than once, and an entry replaces one with the same stamp.
+core::Stamp stamp_of_gain(const core::RecordHead& head, const Share& share);
 // Merges two versions of a share that have the same stamp.
 JoinedShares join_shares(const core::ElementKey& key, const core::Record& ours,
                          const core::Record& theirs);

@@ -461,6 +461,12 @@ TEST_CASE_TEMPLATE("the conflict journal lists the newest loser first, and each 
   const auto rest = snapshot->list_kept(ports::KeptList::conflicts, {first->rest, {}}, all_values);
   CHECK(rest->records == std::vector{expected[2]});
   CHECK(rest->rest.empty());
+
+  batch.conflicts_dropped = expected;
+  batch.conflicts = {expected[1]};
+  REQUIRE(home.store().write(batch).value() == ports::WriteOutcome::written);
+  CHECK(home.store().snapshot()->list_kept(ports::KeptList::conflicts, {}, all_values)->records ==
+        batch.conflicts);
 }
 
 TEST_CASE_TEMPLATE("long keys end a listing of the purge index early", Home, MemoryHome,

@@ -136,6 +136,11 @@ inline void FakeStore::write(const ports::Batch& batch) {
   }
   for (const auto& key : batch.rescues_dropped) rescued.erase(key);
   for (const auto& [key, record, mark] : batch.rescues) rescue(key, record, mark);
+  for (const auto& dropped : batch.conflicts_dropped) {
+    std::erase_if(conflicts, [&](const ports::Kept& entry) {
+      return entry.key == dropped.key && entry.record.head.stamp == dropped.record.head.stamp;
+    });
+  }
   conflicts.insert(conflicts.end(), batch.conflicts.begin(), batch.conflicts.end());
   for (const auto& [name, value] : batch.meta) meta.insert_or_assign(name, value);
   for (const auto& [table, key, value] : batch.tables) {

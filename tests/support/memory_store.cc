@@ -290,6 +290,7 @@ void Disk::apply(const ports::Batch& batch) {
   for (const auto& [key, record, mark] : batch.rescues) {
     next.rescued.put(ports::rescue_place(key, record.head, mark), core::encode_record(record));
   }
+  for (const auto& conflict : batch.conflicts_dropped) next.conflicts.erase(conflict_key(conflict));
   for (const auto& conflict : batch.conflicts) {
     next.conflicts.put(conflict_key(conflict), conflict_value(conflict));
   }

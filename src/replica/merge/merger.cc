@@ -363,12 +363,14 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   const bool is_joined = is_found && split.is_share && ours.head.stamp == record.head.stamp;
   bool shows_rollback = false;
   std::optional<core::Record> withdrawn;
+  std::optional<core::Stamp> divided;
   if (is_joined) {
     auto joined = types::join_shares(split, ours, record);
     shows_rollback =
         joined.has_diverged || (joined.has_new_increments && split.owner() == storage_.options.id);
     record = std::move(joined.record);
     withdrawn = std::move(joined.withdrawn);
+    divided = joined.divided;
   } else if (record.is_bare && amends(record.head, *stored)) {
     record.value = ours.value;
     record.is_bare = false;
@@ -393,8 +395,10 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   }
   if (shows_rollback) report_rollback(storage_, split);
   if (older) storage_.records.merge_in(key, *older);
-  const bool is_stored = split.is_share ? wins && take_share(work, std::move(incoming))
+  const bool is_stored = split.is_share ? wins && take_share(work, key, std::move(record))
                                         : take_record(work, std::move(incoming), is_no_conflict);
+  // An entry for the whole gain would overlap with one for the rest.
+  if (is_stored && divided) storage_.records.drop_journaled(key, *divided);
   is_stored ? void(transaction.commit()) : transaction.drop();
 }
 
@@ -435,8 +439,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
 }
 
 // Versions of a share are no conflict: they join, or the later one has begun the share again.
-bool Merger::take_share(Work& work, ports::KeyedRecord&& incoming) {
-  auto& [key, record] = incoming;
+bool Merger::take_share(Work& work, const core::Bytes& key, core::Record&& record) {
   // A share that has ended is part of a delete, which a full disk takes, too.
   const core::RecordHead change{.tombstone = record.head.is_expired(clock_.hlc().ms())};
   if (!storage_.has_room_for(change, record.value.size()) &&

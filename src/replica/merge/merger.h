@@ -92,7 +92,7 @@ class Merger {
   void take_element(Work& work, ports::KeyedRecord&& incoming);
   void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
                    const core::Bytes& ender);
-  bool take_share(Work& work, ports::KeyedRecord&& incoming);
+  bool take_share(Work& work, const core::Bytes& key, core::Record&& record);
   void take_again(Work& work, ports::KeyedRecord&& incoming);
   void take_slice(Work work);
   void take_sibling(Work& work, ports::KeyedRecord&& incoming);

@@ -391,6 +391,14 @@ void RecordTable::journal(ports::Kept conflict) {
   batch_.conflicts.push_back(std::move(conflict));
 }
 
+void RecordTable::drop_journaled(const core::Bytes& key, const core::Stamp& stamp) {
+  std::erase_if(batch_.conflicts, [&](const ports::Kept& entry) {
+    return entry.record.head.stamp == stamp && entry.key == key;
+  });
+  batch_.bytes += key.size() + sizeof stamp;
+  batch_.conflicts_dropped.push_back({key, {{.stamp = stamp}}});
+}
+
 // Call it for each change that is added to the batch.
 void RecordTable::note_change(Entry& entry, const ports::Change& change) {
   auto& use = entry.use;

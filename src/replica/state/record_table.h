@@ -115,6 +115,7 @@ class RecordTable {
   void drop_rescued(const core::Bytes& place);  // Of an entry that the store has listed.
   // The conflict journal is local, too.
   void journal(ports::Kept conflict);
+  void drop_journaled(const core::Bytes& key, const core::Stamp& stamp);  // It need not exist.
   // The stored bytes are unreadable: removes the key from the index, so that a peer's copy is
   // taken. `head` holds what could be read. False if this was known already.
   bool on_corrupt(const core::Bytes& key, const core::RecordHead& head);

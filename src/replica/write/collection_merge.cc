@@ -53,12 +53,10 @@ void Collection::journal(core::BytesView key, core::Record loser, core::Record w
   const auto share =
       core::is_share(key) ? types::share_in(core::split_element(key), loser) : std::nullopt;
   if (share) {
-    // An entry replaces one with the same stamp, and a share can lose increments more than once.
-    // So the stamps of its entry span only the lost increments.
+    // The stamps of the entry span only the lost increments.
     auto& head = loser.head;
     const auto last = share->added.last();
-    const auto after_taken = std::min(core::Hlc{share->taken.last().value + 1}, last);
-    head.stamp.hlc = std::max(head.stamp.hlc, after_taken);
+    head.stamp = types::stamp_of_gain(head, *share);
     head.amended = last > head.stamp.hlc ? core::Stamp{last, head.stamp.origin} : core::Stamp{};
   }
   const auto bytes = loser.value.size();
@@ -147,8 +145,12 @@ void Collection::journal_withdrawn(core::BytesView key, core::Record lost,
                                    const core::RecordHead& withdrawal) {
   if (!lost.head.is_live(now_ms_)) return;
   const auto type = types::type_of(core::split_element(key).kind);
-  if (const auto winner = entry_.winner_to_journal(type, withdrawal.made(), now_ms_))
+  if (const auto winner = entry_.winner_to_journal(type, withdrawal.made(), now_ms_)) {
     journal(key, std::move(lost), {{.stamp = *winner}, {}, true});
+  } else if (withdrawal.kind == core::ChangeKind::increment) {
+    // A part of the gain remains, so the merger drops the entry for the whole.
+    journal(key, std::move(lost), winner_for_journal());
+  }
 }
 
 // The increments of a string or field end with it. Its own record or its TTL record may come first.

@@ -627,6 +627,32 @@ TEST_CASE("each type conflict of a counter leaves its own journal entry, which c
   }
 }
 
+TEST_CASE("a DEL that has seen only some hidden increments leaves one journal entry, for the rest") {
+  Hosts hosts;
+  incr(hosts.b, 5);
+  hosts.pass(1s);
+  hosts.hold();
+  del(hosts.a);
+  incr(hosts.then(hosts.b), 30);
+  // This stands for the push of a third host, which arrives before the DEL.
+  rows_for(hosts.b, [](auto& key, auto) { replica::List{key}.push({}, "job"); });
+  hosts.pass(20ms, 10ms);
+  REQUIRE_FALSE(hosts.b.store.conflicts.empty());
+  hosts.is_held = false;
+  hosts.carry();
+  hosts.pass(30s);
+
+  std::map<core::Stamp, Decimal> amounts;  // A real store keeps the last entry for each stamp.
+  for (const auto& lost : hosts.b.store.conflicts) {
+    if (!core::is_share(lost.key)) continue;
+    const auto place = core::split_element(lost.key);
+    REQUIRE(types::is_well_formed(place, lost.record));
+    amounts[lost.record.head.stamp] = types::share_in(place, lost.record)->gain().decimal;
+  }
+  REQUIRE(amounts.size() == 1);
+  CHECK(amounts.begin()->second == Decimal::from_integer(30));
+}
+
 TEST_CASE("a late withdrawal journals a number together with its later increments") {
   for (const bool is_field : {false, true}) {
     Hosts hosts;
