@@ -8,6 +8,8 @@
 #include <variant>
 
 #include "core/key.h"
+#include "merkle/boundary.h"
+#include "merkle/hash.h"
 #include "replica/limits.h"
 #include "support/bare_replica.h"
 #include "support/fake_store.h"
@@ -110,6 +112,8 @@ struct Fixture {
   const Purger& purger = replica.purger();
   bool holds_listings = false;
   std::deque<std::pair<decltype(ListPurgeable::done), ports::PurgeListing>> listings;
+  bool holds_ranges = false;
+  std::deque<std::pair<decltype(ListRange::done), ports::Listing>> ranges;
   bool holds_writes = false;
   std::deque<std::uint64_t> batches;
   bool holds_fetches = false;
@@ -127,7 +131,9 @@ struct Fixture {
     } else if (auto* sync = std::get_if<SyncStore>(&request)) {
       replica.on(Synced{sync->sync});
     } else if (auto* list = std::get_if<ListRange>(&request)) {
-      list->done(store.list(store.records, list->range, list->options));
+      auto listing = store.list(store.records, list->range, list->options);
+      if (!holds_ranges) return list->done(std::move(listing));
+      ranges.emplace_back(std::move(list->done), std::move(listing));
     } else if (auto* purgeable = std::get_if<ListPurgeable>(&request)) {
       listings.emplace_back(
           std::move(purgeable->done),
@@ -355,6 +361,64 @@ TEST_CASE("a corrupt record is not removed from the tree twice, but is purged fr
   CHECK_FALSE(host.is_stored("k"));
   CHECK_FALSE(host.replica.storage.records.is_missing(key));
   CHECK(host.replica.storage.records.live_records()[0] == 0);
+}
+
+TEST_CASE("the horizon does not remove a corrupt record again while its replacement is unwritten") {
+  Fixture host;
+  host.put("k", value(50, "expires", 100));
+  host.settle();
+  const auto key = core::encode_key("k");
+  auto& records = host.replica.storage.records;
+  host.store.corrupt.insert(key);
+  REQUIRE(records.on_corrupt(key, host.store.records.at(key).head));
+  host.holds_listings = true;
+  host.step_to(100, 100);
+  REQUIRE(host.listings.size() == 1);
+
+  host.put("k", value(200, "stays"));
+  REQUIRE_FALSE(records.is_missing(key));
+  host.answer();
+  host.holds_listings = false;
+  host.settle();
+  CHECK(host.is_stored("k"));
+  CHECK(host.in_tree() == 1);
+}
+
+// Extends `name` until its key is a boundary of the tree, or until it is none.
+std::string extended(std::string name, bool is_boundary) {
+  const merkle::DigestKey digest_key{testing::replica_options().cluster_secret};
+  for (;; name += 'x') {
+    const auto level = merkle::boundary_level(digest_key.key_hash(core::encode_key(name)));
+    if ((level != merkle::no_boundary) == is_boundary) return name;
+  }
+}
+
+TEST_CASE("a corrupt record that is replaced during the listing for a split is counted once") {
+  // The index has seen no change of this record, so it needs a listing to split the leaf.
+  const auto left = core::encode_key(extended("a", false));
+  const auto name = extended("z", false);
+  const auto key = core::encode_key(name);
+  testing::FakeStore disk;
+  disk.records.emplace(left, value(50, "left"));
+  disk.records.emplace(key, value(50, "right"));
+  Fixture host{disk};
+  auto& storage = host.replica.storage;
+  host.store.corrupt.insert(key);
+  REQUIRE(storage.records.on_corrupt(key, disk.records.at(key).head));
+  host.holds_ranges = true;
+  host.put(extended("m", true), value(60, "boundary"));
+  host.settle();
+  REQUIRE_FALSE(host.ranges.empty());
+
+  host.put(name, value(50, "right"));
+  host.settle();
+  REQUIRE_FALSE(storage.records.is_missing(key));
+  host.holds_ranges = false;
+  for (auto& [done, listing] : host.ranges) done(std::move(listing));
+  host.settle();
+  REQUIRE(storage.index.leaves() == 2);
+  CHECK(storage.index.leaf_at(left).second.count == 1);
+  CHECK(storage.index.leaf_at(key).second.count == 2);
 }
 
 TEST_CASE("after a start the tree matches the horizon, and the purge continues") {
