@@ -190,9 +190,12 @@ JoinedShares join_shares(const core::ElementKey& key, const core::Record& ours,
   JoinedShares joined{theirs, share.added != a->added, have_diverged(a->added, b->added)};
   joined.record.head.amended = std::max(ours.head.amended, theirs.head.amended);
   set_share(key, joined.record, share);
-  if (const auto lost = withdrawn_between(*a, share))
-    set_share(key, joined.withdrawn.emplace(ours), *lost);
-  if (a->taken.last() < share.taken.last() && share.taken.last() < a->added.last())
+  const auto lost = withdrawn_between(*a, share);
+  if (lost) set_share(key, joined.withdrawn.emplace(ours), *lost);
+  const auto divides = [&](const Tally& taken) {
+    return a->taken.last() < taken.last() && taken.last() < a->added.last();
+  };
+  if (divides(share.taken) || (lost && divides(lost->taken)))
     joined.divided = stamp_of_gain(ours.head, *a);
   return joined;
 }

@@ -147,8 +147,8 @@ void Collection::journal_withdrawn(core::BytesView key, core::Record lost,
   const auto type = types::type_of(core::split_element(key).kind);
   if (const auto winner = entry_.winner_to_journal(type, withdrawal.made(), now_ms_)) {
     journal(key, std::move(lost), {{.stamp = *winner}, {}, true});
-  } else if (withdrawal.kind == core::ChangeKind::increment) {
-    // A part of the gain remains, so the merger drops the entry for the whole.
+  } else if (core::is_share(key)) {
+    // If this is only a part of the gain, the merger drops the entry for the whole.
     journal(key, std::move(lost), winner_for_journal());
   }
 }

@@ -627,7 +627,7 @@ TEST_CASE("each type conflict of a counter leaves its own journal entry, which c
   }
 }
 
-TEST_CASE("a DEL that has seen only some hidden increments leaves one journal entry, for the rest") {
+TEST_CASE("a DEL of only some hidden increments leaves one journal entry, for the rest") {
   Hosts hosts;
   incr(hosts.b, 5);
   hosts.pass(1s);
