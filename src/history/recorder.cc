@@ -124,6 +124,10 @@ void Recorder::on_written(core::BytesView key, const ports::ReadResult& before,
     if (head != after) keep_until_now({key, {{head.stamp}}, 0, false}, Ending::damaged);
   } else if (may_have_been_deleted(key, after, ledger_.purged)) {
     keep_until_now({key, {{after.stamp}}, 0, false}, Ending::damaged);
+  } else if (!is_found && after.tombstone && core::is_ttl_record(key) && has_history(key)) {
+    // The TTL that it removes may have been purged, and then no row names this successor.
+    const auto from = core::split_element(key).first_generation().hlc;
+    if (from <= ledger_.purged) keep({key, {after}, 0, false}, Ending::removed, {}, from, now_);
   }
   if (!is_found && is_late_ttl(key, after)) keep_trace(key, after);
   if (after.tombstone && has_history(key) && !core::is_ttl_record(key))

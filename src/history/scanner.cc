@@ -53,6 +53,21 @@ std::size_t weight_of(const Place& place) {
   return bytes - std::min(bytes, largest > limits::page_bytes ? 3 * largest : 0);
 }
 
+bool is_purged_ttl(const ports::Row& row) {
+  return row.ending == ports::Ending::removed && core::is_ttl_record(row.key) &&
+         row.record.head.is_expired(row.end.ms());
+}
+
+// A command has extended or removed the TTL, but arrived after its purge. The versions then show
+// data as live that this node has removed.
+bool was_extended_too_late(const Place& place, const ports::Row& purged) {
+  return std::ranges::any_of(place.versions, [&](const Version& one) {
+    const auto& head = one.head;
+    return head.stamp > purged.record.head.stamp && head.stamp.hlc < purged.end &&
+           head.kind != core::ChangeKind::creation && !head.is_expired(purged.end.ms());
+  });
+}
+
 }
 
 core::Hlc rows_hidden_up_to(const Query& query, const Circumstances& node) {
@@ -163,6 +178,7 @@ void Scanner::read_into(KeyPart& part) {
 
 void Scanner::read_place(Item& item, Place& place) {
   std::size_t added = 0;
+  std::optional<ports::Row> purged_ttl;
   for (std::size_t allowed = limits::page_bytes;
        peek() != nullptr && peek()->row.key == place.key;) {
     auto row = std::move(peek()->row);
@@ -170,6 +186,7 @@ void Scanner::read_place(Item& item, Place& place) {
     ++versions_read_;
     bytes_read_ += row.key.size() + row.record.value.size();
     added += 2 * sizeof(Version) + row.record.value.size();
+    if (is_purged_ttl(row)) purged_ttl = row;
     add(item, place, std::move(row));
     if (added < allowed) continue;
     place.tidy();
@@ -182,6 +199,7 @@ void Scanner::read_place(Item& item, Place& place) {
     allowed = std::max(limits::page_bytes, weight_of(place) / 2);
   }
   place.tidy();
+  item.is_damaged |= purged_ttl && was_extended_too_late(place, *purged_ttl);
 }
 
 void Scanner::add(Item& item, Place& place, ports::Row row) const {

@@ -265,6 +265,7 @@ TEST_CASE("seeds that once failed pass") {
   replay(84815175, 4, accident, brief, metered);  // The same in reverse order.
   replay(84910046, 2, accident, brief, plain);    // Undo meets a write whose TTL was purged.
   replay(84913070, 2, accident, brief, pairs);    // The same with a selected increment.
+  replay(85115366, 2, accident, brief, metered);  // A PERSIST arrives after the purge of its TTL.
 }
 
 TEST_CASE("an overlapping run fails if an outsider gets in") {
