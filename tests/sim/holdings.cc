@@ -53,7 +53,8 @@ void Holdings::on_batch(core::NodeId node, std::uint64_t batch, const ports::Bat
   }
   // The roster and horizon of this batch belong to the node's next id.
   if (is_entry(changes)) return;
-  nodes_[node].marks.push_back({batch, nodes_[node].horizon, nodes_[node].completeness});
+  auto& writer = nodes_[node];
+  writer.marks.push_back({batch, writer.horizon, writer.completeness, writer.roster});
   // A horizon that arrives with a roster belongs to the members of that roster.
   Joiners joiners;
   for (const auto& [meta, bytes] : changes.meta) {
@@ -304,6 +305,7 @@ void Holdings::cut_back(Node& node, std::uint64_t batches) {
   while (!node.marks.empty() && node.marks.back().batch > batches) {
     node.horizon = node.marks.back().horizon;
     node.completeness = node.marks.back().completeness;
+    node.roster = node.marks.back().roster;
     node.marks.pop_back();
   }
   while (!node.unsynced.empty() && node.unsynced.back().batch > batches) {

@@ -107,11 +107,12 @@ class Holdings {
     std::vector<core::NodeId> roster;
     core::Hlc horizon;
     core::Hlc completeness;
-    // Horizon and completeness before a batch that may still be lost.
+    // Horizon, completeness and roster before a batch that may still be lost.
     struct Mark {
       std::uint64_t batch;
       core::Hlc horizon;
       core::Hlc completeness;
+      std::vector<core::NodeId> roster;
     };
     std::deque<Mark> marks;
     core::NodeId twin_of;  // Set if this entry is kept under another id than the node's own.

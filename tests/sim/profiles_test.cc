@@ -266,6 +266,11 @@ TEST_CASE("seeds that once failed pass") {
   replay(84910046, 2, accident, brief, plain);    // Undo meets a write whose TTL was purged.
   replay(84913070, 2, accident, brief, pairs);    // The same with a selected increment.
   replay(85115366, 2, accident, brief, metered);  // A PERSIST arrives after the purge of its TTL.
+  replay(85114120, 2, accident, brief, plain);    // Undo meets the take of a DEL that never came.
+  replay(85213316, 2, accident, brief, pairs);    // A thief withdraws a hidden value.
+  replay(86001129, 2, accident, brief, pairs);    // A host stops before its new roster is stored.
+  replay(86002055, 2, accident, brief, metered);  // An interrupted undo leaves a gap.
+  replay(86003079, 2, accident, none, plain);     // The mark of a joiner's sibling hides a write.
 }
 
 TEST_CASE("an overlapping run fails if an outsider gets in") {

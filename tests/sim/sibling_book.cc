@@ -135,7 +135,16 @@ void SiblingBook::note_winners(std::size_t host, const ports::Batch& batch) {
     const Write loser{conflict.key, conflict.record.head.stamp};
     if (!is_ruled(conflict.key) || removed_.contains(loser)) continue;
     journaled_[loser] = conflict.winner.head.stamp;
-    if (!holds(host, loser)) removed_.insert(loser);
+    if (holds(host, loser)) continue;
+    removed_.insert(loser);
+    // The entry names the newest write, even if the mark of a sibling has removed the loser.
+    const auto covers = [&](const core::Stamp& stamp) {
+      const auto mark = marks_.find({conflict.key, stamp});
+      return mark != marks_.end() && loser.second.hlc <= mark->second;
+    };
+    for (const auto& stamp : held_.at(host) | std::views::values) {
+      if (covers(stamp) && !covers(journaled_[loser])) journaled_[loser] = stamp;
+    }
   }
 }
 

@@ -125,6 +125,10 @@ class UndoBounds {
         if (!selection_.has(one->head.made())) withdrawn |= one->taken & ~taken;
       }
       taken |= one->taken;
+      // A take that arrives without changing the stamps is that of an unknown, earlier command.
+      for (const auto* twin : at(place)) {
+        if (twin->head.made() == one->head.made()) withdrawn |= gain & twin->taken;
+      }
       if (one->head.made().hlc <= start) replaced |= one->taken;
       if (one->added_at <= since_) by_since |= one->amount, read_by_since |= gain;
       if (one->added_at <= until_) by_until |= one->amount, read_by_until |= gain;

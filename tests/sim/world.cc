@@ -1079,7 +1079,12 @@ void World::on_batch(std::size_t host, const ports::Batch& everything) {
       retired_.contains(at(host).id()) || forgotten_with_expelled_.contains(at(host).id());
   if (plan_.knobs.pairs.is_on) pairs_.on_batch(host, at(host).batches_written() + 1, everything);
   leaks_.on_batch(host, everything, timeline_.time(), is_forgotten);
-  if (is_thief(host)) return;
+  if (is_thief(host)) {
+    // It has no clients, but may withdraw the loser of a type conflict under the stolen id.
+    if (std::ranges::any_of(everything.records.all(), &ports::Change::is_ours))
+      stamps_.on_shared(at(host).id());
+    return;
+  }
   const auto now = hosts_[host]->node_time();
   latest_time_ = std::max(latest_time_, now);
   siblings_.on_batch(host, everything);

@@ -35,6 +35,12 @@ bool is_plain_counter(core::BytesView key) {
   return key.starts_with(core::begin_of_user_keys(core::Bytes{typed_prefix} + "0-"));
 }
 
+bool is_refused_for_gap(const node::PastPage* answer) {
+  return answer != nullptr && answer->page && answer->page->is_refused &&
+         answer->page->obstacle->kind == history::Obstacle::Kind::gap &&
+         answer->page->obstacle->writer != core::NodeId{};
+}
+
 // False: the counter lacks it.
 bool take_late_increment(KeyView& view) {
   if ((view.all() & late_increment) == 0) return false;
@@ -53,6 +59,7 @@ struct World::Undo {
   std::set<std::size_t> used;
   std::set<std::size_t> running;
   std::string refusal;  // The last one.
+  bool was_interrupted = false;
   std::map<core::Bytes, std::set<history::Outcome>> outcomes;
   // As they were before this round:
   std::uint64_t began_ms = 0;
@@ -112,6 +119,11 @@ void World::run_undo(Undo& undo, std::size_t host, core::Bytes cursor) {
   undo.running.insert(host);
   const auto on_page = [this, &undo, host, cursor](const node::LocalReply& reply) {
     const auto* const answer = std::get_if<node::PastPage>(&reply);
+    // The writes of an interrupted undo may have come by repair. Their gap refuses a repetition.
+    if (undo.was_interrupted && undo.round != Undo::Round::first && is_refused_for_gap(answer)) {
+      undo.used.erase(host);
+      return void(undo.running.erase(host));
+    }
     // After a restart, the node refuses until it has a link.
     if (answer == nullptr || !answer->page || answer->page->is_refused) {
       undo.refusal =
@@ -168,6 +180,7 @@ void World::begin_undo(Undo& undo) {
   if (plan_.is_calm || !past_.chance(1, 6)) return;
   timeline_.run_until(timeline_.time() + 1ms * past_.below(20));
   ++outcome_.stats.undos_interrupted;
+  undo.was_interrupted = true;
   take_down(first, FaultKind::power_loss);
   start(first);
   run_undo(undo, first, {});
@@ -207,7 +220,7 @@ void World::check_undo() {
     prepare_undo(undo);
     run_undo(undo, undo.hosts.back(), {});
     if (!await_undo(undo)) return;
-    judge_undo(undo);
+    if (!undo.used.empty()) judge_undo(undo);
   }
   for (const auto host : all) add(check_metadata(host, stored_on(host)));
   outcome_.tally.add(Basis::undos, 1);
