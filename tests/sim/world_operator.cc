@@ -295,7 +295,7 @@ void World::forget_retired() {
     for (std::size_t i = 0; i < hosts_.size(); ++i) {
       if (!knows(i, id)) continue;
       is_done = false;
-      if (retired_.contains(hosts_[i]->id()) && (has_member || is_held(id))) continue;
+      if (retired_.contains(hosts_[i]->id()) && (has_member || !is_away(id))) continue;
       hosts_[i]->deliver(node::LocalForget{hosts_[i]->reply_to(operator_id, ++orders_),
                                            core::to_text(id), id != departed_});
       break;
