@@ -210,6 +210,10 @@ inline constexpr auto timeout_reported_for = 1min;
 inline constexpr std::size_t awaited_value_resent_max = 64 * 1024;
 // A value of another member may not have reached all neighbours before this age.
 inline constexpr std::uint64_t value_spreads_within_ms = 10'000;
+// Elsewhere it does so only if it may overtake the value, which can wait a second for its batch,
+// and if that costs little more than the repair that it prevents.
+inline constexpr std::size_t overtaken_value_resent_max = 8 * 1024;
+inline constexpr std::uint64_t value_overtaken_within_ms = 1'000;
 // Writes within this time are judged together, by the deadline of the first.
 inline constexpr auto coherence_resolution = 2ms;
 // Twice the hours that count, so that a clock that was wrong for a while pushes none of them out.

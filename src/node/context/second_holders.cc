@@ -74,16 +74,23 @@ bool SecondHolders::is_in_use() const { return std::ranges::any_of(lanes_, &Lane
 // nothing until the next comparison.
 bool SecondHolders::needs_value(const ports::KeyedRecord& amendment) const {
   const auto& [key, record] = amendment;
-  if (!is_in_use() || record.value.size() > limits::awaited_value_resent_max) return false;
+  const auto& written = record.head.stamp;
+  const auto is_recent_of_other = [&](std::uint64_t age_ms) {
+    return written.origin != shared_.options.id &&
+           record.head.made().hlc.ms() < written.hlc.ms() + age_ms;
+  };
   // A refusal is only possible. An overflow of the log would leave a gap for certain.
   if (shared_.rumours.is_half_full()) return false;
+  if (!is_in_use()) {
+    return record.value.size() <= limits::overtaken_value_resent_max &&
+           is_recent_of_other(limits::value_overtaken_within_ms);
+  }
+  if (record.value.size() > limits::awaited_value_resent_max) return false;
   // A concurrent write may have moved or removed the value there.
   if (core::key_for_users(key) != key ||
       shared_.replica.storage.conflict_rules().rule_for(key) != nullptr)
     return true;
-  const auto& written = record.head.stamp;
-  return written.origin != shared_.options.id &&
-         record.head.made().hlc.ms() < written.hlc.ms() + limits::value_spreads_within_ms;
+  return is_recent_of_other(limits::value_spreads_within_ms);
 }
 
 void SecondHolders::hold_reply(Ack ack, Reply reply) { hold(lane_of(ack), {std::move(reply)}); }
