@@ -273,6 +273,7 @@ TEST_CASE("seeds that once failed pass") {
   replay(86003079, 2, accident, none, plain);      // The mark of a joiner's sibling hides a write.
   replay(85223112, 2, overlapping, brief, pairs);  // A host leaves after two vain expulsions.
   replay(85305226, 5, ordinary, ample, metered);   // A PERSIST overtakes its value.
+  replay(85415059, 4, accident, none, metered);    // A host with a rescue list is removed.
 }
 
 TEST_CASE("an overlapping run fails if an outsider gets in") {

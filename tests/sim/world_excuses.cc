@@ -30,7 +30,14 @@ void World::excuse_lost_disk(std::size_t host, const Holdings::Versions& on_next
 // The copies on a removed host do not protect against an earlier or later loss of another disk.
 void World::note_discarded_disk(std::size_t host) {
   const auto book = book_of(host);
+  const auto rescued = holdings_.rescued();
   holdings_.on_destroyed(book);
+  // `starling leave` refuses until the operator has applied or dropped the rescue list.
+  clients_.history().lose(Exemption::rescue_list, [&](const Write& write) {
+    const auto& key = write.intent.key;
+    return rescued.contains(key) && rescued.at(key) >= *write.at_least &&
+           !holdings_.is_safe(key, *write.at_least);
+  });
   typed_.book().on_discarded(host);
   siblings_.on_start(host, {});
   clients_.history().lose(Exemption::lost_disk, [&](const Write& write) {
