@@ -145,12 +145,11 @@ void Collection::journal_withdrawn(core::BytesView key, core::Record lost,
                                    const core::RecordHead& withdrawal) {
   if (!lost.head.is_live(now_ms_)) return;
   const auto type = types::type_of(core::split_element(key).kind);
-  if (const auto winner = entry_.winner_to_journal(type, withdrawal.made(), now_ms_)) {
-    journal(key, std::move(lost), {{.stamp = *winner}, {}, true});
-  } else if (core::is_share(key)) {
-    // If this is only a part of the gain, the merger drops the entry for the whole.
-    journal(key, std::move(lost), winner_for_journal());
-  }
+  auto winner = entry_.winner_to_journal(type, withdrawal.made(), now_ms_);
+  // If this is only a part of the gain, the merger drops the entry for the whole.
+  if (!winner && core::is_share(key))
+    winner = entry_.winning_type() > type ? winner_for_journal().head.stamp : withdrawal.made();
+  if (winner) journal(key, std::move(lost), {{.stamp = *winner}, {}, true});
 }
 
 // The increments of a string or field end with it. Its own record or its TTL record may come first.
