@@ -255,11 +255,18 @@ bool Host::join(Host& member) {
                            is_return, member.key(), true});
     return true;
   }
+  // A clone of this directory has joined with the same key, and was expelled. The join is refused,
+  // and the operator empties the directory.
+  auto roster = membership::Roster::decode(welcome.roster).value();
+  if (roster.membership_history().is_forgotten(identity::id_of_key(key))) {
+    put_image(nullptr);
+    return false;
+  }
   store::MemoryStore store{disk_};
   node::Entry entry{.id = identity::id_of_key(key),
                     .key = key,
                     .voucher = welcome.voucher,
-                    .roster = membership::Roster::decode(welcome.roster).value(),
+                    .roster = std::move(roster),
                     .inviter_key = member.key(),
                     .inviter_address = address};
   app::join_as(store, std::move(entry), {}).value();

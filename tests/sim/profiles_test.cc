@@ -252,28 +252,30 @@ TEST_CASE("seeds that once failed pass") {
     for (const auto& violation : outcome.violations)
       FAIL_CHECK(plan.command(), ": ", violation.detail);
   };
-  replay(84300154, 14, ordinary, ample, plain);    // The writers of two types have no link.
-  replay(84305127, 4, ordinary, ample, metered);   // The horizon moves just before the audit.
-  replay(84505090, 4, ordinary, brief, metered);   // A redundant tombstone is sent again.
-  replay(84600058, 2, ordinary, ample, plain);     // A host compares right after a restart.
-  replay(84703055, 4, ordinary, brief, pairs);     // Undo of increments that came with a reset.
-  replay(84703096, 2, ordinary, brief, pairs);     // Both hosts move during a long partition.
-  replay(84705097, 4, ordinary, ample, metered);   // A needless repair sends a sibling.
-  replay(84705098, 5, ordinary, none, metered);    // An element crosses the delete of its key.
-  replay(84800086, 14, ordinary, brief, plain);    // Repairs start over during the founding.
-  replay(84815070, 2, accident, none, metered);    // A disk is lost, and then a copy is discarded.
-  replay(84815175, 4, accident, brief, metered);   // The same in reverse order.
-  replay(84910046, 2, accident, brief, plain);     // Undo meets a write whose TTL was purged.
-  replay(84913070, 2, accident, brief, pairs);     // The same with a selected increment.
-  replay(85115366, 2, accident, brief, metered);   // A PERSIST arrives after the purge of its TTL.
-  replay(85114120, 2, accident, brief, plain);     // Undo meets the take of a DEL that never came.
-  replay(85213316, 2, accident, brief, pairs);     // A thief withdraws a hidden value.
-  replay(86001129, 2, accident, brief, pairs);     // A host stops before its new roster is stored.
-  replay(86002055, 2, accident, brief, metered);   // An interrupted undo leaves a gap.
-  replay(86003079, 2, accident, none, plain);      // The mark of a joiner's sibling hides a write.
-  replay(85223112, 2, overlapping, brief, pairs);  // A host leaves after two vain expulsions.
-  replay(85305226, 5, ordinary, ample, metered);   // A PERSIST overtakes its value.
-  replay(85415059, 4, accident, none, metered);    // A host with a rescue list is removed.
+  replay(84300154, 14, ordinary, ample, plain);     // The writers of two types have no link.
+  replay(84305127, 4, ordinary, ample, metered);    // The horizon moves just before the audit.
+  replay(84505090, 4, ordinary, brief, metered);    // A redundant tombstone is sent again.
+  replay(84600058, 2, ordinary, ample, plain);      // A host compares right after a restart.
+  replay(84703055, 4, ordinary, brief, pairs);      // Undo of increments that came with a reset.
+  replay(84703096, 2, ordinary, brief, pairs);      // Both hosts move during a long partition.
+  replay(84705097, 4, ordinary, ample, metered);    // A needless repair sends a sibling.
+  replay(84705098, 5, ordinary, none, metered);     // An element crosses the delete of its key.
+  replay(84800086, 14, ordinary, brief, plain);     // Repairs start over during the founding.
+  replay(84815070, 2, accident, none, metered);     // A disk is lost, and then a copy is discarded.
+  replay(84815175, 4, accident, brief, metered);    // The same in reverse order.
+  replay(84910046, 2, accident, brief, plain);      // Undo meets a write whose TTL was purged.
+  replay(84913070, 2, accident, brief, pairs);      // The same with a selected increment.
+  replay(85115366, 2, accident, brief, metered);    // A PERSIST arrives after the purge of its TTL.
+  replay(85114120, 2, accident, brief, plain);      // Undo meets the take of a DEL that never came.
+  replay(85213316, 2, accident, brief, pairs);      // A thief withdraws a hidden value.
+  replay(86001129, 2, accident, brief, pairs);      // A host stops before its new roster is stored.
+  replay(86002055, 2, accident, brief, metered);    // An interrupted undo leaves a gap.
+  replay(86003079, 2, accident, none, plain);       // The mark of a joiner's sibling hides a write.
+  replay(85223112, 2, overlapping, brief, pairs);   // A host leaves after two vain expulsions.
+  replay(85305226, 5, ordinary, ample, metered);    // A PERSIST overtakes its value.
+  replay(85415059, 4, accident, none, metered);     // A host with a rescue list is removed.
+  replay(85510187, 9, accident, ample, plain);      // A withdrawal arrives during a recount.
+  replay(85425011, 4, overlapping, none, metered);  // The clone of a new host is expelled.
 }
 
 TEST_CASE("an overlapping run fails if an outsider gets in") {
