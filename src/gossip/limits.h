@@ -40,9 +40,6 @@ inline constexpr auto behind_after = 500ms;
 // It tries every version again after the first time, which doubles with each failure.
 inline constexpr auto thinning_least = 2s;
 inline constexpr auto thinning_most = 64s;
-// A full link is saturated only if it has delivered data for this long. After a partition, a fast
-// link catches up sooner.
-inline constexpr auto saturated_after = 2 * thinning_least;
 // A saturated link works in rounds of this many cuts, which adds as much lag. A pause for a repair
 // skips one round, and the manual promises at most 10 s.
 inline constexpr std::uint64_t round_cuts = 5;

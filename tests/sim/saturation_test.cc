@@ -2,7 +2,6 @@
 
 #include <doctest/doctest.h>
 
-#include <algorithm>
 #include <chrono>
 
 #include "sim/fleet.h"
@@ -95,34 +94,6 @@ TEST_CASE("nodes are equal soon after a thaw, and after a slow link has recovere
     if (freezes) order(node::LocalAdmin::Act::thaw);
     const auto took = fleet.run_until([&] { return fleet.is_equal(); }, 6min);
     CHECK(took.value_or(6min) / 1s <= 10);
-  }
-}
-
-TEST_CASE("a partition does not make a fast link work in rounds") {
-  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
-    CAPTURE(seed);
-    Fleet fleet{{.hosts = 2, .seed = seed}};
-    fleet.found(fleet.size());
-    fleet.run_for(10s);
-    const auto write_for = [&](core::Duration time) {
-      for (std::size_t turn = 0; time > 0s; time -= 20ms, ++turn) {
-        fleet.write_large(turn % fleet.size(), turn % 40, 500);
-        fleet.run_for(20ms);
-      }
-    };
-    write_for(5s + seed * 1s);
-    fleet.network().block(0, 1);
-    write_for(14s);
-    fleet.network().unblock(0, 1);
-    write_for(1s);
-    const auto stopped = core::cut_of(fleet.host(0).status()->hlc);
-    const auto knows = [&](Host& host) {
-      return std::ranges::any_of(host.status()->members, [&](const auto& member) {
-        return !member.is_self && member.equal_at >= stopped;
-      });
-    };
-    const auto took = fleet.run_until([&] { return fleet.count(knows) == fleet.size(); }, 1min);
-    CHECK(took.value_or(1min) / 1ms <= 4'000);
   }
 }
 

@@ -75,7 +75,6 @@ bool RumourTraffic::is_late(core::Hlc stamp) const {
 core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours rumours) {
   if (const auto link = links_.find(peer); rumours.thinned && link != links_.end()) {
     link->second.heard_thinned_until = clock_.instant() + gossip::limits::round_trip_measured_every;
-    on_delivery(peer, link->second);
   }
   if (rumours.route != gossip::Route::own) return on_forwarded(peer, std::move(rumours));
   auto arrival = intake_.on_rumours(peer, rumours);
@@ -257,12 +256,7 @@ void RumourTraffic::on_echo(core::NodeId peer, const gossip::RumourEcho& echo) {
   const auto link = links_.find(peer);
   if (link == links_.end()) return;
   link->second.window.on_answer(echo, clock_.instant());
-  on_delivery(peer, link->second);
   may_push_ = true;
-}
-
-void RumourTraffic::on_delivery(core::NodeId peer, Link& link) {
-  if (!link.slow_since && is_link_full(peer)) link.slow_since = clock_.instant();
 }
 
 void RumourTraffic::send(core::NodeId peer, const std::optional<gossip::RumourEcho>& echo) {
@@ -290,11 +284,8 @@ void RumourTraffic::on_differs(core::NodeId peer) {
   const auto& unmatched = heartbeats_.peer(peer)->unmatched;
   const bool is_overdue =
       unmatched.size() == core::limits::cuts_kept || !storage_.index.is_kept(unmatched.front().cut);
-  if (!is_overdue || !is_link_full(peer)) return;
-  auto& link = links_.at(peer);
-  const auto now = clock_.instant();
-  if (link.slow_since && now >= *link.slow_since + gossip::limits::saturated_after)
-    link.saturated_until = now + gossip::limits::thinning_most;
+  if (is_overdue && is_link_full(peer))
+    links_.at(peer).saturated_until = clock_.instant() + gossip::limits::thinning_most;
 }
 
 bool RumourTraffic::is_saturated(core::NodeId peer) const {
@@ -409,7 +400,6 @@ bool RumourTraffic::is_bringing(core::NodeId peer) const {
 void RumourTraffic::poll() {
   const auto now = clock_.instant();
   for (auto& [peer, link] : links_) {
-    if (!shared_.links.is_up(peer) || !is_link_full(peer)) link.slow_since.reset();
     if (!shared_.links.is_up(peer)) continue;
     auto bound = now - limits::rumour_answer_timeout;
     if (shared_.links.is_metered(peer)) bound -= gossip::limits::ack_delay_max;

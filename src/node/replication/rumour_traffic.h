@@ -137,8 +137,6 @@ class RumourTraffic {
     core::Instant heard_thinned_until{};
     core::Instant heard_backlog_until{};
     core::Instant may_warn_at{};
-    // Since when the link has delivered data while it was full. A dead link is full, too.
-    std::optional<core::Instant> slow_since;
     core::Instant saturated_until{};
     core::Instant repairs_until{};  // Zero unless is_left_to_repair().
     core::Hlc missed_delete{};      // See newest_missed().
@@ -147,8 +145,6 @@ class RumourTraffic {
   // The peer lacks writes of this node that rumours will bring, however slow the link is. If it
   // carries nothing, poll() ends that.
   bool is_bringing(core::NodeId peer) const;
-  // An echo or a thinned run has crossed the link.
-  void on_delivery(core::NodeId peer, Link& link);
   // The link is saturated, but may catch up if no repair disturbs it.
   bool is_draining(core::NodeId peer) const;
   // The own and forwarded rumours that wait for this link. Empty unless it is saturated.
