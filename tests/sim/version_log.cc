@@ -137,6 +137,7 @@ void VersionLog::on_batch(std::uint64_t batch, const ports::Batch& changes, core
 
 void VersionLog::begin_again(std::uint64_t batch, core::Hlc at, const ports::Listing& held) {
   begins_.push_back({batch_ = batch, at});
+  removed_at_.clear();  // They may be readings of a clock that was ahead.
   for (const auto& one : held.records) add(one.key, one.record);
 }
 
