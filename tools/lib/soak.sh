@@ -86,7 +86,8 @@ tools/dev test suite property -sf='*/power_test.cc'|"
     month) for run in 0 1 2; do echo "tools/dev chaos month --seed $((seed + run))"; done ;;
     apps | walk) echo "tools/dev chaos $1 --seed $seed --minutes $2" ;;
     clients) echo "tools/dev test manifests && tools/dev test clients" ;;
-    kubernetes) echo "tools/dev test kubernetes --seed $seed${minutes:+ --small --minutes $2}${STARLING_KUBERNETES_OPTIONS:+ $STARLING_KUBERNETES_OPTIONS}" ;;
+    # Its minutes do not include the image, the start of the cluster and the end of the last scenario.
+    kubernetes) echo "tools/dev test kubernetes --seed $seed${minutes:+ --small --minutes $(each "$2" 1.6)}${STARLING_KUBERNETES_OPTIONS:+ $STARLING_KUBERNETES_OPTIONS}" ;;
     valkey) echo "tools/dev test valkey" ;;
     crash) seq 0 9 | sed "s|.*|tools/dev test e2e kill --kills 20 --seed $seed&|" ;;
     counters) echo "tools/dev test e2e counters --restarts $(times_over "$2" 100)" ;;
@@ -105,10 +106,11 @@ tools/dev test suite property -sf='*/power_test.cc'|"
 }
 
 # model_test.cc takes far longer than the other files, so its walks and its deeper search have smaller steps.
+# The tests "without one rule" need the counterexamples of their fixed seeds, so only the gate runs them.
 model_steps() {
   suite='tools/dev test suite model'
   for file in $(ls tests/model/*_test.cc | grep -v /model_test.cc); do
-    ! grep -q seeds_of_walks "$file" || seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& $suite -sf='*/${file##*/}' -tse=long|"
+    ! grep -q seeds_of_walks "$file" || seq 0 9 | sed "s|.*|STARLING_MODEL_SEED=$seed& $suite -sf='*/${file##*/}' -tse=long -tce='without one rule*'|"
     ! grep -q 'test_suite("long")' "$file" || echo "$suite -sf='*/${file##*/}' -ts=long"
   done
   seq -w 0 49 | sed "s|.*|STARLING_MODEL_SEED=$seed& STARLING_MODEL_WALKS=300 $suite -tc='no long history*'|"
