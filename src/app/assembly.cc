@@ -379,7 +379,7 @@ void Assembly::Inside::notice(const core::Notice& what) {
 // Damaged data is repaired by a restart. Every other disk error ends the process: a failed sync
 // must not be retried, because the kernel may have marked the lost pages as clean.
 void Assembly::Inside::give_up(const core::Error& error) {
-  if (shutdown && shutdown->is_restart()) return;
+  if (shutdown && shutdown->is_abrupt()) return;
   if (data_dir.schedule_repair(error)) {
     return restart_process(
         "store", "the store is damaged and will be repaired after a restart: " + error.detail);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "app/runtime/process.h"
 #include "core/assert.h"
 
 namespace starling::app {
@@ -24,7 +25,9 @@ void Shutdown::stop() {
 }
 
 void Shutdown::restart() {
-  begin(Goal::restart, restart_timeout);
+  if (is_abrupt()) return;
+  exit_on_stop_signals();  // The loop would miss a signal after its last turn.
+  begin(has_begun() ? Goal::abrupt_stop : Goal::restart, restart_timeout);
   timer_.arm(parts_.loop.now().instant + stop_poll_interval);
 }
 
@@ -42,11 +45,11 @@ void Shutdown::advance() {
     parts_.driver.deliver(node::LocalAdmin{{{}, on_done}, act});
   };
   if (step_ == Step::clients && (parts_.clients.is_drained() || now >= deadline_)) {
-    step_ = is_restart() ? Step::links : Step::handover;
-    if (!is_restart()) {
-      deadline_ = std::max(deadline_, now + stop_timeout_after_clients);
-      order(node::LocalAdmin::Act::hand_over, Step::node);
-    }
+    step_ = is_abrupt() ? Step::links : Step::handover;
+    // One more turn delivers a signal that came just before restart().
+    if (is_abrupt()) return timer_.arm(now + stop_poll_interval);
+    deadline_ = std::max(deadline_, now + stop_timeout_after_clients);
+    order(node::LocalAdmin::Act::hand_over, Step::node);
   }
   const bool is_late = now >= deadline_;
   if (step_ != Step::links && !is_late) {

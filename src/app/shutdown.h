@@ -27,14 +27,16 @@ class Shutdown {
 
   void stop();
   // Answers running commands, then ends like a crash: the node does not tell its peers that it
-  // leaves, because it comes back immediately. May follow stop().
+  // leaves, because it comes back immediately. After stop(), the process exits instead.
   void restart();
 
   bool has_begun() const { return goal_ != Goal::none; }
   bool is_restart() const { return goal_ == Goal::restart; }
+  // restart() was called, whether or not stop() came first.
+  bool is_abrupt() const { return goal_ == Goal::restart || goal_ == Goal::abrupt_stop; }
 
  private:
-  enum class Goal : std::uint8_t { none, stop, restart };
+  enum class Goal : std::uint8_t { none, stop, abrupt_stop, restart };
   // What a shutdown waits for, in this order.
   enum class Step : std::uint8_t { clients, handover, node, links };
 

@@ -163,6 +163,7 @@ int run(int argc, char** argv) {
   for (const auto& warning : start_options->warnings) {
     log.write(core::Severity::warning, warning, {}, wall());
   }
+  app::exit_on_stop_signals();  // Until the daemon runs, there is nothing to finish.
   auto assembly =
       app::Assembly::build(std::move(surroundings), *std::move(start_options), log, spoken);
   if (!assembly) return complain(assembly.error().detail, exit_code_of(assembly.error()));

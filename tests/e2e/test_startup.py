@@ -3,6 +3,7 @@ supervisors expect. A daemon that is asked to stop must finish its work, keep al
 import contextlib
 import os
 import pathlib
+import shutil
 import signal
 import socket
 import subprocess
@@ -173,6 +174,44 @@ def stop_while_names_are_looked_up(node):
         equal(node.exit_code(), 0, node.log_tail())
 
 
+def stop_before_restart(a, b):
+    with checks.case("SIGTERM just before the node restarts itself under a new id: it exits, and gets the id at its next start"):
+        b.redis("SET", "large", "x" * 500_000)
+        b.stop()
+        old = shutil.copytree(b.folder / "data/store", b.folder / "old")
+        b.start().wait_ready()
+        b.redis("SET", "after", "the copy")
+        a.cluster.wait_equal()
+        b.stop()
+        shutil.rmtree(b.folder / "data/store")
+        old.rename(b.folder / "data/store")
+        a.kill(signal.SIGSTOP)  # Only the peer knows that the store is old.
+        b.start().wait_running()
+        with b.connect() as stalled:  # Its unread replies delay the stop.
+            stalled.send([("GET", "large")] * 100)
+            stalled.receive()
+            assert "under a new id" not in b.log()
+            os.kill(b.pid(), signal.SIGTERM)
+            wait_until(lambda: b.log().count("stopping after") == 3, 20, "the start of the shutdown")
+            a.kill(signal.SIGCONT)
+            wait_until(lambda: not b.is_running(), 30, "the end after SIGTERM")
+        equal(b.exit_code(), 0, b.log_tail())
+        contains(b.log_tail(), "under a new id")
+        b.start()
+        wait_until(lambda: b.is_ready() and b.redis("GET", "after"), 60, "the write that the copy lacks")
+
+
+def stop_while_joining(a, b):
+    with checks.case("SIGTERM while the start waits for an inviter: exit 0, so the signal also works in a container"):
+        invitation = a.invitation()
+        a.cluster.stop()
+        shutil.rmtree(b.folder / "data")
+        start(b, peers__join=invitation)
+        wait_until((b.folder / "data/store").exists, 20, "the store")
+        b.stop()
+        equal(b.exit_code(), 0, b.log_tail())
+
+
 def reloads(node):
     def logged(words):
         return wait_until(lambda: next((line for line in node.log().splitlines() if words in line), None), 20, words)
@@ -263,4 +302,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         repair_before_ready(*cluster.nodes)
     finally:
         cluster.destroy()
+    with Cluster(pathlib.Path(folder, "pair"), 2) as pair:
+        stop_before_restart(*pair.nodes)
+        stop_while_joining(*pair.nodes)
 checks.end()

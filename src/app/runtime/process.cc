@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
@@ -21,6 +22,19 @@ extern "C" [[gnu::weak]] int mallctl(const char* name, void* old, std::size_t* o
                                      std::size_t set_size);
 
 namespace starling::app {
+namespace {
+
+constexpr int stop_signals[] = {SIGTERM, SIGINT};
+
+// `how` is SIG_BLOCK or SIG_UNBLOCK.
+void mask_stop_signals(int how) {
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int number : stop_signals) sigaddset(&signals, number);
+  pthread_sigmask(how, &signals, nullptr);
+}
+
+}
 
 std::uint64_t resident_bytes() {
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file{std::fopen("/proc/self/statm", "r"),
@@ -78,8 +92,14 @@ int execute_again() {
     if (at == 0 || (*line)[at - 1] == '\0') arguments.push_back(line->data() + at);
   }
   arguments.push_back(nullptr);
+  mask_stop_signals(SIG_BLOCK);  // They stay pending until exit_on_stop_signals().
   execv("/proc/self/exe", arguments.data());
   return errno;
+}
+
+void exit_on_stop_signals() {
+  for (const int number : stop_signals) std::signal(number, [](int) { std::_Exit(EXIT_SUCCESS); });
+  mask_stop_signals(SIG_UNBLOCK);
 }
 
 bool is_stderr_journal() {

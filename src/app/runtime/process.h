@@ -48,6 +48,10 @@ std::size_t raise_descriptor_limit();
 // on failure, with errno.
 int execute_again();
 
+// Makes SIGTERM and SIGINT end the process at once with exit code 0, replacing any handler. The
+// default action is not enough: the first process of a container ignores unhandled signals.
+void exit_on_stop_signals();
+
 // Whether standard error goes to the journal of systemd.
 bool is_stderr_journal();
 
