@@ -276,6 +276,7 @@ TEST_CASE("seeds that once failed pass") {
   replay(85415059, 4, accident, none, metered);     // A host with a rescue list is removed.
   replay(85510187, 9, accident, ample, plain);      // A withdrawal arrives during a recount.
   replay(85425011, 4, overlapping, none, metered);  // The clone of a new host is expelled.
+  replay(85725041, 2, overlapping, ample, metered);  // A host that shares its id loses its disk.
 }
 
 TEST_CASE("an overlapping run fails if an outsider gets in") {

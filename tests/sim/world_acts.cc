@@ -32,6 +32,7 @@ void World::begin_act(const Fault& fault) {
       retire(hosts_[host]->id());
       hosts_[host]->put_image(nullptr);
       forget_past(host);
+      twins_.erase(host);
       settle_twins();
       return timeline_.after(fault.lasts / 4, [this] { forget_retired(); });
     case FaultKind::clone:
