@@ -178,18 +178,19 @@ def stop_before_restart(a, b):
     with checks.case("SIGTERM just before the node restarts itself under a new id: it exits, and gets the id at its next start"):
         b.redis("SET", "large", "x" * 500_000)
         b.stop()
-        old = shutil.copytree(b.folder / "data/store", b.folder / "old")
+        old = shutil.copytree(b.folder / "data", b.folder / "old")
+        (old / "host").unlink(missing_ok=True)  # Like a snapshot of the disk, it then passes the host check.
         b.start().wait_ready()
         b.redis("SET", "after", "the copy")
         a.cluster.wait_equal()
         b.stop()
-        shutil.rmtree(b.folder / "data/store")
-        old.rename(b.folder / "data/store")
+        shutil.rmtree(b.folder / "data")
+        old.rename(b.folder / "data")
         a.kill(signal.SIGSTOP)  # Only the peer knows that the store is old.
         b.start().wait_running()
-        with b.connect() as stalled:  # Its unread replies delay the stop.
-            stalled.send([("GET", "large")] * 100)
-            stalled.receive()
+        with b.connect() as stalled:  # Its unread reply delays the stop.
+            stalled.send([("MGET", *["large"] * 24)])
+            stalled.socket.recv(1)
             assert "under a new id" not in b.log()
             os.kill(b.pid(), signal.SIGTERM)
             wait_until(lambda: b.log().count("stopping after") == 3, 20, "the start of the shutdown")
@@ -207,7 +208,7 @@ def stop_while_joining(a, b):
         a.cluster.stop()
         shutil.rmtree(b.folder / "data")
         start(b, peers__join=invitation)
-        wait_until((b.folder / "data/store").exists, 20, "the store")
+        wait_until((b.folder / "data/node.key").exists, 20, "the new key")
         b.stop()
         equal(b.exit_code(), 0, b.log_tail())
 
