@@ -15,7 +15,7 @@ sys.path.append(str(TOP / "tools/harness"))
 
 from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
-from resp import ReplyError  # noqa: E402
+from resp import Connection, ReplyError  # noqa: E402
 
 BAD_CONFIGURATION, FAILED = 78, 1
 SYNC_POINT = b"DBImpl::WriteImpl:BeforeLeaderEnters"  # One of the names that only a debug build of RocksDB contains.
@@ -176,7 +176,7 @@ def stop_while_names_are_looked_up(node):
 
 def stop_before_restart(a, b):
     with checks.case("SIGTERM just before the node restarts itself under a new id: it exits, and gets the id at its next start"):
-        b.redis("SET", "large", "x" * 500_000)
+        b.redis("SET", "large", "x" * 900_000)
         b.stop()
         old = shutil.copytree(b.folder / "data", b.folder / "old")
         (old / "host").unlink(missing_ok=True)  # Like a snapshot of the disk, it then passes the host check.
@@ -187,10 +187,10 @@ def stop_before_restart(a, b):
         shutil.rmtree(b.folder / "data")
         old.rename(b.folder / "data")
         a.kill(signal.SIGSTOP)  # Only the peer knows that the store is old.
-        b.start().wait_running()
-        with b.connect() as stalled:  # Its unread reply delays the stop.
-            stalled.send([("MGET", *["large"] * 24)])
-            stalled.socket.recv(1)
+        b.start().wait_ready()
+        with Connection(b.socket_path) as stalled:  # Its reply exceeds the socket buffer, and delays the stop.
+            stalled.send([("GET", "large")])
+            equal(stalled.socket.recv(3), b"$90")
             assert "under a new id" not in b.log()
             os.kill(b.pid(), signal.SIGTERM)
             wait_until(lambda: b.log().count("stopping after") == 3, 20, "the start of the shutdown")
