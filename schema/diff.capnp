@@ -185,7 +185,7 @@ struct Group {
 }
 
 struct Summary {
-  trouble @0 :Text;
+  failure @0 :Text;
   # Not empty: the comparison has ended early, for this reason. At most 256 bytes.
   aName @1 :Text;
   bName @2 :Text;

@@ -142,14 +142,14 @@ struct Rumours {
   # The message has all that the node wrote after that, up to its newest record, or newer versions.
   # A receiver takes the tombstone of a replaced collection only if it has taken all messages since
   # the stamp of that tombstone, and never from `repair`.
-  thinned @6 :Thinned;
+  coalesced @6 :Coalesced;
   # Null unless the link, or one before it, has fallen behind.
   hasPredecessor @7 :Bool;
   # An earlier message was sent on this link. Set only until the link's first acknowledgement: before
   # that, the receiver cannot tell from the sequence that a full queue has dropped a message.
 }
 
-struct Thinned {
+struct Coalesced {
   # A link that has fallen behind leaves out versions that their writer has overwritten. The last
   # version before a full hour is never left out. (Without this struct a version is left out only for
   # one of the same second in the same message.)
@@ -157,7 +157,7 @@ struct Thinned {
   # hlc: the message stands for all writes after `follows` up to here.
   until @1 :UInt64;
   # hlc: the successors of what this message and earlier ones leave out were made up to here. So
-  # the period from `follows` to `until` is thinned out. 0: nothing is left out.
+  # the period from `follows` to `until` is coalesced. 0: nothing is left out.
   skipped @2 :UInt64;
   # The sequences that the message uses beside those of its records.
 }

@@ -105,7 +105,7 @@ void note_complaint(void* context, const char* pattern, va_list values) {
 
 }
 
-struct HttpServer::Inside {
+struct HttpServer::Impl {
   net::EventLoop& loop;
   HttpSettings settings;
   HttpPages pages;
@@ -116,13 +116,13 @@ struct HttpServer::Inside {
   std::optional<net::DescriptorWatch> watch;
   net::Timer timer;
 
-  Inside(net::EventLoop& on, HttpSettings chosen, HttpPages given)
+  Impl(net::EventLoop& on, HttpSettings chosen, HttpPages given)
       : loop{on},
         settings{std::move(chosen)},
         pages{std::move(given)},
         timer{on, [this] { work(); }} {}
 
-  ~Inside() {
+  ~Impl() {
     watch.reset();
     if (daemon != nullptr) MHD_stop_daemon(daemon);
   }
@@ -133,7 +133,7 @@ struct HttpServer::Inside {
     if (!settings.address.is_ipv4()) flags |= MHD_USE_IPv6;
     const auto timeout = std::chrono::seconds{limits::http_timeout}.count();
     daemon = MHD_start_daemon(
-        flags, settings.address.port(), nullptr, nullptr, &Inside::on_request, this,
+        flags, settings.address.port(), nullptr, nullptr, &Impl::on_request, this,
         MHD_OPTION_EXTERNAL_LOGGER, &note_complaint, &complaints, MHD_OPTION_NOTIFY_CONNECTION,
         &note_connection, &open, MHD_OPTION_SOCK_ADDR, address.get(), MHD_OPTION_CONNECTION_LIMIT,
         static_cast<unsigned>(limits::http_connections_max + 1), MHD_OPTION_CONNECTION_TIMEOUT,
@@ -176,7 +176,7 @@ struct HttpServer::Inside {
   static MHD_Result on_request(void* self, MHD_Connection* connection, const char* path,
                                const char* method, const char* version, const char*, std::size_t*,
                                void**) noexcept {
-    auto& in = *static_cast<Inside*>(self);
+    auto& in = *static_cast<Impl*>(self);
     Headers headers;
     MHD_get_connection_values(connection, MHD_HEADER_KIND, &note_header, &headers);
     // Health checks of load balancers speak HTTP/1.0, which has no Host. Browsers always send one.
@@ -244,17 +244,17 @@ struct HttpServer::Inside {
 core::Result<std::unique_ptr<HttpServer>> HttpServer::start(net::EventLoop& loop,
                                                             HttpSettings settings,
                                                             HttpPages pages) {
-  auto inside = std::make_unique<Inside>(loop, std::move(settings), std::move(pages));
-  if (auto started = inside->start(); !started) return std::unexpected(started.error());
-  return std::make_unique<HttpServer>(std::move(inside));
+  auto impl = std::make_unique<Impl>(loop, std::move(settings), std::move(pages));
+  if (auto started = impl->start(); !started) return std::unexpected(started.error());
+  return std::make_unique<HttpServer>(std::move(impl));
 }
 
-HttpServer::HttpServer(std::unique_ptr<Inside> inside) : inside_{std::move(inside)} {}
+HttpServer::HttpServer(std::unique_ptr<Impl> impl) : impl_{std::move(impl)} {}
 HttpServer::~HttpServer() = default;
 
 std::uint16_t HttpServer::port() const {
-  return MHD_get_daemon_info(inside_->daemon, MHD_DAEMON_INFO_BIND_PORT)->port;
+  return MHD_get_daemon_info(impl_->daemon, MHD_DAEMON_INFO_BIND_PORT)->port;
 }
-std::uint64_t HttpServer::refused() const { return inside_->refused + inside_->complaints.count; }
+std::uint64_t HttpServer::refused() const { return impl_->refused + impl_->complaints.count; }
 
 }

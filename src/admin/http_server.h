@@ -44,12 +44,12 @@ class HttpServer {
   std::uint64_t refused() const;
 
  private:
-  struct Inside;
-  std::unique_ptr<Inside> inside_;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
 
  public:
   // For start().
-  explicit HttpServer(std::unique_ptr<Inside> inside);
+  explicit HttpServer(std::unique_ptr<Impl> impl);
 };
 
 }

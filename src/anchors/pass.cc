@@ -41,7 +41,7 @@ class LeafWriter {
     drop_oldest_anchors();
     if (!status()) return status();
     batch_.tables.push_back(anchor_change(hour_, std::move(signed_anchor)));
-    if (auto written = witness_.store.write_patiently(batch_); !written) return written;
+    if (auto written = witness_.store.write_blocking(batch_); !written) return written;
     return witness_.store.sync();
   }
 
@@ -98,7 +98,7 @@ class LeafWriter {
     batch_.bytes += change.key.size() + sizeof(Digest);
     batch_.tables.push_back(std::move(change));
     if (batch_.bytes >= limits::chunk_bytes)
-      status_ = witness_.store.write_patiently(std::exchange(batch_, {}));
+      status_ = witness_.store.write_blocking(std::exchange(batch_, {}));
   }
 
   const Source& source_;
@@ -152,7 +152,7 @@ core::Result<std::vector<Anchor>> chain_to_continue(const Source& source, const 
   for (; !own->empty() && is_premature(own->back()); own->pop_back())
     batch.tables.push_back(anchor_change(own->back().hour, std::nullopt));
   if (batch.is_empty()) return own;
-  if (const auto written = witness.store.write_patiently(batch); !written)
+  if (const auto written = witness.store.write_blocking(batch); !written)
     return std::unexpected(written.error());
   return own;
 }
@@ -236,11 +236,11 @@ core::Result<bool> drop_expired_anchors(const Source& source, core::Cut oldest,
       batch.tables.push_back(leaf_change(position, version.hour, std::nullopt));
     batch.bytes += versions.size() * (position.size() + sizeof(core::Cut));
     if (batch.bytes < limits::chunk_bytes) continue;
-    if (const auto written = store.write_patiently(std::exchange(batch, {})); !written)
+    if (const auto written = store.write_blocking(std::exchange(batch, {})); !written)
       return std::unexpected(written.error());
   }
   auto done = cursor.status();
-  if (done && !batch.is_empty()) done = store.write_patiently(batch);
+  if (done && !batch.is_empty()) done = store.write_blocking(batch);
   if (!done) return std::unexpected(done.error());
   return true;
 }

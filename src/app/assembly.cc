@@ -58,9 +58,9 @@ constexpr core::Duration starting_interval = 50ms;
 
 }
 
-struct Assembly::Inside final : resp::World {
-  Inside(config::Surroundings surroundings, config::StartOptions start_options, observe::Log& log_,
-         wire::Versions spoken_)
+struct Assembly::Impl final : resp::World {
+  Impl(config::Surroundings surroundings, config::StartOptions start_options, observe::Log& log_,
+       wire::Versions spoken_)
       : configuration{std::move(surroundings), std::move(start_options)},
         spoken{spoken_},
         log{log_} {}
@@ -164,7 +164,7 @@ struct Assembly::Inside final : resp::World {
   bool was_ready = false;
 };
 
-core::Result<void> Assembly::Inside::open() {
+core::Result<void> Assembly::Impl::open() {
   if (auto loaded = configuration.load_users(); !loaded) return loaded;
   if (auto opened = open_store(); !opened) return opened;
   make_node();
@@ -176,7 +176,7 @@ core::Result<void> Assembly::Inside::open() {
   return open_admin();
 }
 
-core::Result<void> Assembly::Inside::open_store() {
+core::Result<void> Assembly::Impl::open_store() {
   auto opened = data_dir.open(configuration.store_options(), [this] { return recall(); });
   if (!opened) return opened;
   workers = std::make_unique<net::WorkerPool>(
@@ -184,7 +184,7 @@ core::Result<void> Assembly::Inside::open_store() {
   return {};
 }
 
-core::Result<void> Assembly::Inside::recall() {
+core::Result<void> Assembly::Impl::recall() {
   if (auto made = open_secure_peers(); !made) return made;
   const auto joined = join_before_start(
       {loop, data_dir.store(), *secure_peers, settings.peers, hello(), prng.fork("join"),
@@ -202,7 +202,7 @@ core::Result<void> Assembly::Inside::recall() {
   return {};
 }
 
-core::Result<void> Assembly::Inside::open_secure_peers() {
+core::Result<void> Assembly::Impl::open_secure_peers() {
   auto credentials = recall_credentials(data_dir.store(), settings.data_dir);
   if (!credentials) return std::unexpected(credentials.error());
   auto made = SecurePeers::make(loop, *std::move(credentials), settings.data_dir);
@@ -213,13 +213,13 @@ core::Result<void> Assembly::Inside::open_secure_peers() {
   return {};
 }
 
-void Assembly::Inside::announce_address() {
+void Assembly::Impl::announce_address() {
   client_tls.check_address(address.announced());
   network->links().move(address.announced());
   driver->deliver(node::AddressChanged{address.announced()});
 }
 
-wire::Hello Assembly::Inside::hello() const {
+wire::Hello Assembly::Impl::hello() const {
   return {.node = identity.id,
           .name = settings.name,
           .address = address.announced(),
@@ -229,7 +229,7 @@ wire::Hello Assembly::Inside::hello() const {
           .release = version};
 }
 
-void Assembly::Inside::make_node() {
+void Assembly::Impl::make_node() {
   auto options = configuration.node_options(secure_peers->credentials());
   options.run_seed = prng.fork("runs").next();
   options.address = address.announced();
@@ -269,7 +269,7 @@ void Assembly::Inside::make_node() {
       loop, data_dir.store(), *node, *secure_peers, settings, *audit, to_node(), on_store_error()});
 }
 
-core::Result<void> Assembly::Inside::begin_rules() {
+core::Result<void> Assembly::Impl::begin_rules() {
   const auto welcomed = next_decision(settings.data_dir);
   if (!welcomed) return std::unexpected(welcomed.error());
   if (auto begun = rules->begin(node_now(), identity.id, *welcomed); !begun) return begun;
@@ -280,7 +280,7 @@ core::Result<void> Assembly::Inside::begin_rules() {
   return set_next_decision(settings.data_dir, "");
 }
 
-void Assembly::Inside::submit(node::Event event) {
+void Assembly::Impl::submit(node::Event event) {
   if (operators->intercept(event)) return;
   const bool makes_room = std::holds_alternative<node::ClientsHold>(event);
   driver->deliver(std::move(event));
@@ -288,7 +288,7 @@ void Assembly::Inside::submit(node::Event event) {
   if (makes_room) return_memory_now();
 }
 
-core::Result<void> Assembly::Inside::open_clients() {
+core::Result<void> Assembly::Impl::open_clients() {
   operators =
       std::make_unique<OperatorService>(OperatorService::Parts{identity.id,
                                                                loop,
@@ -327,7 +327,7 @@ core::Result<void> Assembly::Inside::open_clients() {
   return clients->listen_on(net::UnixSocket{settings.resp.socket, settings.resp.socket_mode});
 }
 
-core::Result<void> Assembly::Inside::open_admin() {
+core::Result<void> Assembly::Impl::open_admin() {
   admin::AdminSources sources;
   sources.measure = [this] { return measure(); };
   sources.metrics = [this] {
@@ -346,7 +346,7 @@ core::Result<void> Assembly::Inside::open_admin() {
   return {};
 }
 
-Outlets Assembly::Inside::outlets() {
+Outlets Assembly::Impl::outlets() {
   auto outlets = network->outlets();
   outlets.restart_process = [this](node::RestartProcess&& effect) {
     restart_process("identity", effect.reason, effect.severity);
@@ -364,7 +364,7 @@ Outlets Assembly::Inside::outlets() {
   return outlets;
 }
 
-void Assembly::Inside::notice(const core::Notice& what) {
+void Assembly::Impl::notice(const core::Notice& what) {
   if (!node) return log.write(what, loop.now());
   const auto name_of = [this](core::NodeId id) {
     const auto* const member = id == identity.id ? nullptr : node->members().find(id);
@@ -378,7 +378,7 @@ void Assembly::Inside::notice(const core::Notice& what) {
 
 // Damaged data is repaired by a restart. Every other disk error ends the process: a failed sync
 // must not be retried, because the kernel may have marked the lost pages as clean.
-void Assembly::Inside::give_up(const core::Error& error) {
+void Assembly::Impl::give_up(const core::Error& error) {
   if (shutdown && shutdown->is_abrupt()) return;
   if (data_dir.schedule_repair(error)) {
     return restart_process(
@@ -390,7 +390,7 @@ void Assembly::Inside::give_up(const core::Error& error) {
   std::_Exit(EXIT_FAILURE);
 }
 
-void Assembly::Inside::introduce() {
+void Assembly::Impl::introduce() {
   for (const int number : {SIGTERM, SIGINT}) {
     signals.push_back(std::make_unique<net::SignalWatch>(loop, number, [this] { on_signal(); }));
   }
@@ -422,7 +422,7 @@ void Assembly::Inside::introduce() {
   housekeep();
 }
 
-core::Result<void> Assembly::Inside::reload_users() {
+core::Result<void> Assembly::Impl::reload_users() {
   if (settings.resp.acl_file.empty())
     return core::fail(core::Errc::bad_setting, "there is no file; set [resp] acl_file and reload");
   if (auto loaded = configuration.load_users(); !loaded) return loaded;
@@ -431,7 +431,7 @@ core::Result<void> Assembly::Inside::reload_users() {
   return {};
 }
 
-void Assembly::Inside::reload() {
+void Assembly::Impl::reload() {
   if (shutdown->has_begun()) return;
   if (was_serving) supervisor.reloading();
   const auto level = settings.log.level;
@@ -460,7 +460,7 @@ void Assembly::Inside::reload() {
   if (was_serving) supervisor.ready();
 }
 
-void Assembly::Inside::on_signal() {
+void Assembly::Impl::on_signal() {
   // The second signal. Acknowledged writes are logged.
   if (shutdown->has_begun()) std::_Exit(EXIT_SUCCESS);
   disk->stop();
@@ -472,15 +472,15 @@ void Assembly::Inside::on_signal() {
   shutdown->stop();
 }
 
-void Assembly::Inside::restart_process(const std::string& topic, const std::string& reason,
-                                       core::Severity severity) {
+void Assembly::Impl::restart_process(const std::string& topic, const std::string& reason,
+                                     core::Severity severity) {
   notice({severity, topic, reason});
   disk->stop();
   seeds->stop();
   shutdown->restart();
 }
 
-void Assembly::Inside::housekeep() {
+void Assembly::Impl::housekeep() {
   if (shutdown->has_begun()) return;
   log.on_time(loop.now());
   const auto error_bound = net::wall_clock_error_bound();
@@ -523,7 +523,7 @@ void Assembly::Inside::housekeep() {
                    (status.is_running() ? housekeeping_interval : starting_interval));
 }
 
-void Assembly::Inside::write_audit() {
+void Assembly::Impl::write_audit() {
   const bool is_stopping = shutdown->has_begun();
   coherence_log.save(node->coherence(), loop.now().instant, is_stopping, *audit);
   // The reserve of a full disk is for deletes. The log takes from it only before a stop.
@@ -535,13 +535,13 @@ void Assembly::Inside::write_audit() {
   audit->on_time(loop.now().instant, trusted_now, !has_space);
 }
 
-node::Status Assembly::Inside::status() const {
+node::Status Assembly::Impl::status() const {
   auto status = node->status(loop.now());
   status.join_obstacle = seeds->obstacle();
   return status;
 }
 
-std::vector<policy::PopRights> Assembly::Inside::pop_rights_of_others() const {
+std::vector<policy::PopRights> Assembly::Impl::pop_rights_of_others() const {
   std::vector<policy::PopRights> rights;
   const auto& published = rules->documents().pops;
   if (published.empty()) return rights;
@@ -553,7 +553,7 @@ std::vector<policy::PopRights> Assembly::Inside::pop_rights_of_others() const {
   return rights;
 }
 
-views::Measurements Assembly::Inside::measure() const {
+views::Measurements Assembly::Impl::measure() const {
   views::Measurements measured{.node = status(), .daemon = {}};
   auto& daemon = measured.daemon;
   daemon.version = version;
@@ -596,22 +596,22 @@ views::Measurements Assembly::Inside::measure() const {
 core::Result<std::unique_ptr<Assembly>> Assembly::build(config::Surroundings surroundings,
                                                         config::StartOptions start_options,
                                                         observe::Log& log, wire::Versions spoken) {
-  auto inside =
-      std::make_unique<Inside>(std::move(surroundings), std::move(start_options), log, spoken);
-  if (auto opened = inside->open(); !opened) return std::unexpected(opened.error());
-  return std::make_unique<Assembly>(std::move(inside));
+  auto impl =
+      std::make_unique<Impl>(std::move(surroundings), std::move(start_options), log, spoken);
+  if (auto opened = impl->open(); !opened) return std::unexpected(opened.error());
+  return std::make_unique<Assembly>(std::move(impl));
 }
 
-Assembly::Assembly(std::unique_ptr<Inside> inside) : inside_{std::move(inside)} {}
+Assembly::Assembly(std::unique_ptr<Impl> impl) : impl_{std::move(impl)} {}
 // Ends writes that wait for disk space, so that the workers finish before the store is destroyed.
-Assembly::~Assembly() { inside_->data_dir.store().stop_waiting(); }
+Assembly::~Assembly() { impl_->data_dir.store().stop_waiting(); }
 
 Assembly::End Assembly::run() {
-  inside_->introduce();
-  inside_->loop.run();
-  inside_->log.write_sums(inside_->loop.now().wall);
-  if (inside_->shutdown->is_restart()) return End::restart_process;
-  inside_->log.write(core::Severity::info, "stopped", {}, inside_->loop.now().wall);
+  impl_->introduce();
+  impl_->loop.run();
+  impl_->log.write_sums(impl_->loop.now().wall);
+  if (impl_->shutdown->is_restart()) return End::restart_process;
+  impl_->log.write(core::Severity::info, "stopped", {}, impl_->loop.now().wall);
   return End::stopped;
 }
 

@@ -33,12 +33,12 @@ class Assembly {
   End run();
 
  private:
-  struct Inside;
-  std::unique_ptr<Inside> inside_;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
 
  public:
   // For build().
-  explicit Assembly(std::unique_ptr<Inside> inside);
+  explicit Assembly(std::unique_ptr<Impl> impl);
 };
 
 }

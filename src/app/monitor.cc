@@ -131,7 +131,7 @@ void Monitor::end(const diff::Page& last, core::Now now) {
   auto [peer, begun_at, found] = *std::exchange(comparison_, std::nullopt);
   const std::chrono::seconds paid_after{summary.bytes / bytes_per_second};
   next_comparison_at_ = now.instant + std::clamp<core::Duration>(paid_after, pause_min, pause_max);
-  if (!summary.trouble.empty()) return;
+  if (!summary.failure.empty()) return;
   for (const auto& group : summary.groups)
     found.invisible += group.kinds[std::to_underlying(diff::Kind::invisible)];
   found.is_partial = last.keys - found.invisible > found.keys;

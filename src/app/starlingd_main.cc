@@ -175,8 +175,8 @@ int run(int argc, char** argv) {
   // From here no destructor runs, because some wait: for name look-ups that no server answers, or
   // for the disk. Nothing depends on them: acknowledged writes are in the log of the store.
   if (end == app::Assembly::End::stopped) std::_Exit(0);
-  const auto trouble = app::execute_again();
-  std::_Exit(complain(std::string{"cannot restart: "} + std::strerror(trouble), exit_failed));
+  const auto failure = app::execute_again();
+  std::_Exit(complain(std::string{"cannot restart: "} + std::strerror(failure), exit_failed));
 }
 
 }

@@ -176,15 +176,15 @@ bool Comparison::has_page() const {
          page_bytes_ >= limits::page_bytes_max;
 }
 
-void Comparison::fail(std::string trouble) {
-  if (!std::exchange(has_ended_, true)) trouble_ = std::move(trouble);
+void Comparison::fail(std::string failure) {
+  if (!std::exchange(has_ended_, true)) failure_ = std::move(failure);
 }
 
 Page Comparison::take_page() {
   Page page{.keys = keys_, .records = conversation_.records};
   if (has_ended_) {
     for (auto& entry : std::exchange(invisible_, {})) show(std::move(entry));
-    page.summary = Summary{.trouble = trouble_,
+    page.summary = Summary{.failure = failure_,
                            .groups = overview_.groups(),
                            .in_flight = in_flight_,
                            .bytes = conversation_.bytes,

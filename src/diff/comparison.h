@@ -34,7 +34,7 @@ class Comparison {
   // The entries so far. The summary of the last page lacks the names.
   Page take_page();
   // Ends the comparison early.
-  void fail(std::string trouble);
+  void fail(std::string failure);
 
  private:
   // One of the three key spaces that hold the records of a key.
@@ -72,7 +72,7 @@ class Comparison {
   std::vector<Entry> invisible_;  // Shown at the end, if a short list has room for them.
   Overview overview_;
   bool has_ended_ = false;
-  std::string trouble_;
+  std::string failure_;
 };
 
 }

@@ -89,7 +89,7 @@ struct Group {
 };
 
 struct Summary {
-  std::string trouble{};  // Why the comparison ended early; the rest is then partial.
+  std::string failure{};  // Why the comparison ended early; the rest is then partial.
   std::string a_name{};
   std::string b_name{};
   std::vector<Group> groups{};  // Together they count each key once.
@@ -99,7 +99,7 @@ struct Summary {
   bool is_a_frozen = false;
   bool is_b_frozen = false;
 
-  bool is_equal() const { return trouble.empty() && groups.empty(); }
+  bool is_equal() const { return failure.empty() && groups.empty(); }
   friend bool operator==(const Summary&, const Summary&) = default;
 };
 

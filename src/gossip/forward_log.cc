@@ -25,7 +25,7 @@ std::size_t ForwardLog::add(const Rumours& message, std::vector<core::NodeId> re
                        .oldest = newest_of(message),
                        .newest = newest_of(message),
                        .records = message.records,
-                       .thinned_until = message.thinned.value_or(Thinned{}).until};
+                       .coalesced_until = message.coalesced.value_or(Coalesced{}).until};
   for (const auto& one : *message.records) {
     logged.oldest = std::min(logged.oldest, one.record.head.made().hlc);
   }
@@ -59,7 +59,7 @@ void ForwardLog::release(std::uint64_t number, core::NodeId peer) {
   auto& waiting = waiting_.at(number);
   auto& link = links_.at(peer);
   link.queue.erase(number);
-  if (link.queue.empty()) link.thinned_from.clear();
+  if (link.queue.empty()) link.coalesced_from.clear();
   link.run.left.erase({waiting.origin, number});
   std::erase(waiting.receivers, peer);
   STARLING_ASSERT(bytes_ >= waiting.bytes + bytes_per_receiver);
@@ -80,7 +80,7 @@ void ForwardLog::compact() {
   for (auto& [peer, link] : links_) {
     run_ends.push_back(link.run.end);
     if (link.queue.empty()) continue;
-    link.thinned_from.try_emplace(core::end_of(core::cut_of(newest)), *link.queue.begin());
+    link.coalesced_from.try_emplace(core::end_of(core::cut_of(newest)), *link.queue.begin());
   }
   std::ranges::sort(run_ends);
   std::map<core::NodeId, std::vector<std::uint64_t>> by_origin;
@@ -121,7 +121,7 @@ std::optional<Rumours> ForwardLog::take(core::NodeId peer, core::Instant now,
   return std::nullopt;
 }
 
-void ForwardLog::thin_backlog(core::NodeId peer, core::Hlc run_end) {
+void ForwardLog::coalesce_backlog(core::NodeId peer, core::Hlc run_end) {
   const auto found = links_.find(peer);
   if (found != links_.end() && found->second.run.left.empty())
     begin_run(peer, found->second, run_end);
@@ -132,9 +132,9 @@ void ForwardLog::begin_run(core::NodeId peer, Link& link, core::Hlc end) {
   // Messages that the last run has left to a later cut need no second look before that cut.
   auto number = link.run.end == end ? link.queue.upper_bound(link.run.seen) : link.queue.begin();
   auto& run = link.run = {.end = end, .first = numbers_, .seen = numbers_, .oldest = end};
-  if (auto& thinned = link.thinned_from; !thinned.empty()) {
-    run.first = thinned.begin()->second;
-    thinned.erase(thinned.begin(), thinned.upper_bound(end));
+  if (auto& coalesced = link.coalesced_from; !coalesced.empty()) {
+    run.first = coalesced.begin()->second;
+    coalesced.erase(coalesced.begin(), coalesced.upper_bound(end));
   }
   while (number != link.queue.end()) {
     const auto& waiting = waiting_.at(*number);
@@ -246,7 +246,7 @@ bool ForwardLog::has_unsent(core::NodeId peer, std::uint64_t number) const {
   if (found == links_.end()) return false;
   const auto& link = found->second;
   return (!link.run.left.empty() && link.run.first <= number) ||
-         (!link.thinned_from.empty() && link.thinned_from.begin()->second <= number) ||
+         (!link.coalesced_from.empty() && link.coalesced_from.begin()->second <= number) ||
          (!link.queue.empty() && *link.queue.begin() <= number);
 }
 

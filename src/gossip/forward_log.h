@@ -1,7 +1,7 @@
 #pragma once
 // The messages of other nodes that this one forwards, until they are sent. A link carries at most
 // one window of them that its peer has not acknowledged, so a slow link holds up no other. It skips
-// overwritten versions (gossip/thinning.h). Messages that no longer fit are left to repair.
+// overwritten versions (gossip/coalescing.h). Messages that no longer fit are left to repair.
 //
 // They are apart from this node's own writes (gossip/rumours.h) because they need not wait for a
 // sync, and because no client waits for them. They are not sent again on a new link: by then the
@@ -18,8 +18,8 @@
 #include "core/ids.h"
 #include "core/stamp.h"
 #include "core/time.h"
+#include "gossip/coalescing.h"
 #include "gossip/messages.h"
-#include "gossip/thinning.h"
 
 namespace starling::gossip {
 
@@ -30,8 +30,8 @@ class ForwardLog {
   // The next message for this peer, or none. `run_end`: as in RumourLog::take.
   std::optional<Rumours> take(core::NodeId peer, core::Instant now,
                               std::optional<core::Hlc> run_end = std::nullopt);
-  // See RumourLog::thin_backlog.
-  void thin_backlog(core::NodeId peer, core::Hlc run_end);
+  // See RumourLog::coalesce_backlog.
+  void coalesce_backlog(core::NodeId peer, core::Hlc run_end);
   // The peer has handled all messages up to this number.
   void on_ack(core::NodeId peer, std::uint64_t through, core::Instant now);
   // The peer holds the writes of all members up to this reading, so a run need not send them.
@@ -84,7 +84,7 @@ class ForwardLog {
     core::Hlc oldest_queued;        // No message in the queue is older.
     // A compaction has removed records from this number on. Their successors are in the queue
     // until a run reaches the reading.
-    std::map<core::Hlc, std::uint64_t> thinned_from;
+    std::map<core::Hlc, std::uint64_t> coalesced_from;
     std::deque<OnItsWay> on_its_way;
     std::size_t bytes_on_its_way = 0;
     core::Instant moved_at;

@@ -38,8 +38,8 @@ inline constexpr auto round_trip_measured_every = 10s;
 // A link has fallen behind if its window is full for this long. Shorter bursts keep every version.
 inline constexpr auto behind_after = 500ms;
 // It tries every version again after the first time, which doubles with each failure.
-inline constexpr auto thinning_least = 2s;
-inline constexpr auto thinning_most = 64s;
+inline constexpr auto coalescing_min = 2s;
+inline constexpr auto coalescing_max = 64s;
 // A saturated link works in rounds of this many cuts, which adds as much lag. A pause for a repair
 // skips one round, and the manual promises at most 10 s.
 inline constexpr std::uint64_t round_cuts = 5;

@@ -131,14 +131,14 @@ struct TreeUpdate {
   friend bool operator==(const TreeUpdate&, const TreeUpdate&) = default;
 };
 
-// Says that a message of rumours, or one before it, leaves out versions (gossip/thinning.h).
-struct Thinned {
+// Says that a message of rumours, or one before it, leaves out versions (gossip/coalescing.h).
+struct Coalesced {
   core::Hlc newest{};  // The message stands for all writes after Rumours::follows up to here.
   // Versions were left out for successors that were made up to this reading. The receiver holds
   // this period only when it has the messages up to there.
   core::Hlc until{};
   std::uint64_t skipped = 0;  // The sequences that the message uses beside those of its records.
-  friend bool operator==(const Thinned&, const Thinned&) = default;
+  friend bool operator==(const Coalesced&, const Coalesced&) = default;
 };
 
 // Records that the sender has just accepted, pushed over a link at once. Sequences number the
@@ -156,13 +156,13 @@ struct Rumours {
   // The message has all that its maker wrote after this reading, up to its newest record, or newer
   // versions. Without meaning for Route::repair.
   core::Hlc follows{};
-  std::optional<Thinned> thinned{};
+  std::optional<Coalesced> coalesced{};
   // An earlier message was sent on this link. Set only until the link's first acknowledgement.
   bool has_predecessor = false;
 
   // Sequence of the last record; for an empty message, of the record before it.
   std::uint64_t through() const {
-    return first_sequence + records->size() + (thinned ? thinned->skipped : 0) - 1;
+    return first_sequence + records->size() + (coalesced ? coalesced->skipped : 0) - 1;
   }
   friend bool operator==(const Rumours&, const Rumours&) = default;
 };

@@ -20,14 +20,14 @@ std::size_t size_of(const Rumours& message) {
 }
 
 core::Hlc newest_of(const Rumours& message) {
-  auto newest = message.thinned ? message.thinned->newest : core::Hlc{};
+  auto newest = message.coalesced ? message.coalesced->newest : core::Hlc{};
   for (const auto& one : *message.records) newest = std::max(newest, one.record.head.made().hlc);
   return newest;
 }
 
 bool has_all_successors(const Rumours& message) {
-  return !message.thinned || core::meets(core::Guard::held_after_successors,
-                                         message.thinned->until <= message.thinned->newest);
+  return !message.coalesced || core::meets(core::Guard::held_after_successors,
+                                           message.coalesced->until <= message.coalesced->newest);
 }
 
 // ---- the log ------------------------------------------------------------------------------------
@@ -304,7 +304,7 @@ std::optional<Rumours> RumourLog::take(core::NodeId id, core::Hlc bound, core::I
   return message;
 }
 
-void RumourLog::thin_backlog(core::NodeId id, core::Hlc run_end) {
+void RumourLog::coalesce_backlog(core::NodeId id, core::Hlc run_end) {
   const auto oldest = oldest_unsent(id);
   if (!oldest || *oldest > run_end) return;
   auto& peer = peers_.at(id);
@@ -320,10 +320,11 @@ void RumourLog::note_sent(Peer& peer, Rumours& message, core::Hlc oldest, std::u
   const auto newest = newest_of(message);
   STARLING_ASSERT(peer.next + count <= end);
   const auto skipped = end - peer.next - count;
-  if (peer.thinned_until <= message.follows) peer.thinned_from = oldest;
-  if (message.thinned) peer.thinned_until = std::max(peer.thinned_until, message.thinned->until);
-  if (skipped > 0 || peer.thinned_until > message.follows) {
-    message.thinned = {newest, peer.thinned_until, skipped};
+  if (peer.coalesced_until <= message.follows) peer.coalesced_from = oldest;
+  if (message.coalesced)
+    peer.coalesced_until = std::max(peer.coalesced_until, message.coalesced->until);
+  if (skipped > 0 || peer.coalesced_until > message.follows) {
+    message.coalesced = {newest, peer.coalesced_until, skipped};
   }
   message.first_sequence = peer.next;
   message.has_predecessor = !peer.has_acknowledged && !peer.on_its_way.empty();
@@ -426,8 +427,8 @@ bool RumourLog::has_unsent(core::NodeId id, core::Hlc bound) const {
   const auto& peer = found->second;
   const auto chunk = chunk_at(peer.next);
   if (chunk == chunks_.end()) return false;
-  return (chunk->oldest <= peer.thinned_until ? std::min(peer.thinned_from, chunk->oldest)
-                                              : chunk->oldest) <= bound;
+  return (chunk->oldest <= peer.coalesced_until ? std::min(peer.coalesced_from, chunk->oldest)
+                                                : chunk->oldest) <= bound;
 }
 
 std::optional<core::Hlc> RumourLog::oldest_unsent(core::NodeId id) const {

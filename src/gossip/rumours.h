@@ -12,7 +12,7 @@
 // message (sent, acknowledged, refused, dropped) holds for both.
 //
 // A peer that has fallen behind skips overwritten versions, and a full log frees them before it
-// drops anything: see gossip/thinning.h.
+// drops anything: see gossip/coalescing.h.
 //
 // A peer *holds* a stamp when every write of this process stamped at or below it survives power
 // loss at the peer, or a newer record of the same key does. Acknowledgements prove that as long as
@@ -32,8 +32,8 @@
 #include "core/result.h"
 #include "core/stamp.h"
 #include "core/time.h"
+#include "gossip/coalescing.h"
 #include "gossip/messages.h"
-#include "gossip/thinning.h"
 
 namespace starling::gossip {
 
@@ -87,7 +87,7 @@ class RumourLog {
   std::optional<Rumours> take(core::NodeId peer, core::Hlc bound, core::Instant now,
                               std::optional<core::Hlc> run_end = std::nullopt);
   // Sends the backlog up to this reading as one run, unless a run is in progress.
-  void thin_backlog(core::NodeId peer, core::Hlc run_end);
+  void coalesce_backlog(core::NodeId peer, core::Hlc run_end);
   // The peer must acknowledge rumours before it gets the next message.
   bool is_window_full(core::NodeId peer) const;
   // Returns an empty message that asks the peer to sync the rumours in flight. Returns none if no
@@ -176,8 +176,8 @@ class RumourLog {
     core::Hlc overflow_end;  // The newest record that was dropped while the peer was linked.
     core::Hlc run_end;
     // Versions from the first reading on were skipped for successors up to the second one.
-    core::Hlc thinned_from;
-    core::Hlc thinned_until;
+    core::Hlc coalesced_from;
+    core::Hlc coalesced_until;
     bool has_acknowledged = false;  // On the present link.
   };
 

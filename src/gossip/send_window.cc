@@ -60,12 +60,12 @@ std::optional<RumourEcho> SendWindow::on_burst_ended(bool is_blocked, core::Inst
   } else if (!full_since_) {
     full_since_ = now;
   } else if (now >= *full_since_ + limits::behind_after) {
-    if (!is_thinning(now)) {
-      const bool has_failed = now < thins_until_ + limits::round_trip_measured_every;
+    if (!is_coalescing(now)) {
+      const bool has_failed = now < coalesces_until_ + limits::round_trip_measured_every;
       thins_for_ = std::clamp<core::Duration>(has_failed ? 2 * thins_for_ : core::Duration{},
-                                              limits::thinning_least, limits::thinning_most);
+                                              limits::coalescing_min, limits::coalescing_max);
     }
-    thins_until_ = now + thins_for_;
+    coalesces_until_ = now + thins_for_;
   }
   if (unasked() >= limits::send_window_least) return ask(now);
   return std::nullopt;

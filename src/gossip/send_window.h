@@ -4,7 +4,7 @@
 // in the logs. As in BBR (Cardwell et al., 2016), the window is the delivery rate times a round
 // trip that is measured on the drained link. RumourEcho gives the samples.
 //
-//   every version ──the window stays full──▶ thinning (gossip/thinning.h)
+//   every version ──the window stays full──▶ coalescing (gossip/coalescing.h)
 //        ▲                                      │
 //        └────────2 to 64 s without that────────┘
 
@@ -40,8 +40,8 @@ class SendWindow {
     return std::min<std::uint64_t>(window_ / 2, limits::batch_bytes_max);
   }
   // The last burst has filled the window, or the link has fallen behind.
-  bool is_busy(core::Instant now) const { return full_since_ || is_thinning(now); }
-  bool is_thinning(core::Instant now) const { return now < thins_until_; }
+  bool is_busy(core::Instant now) const { return full_since_ || is_coalescing(now); }
+  bool is_coalescing(core::Instant now) const { return now < coalesces_until_; }
 
  private:
   struct Asked {
@@ -68,7 +68,7 @@ class SendWindow {
   std::optional<core::Duration> round_trip_;
   core::Instant measured_at_{};
   std::optional<core::Instant> full_since_;
-  core::Instant thins_until_{};
+  core::Instant coalesces_until_{};
   core::Duration thins_for_{};
 };
 

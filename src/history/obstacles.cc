@@ -21,7 +21,7 @@ std::optional<Obstacle> obstacle_at(core::Cut cut, const Needs& needs, const Cir
       needs.all_seconds ? ports::Family::seconds : ledger.family_of({cut, {cut.second + 1}});
   if (core::end_of(cut) > node.now) return Obstacle{future, cut};
   if (cut < reach[std::to_underlying(family)]) return Obstacle{beyond_reach, cut};
-  if (needs.all_rows && !ledger.has_rows_of(cut, reach)) return Obstacle{thinned, cut};
+  if (needs.all_rows && !ledger.has_rows_of(cut, reach)) return Obstacle{downsampled, cut};
   const auto* const found = needs.writers ? ledger.gap_at(cut, *needs.writers) : nullptr;
   return found ? std::optional{Obstacle{gap, cut, found->writer}} : std::nullopt;
 }

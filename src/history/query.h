@@ -197,7 +197,7 @@ struct Obstacle {
     excluded,  // The database has a max_ttl.
     future,
     beyond_reach,  // For an undo that leaves out some changes, the reach of the seconds counts.
-    thinned,       // The step was larger then.
+    downsampled,   // The step was larger then.
     gap,
   };
 

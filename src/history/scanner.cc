@@ -190,7 +190,7 @@ void Scanner::read_place(Item& item, Place& place) {
     add(item, place, std::move(row));
     if (added < allowed) continue;
     place.tidy();
-    thin_out(place);
+    downsample(place);
     if (weight_of(place) > limits::item_bytes_max) {
       item.is_damaged = true;
       place = {place.key};
@@ -242,7 +242,7 @@ void Scanner::add(Item& item, Place& place, ports::Row row) const {
 }
 
 // Keeps the first and the last of each run of versions that the query treats alike.
-void Scanner::thin_out(Place& place) const {
+void Scanner::downsample(Place& place) const {
   auto& versions = place.versions;
   const auto selection = query_.widened();
   const bool is_share = core::is_share(place.key);

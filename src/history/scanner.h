@@ -56,7 +56,7 @@ class Scanner {
   void list_records(Source source, const core::Bytes& end);
   void read_place(Item& item, Place& place);
   void add(Item& item, Place& place, ports::Row row) const;
-  void thin_out(Place& place) const;
+  void downsample(Place& place) const;
 
   const ports::Snapshot& store_;
   const Query& query_;

@@ -13,9 +13,9 @@ namespace {
 
 constexpr core::Hlc ever = core::end_of(Ledger::never);
 
-// Whether load may have thinned out the version that the place had at `cut`. That happens only to
+// Whether load may have downsampled the version that the place had at `cut`. That happens only to
 // a young record that is overwritten before the next kept cut.
-bool may_be_thinned(const Place& place, core::Cut cut, const Ledger& ledger) {
+bool may_be_downsampled(const Place& place, core::Cut cut, const Ledger& ledger) {
   if (ledger.has_rows_of(cut, {})) return false;
   const auto then = Moment::at(core::end_of(cut));
   const auto* const known = place.at(then);
@@ -285,7 +285,7 @@ class ItemPlanner {
         }
       }
       if (!item_.shares.empty() || (reason_to_leave_ == Outcome::unchanged &&
-                                    may_be_thinned(place, selection_.since, node_.ledger)))
+                                    may_be_downsampled(place, selection_.since, node_.ledger)))
         leave(Outcome::not_kept);
     };
     look_at(item_.value);
@@ -306,7 +306,7 @@ class ItemPlanner {
       if (added.last() <= at) found = join(found, added);
     }
     if (has_later && share.versions.front().head.stamp.hlc <= at &&
-        (found == types::Tally{} || may_be_thinned(share, cut, node_.ledger))) {
+        (found == types::Tally{} || may_be_downsampled(share, cut, node_.ledger))) {
       leave(Outcome::not_kept);
       is_replaced_ |= start_ == terms_.since();  // The missing version may show that.
     }
@@ -349,7 +349,7 @@ class ItemPlanner {
       if (!has_its_reset && (all.taken != from || (!is_live && then.has_gain())))
         leave(Outcome::not_kept);
     } else if (begun.hlc <= terms_.since() && (!is_live || all.taken != from) &&
-               (!at_start || may_be_thinned(place, selection_.since, node_.ledger))) {
+               (!at_start || may_be_downsampled(place, selection_.since, node_.ledger))) {
       leave(Outcome::not_kept);
     }
 
@@ -408,7 +408,7 @@ class ItemPlanner {
         (write_->has_lost_value() || node_.ledger.step_at(core::cut_of(written_.hlc)) > 1))
       return true;
     return start_ == terms_.since() &&
-           (may_be_thinned(item_.value, selection_.since, node_.ledger) ||
+           (may_be_downsampled(item_.value, selection_.since, node_.ledger) ||
             read_item(string_, item_, {start_, now_.time_ms}, node_).is_unknown);
   }
 
@@ -509,7 +509,7 @@ bool may_hide_selected(const Place& share, const UndoTerms& terms) {
   const auto& begun = share.versions.front().head.stamp;
   const auto until = core::end_of(selection.until);
   if (!selection.has(begun.origin) || begun.hlc > until ||
-      !may_be_thinned(share, selection.until, terms.node.ledger))
+      !may_be_downsampled(share, selection.until, terms.node.ledger))
     return false;
   const auto all = share_at(share, ever);
   return all.taken.last() <= until && until < all.added.last();

@@ -42,7 +42,7 @@ struct Expiries {
 const Version* later_ttl(const Item& owner, types::Type type, const core::Stamp& written,
                          const UndoTerms& terms);
 
-// Whether load may have thinned out the versions that show selected increments which still count.
+// Whether load may have downsampled the versions that show selected increments which still count.
 bool may_hide_selected(const Place& share, const UndoTerms& terms);
 
 struct ItemPlan {

@@ -9,7 +9,7 @@
 
 namespace starling::identity {
 
-struct Hasher::Inside {
+struct Hasher::Impl {
   std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> hash{EVP_MD_CTX_new(), EVP_MD_CTX_free};
   std::unique_ptr<EVP_MAC, decltype(&EVP_MAC_free)> algorithm{
       EVP_MAC_fetch(nullptr, "HMAC", nullptr), EVP_MAC_free};
@@ -17,12 +17,12 @@ struct Hasher::Inside {
                                                                 EVP_MAC_CTX_free};
 };
 
-Hasher::Hasher(core::BytesView hmac_key) : inside_{std::make_unique<Inside>()} {
+Hasher::Hasher(core::BytesView hmac_key) : impl_{std::make_unique<Impl>()} {
   char name[] = "SHA256";
   const std::array parameters{OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, name, 0),
                               OSSL_PARAM_construct_end()};
-  STARLING_ASSERT(EVP_DigestInit_ex2(inside_->hash.get(), EVP_sha256(), nullptr) == 1);
-  STARLING_ASSERT(EVP_MAC_init(inside_->mac.get(),
+  STARLING_ASSERT(EVP_DigestInit_ex2(impl_->hash.get(), EVP_sha256(), nullptr) == 1);
+  STARLING_ASSERT(EVP_MAC_init(impl_->mac.get(),
                                reinterpret_cast<const unsigned char*>(hmac_key.data()),
                                hmac_key.size(), parameters.data()) == 1);
 }
@@ -31,7 +31,7 @@ Hasher::~Hasher() = default;
 
 Digest Hasher::sha256(core::BytesView bytes) {
   Digest digest;
-  auto* const context = inside_->hash.get();
+  auto* const context = impl_->hash.get();
   const bool is_done =
       EVP_DigestInit_ex2(context, nullptr, nullptr) == 1 &&
       EVP_DigestUpdate(context, bytes.data(), bytes.size()) == 1 &&
@@ -42,7 +42,7 @@ Digest Hasher::sha256(core::BytesView bytes) {
 
 Digest Hasher::hmac(core::BytesView bytes) {
   Digest digest;
-  auto* const context = inside_->mac.get();
+  auto* const context = impl_->mac.get();
   const bool is_done = EVP_MAC_init(context, nullptr, 0, nullptr) == 1 &&
                        EVP_MAC_update(context, reinterpret_cast<const unsigned char*>(bytes.data()),
                                       bytes.size()) == 1 &&

@@ -24,8 +24,8 @@ class Hasher {
   Digest hmac(core::BytesView bytes);
 
  private:
-  struct Inside;
-  std::unique_ptr<Inside> inside_;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 // Takes the hashes of the leaves in order, and holds one hash for each bit of their number.

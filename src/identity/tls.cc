@@ -174,8 +174,8 @@ class Resumption {
   std::map<std::string, core::Bytes> addresses_;
 };
 
-struct TlsSession::Inside {
-  Inside(SSL_CTX* context, std::string with)
+struct TlsSession::Impl {
+  Impl(SSL_CTX* context, std::string with)
       : ssl{SSL_new(context), SSL_free}, address{std::move(with)} {
     STARLING_ASSERT(ssl != nullptr);
     received = BIO_new(BIO_s_mem());
@@ -211,7 +211,7 @@ struct TlsSession::Inside {
 
 int Resumption::use(SSL* ssl, const EVP_MD*, const unsigned char** id, std::size_t* id_bytes,
                     SSL_SESSION** session) {
-  auto& link = *static_cast<TlsSession::Inside*>(SSL_get_app_data(ssl));
+  auto& link = *static_cast<TlsSession::Impl*>(SSL_get_app_data(ssl));
   auto& self = *link.resumption;
   const std::lock_guard lock{self.mutex_};
   const auto found = self.addresses_.find(link.address);
@@ -225,61 +225,61 @@ int Resumption::use(SSL* ssl, const EVP_MD*, const unsigned char** id, std::size
 
 int Resumption::find(SSL* ssl, const unsigned char* id, std::size_t id_bytes,
                      SSL_SESSION** session) {
-  auto& self = *static_cast<TlsSession::Inside*>(SSL_get_app_data(ssl))->resumption;
+  auto& self = *static_cast<TlsSession::Impl*>(SSL_get_app_data(ssl))->resumption;
   const std::lock_guard lock{self.mutex_};
   *session = self.copy_of(id_at_other_end({reinterpret_cast<const char*>(id), id_bytes}));
   return 1;
 }
 
-TlsSession::TlsSession(std::unique_ptr<Inside> inside) : inside_{std::move(inside)} {}
+TlsSession::TlsSession(std::unique_ptr<Impl> impl) : impl_{std::move(impl)} {}
 TlsSession::~TlsSession() = default;
 
 void TlsSession::receive(core::BytesView bytes) {
-  const auto taken = BIO_write(inside_->received, bytes.data(), static_cast<int>(bytes.size()));
+  const auto taken = BIO_write(impl_->received, bytes.data(), static_cast<int>(bytes.size()));
   STARLING_ASSERT(taken == static_cast<int>(bytes.size()));
 }
 
 core::Bytes TlsSession::take_output() {
-  core::Bytes bytes(BIO_ctrl_pending(inside_->sent), '\0');
+  core::Bytes bytes(BIO_ctrl_pending(impl_->sent), '\0');
   if (bytes.empty()) return bytes;
-  const auto taken = BIO_read(inside_->sent, bytes.data(), static_cast<int>(bytes.size()));
+  const auto taken = BIO_read(impl_->sent, bytes.data(), static_cast<int>(bytes.size()));
   STARLING_ASSERT(taken == static_cast<int>(bytes.size()));
-  inside_->renew_if_large(inside_->sent, SSL_set0_wbio);
+  impl_->renew_if_large(impl_->sent, SSL_set0_wbio);
   return bytes;
 }
 
 core::Result<void> TlsSession::shake_hands() {
-  auto* const ssl = inside_->ssl.get();
+  auto* const ssl = impl_->ssl.get();
   ERR_clear_error();
   const auto done = SSL_do_handshake(ssl);
   if (done != 1) {
     if (SSL_get_error(ssl, done) == SSL_ERROR_WANT_READ) return {};
     return std::unexpected{take_error("the TLS handshake failed")};
   }
-  inside_->peer_key = hash_of_key(SSL_get0_peer_rpk(ssl));
-  if (inside_->peer_key.empty() && !inside_->is_with_application) {
+  impl_->peer_key = hash_of_key(SSL_get0_peer_rpk(ssl));
+  if (impl_->peer_key.empty() && !impl_->is_with_application) {
     return core::fail(core::Errc::refused, "the peer has shown no ML-DSA-65 key");
   }
-  inside_->is_established = true;
-  if (inside_->resumption) inside_->resumption->keep(ssl, inside_->address);
+  impl_->is_established = true;
+  if (impl_->resumption) impl_->resumption->keep(ssl, impl_->address);
   return {};
 }
 
-bool TlsSession::is_established() const { return inside_->is_established; }
+bool TlsSession::is_established() const { return impl_->is_established; }
 
 core::Result<void> TlsSession::read(const std::function<bool(core::BytesView)>& take) {
   std::array<char, record_bytes> plain;
   ERR_clear_error();
   for (;;) {
     std::size_t size = 0;
-    const auto done = SSL_read_ex(inside_->ssl.get(), plain.data(), plain.size(), &size);
+    const auto done = SSL_read_ex(impl_->ssl.get(), plain.data(), plain.size(), &size);
     if (done == 1) {
       if (!take({plain.data(), size})) return {};
       continue;
     }
-    switch (SSL_get_error(inside_->ssl.get(), done)) {
+    switch (SSL_get_error(impl_->ssl.get(), done)) {
       case SSL_ERROR_WANT_READ:
-        inside_->renew_if_large(inside_->received, SSL_set0_rbio);
+        impl_->renew_if_large(impl_->received, SSL_set0_rbio);
         return {};
       case SSL_ERROR_ZERO_RETURN:
         return core::fail(core::Errc::unavailable, "closed by the peer");
@@ -290,32 +290,32 @@ core::Result<void> TlsSession::read(const std::function<bool(core::BytesView)>& 
 }
 
 bool TlsSession::has_ended() const {
-  return (SSL_get_shutdown(inside_->ssl.get()) & SSL_RECEIVED_SHUTDOWN) != 0;
+  return (SSL_get_shutdown(impl_->ssl.get()) & SSL_RECEIVED_SHUTDOWN) != 0;
 }
 
 core::Result<void> TlsSession::write(core::BytesView plain) {
   if (plain.empty()) return {};
   ERR_clear_error();
   std::size_t size = 0;
-  const auto done = SSL_write_ex(inside_->ssl.get(), plain.data(), plain.size(), &size);
+  const auto done = SSL_write_ex(impl_->ssl.get(), plain.data(), plain.size(), &size);
   if (done == 1 && size == plain.size()) return {};
   return std::unexpected{take_error("the encrypted link failed")};
 }
 
-const core::Bytes& TlsSession::peer_key() const { return inside_->peer_key; }
-bool TlsSession::was_resumed() const { return SSL_session_reused(inside_->ssl.get()) == 1; }
+const core::Bytes& TlsSession::peer_key() const { return impl_->peer_key; }
+bool TlsSession::was_resumed() const { return SSL_session_reused(impl_->ssl.get()) == 1; }
 
 std::string TlsSession::group() const {
-  const char* const name = SSL_get0_group_name(inside_->ssl.get());
+  const char* const name = SSL_get0_group_name(impl_->ssl.get());
   return name == nullptr ? "" : name;
 }
 
 core::Bytes TlsSession::shared_secret(const char* use, std::size_t size) const {
-  return export_secret(inside_->ssl.get(), use, size);
+  return export_secret(impl_->ssl.get(), use, size);
 }
 
 core::Bytes TlsSession::binding() const {
-  auto* const ssl = inside_->ssl.get();
+  auto* const ssl = impl_->ssl.get();
   const auto own_key = hash_of_key(SSL_get_privatekey(ssl));
   STARLING_ASSERT(!own_key.empty());
   const auto keys = SSL_is_server(ssl) == 1 ? peer_key() + own_key : own_key + peer_key();
@@ -323,32 +323,32 @@ core::Bytes TlsSession::binding() const {
 }
 
 void TlsSession::resume_at(const std::string& address) const {
-  if (inside_->resumption) inside_->resumption->resume_at(address, inside_->ssl.get());
+  if (impl_->resumption) impl_->resumption->resume_at(address, impl_->ssl.get());
 }
 
 std::string TlsSession::signature() const {
-  const auto* const key = SSL_get0_peer_rpk(inside_->ssl.get());
+  const auto* const key = SSL_get0_peer_rpk(impl_->ssl.get());
   const char* const name = key == nullptr ? nullptr : EVP_PKEY_get0_type_name(key);
   return name == nullptr ? "" : name;
 }
 
 // ---- connections with applications --------------------------------------------------------------
 
-struct ServerTls::Inside {
+struct ServerTls::Impl {
   ContextPointer accepting{SSL_CTX_new(TLS_server_method()), SSL_CTX_free};
 };
 
-ServerTls::ServerTls(std::unique_ptr<Inside> inside) : inside_{std::move(inside)} {}
+ServerTls::ServerTls(std::unique_ptr<Impl> impl) : impl_{std::move(impl)} {}
 ServerTls::~ServerTls() = default;
 
 core::Result<std::unique_ptr<ServerTls>> ServerTls::make(const Certificate& certificate) {
-  auto made = std::make_unique<ServerTls>(std::make_unique<Inside>());
+  auto made = std::make_unique<ServerTls>(std::make_unique<Impl>());
   if (auto used = made->use(certificate); !used) return std::unexpected(used.error());
   return made;
 }
 
 core::Result<void> ServerTls::use(const Certificate& certificate) {
-  auto fresh = std::make_unique<Inside>();
+  auto fresh = std::make_unique<Impl>();
   auto* const context = fresh->accepting.get();
   STARLING_ASSERT(context != nullptr);
   ERR_clear_error();
@@ -358,20 +358,20 @@ core::Result<void> ServerTls::use(const Certificate& certificate) {
       SSL_CTX_check_private_key(context) != 1) {
     return std::unexpected{take_error("certificate and key cannot be used")};
   }
-  inside_ = std::move(fresh);
+  impl_ = std::move(fresh);
   return {};
 }
 
 std::shared_ptr<TlsSession> ServerTls::accept() {
-  auto inside = std::make_unique<TlsSession::Inside>(inside_->accepting.get(), "");
-  inside->is_with_application = true;
-  SSL_set_accept_state(inside->ssl.get());
-  return std::make_shared<TlsSession>(std::move(inside));
+  auto impl = std::make_unique<TlsSession::Impl>(impl_->accepting.get(), "");
+  impl->is_with_application = true;
+  SSL_set_accept_state(impl->ssl.get());
+  return std::make_shared<TlsSession>(std::move(impl));
 }
 
 // ---- connections with peers ------------------------------------------------------------------
 
-struct Tls::Inside {
+struct Tls::Impl {
   ContextPointer accepting{SSL_CTX_new(TLS_server_method()), SSL_CTX_free};
   ContextPointer connecting{SSL_CTX_new(TLS_client_method()), SSL_CTX_free};
   std::shared_ptr<Resumption> resumption = std::make_shared<Resumption>();
@@ -379,7 +379,7 @@ struct Tls::Inside {
   std::shared_ptr<TlsSession> session(SSL_CTX* context, void (*set_side)(SSL*),
                                       const std::string& address,
                                       const std::string& server_name = {}) const {
-    auto made = std::make_unique<TlsSession::Inside>(context, address);
+    auto made = std::make_unique<TlsSession::Impl>(context, address);
     made->resumption = resumption;
     set_side(made->ssl.get());
     if (!server_name.empty()) SSL_set_tlsext_host_name(made->ssl.get(), server_name.c_str());
@@ -387,29 +387,29 @@ struct Tls::Inside {
   }
 };
 
-Tls::Tls(std::unique_ptr<Inside> inside) : inside_{std::move(inside)} {}
+Tls::Tls(std::unique_ptr<Impl> impl) : impl_{std::move(impl)} {}
 Tls::~Tls() = default;
 
 core::Result<std::unique_ptr<Tls>> Tls::make(const NodeKey& key) {
-  auto inside = std::make_unique<Inside>();
-  auto* const accepting = inside->accepting.get();
-  auto* const connecting = inside->connecting.get();
+  auto impl = std::make_unique<Impl>();
+  auto* const accepting = impl->accepting.get();
+  auto* const connecting = impl->connecting.get();
   if (accepting == nullptr || connecting == nullptr || !configure(accepting, key) ||
       !configure(connecting, key)) {
     return std::unexpected{take_error("OpenSSL 3.5 or later is needed")};
   }
   SSL_CTX_set_psk_find_session_callback(accepting, Resumption::find);
   SSL_CTX_set_psk_use_session_callback(connecting, Resumption::use);
-  return std::make_unique<Tls>(std::move(inside));
+  return std::make_unique<Tls>(std::move(impl));
 }
 
 std::shared_ptr<TlsSession> Tls::accept() {
-  return inside_->session(inside_->accepting.get(), SSL_set_accept_state, "");
+  return impl_->session(impl_->accepting.get(), SSL_set_accept_state, "");
 }
 
 std::shared_ptr<TlsSession> Tls::connect(const std::string& address,
                                          const std::string& server_name) {
-  return inside_->session(inside_->connecting.get(), SSL_set_connect_state, address, server_name);
+  return impl_->session(impl_->connecting.get(), SSL_set_connect_state, address, server_name);
 }
 
 }

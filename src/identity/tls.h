@@ -28,8 +28,8 @@ namespace starling::identity {
 
 class TlsSession {
  public:
-  struct Inside;
-  explicit TlsSession(std::unique_ptr<Inside> inside);
+  struct Impl;
+  explicit TlsSession(std::unique_ptr<Impl> impl);
   ~TlsSession();
 
   // Takes encrypted bytes from the peer.
@@ -63,7 +63,7 @@ class TlsSession {
   core::Bytes shared_secret(const char* use, std::size_t size) const;
 
  private:
-  std::unique_ptr<Inside> inside_;
+  std::unique_ptr<Impl> impl_;
 };
 
 // Certificate chain and private key, both as PEM.
@@ -94,11 +94,11 @@ class ServerTls {
 
   std::shared_ptr<TlsSession> accept();
 
-  struct Inside;
-  explicit ServerTls(std::unique_ptr<Inside> inside);  // For make().
+  struct Impl;
+  explicit ServerTls(std::unique_ptr<Impl> impl);  // For make().
 
  private:
-  std::unique_ptr<Inside> inside_;
+  std::unique_ptr<Impl> impl_;
 };
 
 // The TLS context for all connections of a node with its peers.
@@ -113,13 +113,13 @@ class Tls {
   std::shared_ptr<TlsSession> connect(const std::string& address,
                                       const std::string& server_name = {});
 
-  struct Inside;
-  explicit Tls(std::unique_ptr<Inside> inside);  // For make().
+  struct Impl;
+  explicit Tls(std::unique_ptr<Impl> impl);  // For make().
   // New sessions use the key of `other`. References to this context stay valid.
-  void swap(Tls& other) { inside_.swap(other.inside_); }
+  void swap(Tls& other) { impl_.swap(other.impl_); }
 
  private:
-  std::unique_ptr<Inside> inside_;
+  std::unique_ptr<Impl> impl_;
 };
 
 }

@@ -23,19 +23,19 @@ constexpr std::size_t leaves_looked_at_max = 16 * 1024;
 
 }
 
-Summary Index::Inside::summary_of(BytesView record_key, const RecordHead* head) const {
+Summary Index::Impl::summary_of(BytesView record_key, const RecordHead* head) const {
   Summary summary;
   if (head != nullptr) summary += key.item(record_key, *head);
   return summary;
 }
 
-void Index::Inside::change(BytesView record_key, const Summary& delta) {
+void Index::Impl::change(BytesView record_key, const Summary& delta) {
   tree.add(record_key, delta);
   splits.on_change(record_key, delta);
 }
 
 // Removes a record from the tree and from every cut.
-void Index::Inside::leave(BytesView record_key, const RecordHead& head) {
+void Index::Impl::leave(BytesView record_key, const RecordHead& head) {
   // Without this boundary its leaf joins the leaf before it. If that one is still to be counted,
   // this one is too.
   if (is_boundary(record_key) && counting.is_left_before(record_key)) recount(record_key);
@@ -49,16 +49,16 @@ void Index::Inside::leave(BytesView record_key, const RecordHead& head) {
 }
 
 Index::Index(const DigestKey& key, std::size_t cut_sums_bytes_max, const SketchOptions& sketch)
-    : inside_{std::make_unique<Inside>(key, cut_sums_bytes_max, sketch.cells)} {}
+    : impl_{std::make_unique<Impl>(key, cut_sums_bytes_max, sketch.cells)} {}
 
 Index::~Index() = default;
 
 // ---- filling ------------------------------------------------------------------------------------
 
 bool Index::restore(const std::vector<SavedLeaf>& leaves, core::Hlc largest) {
-  auto& [key, tree, settling, splits, counting, passed, largest_hlc, sketch] = *inside_;
+  auto& [key, tree, settling, splits, counting, passed, largest_hlc, sketch] = *impl_;
   const auto is_ours = [&](const SavedLeaf& leaf) {
-    return leaf.begin == core::keys_begin || inside_->is_boundary(leaf.begin);
+    return leaf.begin == core::keys_begin || impl_->is_boundary(leaf.begin);
   };
   if (!std::ranges::all_of(leaves, is_ours)) return false;
   counting.finish();
@@ -86,7 +86,7 @@ bool Index::restore(const std::vector<SavedLeaf>& leaves, core::Hlc largest) {
   return true;
 }
 
-void Index::Inside::recount(BytesView record_key) {
+void Index::Impl::recount(BytesView record_key) {
   if (counting.is_left(record_key)) return;
   const auto leaf = tree.leaf_of(record_key);
   tree.on_touch(leaf.begin);
@@ -96,14 +96,14 @@ void Index::Inside::recount(BytesView record_key) {
 }
 
 void Index::recount(BytesView record_key) {
-  inside_->recount(record_key);
-  inside_->sketch.start_again();
+  impl_->recount(record_key);
+  impl_->sketch.start_again();
 }
 
-std::optional<Range> Index::take_count_request() { return inside_->counting.take_request(); }
+std::optional<Range> Index::take_count_request() { return impl_->counting.take_request(); }
 
 void Index::on_counted(BytesView covered_end, std::span<const KeyHead> records) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   for (const auto& [key, head] : records) {
     in.largest_hlc = std::max(in.largest_hlc, head.made().hlc);
   }
@@ -112,27 +112,27 @@ void Index::on_counted(BytesView covered_end, std::span<const KeyHead> records) 
   in.settling.keep_from(core::cut_of(in.largest_hlc));
 }
 
-bool Index::is_counted() const { return inside_->counting.is_done(); }
+bool Index::is_counted() const { return impl_->counting.is_done(); }
 
 void Index::load(const KeyHead& record) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   in.largest_hlc = std::max(in.largest_hlc, record.head.made().hlc);
   if (!in.passed.has_passed(record.key, record.head)) in.counting.place(record);
 }
 
 void Index::finish_loading() {
-  inside_->counting.finish();
-  inside_->settling.keep_from(core::cut_of(inside_->largest_hlc));
+  impl_->counting.finish();
+  impl_->settling.keep_from(core::cut_of(impl_->largest_hlc));
 }
 
 // ---- saved leaves -------------------------------------------------------------------------------
 
-void Index::on_touch(BytesView key) { inside_->tree.on_touch(key); }
-std::vector<core::Bytes> Index::take_outdated() { return inside_->tree.take_outdated(); }
+void Index::on_touch(BytesView key) { impl_->tree.on_touch(key); }
+std::vector<core::Bytes> Index::take_outdated() { return impl_->tree.take_outdated(); }
 
 Index::Unsaved Index::take_unsaved(BytesView from, std::size_t leaves_max,
                                    const std::function<bool(const Range&)>& may_save) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   Unsaved found{{}, core::Bytes{core::keys_end}};
   if (in.tree.unsaved() == 0) return found;
   std::optional<SavedLeaf> open;  // Ends where the next leaf begins.
@@ -164,27 +164,27 @@ Index::Unsaved Index::take_unsaved(BytesView from, std::size_t leaves_max,
 // ---- the horizon --------------------------------------------------------------------------------
 
 void Index::start_after(const core::PurgePoint& point) {
-  STARLING_ASSERT(inside_->largest_hlc == core::Hlc{});
-  inside_->passed = point;
-  inside_->settling.pass(point);
-  inside_->settling.keep_from(core::cut_of(point.hlc));
+  STARLING_ASSERT(impl_->largest_hlc == core::Hlc{});
+  impl_->passed = point;
+  impl_->settling.pass(point);
+  impl_->settling.keep_from(core::cut_of(point.hlc));
 }
 
-const core::PurgePoint& Index::passed() const { return inside_->passed; }
+const core::PurgePoint& Index::passed() const { return impl_->passed; }
 
 bool Index::has_passed(BytesView key, const RecordHead& head) const {
-  return inside_->passed.has_passed(key, head);
+  return impl_->passed.has_passed(key, head);
 }
 
 // Removing a key from the cuts means searching the changes of its leaf. Passed records are as old
 // as the horizon: once all changes of that age are freed, there is nothing to search.
 bool Index::prepare_passing(core::Hlc horizon) {
-  inside_->settling.keep_from(core::cut_of(horizon));
-  return !inside_->settling.drop_old_changes();
+  impl_->settling.keep_from(core::cut_of(horizon));
+  return !impl_->settling.drop_old_changes();
 }
 
 void Index::pass(const core::PurgePoint& point, std::span<const KeyHead> leaving) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   STARLING_ASSERT(in.passed <= point);
   in.splits.cancel_requests();
   for (const auto& [key, head] : leaving) {
@@ -195,7 +195,7 @@ void Index::pass(const core::PurgePoint& point, std::span<const KeyHead> leaving
   in.passed = point;
 }
 
-void Index::finish_passing() { inside_->settling.pass(inside_->passed); }
+void Index::finish_passing() { impl_->settling.pass(impl_->passed); }
 
 // ---- changes ------------------------------------------------------------------------------------
 
@@ -204,7 +204,7 @@ void Index::on_change(BytesView key, const std::optional<RecordHead>& before,
   // The join of two versions of a share has the stamps of one of them.
   STARLING_ASSERT(!before ||
                   std::tie(before->stamp, before->amended) <= std::tie(after.stamp, after.amended));
-  auto& in = *inside_;
+  auto& in = *impl_;
   in.largest_hlc = std::max(in.largest_hlc, after.made().hlc);
   const auto* old = before && !has_passed(key, *before) ? &*before : nullptr;
   const bool is_gone = has_passed(key, after);
@@ -224,13 +224,13 @@ void Index::on_change(BytesView key, const std::optional<RecordHead>& before,
 
 void Index::on_loser(BytesView key, const RecordHead& stored, const RecordHead& loser) {
   STARLING_ASSERT(loser <= stored);
-  inside_->largest_hlc = std::max(inside_->largest_hlc, loser.made().hlc);
-  if (!has_passed(key, stored)) inside_->settling.on_loser(key, stored, loser);
+  impl_->largest_hlc = std::max(impl_->largest_hlc, loser.made().hlc);
+  if (!has_passed(key, stored)) impl_->settling.on_loser(key, stored, loser);
 }
 
 void Index::on_removed(BytesView key, const RecordHead& stored, core::Hlc ended_at) {
   if (has_passed(key, stored)) return;
-  auto& in = *inside_;
+  auto& in = *impl_;
   constexpr std::uint64_t unsettled_cuts_max = 4;  // Between the newest cut and the present.
   removed_by_ = {newest_cut().second + unsettled_cuts_max};
   const auto cut = core::cut_of(ended_at);
@@ -249,29 +249,29 @@ void Index::on_removed(BytesView key, const RecordHead& stored, core::Hlc ended_
 
 void Index::advance(core::Hlc hlc, std::uint64_t settle_ms) {
   if (hlc.ms() < settle_ms) return;
-  inside_->settling.advance({(hlc.ms() - settle_ms) / 1000});
+  impl_->settling.advance({(hlc.ms() - settle_ms) / 1000});
 }
 
-Cut Index::newest_cut() const { return inside_->settling.newest_cut(); }
-Cut Index::oldest_cut() const { return inside_->settling.oldest_cut(); }
+Cut Index::newest_cut() const { return impl_->settling.newest_cut(); }
+Cut Index::oldest_cut() const { return impl_->settling.oldest_cut(); }
 
 Summary Index::root(Cut cut) const {
   STARLING_ASSERT(is_kept(cut));
-  return inside_->tree.total() - inside_->settling.newer_than(cut);
+  return impl_->tree.total() - impl_->settling.newer_than(cut);
 }
 
-Summary Index::newest() const { return inside_->tree.total(); }
-core::Hlc Index::largest_hlc() const { return inside_->largest_hlc; }
-bool Index::is_full() const { return inside_->settling.is_full(); }
-void Index::lend(std::size_t bytes) { inside_->settling.lend(bytes); }
-bool Index::is_tight() const { return inside_->settling.is_tight(); }
-std::size_t Index::settling_bytes() const { return inside_->settling.bytes(); }
-std::size_t Index::settling_changes() const { return inside_->settling.changes(); }
-std::size_t Index::changes_above(Cut cut) const { return inside_->settling.changes_above(cut); }
-std::size_t Index::leaves() const { return inside_->tree.leaves(); }
+Summary Index::newest() const { return impl_->tree.total(); }
+core::Hlc Index::largest_hlc() const { return impl_->largest_hlc; }
+bool Index::is_full() const { return impl_->settling.is_full(); }
+void Index::lend(std::size_t bytes) { impl_->settling.lend(bytes); }
+bool Index::is_tight() const { return impl_->settling.is_tight(); }
+std::size_t Index::settling_bytes() const { return impl_->settling.bytes(); }
+std::size_t Index::settling_changes() const { return impl_->settling.changes(); }
+std::size_t Index::changes_above(Cut cut) const { return impl_->settling.changes_above(cut); }
+std::size_t Index::leaves() const { return impl_->tree.leaves(); }
 std::pair<Range, Summary> Index::leaf_at(BytesView key) const {
-  return {inside_->tree.leaf_of(key), inside_->tree.summary_of_leaf(key)};
+  return {impl_->tree.leaf_of(key), impl_->tree.summary_of_leaf(key)};
 }
-std::size_t Index::tree_bytes() const { return inside_->tree.bytes(); }
+std::size_t Index::tree_bytes() const { return impl_->tree.bytes(); }
 
 }

@@ -208,8 +208,8 @@ class Index {
  private:
   std::vector<KeyHead> in_tree(std::span<const KeyHead> listed) const;
 
-  struct Inside;
-  std::unique_ptr<Inside> inside_;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
   core::Cut removed_by_;  // The last removal lies before the end of this cut.
 };
 

@@ -16,8 +16,8 @@
 
 namespace starling::merkle {
 
-struct Index::Inside {
-  Inside(const DigestKey& digest_key, std::size_t cut_sums_bytes_max, std::size_t sketch_cells)
+struct Index::Impl {
+  Impl(const DigestKey& digest_key, std::size_t cut_sums_bytes_max, std::size_t sketch_cells)
       : key{digest_key},
         settling{tree, key, cut_sums_bytes_max},
         splits{tree, key},

@@ -17,11 +17,11 @@ using core::RecordHead;
 // ---- queries ------------------------------------------------------------------------------------
 
 std::optional<int> Index::top_level(const Range& range) const {
-  return inside_->tree.top_level(range);
+  return impl_->tree.top_level(range);
 }
 
 core::Bytes Index::boundary_behind(BytesView begin, std::uint64_t records) const {
-  const auto& tree = inside_->tree;
+  const auto& tree = impl_->tree;
   core::Bytes boundary{core::keys_end};
   std::uint64_t before = 0;
   tree.visit({tree.leaf_of(begin).begin, boundary}, 0, [&](const LeafIndex::Run& leaf) {
@@ -36,7 +36,7 @@ core::Bytes Index::boundary_behind(BytesView begin, std::uint64_t records) const
 }
 
 std::uint64_t Index::records_before(BytesView key) const {
-  const auto& tree = inside_->tree;
+  const auto& tree = impl_->tree;
   std::uint64_t before = 0;
   tree.visit({core::Bytes{core::keys_begin}, tree.leaf_of(key).begin}, core::limits::tree_levels,
              [&](const LeafIndex::Run& run) {
@@ -47,12 +47,12 @@ std::uint64_t Index::records_before(BytesView key) const {
 }
 
 std::uint64_t Index::cursor_of(BytesView key) const {
-  return std::max<std::uint64_t>(inside_->key.key_hash(key) & core::cursor_max, 1);
+  return std::max<std::uint64_t>(impl_->key.key_hash(key) & core::cursor_max, 1);
 }
 
 std::optional<core::Bytes> Index::boundary_at(std::uint64_t cursor) const {
   std::optional<core::Bytes> found;
-  inside_->tree.visit(core::all_keys(), 0, [&](const LeafIndex::Run& leaf) {
+  impl_->tree.visit(core::all_keys(), 0, [&](const LeafIndex::Run& leaf) {
     const bool may_be = leaf.boundary == static_cast<std::uint32_t>(cursor);
     if (may_be && cursor_of(leaf.begin) == cursor) found = leaf.begin;
     return !found;
@@ -60,11 +60,11 @@ std::optional<core::Bytes> Index::boundary_at(std::uint64_t cursor) const {
   return found;
 }
 
-bool Index::Inside::can_cut_at(BytesView end) const {
+bool Index::Impl::can_cut_at(BytesView end) const {
   return end <= core::keys_begin || end >= core::keys_end || tree.has_leaf_at(end);
 }
 
-std::optional<std::vector<Segment>> Index::Inside::cut(
+std::optional<std::vector<Segment>> Index::Impl::cut(
     const Range& range, int level, Cut at, std::size_t pieces_max,
     const std::function<bool(const LeafIndex::Run&)>& is_wanted) const {
   if (pieces_max == 0 || range.is_empty()) return std::nullopt;
@@ -87,7 +87,7 @@ std::optional<std::vector<Segment>> Index::Inside::cut(
   return pieces;
 }
 
-void Index::Inside::take_back(const Range& range, std::vector<Segment>& pieces, Cut to) const {
+void Index::Impl::take_back(const Range& range, std::vector<Segment>& pieces, Cut to) const {
   // Each piece consists of whole leaves, and these come in order.
   auto piece = pieces.begin();
   tree.visit_changes(range, settling.first_above(to), [&](const Change& change) {
@@ -100,7 +100,7 @@ void Index::Inside::take_back(const Range& range, std::vector<Segment>& pieces, 
 std::optional<std::vector<Segment>> Index::cut_range(const Range& range, int level, Cut cut,
                                                      std::size_t pieces_max) const {
   STARLING_ASSERT(is_kept(cut) || cut == newest_records);
-  return inside_->cut(range, level, cut, pieces_max, [](const auto&) { return true; });
+  return impl_->cut(range, level, cut, pieces_max, [](const auto&) { return true; });
 }
 
 std::optional<std::vector<Segment>> Index::cut_range_at(const Range& range,
@@ -113,7 +113,7 @@ std::optional<std::vector<Segment>> Index::cut_range_at(const Range& range,
   std::ranges::sort(places);
   // Both lists are in key order, so only later places can match after a match.
   std::size_t next = 0;
-  return inside_->cut(range, 0, cut, boundaries.size() + 1, [&](const LeafIndex::Run& run) {
+  return impl_->cut(range, 0, cut, boundaries.size() + 1, [&](const LeafIndex::Run& run) {
     const auto place = std::ranges::lower_bound(places, std::pair{run.boundary, next});
     if (place == places.end() || place->first != run.boundary) return false;
     next = place->second + 1;
@@ -150,8 +150,8 @@ class Shown {
 
 std::vector<KeyHead> Index::as_of(const Range& range, std::vector<KeyHead> newest, Cut cut) const {
   std::map<BytesView, Shown> changed;
-  inside_->tree.visit_changes(range, ChangeLog::nowhere, [&](const Change& change) {
-    changed.try_emplace(change.key, cut, inside_->settling).first->second.on_change(change);
+  impl_->tree.visit_changes(range, ChangeLog::nowhere, [&](const Change& change) {
+    changed.try_emplace(change.key, cut, impl_->settling).first->second.on_change(change);
   });
 
   std::vector<KeyHead> result;
@@ -173,41 +173,41 @@ std::vector<KeyHead> Index::as_of(const Range& range, std::vector<KeyHead> newes
 
 std::optional<Sketch> Index::sketch_part(std::size_t from, std::size_t to, Cut cut) const {
   STARLING_ASSERT(is_kept(cut));
-  const auto& whole = inside_->sketch.whole();
+  const auto& whole = impl_->sketch.whole();
   if (!has_sketch() || from > to || to > whole.cells.size()) return std::nullopt;
   const auto cells = std::span{whole.cells}.subspan(from, to - from);
   Sketch part{static_cast<std::uint32_t>(from), {cells.begin(), cells.end()}, whole.tallies};
   const auto hlc_of = [&](const Change& change, const std::optional<RecordHead>& head) {
     return sketched_reading(head && !has_passed(change.key, *head) ? &*head : nullptr);
   };
-  const auto since = inside_->settling.first_above(cut);
-  inside_->tree.changes().visit_all(since, [&](const Change& change, auto) {
+  const auto since = impl_->settling.first_above(cut);
+  impl_->tree.changes().visit_all(since, [&](const Change& change, auto) {
     if (change.cut <= cut) return;
-    part.move(inside_->key.key_hash(change.key), hlc_of(change, change.added),
+    part.move(impl_->key.key_hash(change.key), hlc_of(change, change.added),
               hlc_of(change, change.removed));
   });
   return part;
 }
 
-bool Index::has_sketch() const { return inside_->sketch.is_complete(); }
-std::size_t Index::sketch_cells() const { return inside_->sketch.whole().cells.size(); }
-std::size_t Index::sketch_bytes() const { return inside_->sketch.bytes(); }
+bool Index::has_sketch() const { return impl_->sketch.is_complete(); }
+std::size_t Index::sketch_cells() const { return impl_->sketch.whole().cells.size(); }
+std::size_t Index::sketch_bytes() const { return impl_->sketch.bytes(); }
 
-std::optional<Range> Index::take_sketch_request() { return inside_->sketch.take_request(); }
+std::optional<Range> Index::take_sketch_request() { return impl_->sketch.take_request(); }
 
 void Index::on_sketch_listed(BytesView covered_end, std::span<const KeyHead> records) {
-  inside_->sketch.on_listed(covered_end, in_tree(records));
+  impl_->sketch.on_listed(covered_end, in_tree(records));
 }
 
 // ---- splits -------------------------------------------------------------------------------------
 
 std::vector<SplitRequest> Index::take_split_requests() {
   // Before that, a listing could contain records that the tree does not hold yet.
-  return is_counted() ? inside_->splits.take_requests() : std::vector<SplitRequest>{};
+  return is_counted() ? impl_->splits.take_requests() : std::vector<SplitRequest>{};
 }
 
 void Index::on_split_listed(std::uint64_t id, std::span<const KeyHead> records) {
-  inside_->splits.on_listed(id, in_tree(records));
+  impl_->splits.on_listed(id, in_tree(records));
 }
 
 std::vector<KeyHead> Index::in_tree(std::span<const KeyHead> listed) const {
@@ -218,8 +218,8 @@ std::vector<KeyHead> Index::in_tree(std::span<const KeyHead> listed) const {
   return records;
 }
 
-bool Index::has_splits_pending() const { return !inside_->splits.is_empty(); }
+bool Index::has_splits_pending() const { return !impl_->splits.is_empty(); }
 
-const DigestKey& Index::digest_key() const { return inside_->key; }
+const DigestKey& Index::digest_key() const { return impl_->key; }
 
 }

@@ -92,7 +92,7 @@ bool set_bbr(int socket) {
 
 }
 
-struct ByteStream::Inside final : Polled {
+struct ByteStream::Impl final : Polled {
   EventLoop& loop;
   Descriptor socket;
   const StreamLimits limits;
@@ -124,7 +124,7 @@ struct ByteStream::Inside final : Polled {
   AtTurnEnd flush_at_turn_end;
   Timer timeout;
 
-  Inside(EventLoop& on, Descriptor connected, StreamLimits chosen, std::string name)
+  Impl(EventLoop& on, Descriptor connected, StreamLimits chosen, std::string name)
       : Polled{on, connected.number()},
         loop{on},
         socket{std::move(connected)},
@@ -293,39 +293,38 @@ struct ByteStream::Inside final : Polled {
   }
 };
 
-void ByteStream::Close::operator()(Inside* inside) const {
-  inside->timeout.disarm();
-  inside->closed = true;
-  if (inside->outlives_outages && !inside->is_stuck()) {
-    set_retransmission_timeout(inside->socket.number(), retransmitted_after_close);
-    set_reset_on_close(inside->socket.number(), false);
+void ByteStream::Close::operator()(Impl* impl) const {
+  impl->timeout.disarm();
+  impl->closed = true;
+  if (impl->outlives_outages && !impl->is_stuck()) {
+    set_retransmission_timeout(impl->socket.number(), retransmitted_after_close);
+    set_reset_on_close(impl->socket.number(), false);
   }
-  Polled::retire(std::unique_ptr<Polled>{inside});
-  inside->socket.close();
+  Polled::retire(std::unique_ptr<Polled>{impl});
+  impl->socket.close();
 }
 
 ByteStream::ByteStream(EventLoop& loop, Descriptor socket, StreamLimits limits, std::string peer,
                        bool is_tunnel)
-    : inside_{
-          std::make_unique<Inside>(loop, std::move(socket), limits, std::move(peer)).release()} {
-  inside_->is_tunnel = is_tunnel;
+    : impl_{std::make_unique<Impl>(loop, std::move(socket), limits, std::move(peer)).release()} {
+  impl_->is_tunnel = is_tunnel;
 }
 
 void ByteStream::peek(std::move_only_function<void(core::BytesView)> on_first) {
-  STARLING_ASSERT(!inside_->started);
-  inside_->on_first = std::move(on_first);
-  inside_->update_interest();
+  STARLING_ASSERT(!impl_->started);
+  impl_->on_first = std::move(on_first);
+  impl_->update_interest();
 }
 
 void ByteStream::start(StreamHandlers handlers) {
-  STARLING_ASSERT(!inside_->started);
-  inside_->started = true;
-  inside_->handlers = std::move(handlers);
-  inside_->update_interest();
+  STARLING_ASSERT(!impl_->started);
+  impl_->started = true;
+  impl_->handlers = std::move(handlers);
+  impl_->update_interest();
 }
 
 bool ByteStream::write(core::Bytes bytes) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   if (in.closed || in.finishing || !in.broken.empty()) return false;
   if (in.is_full()) {
     in.was_full = true;
@@ -335,64 +334,64 @@ bool ByteStream::write(core::Bytes bytes) {
   return true;
 }
 
-bool ByteStream::is_full() const { return inside_->is_full(); }
+bool ByteStream::is_full() const { return impl_->is_full(); }
 
 void ByteStream::call_when_below(std::size_t bytes) {
-  inside_->call_below = bytes;
-  inside_->flush_at_turn_end.request();
+  impl_->call_below = bytes;
+  impl_->flush_at_turn_end.request();
 }
 
-std::size_t ByteStream::queued_bytes() const { return inside_->queued_bytes; }
+std::size_t ByteStream::queued_bytes() const { return impl_->queued_bytes; }
 
 // Most pauses are over before more bytes come, so the polling ends only then.
 void ByteStream::pause_reading() {
-  if (!std::exchange(inside_->paused, true)) inside_->heard_while_paused = false;
+  if (!std::exchange(impl_->paused, true)) impl_->heard_while_paused = false;
 }
 
 void ByteStream::resume_reading() {
-  inside_->paused = false;
-  inside_->update_interest();
+  impl_->paused = false;
+  impl_->update_interest();
 }
 
 void ByteStream::finish(core::Duration timeout) {
-  if (inside_->closed || std::exchange(inside_->finishing, true)) return;
-  inside_->paused = false;  // Needed to notice that the peer closes its end.
-  inside_->timeout.arm(inside_->loop.now().instant + timeout);
-  inside_->flush_at_turn_end.request();
+  if (impl_->closed || std::exchange(impl_->finishing, true)) return;
+  impl_->paused = false;  // Needed to notice that the peer closes its end.
+  impl_->timeout.arm(impl_->loop.now().instant + timeout);
+  impl_->flush_at_turn_end.request();
 }
 
 bool ByteStream::has_peer_closed() const {
-  pollfd asked{.fd = inside_->socket.number(), .events = POLLRDHUP, .revents = 0};
+  pollfd asked{.fd = impl_->socket.number(), .events = POLLRDHUP, .revents = 0};
   return ::poll(&asked, 1, 0) == 1;
 }
 
-const std::string& ByteStream::peer() const { return inside_->peer; }
+const std::string& ByteStream::peer() const { return impl_->peer; }
 
-bool ByteStream::is_tunnel() const { return inside_->is_tunnel; }
+bool ByteStream::is_tunnel() const { return impl_->is_tunnel; }
 
-std::string ByteStream::local() const { return local_address(inside_->socket.number()).to_text(); }
+std::string ByteStream::local() const { return local_address(impl_->socket.number()).to_text(); }
 
 std::optional<core::Duration> ByteStream::round_trip() const {
-  const auto kernel = inside_->ask_kernel();
+  const auto kernel = impl_->ask_kernel();
   if (!kernel) return std::nullopt;
   return std::chrono::microseconds{kernel->tcpi_rtt};
 }
 
 std::optional<core::Duration> ByteStream::least_round_trip() const {
-  const auto kernel = inside_->ask_kernel();
+  const auto kernel = impl_->ask_kernel();
   if (!kernel || kernel->least_round_trip == UINT32_MAX) return std::nullopt;
   return std::chrono::microseconds{kernel->least_round_trip};
 }
 
-bool ByteStream::is_stuck() const { return inside_->is_stuck(); }
+bool ByteStream::is_stuck() const { return impl_->is_stuck(); }
 
 std::uint32_t ByteStream::packets_received() const {
-  const auto kernel = inside_->ask_kernel();
+  const auto kernel = impl_->ask_kernel();
   return kernel ? kernel->data_packets_received : 0;
 }
 
 pacing::Traffic ByteStream::take_traffic() {
-  auto& in = *inside_;
+  auto& in = *impl_;
   const auto kernel = in.ask_kernel();
   if (!kernel) return {};
   if (in.header_bytes == 0) {
@@ -408,31 +407,31 @@ pacing::Traffic ByteStream::take_traffic() {
 }
 
 bool ByteStream::is_cut_off() const {
-  return !is_on_this_host(local_address(inside_->socket.number()));
+  return !is_on_this_host(local_address(impl_->socket.number()));
 }
 
 std::uint64_t ByteStream::bytes_per_second() const {
-  const auto kernel = inside_->ask_kernel();
+  const auto kernel = impl_->ask_kernel();
   return kernel ? kernel->delivery_rate : 0;
 }
 
 bool ByteStream::has_lost_packets() const {
-  const auto kernel = inside_->ask_kernel();
+  const auto kernel = impl_->ask_kernel();
   return kernel && kernel->tcpi_total_retrans > 0;
 }
 
 void ByteStream::limit_unsent(std::size_t bytes) {
   const auto value = static_cast<int>(bytes);
   static_cast<void>(
-      setsockopt(inside_->socket.number(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof value));
+      setsockopt(impl_->socket.number(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof value));
 }
 
 void ByteStream::outlive_outages() {
   // With the largest number, rounding in the kernel can end a connection at once.
-  set_retransmission_timeout(inside_->socket.number(), std::chrono::days{1});
+  set_retransmission_timeout(impl_->socket.number(), std::chrono::days{1});
   // Otherwise the kernel would retransmit for that long after this process is killed.
-  set_reset_on_close(inside_->socket.number(), true);
-  inside_->outlives_outages = true;
+  set_reset_on_close(impl_->socket.number(), true);
+  impl_->outlives_outages = true;
 }
 
 bool is_repetition_prompt() {
@@ -448,6 +447,6 @@ bool is_bbr_offered() {
   return socket && set_bbr(socket.number());
 }
 
-bool ByteStream::use_bbr() { return set_bbr(inside_->socket.number()); }
+bool ByteStream::use_bbr() { return set_bbr(impl_->socket.number()); }
 
 }

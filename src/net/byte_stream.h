@@ -116,11 +116,11 @@ class ByteStream {
   bool use_bbr();
 
  private:
-  struct Inside;
+  struct Impl;
   struct Close {
-    void operator()(Inside* inside) const;
+    void operator()(Impl* impl) const;
   };
-  std::unique_ptr<Inside, Close> inside_;
+  std::unique_ptr<Impl, Close> impl_;
 };
 
 }

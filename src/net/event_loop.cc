@@ -45,7 +45,7 @@ std::optional<core::Duration> wall_clock_error_bound() {
   return std::chrono::microseconds{query.maxerror};
 }
 
-struct EventLoop::Inside {
+struct EventLoop::Impl {
   uv_loop_t loop;
   bool stopped = false;
   bool in_turn = false;
@@ -85,107 +85,107 @@ struct EventLoop::Inside {
   }
 };
 
-EventLoop::EventLoop() : inside_{std::make_unique<Inside>()} {
-  STARLING_ASSERT(uv_loop_init(&inside_->loop) == 0);
-  STARLING_ASSERT(uv_loop_configure(&inside_->loop, UV_METRICS_IDLE_TIME) == 0);
-  inside_->wakeup.emplace(*this, [this] { inside_->run_posted(); });
+EventLoop::EventLoop() : impl_{std::make_unique<Impl>()} {
+  STARLING_ASSERT(uv_loop_init(&impl_->loop) == 0);
+  STARLING_ASSERT(uv_loop_configure(&impl_->loop, UV_METRICS_IDLE_TIME) == 0);
+  impl_->wakeup.emplace(*this, [this] { impl_->run_posted(); });
 }
 
 EventLoop::~EventLoop() {
-  inside_->posted.clear();  // The tasks may own objects that use the loop.
-  inside_->wakeup.reset();
+  impl_->posted.clear();  // The tasks may own objects that use the loop.
+  impl_->wakeup.reset();
   // Every handle must be closing or inactive. Otherwise the loop below would not end.
   const auto is_ending = [](uv_handle_t* handle, void*) noexcept {
     STARLING_ASSERT(uv_is_closing(handle) != 0 || uv_is_active(handle) == 0);
   };
-  uv_walk(&inside_->loop, is_ending, nullptr);
-  uv_run(&inside_->loop, UV_RUN_DEFAULT);
-  STARLING_ASSERT(uv_loop_close(&inside_->loop) == 0);
+  uv_walk(&impl_->loop, is_ending, nullptr);
+  uv_run(&impl_->loop, UV_RUN_DEFAULT);
+  STARLING_ASSERT(uv_loop_close(&impl_->loop) == 0);
 }
 
 void EventLoop::run() {
-  inside_->wakeup->signal();  // Do not wait in the first turn: work may have been requested before.
-  while (!inside_->stopped) run_turn();
-  inside_->stopped = false;
+  impl_->wakeup->signal();  // Do not wait in the first turn: work may have been requested before.
+  while (!impl_->stopped) run_turn();
+  impl_->stopped = false;
 }
 
-void EventLoop::stop() { inside_->stopped = true; }
+void EventLoop::stop() { impl_->stopped = true; }
 
 void EventLoop::run_turn() {
-  auto& loop = inside_->loop;
-  const auto polled = inside_->poll_shortly();
+  auto& loop = impl_->loop;
+  const auto polled = impl_->poll_shortly();
   const auto began = uv_hrtime();
   const auto idle_before = uv_metrics_idle_time(&loop);
-  inside_->in_turn = true;
+  impl_->in_turn = true;
   uv_run(&loop, UV_RUN_ONCE);
   end_turn();
-  inside_->in_turn = false;
+  impl_->in_turn = false;
   const auto took = uv_hrtime() - began;
   const auto waited = uv_metrics_idle_time(&loop) - idle_before;
-  inside_->busy_poll.on_waited(polled + core::Duration{static_cast<std::int64_t>(waited)});
+  impl_->busy_poll.on_waited(polled + core::Duration{static_cast<std::int64_t>(waited)});
   const auto busy = took - std::min(took, waited);
-  inside_->longest_turn = std::max(inside_->longest_turn, busy);
+  impl_->longest_turn = std::max(impl_->longest_turn, busy);
 }
 
 void EventLoop::end_turn() {
   for (bool goes_on = true; goes_on;) {
-    goes_on = inside_->turn_end_hook && inside_->turn_end_hook();
+    goes_on = impl_->turn_end_hook && impl_->turn_end_hook();
     // By index, because a callback may add requests, which still belong to this turn.
-    for (std::size_t i = 0; i < inside_->requested.size(); ++i) {
-      if (auto* const task = inside_->requested[i]) {
+    for (std::size_t i = 0; i < impl_->requested.size(); ++i) {
+      if (auto* const task = impl_->requested[i]) {
         task->requested_ = false;
         task->callback_();
       }
     }
-    inside_->requested.clear();
+    impl_->requested.clear();
   }
-  inside_->now.reset();
+  impl_->now.reset();
   // libuv computes timeouts from its cached time, which is outdated after a long turn.
-  uv_update_time(&inside_->loop);
+  uv_update_time(&impl_->loop);
 }
 
 core::Now EventLoop::now() const {
-  if (!inside_->in_turn) return read_clocks();
-  if (!inside_->now) inside_->now = read_clocks();
-  return *inside_->now;
+  if (!impl_->in_turn) return read_clocks();
+  if (!impl_->now) impl_->now = read_clocks();
+  return *impl_->now;
 }
 
 core::Now EventLoop::fresh_now() {
-  inside_->now.reset();
+  impl_->now.reset();
   return now();
 }
 
 void EventLoop::on_turn_end(std::move_only_function<bool()> hook) {
-  inside_->turn_end_hook = std::move(hook);
+  impl_->turn_end_hook = std::move(hook);
 }
 
 void EventLoop::post(std::move_only_function<void()> task) {
   {
-    const std::scoped_lock lock{inside_->post_mutex};
-    inside_->posted.push_back(std::move(task));
+    const std::scoped_lock lock{impl_->post_mutex};
+    impl_->posted.push_back(std::move(task));
   }
-  inside_->wakeup->signal();
+  impl_->wakeup->signal();
 }
 
 core::Duration EventLoop::take_longest_turn() {
-  return core::Duration{static_cast<std::int64_t>(std::exchange(inside_->longest_turn, 0))};
+  return core::Duration{static_cast<std::int64_t>(std::exchange(impl_->longest_turn, 0))};
 }
 
-std::span<char> EventLoop::read_buffer() { return inside_->read_buffer; }
+std::span<char> EventLoop::read_buffer() { return impl_->read_buffer; }
 
-void* EventLoop::native() const { return &inside_->loop; }
+void* EventLoop::native() const { return &impl_->loop; }
 
 AtTurnEnd::AtTurnEnd(EventLoop& loop, std::move_only_function<void()> callback)
     : loop_{loop}, callback_{std::move(callback)} {}
 
 AtTurnEnd::~AtTurnEnd() {
-  if (requested_) std::ranges::replace(loop_.inside_->requested, this, nullptr);
+  if (requested_) std::ranges::replace(loop_.impl_->requested, this, nullptr);
 }
 
 void AtTurnEnd::request() {
   if (std::exchange(requested_, true)) return;
-  loop_.inside_->requested.push_back(this);
-  if (!loop_.inside_->in_turn) loop_.inside_->wakeup->signal();  // The next turn must not wait.
+  loop_.impl_->requested.push_back(this);
+  if (!loop_.impl_->in_turn) loop_.impl_->wakeup->signal();  // The next turn must not wait.
 }
 
 }

@@ -62,10 +62,10 @@ class EventLoop {
 
  private:
   friend class AtTurnEnd;
-  struct Inside;
+  struct Impl;
   void end_turn();
 
-  std::unique_ptr<Inside> inside_;
+  std::unique_ptr<Impl> impl_;
 };
 
 // Calls `callback` once for each request(), at the end of the turn in which that was made.

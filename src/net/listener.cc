@@ -38,7 +38,7 @@ std::optional<FileIdentity> identity_of(const std::string& path) {
 
 }
 
-struct Listener::Inside final : Polled {
+struct Listener::Impl final : Polled {
   EventLoop& loop;
   Descriptor socket;
   const StreamLimits limits;
@@ -47,7 +47,7 @@ struct Listener::Inside final : Polled {
   std::optional<FileIdentity> identity;
   Timer resume;
 
-  Inside(EventLoop& on, Descriptor listening, StreamLimits chosen, Acceptor called)
+  Impl(EventLoop& on, Descriptor listening, StreamLimits chosen, Acceptor called)
       : Polled{on, listening.number()},
         loop{on},
         socket{std::move(listening)},
@@ -81,16 +81,16 @@ struct Listener::Inside final : Polled {
   }
 };
 
-void Listener::Close::operator()(Inside* inside) const {
-  inside->resume.disarm();
-  if (inside->identity && identity_of(inside->path) == inside->identity) {
-    unlink(inside->path.c_str());
+void Listener::Close::operator()(Impl* impl) const {
+  impl->resume.disarm();
+  if (impl->identity && identity_of(impl->path) == impl->identity) {
+    unlink(impl->path.c_str());
   }
-  Polled::retire(std::unique_ptr<Polled>{inside});
-  inside->socket.close();
+  Polled::retire(std::unique_ptr<Polled>{impl});
+  impl->socket.close();
 }
 
-Listener::Listener(std::unique_ptr<Inside, Close> inside) : inside_{std::move(inside)} {}
+Listener::Listener(std::unique_ptr<Impl, Close> impl) : impl_{std::move(impl)} {}
 
 core::Result<std::unique_ptr<Listener>> Listener::on_tcp(EventLoop& loop,
                                                          const SocketAddress& address,
@@ -98,22 +98,22 @@ core::Result<std::unique_ptr<Listener>> Listener::on_tcp(EventLoop& loop,
   auto socket = open_bound(address, SocketKind::tcp_listener);
   if (!socket) return std::unexpected{socket.error()};
   limit_segments(socket->number(), limits.segment_bytes_max);  // Connections inherit it.
-  return std::make_unique<Listener>(std::unique_ptr<Inside, Close>{
-      std::make_unique<Inside>(loop, std::move(*socket), limits, std::move(on_accept)).release()});
+  return std::make_unique<Listener>(std::unique_ptr<Impl, Close>{
+      std::make_unique<Impl>(loop, std::move(*socket), limits, std::move(on_accept)).release()});
 }
 
 core::Result<std::unique_ptr<Listener>> Listener::on_unix(EventLoop& loop, const UnixSocket& at,
                                                           StreamLimits limits, Acceptor on_accept) {
   auto socket = open_unix_listener(at.path, at.mode);
   if (!socket) return std::unexpected{socket.error()};
-  auto inside = std::make_unique<Inside>(loop, std::move(*socket), limits, std::move(on_accept));
-  inside->path = at.path;
-  inside->identity = identity_of(at.path);
-  return std::make_unique<Listener>(std::unique_ptr<Inside, Close>{inside.release()});
+  auto impl = std::make_unique<Impl>(loop, std::move(*socket), limits, std::move(on_accept));
+  impl->path = at.path;
+  impl->identity = identity_of(at.path);
+  return std::make_unique<Listener>(std::unique_ptr<Impl, Close>{impl.release()});
 }
 
 SocketAddress Listener::address() const {
-  return inside_->path.empty() ? local_address(inside_->socket.number()) : SocketAddress{};
+  return impl_->path.empty() ? local_address(impl_->socket.number()) : SocketAddress{};
 }
 
 }

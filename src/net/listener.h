@@ -37,15 +37,15 @@ class Listener {
   SocketAddress address() const;
 
  private:
-  struct Inside;
+  struct Impl;
   struct Close {
-    void operator()(Inside* inside) const;
+    void operator()(Impl* impl) const;
   };
-  std::unique_ptr<Inside, Close> inside_;
+  std::unique_ptr<Impl, Close> impl_;
 
  public:
   // For on_tcp and on_unix.
-  explicit Listener(std::unique_ptr<Inside, Close> inside);
+  explicit Listener(std::unique_ptr<Impl, Close> impl);
 };
 
 }

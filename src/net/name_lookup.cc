@@ -10,7 +10,7 @@
 
 namespace starling::net {
 
-struct NameLookup::Inside {
+struct NameLookup::Impl {
   uv_getaddrinfo_t request;
   std::string host;
   std::uint16_t port;
@@ -18,16 +18,16 @@ struct NameLookup::Inside {
   bool answered = false;
 
   static void on_answer(uv_getaddrinfo_t* request, int status, addrinfo* list) noexcept {
-    auto* const inside = static_cast<Inside*>(request->data);
-    auto callback = std::move(inside->callback);
+    auto* const impl = static_cast<Impl*>(request->data);
+    auto callback = std::move(impl->callback);
     if (!callback) {  // Cancelled: this request is the last owner.
       uv_freeaddrinfo(list);
-      const std::unique_ptr<Inside> last{inside};
+      const std::unique_ptr<Impl> last{impl};
       return;
     }
-    inside->callback = nullptr;
-    inside->answered = true;
-    auto answer = inside->read(status, list);
+    impl->callback = nullptr;
+    impl->answered = true;
+    auto answer = impl->read(status, list);
     uv_freeaddrinfo(list);
     callback(std::move(answer));
   }
@@ -48,32 +48,32 @@ struct NameLookup::Inside {
   }
 };
 
-void NameLookup::Forget::operator()(Inside* inside) const {
-  if (inside->answered) {
-    const std::unique_ptr<Inside> last{inside};
+void NameLookup::Forget::operator()(Impl* impl) const {
+  if (impl->answered) {
+    const std::unique_ptr<Impl> last{impl};
     return;
   }
-  inside->callback = nullptr;
-  uv_cancel(reinterpret_cast<uv_req_t*>(&inside->request));  // Fails when it is being answered.
+  impl->callback = nullptr;
+  uv_cancel(reinterpret_cast<uv_req_t*>(&impl->request));  // Fails when it is being answered.
 }
 
 NameLookup::NameLookup(EventLoop& loop, const HostPort& asked,
                        std::move_only_function<void(Resolved)> callback)
-    : inside_{std::make_unique<Inside>().release()} {
-  inside_->host = asked.host;
-  inside_->port = asked.port;
-  inside_->callback = std::move(callback);
-  inside_->request.data = inside_.get();
+    : impl_{std::make_unique<Impl>().release()} {
+  impl_->host = asked.host;
+  impl_->port = asked.port;
+  impl_->callback = std::move(callback);
+  impl_->request.data = impl_.get();
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;  // Otherwise each address is returned once per socket type.
   hints.ai_flags = AI_ADDRCONFIG;
-  const int status = uv_getaddrinfo(static_cast<uv_loop_t*>(loop.native()), &inside_->request,
-                                    &Inside::on_answer, inside_->host.c_str(), nullptr, &hints);
+  const int status = uv_getaddrinfo(static_cast<uv_loop_t*>(loop.native()), &impl_->request,
+                                    &Impl::on_answer, impl_->host.c_str(), nullptr, &hints);
   if (status == 0) return;
   // The name is not valid. If the look-up is cancelled before the task runs, the task is the last
   // owner.
-  loop.post([last = std::unique_ptr<Inside>{inside_.get()}, status]() mutable {
-    Inside::on_answer(&last.release()->request, status, nullptr);
+  loop.post([last = std::unique_ptr<Impl>{impl_.get()}, status]() mutable {
+    Impl::on_answer(&last.release()->request, status, nullptr);
   });
 }
 

@@ -22,11 +22,11 @@ class NameLookup {
              std::move_only_function<void(Resolved)> callback);
 
  private:
-  struct Inside;
+  struct Impl;
   struct Forget {
-    void operator()(Inside* inside) const;
+    void operator()(Impl* impl) const;
   };
-  std::unique_ptr<Inside, Forget> inside_;
+  std::unique_ptr<Impl, Forget> impl_;
 };
 
 }

@@ -15,14 +15,14 @@ constexpr int datagrams_per_turn = 64;
 
 }
 
-struct UdpSocket::Inside final : Polled {
+struct UdpSocket::Impl final : Polled {
   EventLoop& loop;
   Descriptor socket;
   const int family;
   Receive on_receive;
   UdpCounters counters;
 
-  Inside(EventLoop& on, Descriptor bound, int of_family, Receive called)
+  Impl(EventLoop& on, Descriptor bound, int of_family, Receive called)
       : Polled{on, bound.number()},
         loop{on},
         socket{std::move(bound)},
@@ -49,25 +49,25 @@ struct UdpSocket::Inside final : Polled {
   }
 };
 
-void UdpSocket::Close::operator()(Inside* inside) const {
-  Polled::retire(std::unique_ptr<Polled>{inside});
-  inside->socket.close();
+void UdpSocket::Close::operator()(Impl* impl) const {
+  Polled::retire(std::unique_ptr<Polled>{impl});
+  impl->socket.close();
 }
 
-UdpSocket::UdpSocket(std::unique_ptr<Inside, Close> inside) : inside_{std::move(inside)} {}
+UdpSocket::UdpSocket(std::unique_ptr<Impl, Close> impl) : impl_{std::move(impl)} {}
 
 core::Result<std::unique_ptr<UdpSocket>> UdpSocket::bind(EventLoop& loop,
                                                          const SocketAddress& address,
                                                          Receive on_receive) {
   auto socket = open_bound(address, SocketKind::udp);
   if (!socket) return std::unexpected{socket.error()};
-  auto inside =
-      std::make_unique<Inside>(loop, std::move(*socket), family_of(address), std::move(on_receive));
-  return std::make_unique<UdpSocket>(std::unique_ptr<Inside, Close>{inside.release()});
+  auto impl =
+      std::make_unique<Impl>(loop, std::move(*socket), family_of(address), std::move(on_receive));
+  return std::make_unique<UdpSocket>(std::unique_ptr<Impl, Close>{impl.release()});
 }
 
 bool UdpSocket::send(const SocketAddress& to, core::BytesView bytes) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   const auto native = to_native(to, in.family);
   const bool reachable = in.family == AF_INET6 || to.is_ipv4();
   if (!reachable || sendto(in.socket.number(), bytes.data(), bytes.size(), MSG_DONTWAIT,
@@ -78,8 +78,8 @@ bool UdpSocket::send(const SocketAddress& to, core::BytesView bytes) {
   return true;
 }
 
-SocketAddress UdpSocket::address() const { return local_address(inside_->socket.number()); }
+SocketAddress UdpSocket::address() const { return local_address(impl_->socket.number()); }
 
-const UdpCounters& UdpSocket::counters() const { return inside_->counters; }
+const UdpCounters& UdpSocket::counters() const { return impl_->counters; }
 
 }

@@ -36,15 +36,15 @@ class UdpSocket {
   const UdpCounters& counters() const;
 
  private:
-  struct Inside;
+  struct Impl;
   struct Close {
-    void operator()(Inside* inside) const;
+    void operator()(Impl* impl) const;
   };
-  std::unique_ptr<Inside, Close> inside_;
+  std::unique_ptr<Impl, Close> impl_;
 
  public:
   // For bind().
-  explicit UdpSocket(std::unique_ptr<Inside, Close> inside);
+  explicit UdpSocket(std::unique_ptr<Impl, Close> impl);
 };
 
 }

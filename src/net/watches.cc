@@ -14,29 +14,29 @@ uv_loop_t* native(const EventLoop& loop) { return static_cast<uv_loop_t*>(loop.n
 
 // libuv uses a handle until its close callback, so the object that contains the handle is destroyed
 // there.
-template <typename Inside>
-void close_handle(Inside* inside) {
-  inside->handle.data = inside;
-  uv_close(reinterpret_cast<uv_handle_t*>(&inside->handle), [](uv_handle_t* handle) noexcept {
-    const std::unique_ptr<Inside> last{static_cast<Inside*>(handle->data)};
+template <typename Impl>
+void close_handle(Impl* impl) {
+  impl->handle.data = impl;
+  uv_close(reinterpret_cast<uv_handle_t*>(&impl->handle), [](uv_handle_t* handle) noexcept {
+    const std::unique_ptr<Impl> last{static_cast<Impl*>(handle->data)};
   });
 }
 
 }
 
 // ---- Timer ------------------------------------------------------------------------------------
-struct Timer::Inside {
+struct Timer::Impl {
   uv_timer_t handle;
   std::move_only_function<void()> callback;
 };
 
-void Timer::Close::operator()(Inside* inside) const { close_handle(inside); }
+void Timer::Close::operator()(Impl* impl) const { close_handle(impl); }
 
 Timer::Timer(EventLoop& loop, std::move_only_function<void()> callback)
-    : inside_{std::make_unique<Inside>().release()} {
-  STARLING_ASSERT(uv_timer_init(native(loop), &inside_->handle) == 0);
-  inside_->handle.data = inside_.get();
-  inside_->callback = std::move(callback);
+    : impl_{std::make_unique<Impl>().release()} {
+  STARLING_ASSERT(uv_timer_init(native(loop), &impl_->handle) == 0);
+  impl_->handle.data = impl_.get();
+  impl_->callback = std::move(callback);
 }
 
 void Timer::arm(core::Instant at) {
@@ -46,71 +46,71 @@ void Timer::arm(core::Instant at) {
   const auto moment =
       std::chrono::ceil<std::chrono::milliseconds>(left + core::Duration{uv_hrtime()});
   const auto due = left == core::Duration{} ? 0 : static_cast<std::uint64_t>(moment.count());
-  const auto now = uv_now(inside_->handle.loop);
+  const auto now = uv_now(impl_->handle.loop);
   const auto on_timer = [](uv_timer_t* timer) noexcept {
-    static_cast<Inside*>(timer->data)->callback();
+    static_cast<Impl*>(timer->data)->callback();
   };
-  STARLING_ASSERT(uv_timer_start(&inside_->handle, on_timer, due - std::min(due, now), 0) == 0);
+  STARLING_ASSERT(uv_timer_start(&impl_->handle, on_timer, due - std::min(due, now), 0) == 0);
 }
 
-void Timer::disarm() { uv_timer_stop(&inside_->handle); }
+void Timer::disarm() { uv_timer_stop(&impl_->handle); }
 
 // ---- SignalWatch ------------------------------------------------------------------------------
-struct SignalWatch::Inside {
+struct SignalWatch::Impl {
   uv_signal_t handle;
   std::move_only_function<void()> callback;
 };
 
-void SignalWatch::Close::operator()(Inside* inside) const { close_handle(inside); }
+void SignalWatch::Close::operator()(Impl* impl) const { close_handle(impl); }
 
 SignalWatch::SignalWatch(EventLoop& loop, int number, std::move_only_function<void()> callback)
-    : inside_{std::make_unique<Inside>().release()} {
-  STARLING_ASSERT(uv_signal_init(native(loop), &inside_->handle) == 0);
-  inside_->handle.data = inside_.get();
-  inside_->callback = std::move(callback);
+    : impl_{std::make_unique<Impl>().release()} {
+  STARLING_ASSERT(uv_signal_init(native(loop), &impl_->handle) == 0);
+  impl_->handle.data = impl_.get();
+  impl_->callback = std::move(callback);
   const auto on_signal = [](uv_signal_t* signal, int) noexcept {
-    static_cast<Inside*>(signal->data)->callback();
+    static_cast<Impl*>(signal->data)->callback();
   };
-  STARLING_ASSERT(uv_signal_start(&inside_->handle, on_signal, number) == 0);
+  STARLING_ASSERT(uv_signal_start(&impl_->handle, on_signal, number) == 0);
 }
 
 // ---- Wakeup -----------------------------------------------------------------------------------
-struct Wakeup::Inside {
+struct Wakeup::Impl {
   uv_async_t handle;
   std::move_only_function<void()> callback;
 };
 
-void Wakeup::Close::operator()(Inside* inside) const { close_handle(inside); }
+void Wakeup::Close::operator()(Impl* impl) const { close_handle(impl); }
 
 Wakeup::Wakeup(EventLoop& loop, std::move_only_function<void()> callback)
-    : inside_{std::make_unique<Inside>().release()} {
+    : impl_{std::make_unique<Impl>().release()} {
   const auto on_async = [](uv_async_t* async) noexcept {
-    static_cast<Inside*>(async->data)->callback();
+    static_cast<Impl*>(async->data)->callback();
   };
-  STARLING_ASSERT(uv_async_init(native(loop), &inside_->handle, on_async) == 0);
-  inside_->handle.data = inside_.get();
-  inside_->callback = std::move(callback);
+  STARLING_ASSERT(uv_async_init(native(loop), &impl_->handle, on_async) == 0);
+  impl_->handle.data = impl_.get();
+  impl_->callback = std::move(callback);
 }
 
-void Wakeup::signal() { uv_async_send(&inside_->handle); }
+void Wakeup::signal() { uv_async_send(&impl_->handle); }
 
 // ---- DescriptorWatch --------------------------------------------------------------------------
-struct DescriptorWatch::Inside final : Polled {
+struct DescriptorWatch::Impl final : Polled {
   std::move_only_function<void(Ready)> callback;
 
-  Inside(EventLoop& loop, int descriptor, Ready events, std::move_only_function<void(Ready)> called)
+  Impl(EventLoop& loop, int descriptor, Ready events, std::move_only_function<void(Ready)> called)
       : Polled{loop, descriptor}, callback{std::move(called)} {
     want(events);
   }
   void on_ready(Ready ready) override { callback(ready); }
 };
 
-void DescriptorWatch::Close::operator()(Inside* inside) const {
-  Polled::retire(std::unique_ptr<Polled>{inside});
+void DescriptorWatch::Close::operator()(Impl* impl) const {
+  Polled::retire(std::unique_ptr<Polled>{impl});
 }
 
 DescriptorWatch::DescriptorWatch(EventLoop& loop, int descriptor, Ready events,
                                  std::move_only_function<void(Ready)> callback)
-    : inside_{std::make_unique<Inside>(loop, descriptor, events, std::move(callback)).release()} {}
+    : impl_{std::make_unique<Impl>(loop, descriptor, events, std::move(callback)).release()} {}
 
 }

@@ -22,11 +22,11 @@ class Timer {
   void disarm();
 
  private:
-  struct Inside;
+  struct Impl;
   struct Close {
-    void operator()(Inside* inside) const;
+    void operator()(Impl* impl) const;
   };
-  std::unique_ptr<Inside, Close> inside_;
+  std::unique_ptr<Impl, Close> impl_;
 };
 
 class SignalWatch {
@@ -35,11 +35,11 @@ class SignalWatch {
   SignalWatch(EventLoop& loop, int number, std::move_only_function<void()> callback);
 
  private:
-  struct Inside;
+  struct Impl;
   struct Close {
-    void operator()(Inside* inside) const;
+    void operator()(Impl* impl) const;
   };
-  std::unique_ptr<Inside, Close> inside_;
+  std::unique_ptr<Impl, Close> impl_;
 };
 
 // Several signals before the callback runs result in one call.
@@ -51,11 +51,11 @@ class Wakeup {
   void signal();
 
  private:
-  struct Inside;
+  struct Impl;
   struct Close {
-    void operator()(Inside* inside) const;
+    void operator()(Impl* impl) const;
   };
-  std::unique_ptr<Inside, Close> inside_;
+  std::unique_ptr<Impl, Close> impl_;
 };
 
 // Watches a descriptor that another library owns. It must close the descriptor only after this
@@ -66,11 +66,11 @@ class DescriptorWatch {
                   std::move_only_function<void(Ready)> callback);
 
  private:
-  struct Inside;
+  struct Impl;
   struct Close {
-    void operator()(Inside* inside) const;
+    void operator()(Impl* impl) const;
   };
-  std::unique_ptr<Inside, Close> inside_;
+  std::unique_ptr<Impl, Close> impl_;
 };
 
 }

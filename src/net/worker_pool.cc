@@ -14,7 +14,7 @@
 
 namespace starling::net {
 
-struct WorkerPool::Inside {
+struct WorkerPool::Impl {
   using Function = std::move_only_function<void()>;
   struct Job {
     Function work;
@@ -33,7 +33,7 @@ struct WorkerPool::Inside {
   Wakeup some_finished;
   std::vector<std::jthread> threads;
 
-  Inside(EventLoop& loop, WorkerOptions chosen)
+  Impl(EventLoop& loop, WorkerOptions chosen)
       : options{chosen}, some_finished{loop, [this] { complete(); }} {
     for (std::size_t i = 0; i < options.threads; ++i) {
       threads.emplace_back([this]() noexcept { work(); });
@@ -72,32 +72,32 @@ struct WorkerPool::Inside {
 };
 
 WorkerPool::WorkerPool(EventLoop& loop, WorkerOptions options)
-    : inside_{std::make_unique<Inside>(loop, options)} {
+    : impl_{std::make_unique<Impl>(loop, options)} {
   STARLING_ASSERT(options.threads > 0);
   STARLING_ASSERT(options.jobs_max > 0);
 }
 
 WorkerPool::~WorkerPool() {
   {
-    const std::scoped_lock lock{inside_->mutex};
-    inside_->ending = true;
+    const std::scoped_lock lock{impl_->mutex};
+    impl_->ending = true;
   }
-  inside_->work_waits.notify_all();
-  inside_->threads.clear();  // Joins.
+  impl_->work_waits.notify_all();
+  impl_->threads.clear();  // Joins.
 }
 
 bool WorkerPool::submit(std::move_only_function<void()> job,
                         std::move_only_function<void()> completion) {
-  if (inside_->unfinished >= inside_->options.jobs_max) return false;
-  ++inside_->unfinished;
+  if (impl_->unfinished >= impl_->options.jobs_max) return false;
+  ++impl_->unfinished;
   {
-    const std::scoped_lock lock{inside_->mutex};
-    inside_->waiting.push_back({std::move(job), std::move(completion)});
+    const std::scoped_lock lock{impl_->mutex};
+    impl_->waiting.push_back({std::move(job), std::move(completion)});
   }
-  inside_->work_waits.notify_one();
+  impl_->work_waits.notify_one();
   return true;
 }
 
-std::size_t WorkerPool::unfinished() const { return inside_->unfinished; }
+std::size_t WorkerPool::unfinished() const { return impl_->unfinished; }
 
 }

@@ -31,8 +31,8 @@ class WorkerPool {
   std::size_t unfinished() const;
 
  private:
-  struct Inside;
-  std::unique_ptr<Inside> inside_;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 }

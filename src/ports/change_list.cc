@@ -15,7 +15,7 @@ constexpr std::size_t packed_bytes_max = block_bytes / 8;
 
 }
 
-struct ChangeList::Inside {
+struct ChangeList::Impl {
   std::vector<Change> changes;
   std::vector<std::shared_ptr<char[]>> blocks;
   std::span<char> free;
@@ -45,26 +45,26 @@ core::Record Change::record() const {
   return record;
 }
 
-ChangeList::Inside& ChangeList::to_change() {
-  if (!inside_) {
-    inside_ = std::make_shared<Inside>();
-    inside_->changes.reserve(expected_);
-  } else if (inside_.use_count() > 1) {
-    inside_ = std::make_shared<Inside>(*inside_);
-    inside_->free = {};
+ChangeList::Impl& ChangeList::to_change() {
+  if (!impl_) {
+    impl_ = std::make_shared<Impl>();
+    impl_->changes.reserve(expected_);
+  } else if (impl_.use_count() > 1) {
+    impl_ = std::make_shared<Impl>(*impl_);
+    impl_->free = {};
   }
-  return *inside_;
+  return *impl_;
 }
 
 std::span<const Change> ChangeList::all() const {
-  if (!inside_) return {};
-  return inside_->changes;
+  if (!impl_) return {};
+  return impl_->changes;
 }
 
 Change& ChangeList::add(Change::Kind kind, core::BytesView key) {
-  auto& inside = to_change();
-  auto& change = inside.changes.emplace_back(kind);
-  change.key = inside.keep(key);
+  auto& impl = to_change();
+  auto& change = impl.changes.emplace_back(kind);
+  change.key = impl.keep(key);
   if (change.is_write()) ++writes_;
   has_derived_ |= change.is_derived();
   return change;
@@ -75,7 +75,7 @@ Change& ChangeList::add_write(core::BytesView key, const std::optional<core::Rec
   auto& change = add(Change::Kind::write, key);
   change.before = before;
   change.after = after.head;
-  char* const encoded = inside_->allocate(core::encoded_size(after));
+  char* const encoded = impl_->allocate(core::encoded_size(after));
   change.encoded = {encoded, core::encode_record(after, encoded)};
   change.value = change.encoded.substr(change.encoded.size() - after.value.size());
   return change;
@@ -90,7 +90,7 @@ void ChangeList::set_derived(std::size_t at, std::optional<core::BytesView> valu
   auto& change = to_change().changes[at];
   STARLING_ASSERT(change.is_derived());
   change.kind = value ? Change::Kind::derived_write : Change::Kind::derived_removal;
-  change.value = inside_->keep(value.value_or(""));
+  change.value = impl_->keep(value.value_or(""));
 }
 
 void ChangeList::set_overwritten(std::size_t at) { to_change().changes[at].is_overwritten = true; }

@@ -77,11 +77,11 @@ class ChangeList {
   bool concerns_store() const { return writes_ > 0 || has_derived_; }
 
  private:
-  struct Inside;
-  Inside& to_change();
+  struct Impl;
+  Impl& to_change();
 
   // Shared by copies until one of them changes: the node reads the list while a worker writes it.
-  std::shared_ptr<Inside> inside_;
+  std::shared_ptr<Impl> impl_;
   std::size_t expected_ = 0;
   std::size_t writes_ = 0;
   bool has_derived_ = false;

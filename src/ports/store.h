@@ -1,7 +1,7 @@
 #pragma once
 // The storage interface of a replica. The calls form three groups, by the thread that makes them:
 //   the loop: read and list_in_memory, write, snapshot; none of them blocks
-//   a worker: fetch, list, sync, write, write_patiently; all but `write` may wait for the disk
+//   a worker: fetch, list, sync, write, write_blocking; all but `write` may wait for the disk
 //   at start: read_meta, count_rescued, read_leaves, count_purgeable
 // There are two implementations; tests/contract/store_contract_test.cc runs on both.
 
@@ -305,7 +305,7 @@ class Store : public StoreView {
   // whichever thread.
   virtual core::Result<WriteOutcome> write(const Batch& batch) = 0;
   // Blocks until the store accepts the batch.
-  virtual core::Result<void> write_patiently(const Batch& batch) = 0;
+  virtual core::Result<void> write_blocking(const Batch& batch) = 0;
   // Blocks until everything written before the call survives power loss. An error is final.
   virtual core::Result<void> sync() = 0;
 

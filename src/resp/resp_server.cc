@@ -68,7 +68,7 @@ struct Client {
 
 }
 
-struct RespServer::Inside {
+struct RespServer::Impl {
   net::EventLoop& loop;
   Service service;
   std::vector<std::unique_ptr<net::Listener>> listeners;
@@ -98,7 +98,7 @@ struct RespServer::Inside {
   net::Timer reading;   // The timeout for `readers`.
   net::Timer blocking;  // The next timeout of a command that waits for a key.
 
-  Inside(net::EventLoop& on, RespSettings settings, World& world, Administration& administration)
+  Impl(net::EventLoop& on, RespSettings settings, World& world, Administration& administration)
       : loop{on},
         service{std::move(settings), world, administration},
         at_turn_end{on, [this] { settle_touched(); }},
@@ -578,17 +578,17 @@ struct RespServer::Inside {
 
 RespServer::RespServer(net::EventLoop& loop, RespSettings settings, World& world,
                        Administration& administration)
-    : inside_{std::make_unique<Inside>(loop, std::move(settings), world, administration)} {
-  inside_->service.on_reply = [inside = inside_.get()](node::ClientId id, std::uint64_t ticket,
-                                                       node::LocalReply answer) {
-    auto* const client = inside->find(id.value);
-    if (client == nullptr) return inside->at_turn_end.request();  // Its call may have published.
+    : impl_{std::make_unique<Impl>(loop, std::move(settings), world, administration)} {
+  impl_->service.on_reply = [impl = impl_.get()](node::ClientId id, std::uint64_t ticket,
+                                                 node::LocalReply answer) {
+    auto* const client = impl->find(id.value);
+    if (client == nullptr) return impl->at_turn_end.request();  // Its call may have published.
     client->connection.on_reply(ticket, std::move(answer));
-    inside->touch(*client);
+    impl->touch(*client);
   };
-  inside_->service.clients.rejected["pops"] = 0;  // An alert must see the first one as an increase.
-  inside_->service.has_left = [inside = inside_.get()](node::ClientId id) {
-    const auto* const client = inside->find(id.value);
+  impl_->service.clients.rejected["pops"] = 0;  // An alert must see the first one as an increase.
+  impl_->service.has_left = [impl = impl_.get()](node::ClientId id) {
+    const auto* const client = impl->find(id.value);
     return client == nullptr || client->stream->stream().has_peer_closed();
   };
 }
@@ -597,87 +597,86 @@ RespServer::~RespServer() = default;
 
 core::Result<void> RespServer::listen_on(const net::SocketAddress& address,
                                          std::optional<Encryption> encryption) {
-  auto listener = net::Listener::on_tcp(inside_->loop, address, stream_limits,
-                                        inside_->acceptor(Via::tcp, {}, encryption));
+  auto listener = net::Listener::on_tcp(impl_->loop, address, stream_limits,
+                                        impl_->acceptor(Via::tcp, {}, encryption));
   if (!listener) return std::unexpected(listener.error());
-  auto& tcp_port = inside_->service.settings.tcp_port;
+  auto& tcp_port = impl_->service.settings.tcp_port;
   if (tcp_port == 0) tcp_port = (*listener)->address().port();
-  inside_->listeners.push_back(std::move(*listener));
+  impl_->listeners.push_back(std::move(*listener));
   return {};
 }
 
 core::Result<void> RespServer::listen_on(const net::UnixSocket& socket) {
-  auto listener =
-      net::Listener::on_unix(inside_->loop, socket, stream_limits,
-                             inside_->acceptor(Via::unix_socket, socket.path + ":0", {}));
+  auto listener = net::Listener::on_unix(impl_->loop, socket, stream_limits,
+                                         impl_->acceptor(Via::unix_socket, socket.path + ":0", {}));
   if (!listener) return std::unexpected(listener.error());
-  inside_->listeners.push_back(std::move(*listener));
+  impl_->listeners.push_back(std::move(*listener));
   return {};
 }
 
-std::uint16_t RespServer::tcp_port() const { return inside_->service.settings.tcp_port; }
+std::uint16_t RespServer::tcp_port() const { return impl_->service.settings.tcp_port; }
 
 void RespServer::reload(const RespSettings& settings) {
-  auto& present = inside_->service.settings;
+  auto& present = impl_->service.settings;
   present.value_bytes_max = settings.value_bytes_max;
   present.clients_max = settings.clients_max;
   present.users = settings.users;
-  for (auto& [id, client] : inside_->clients) {
-    if (!client->connection.renew_user()) inside_->revoked.push_back(id);
+  for (auto& [id, client] : impl_->clients) {
+    if (!client->connection.renew_user()) impl_->revoked.push_back(id);
   }
-  inside_->at_turn_end.request();
+  impl_->at_turn_end.request();
   present.allow_flush = settings.allow_flush;
   if (std::exchange(present.pops, settings.pops) != settings.pops) {
-    inside_->service.waiters.wake_all();
-    inside_->at_turn_end.request();
+    impl_->service.waiters.wake_all();
+    impl_->at_turn_end.request();
   }
 }
 
 node::PartBody RespServer::body_of_parts(core::BytesView description) {
-  return resp::body_of_parts(inside_->service, description);
+  return resp::body_of_parts(impl_->service, description);
 }
 
 void RespServer::on_due(const node::AnswersDue& due) {
-  auto& service = inside_->service;
+  auto& service = impl_->service;
   auto& reached = service.due(due.ack);
   if (due.turn <= reached) return;
   reached = due.turn;
   if (due.is_unconfirmed) {
-    for (auto& [id, client] : inside_->clients) client->connection.on_unconfirmed(due);
+    for (auto& [id, client] : impl_->clients) client->connection.on_unconfirmed(due);
   }
-  for (const auto id : std::exchange(inside_->awaiting, {})) {
-    auto* const client = inside_->find(id);
+  for (const auto id : std::exchange(impl_->awaiting, {})) {
+    auto* const client = impl_->find(id);
     if (client == nullptr) continue;
     client->is_awaiting = false;
-    inside_->touch(*client);
+    impl_->touch(*client);
   }
 }
 
 void RespServer::on_published(const node::Published& message) {
   using Kind = Subscriptions::Kind;
-  auto& service = inside_->service;
+  auto& service = impl_->service;
   const auto kind = message.is_sharded ? Kind::shard_channel : Kind::channel;
   if (service.subscriptions.is_full() ||
       !service.subscriptions.publish(kind, message.channel, message.text)) {
     ++service.clients.rejected["messages_of_members"];
   }
-  inside_->at_turn_end.request();
+  impl_->at_turn_end.request();
 }
 
 void RespServer::on_keys_changed(const node::KeysChanged& changed) {
-  inside_->service.key_events.on_changed(changed);
-  inside_->service.waiters.on_changed(changed);
-  inside_->service.tracking.on_changed(
-      changed, [this](auto id, auto... key) { return inside_->may_read(id, key...); });
-  inside_->at_turn_end.request();
+  impl_->service.key_events.on_changed(changed);
+  impl_->service.waiters.on_changed(changed);
+  impl_->service.tracking.on_changed(
+      changed, [this](auto id, auto... key) { return impl_->may_read(id, key...); });
+  impl_->at_turn_end.request();
 }
 
 void RespServer::drain() {
-  inside_->listeners.clear();
-  inside_->tls_gate.drop_older(core::Instant::max());
-  for (auto& [id, client] : inside_->clients) {
+  impl_->listeners.clear();
+  impl_->tls_gate.drop_older(core::Instant::max());
+  for (auto& [id, client] : impl_->clients) {
     client->connection.finish();
-    inside_->touch(*client);
+    impl_->touch(*client);
   }
 }
 
@@ -686,12 +685,12 @@ bool RespServer::is_drained() const {
     const auto& client = *entry.second;
     return client.is_finishing && client.queued_bytes() == 0;
   };
-  return inside_->listeners.empty() && std::ranges::all_of(inside_->clients, has_all_replies);
+  return impl_->listeners.empty() && std::ranges::all_of(impl_->clients, has_all_replies);
 }
 
-const ClientStatistics& RespServer::statistics() const { return inside_->service.clients; }
-bool RespServer::has_caching_clients() const { return inside_->service.tracking.clients() > 0; }
-std::size_t RespServer::clients() const { return inside_->clients.size(); }
-std::size_t RespServer::buffered_bytes() const { return inside_->service.buffered_bytes; }
+const ClientStatistics& RespServer::statistics() const { return impl_->service.clients; }
+bool RespServer::has_caching_clients() const { return impl_->service.tracking.clients() > 0; }
+std::size_t RespServer::clients() const { return impl_->clients.size(); }
+std::size_t RespServer::buffered_bytes() const { return impl_->service.buffered_bytes; }
 
 }

@@ -66,8 +66,8 @@ class RespServer {
   std::size_t buffered_bytes() const;
 
  private:
-  struct Inside;
-  std::unique_ptr<Inside> inside_;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 }

@@ -61,7 +61,7 @@ core::Result<void> discard_part(ports::Store& store, core::Range& rest, core::Hl
   // The store no longer holds the writes that these records had replaced, nor their successors.
   batch.meta.emplace_back(ports::Meta::heard, core::Bytes{});
   drop_history(batch);
-  return store.write_patiently(batch);
+  return store.write_blocking(batch);
 }
 
 core::Range derived_entries(core::BytesView prefix) {

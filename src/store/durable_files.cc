@@ -16,9 +16,9 @@ core::Result<void> make_durable(const std::filesystem::path& path) {
   };
   const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (descriptor < 0) return failure(errno);
-  const int trouble = ::fsync(descriptor) == 0 ? 0 : errno;
+  const int error_number = ::fsync(descriptor) == 0 ? 0 : errno;
   ::close(descriptor);
-  if (trouble != 0) return failure(trouble);
+  if (error_number != 0) return failure(error_number);
   return {};
 }
 

@@ -61,7 +61,7 @@ bool replaces_unreadable(const ports::Batch& batch) {
 
 // Records whether a write failed because the disk is full. Turns off RocksDB's own recovery, which
 // would interfere with await_room.
-class WantOfRoom final : public rocksdb::EventListener {
+class NoSpaceListener final : public rocksdb::EventListener {
  public:
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* status) override {
     note(*status);
@@ -93,13 +93,13 @@ class ModestCompactions final : public rocksdb::EventListener {
 
 }
 
-struct RocksStore::Inside {
+struct RocksStore::Impl {
   std::string path;
   rocksdb::Env* env;
   Ballast ballast{path};
   Memory memory;
   // Shared with RocksDB, which keeps its listeners.
-  std::shared_ptr<WantOfRoom> want = std::make_shared<WantOfRoom>();
+  std::shared_ptr<NoSpaceListener> want = std::make_shared<NoSpaceListener>();
   std::mutex room_mutex;  // For threads that wait for space; one of them checks for it.
   std::condition_variable room_changed;
   std::atomic<bool> is_ending = false;
@@ -108,7 +108,7 @@ struct RocksStore::Inside {
   // What was deleted or replaced since free_space() last gave it back.
   std::atomic<std::uint64_t> stale_values = 0;  // Those that lie apart.
   std::atomic<std::uint64_t> stale_records = 0;
-  bool is_short = false;         // RocksDB does not compact by itself: see mind_room.
+  bool is_short = false;         // RocksDB does not compact by itself: see update_compaction_mode.
   std::uint64_t file_bytes = 0;  // See file_bytes_on().
   const core::Duration resume_timeout;
   const std::uint64_t history_bytes;
@@ -127,14 +127,14 @@ struct RocksStore::Inside {
   std::optional<RocksReader> reader;                   // Set while the database is open.
   std::optional<RocksHistory> history;                 // Likewise.
 
-  explicit Inside(const RocksOptions& options)
+  explicit Impl(const RocksOptions& options)
       : path{options.path},
         env{options.env != nullptr ? options.env : rocksdb::Env::Default()},
         memory{divide(options.memory_bytes, ballast.measure().total_bytes)},
         resume_timeout{options.resume_timeout},
         history_bytes{options.history_bytes},
         free_bytes_min{options.free_bytes_min} {}
-  ~Inside() {
+  ~Impl() {
     for (auto* family : families) db->DestroyColumnFamilyHandle(family);
     if (db) db->Close();
   }
@@ -159,7 +159,7 @@ struct RocksStore::Inside {
   bool is_stuck(const DiskUse& use) const;
   std::uint64_t needed_bytes() const;
   bool is_much_stale() const;
-  void mind_room(const DiskUse& use);
+  void update_compaction_mode(const DiskUse& use);
   core::Result<void> flush_all();
   core::Result<void> await_room();
   core::Result<void> end_log();
@@ -171,24 +171,24 @@ struct RocksStore::Inside {
 
 namespace {
 
-using Inside = RocksStore::Inside;
+using Impl = RocksStore::Impl;
 
 // Accepts a database without any write: a first start was interrupted before it wrote the format.
-core::Result<void> check_never_written(const Inside& inside) {
-  if (inside.db->GetLatestSequenceNumber() == 0) return {};
+core::Result<void> check_never_written(const Impl& impl) {
+  if (impl.db->GetLatestSequenceNumber() == 0) return {};
   return core::fail(
       core::Errc::format_unknown,
-      "the directory " + inside.path +
+      "the directory " + impl.path +
           " holds a RocksDB database that Starling did not create; choose an empty directory");
 }
 
 // Opens read-only, because opening for writing replays the WAL into new files.
 core::Result<void> check_format(const RocksOptions& options) {
-  Inside inside{options};
-  const auto& path = inside.path;
-  if (inside.env->FileExists(path + "/CURRENT").IsNotFound()) return {};
+  Impl impl{options};
+  const auto& path = impl.path;
+  if (impl.env->FileExists(path + "/CURRENT").IsNotFound()) return {};
   rocksdb::DBOptions as_it_is;
-  as_it_is.env = inside.env_of_db.get();
+  as_it_is.env = impl.env_of_db.get();
   std::vector<std::string> names;
   auto status = rocksdb::DB::ListColumnFamilies(as_it_is, path, &names);
   if (!status.ok()) return failure(status, path);
@@ -196,13 +196,13 @@ core::Result<void> check_format(const RocksOptions& options) {
   if (std::ranges::contains(names, family_names[meta])) wanted.push_back({family_names[meta], {}});
 
   rocksdb::DB* db = nullptr;
-  status = rocksdb::DB::OpenForReadOnly(as_it_is, path, wanted, &inside.families, &db);
+  status = rocksdb::DB::OpenForReadOnly(as_it_is, path, wanted, &impl.families, &db);
   if (!status.ok()) return failure(status, path);
-  inside.db.reset(db);
-  if (wanted.size() == 1) return check_never_written(inside);
+  impl.db.reset(db);
+  if (wanted.size() == 1) return check_never_written(impl);
   std::string found;
-  status = db->Get({}, inside.families.back(), slice(format_key), &found);
-  if (status.IsNotFound()) return check_never_written(inside);
+  status = db->Get({}, impl.families.back(), slice(format_key), &found);
+  if (status.IsNotFound()) return check_never_written(impl);
   if (!status.ok()) return failure(status, path);
   return check_format_version(path, found);
 }
@@ -236,16 +236,15 @@ core::Result<void> check_alone(const RocksOptions& options) {
 ports::ReadResult RocksStore::read(core::BytesView key, ports::Want want) const {
   rocksdb::ReadOptions options;
   options.read_tier = rocksdb::kBlockCacheTier;
-  auto found = inside_->reader->look(key, want, options);
-  if (found && found->presence == ports::Presence::not_in_memory &&
-      inside_->cached_reads_left > 0) {
-    const OnlyCachedReads reads{inside_->cached_reads_left};
-    found = inside_->reader->look(key, want, {});
+  auto found = impl_->reader->look(key, want, options);
+  if (found && found->presence == ports::Presence::not_in_memory && impl_->cached_reads_left > 0) {
+    const OnlyCachedReads reads{impl_->cached_reads_left};
+    found = impl_->reader->look(key, want, {});
     // RocksDB may have done without a filter. Then a worker must load it for the next reads.
     if (reads.has_refused()) return {ports::Presence::not_in_memory, {}};
     // A small block may be a large value, compressed. The callers of fetch() account for those.
     if (found && found->value_bytes() > limits::cached_read_bytes_max) {
-      inside_->cached_reads_left = 0;
+      impl_->cached_reads_left = 0;
       return {ports::Presence::not_in_memory, {}};
     }
   }
@@ -255,41 +254,39 @@ ports::ReadResult RocksStore::read(core::BytesView key, ports::Want want) const 
 }
 
 void RocksStore::allow_cached_reads(std::size_t blocks) {
-  if (inside_->env_of_reads) inside_->cached_reads_left = blocks;
+  if (impl_->env_of_reads) impl_->cached_reads_left = blocks;
 }
 
 std::optional<ports::Listing> RocksStore::list_in_memory(const core::Range& range,
                                                          ports::ListOptions options) const {
-  return inside_->reader->list_in_memory(range, options);
+  return impl_->reader->list_in_memory(range, options);
 }
 
 core::Result<ports::ReadResult> RocksStore::fetch(core::BytesView key, ports::Want want) const {
-  return inside_->reader->look(key, want, {});
+  return impl_->reader->look(key, want, {});
 }
 
-std::unique_ptr<ports::Snapshot> RocksStore::snapshot() const {
-  return inside_->reader->snapshot();
-}
+std::unique_ptr<ports::Snapshot> RocksStore::snapshot() const { return impl_->reader->snapshot(); }
 
 core::Result<std::optional<core::Bytes>> RocksStore::read_meta(ports::Meta key) const {
   core::Bytes value;
-  const auto status = inside_->db->Get({}, inside_->families[meta], slice(name_of(key)), &value);
+  const auto status = impl_->db->Get({}, impl_->families[meta], slice(name_of(key)), &value);
   if (status.IsNotFound()) return std::nullopt;
-  if (!status.ok()) return failure(status, inside_->path);
+  if (!status.ok()) return failure(status, impl_->path);
   return value;
 }
 
 core::Result<ports::RescueCount> RocksStore::count_rescued() const {
   ports::RescueCount count;
   const auto walked =
-      inside_->reader->walk(rescue, core::all_keys(), [&](auto place, auto) { count.add(place); });
+      impl_->reader->walk(rescue, core::all_keys(), [&](auto place, auto) { count.add(place); });
   if (!walked) return std::unexpected(walked.error());
   return count;
 }
 
 core::Result<std::vector<ports::SavedLeaf>> RocksStore::read_leaves() const {
   std::vector<ports::SavedLeaf> found;
-  const auto walked = inside_->reader->walk(leaves, core::all_keys(), [&](auto key, auto value) {
+  const auto walked = impl_->reader->walk(leaves, core::all_keys(), [&](auto key, auto value) {
     found.push_back({core::Bytes{key}, core::Bytes{value}});
   });
   if (!walked) return std::unexpected(walked.error());
@@ -300,7 +297,7 @@ core::Result<ports::PurgeCount> RocksStore::count_purgeable(core::Hlc horizon,
                                                             std::size_t keys_max) const {
   PurgeCounter counter{horizon, keys_max};
   const core::Range all{purge_keys_after({}), end_of_purge_keys()};
-  const auto walked = inside_->reader->walk(records, all, [&](auto key, auto value) {
+  const auto walked = impl_->reader->walk(records, all, [&](auto key, auto value) {
     if (auto entry = decode_purge_key(key)) {
       counter.add(*std::move(entry), decode_purge_value(value));
     }
@@ -313,7 +310,7 @@ core::Result<ports::PurgeCount> RocksStore::count_purgeable(core::Hlc horizon,
 
 // Blocks. The purge entries of the unreadable records that the batch replaces. A purge would take
 // such an entry for the new record and remove that.
-core::Result<std::vector<core::Bytes>> Inside::find_outdated(const ports::Batch& batch) const {
+core::Result<std::vector<core::Bytes>> Impl::find_outdated(const ports::Batch& batch) const {
   std::vector<core::Bytes> outdated;
   if (!replaces_unreadable(batch)) return outdated;
   std::set<core::BytesView> keys;
@@ -330,8 +327,8 @@ core::Result<std::vector<core::Bytes>> Inside::find_outdated(const ports::Batch&
 }
 
 // `outdated`: from find_outdated().
-rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
-                                    const std::vector<core::Bytes>& outdated) {
+rocksdb::WriteBatch Impl::compose(const ports::Batch& batch,
+                                  const std::vector<core::Bytes>& outdated) {
   stale_records += batch.removals.size();
   // A WriteBatch without size limit and protection bytes cannot fail here.
   rocksdb::WriteBatch out{batch.bytes};
@@ -377,7 +374,7 @@ rocksdb::WriteBatch Inside::compose(const ports::Batch& batch,
   return out;
 }
 
-void Inside::compose_write(rocksdb::WriteBatch& out, const ports::Change& change) {
+void Impl::compose_write(rocksdb::WriteBatch& out, const ports::Change& change) {
   const auto key = change.key;
   STARLING_ASSERT(core::is_in_a_space(key));
   if (change.before) ++stale_records;
@@ -397,7 +394,7 @@ void Inside::compose_write(rocksdb::WriteBatch& out, const ports::Change& change
 }
 
 // Retires the large value that the change replaces, and stores its own one.
-void Inside::compose_value(rocksdb::WriteBatch& out, const ports::Change& change) {
+void Impl::compose_value(rocksdb::WriteBatch& out, const ports::Change& change) {
   const auto key = change.key;
   const auto& before = change.before;
   const auto before_bytes = change.before_bytes;
@@ -419,7 +416,7 @@ void Inside::compose_value(rocksdb::WriteBatch& out, const ports::Change& change
   }
 }
 
-void Inside::compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batch) {
+void Impl::compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batch) {
   const auto& purged = batch.purged;
   if (purged) {
     out.DeleteRange(families[records], purge_keys_after(purged->after),
@@ -439,7 +436,7 @@ void Inside::compose_removals(rocksdb::WriteBatch& out, const ports::Batch& batc
 
 // Uses only memory and filters. Also true if only the disk could tell: an unnecessary delete
 // costs a few bytes, but a forgotten value would stay forever.
-bool Inside::may_be_stored(core::BytesView place) const {
+bool Impl::may_be_stored(core::BytesView place) const {
   rocksdb::ReadOptions options;
   options.read_tier = rocksdb::kBlockCacheTier;
   rocksdb::PinnableSlice value;
@@ -447,11 +444,11 @@ bool Inside::may_be_stored(core::BytesView place) const {
 }
 
 // Deletes a large value, unless the history needs it.
-void Inside::retire_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp) {
+void Impl::retire_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp) {
   if (!history->kept_values().keep(out, value_key(key, stamp))) delete_value(out, key, stamp);
 }
 
-void Inside::delete_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp) {
+void Impl::delete_value(rocksdb::WriteBatch& out, core::BytesView key, const core::Stamp& stamp) {
   out.Delete(families[values], value_key(key, stamp));
   ++stale_values;
 }
@@ -459,7 +456,7 @@ void Inside::delete_value(rocksdb::WriteBatch& out, core::BytesView key, const c
 // RocksDB 9.10 may forget a flush that it has scheduled when a write, a flush or a compaction
 // fails. Then Resume() waits for it for ever. That is rarer if no job is running, and if there is
 // some room.
-bool Inside::may_resume() const {
+bool Impl::may_resume() const {
   using Properties = rocksdb::DB::Properties;
   for (const auto& running : {Properties::kNumRunningFlushes, Properties::kNumRunningCompactions}) {
     std::uint64_t jobs = 0;
@@ -469,18 +466,18 @@ bool Inside::may_resume() const {
 }
 
 // With the ballast. More than enough if the file system does not tell.
-std::uint64_t Inside::free_bytes() const {
+std::uint64_t Impl::free_bytes() const {
   std::uint64_t bytes = 0;
   return env->GetFreeSpace(path, &bytes).ok() ? bytes + ballast.bytes()
                                               : std::numeric_limits<std::uint64_t>::max();
 }
 
-std::uint64_t Inside::log_bytes() const {
+std::uint64_t Impl::log_bytes() const {
   std::unique_ptr<rocksdb::WalFile> log;
   return db->GetCurrentWalFile(&log).ok() ? log->SizeFileBytes() : 0;
 }
 
-rocksdb::Status Inside::resume() {
+rocksdb::Status Impl::resume() {
   resumes_since = std::chrono::steady_clock::now();
   auto status = db->Resume();
   resumes_since = std::chrono::steady_clock::time_point{};
@@ -488,7 +485,7 @@ rocksdb::Status Inside::resume() {
 }
 
 // A start replays the log into memtables and writes these to the disk, so it needs room for them.
-bool Inside::is_stuck(const DiskUse& use) const {
+bool Impl::is_stuck(const DiskUse& use) const {
   const auto needed = memory.memtables->memory_usage() + room_to_resume;
   const bool has_room = use.total_bytes == 0 || use.free_bytes >= needed;
   const auto since = resumes_since.load();
@@ -498,7 +495,7 @@ bool Inside::is_stuck(const DiskUse& use) const {
 
 // Flushes write as much as the memtables hold, and the log takes as much again until then. No
 // compaction writes more than the store has.
-std::uint64_t Inside::needed_bytes() const {
+std::uint64_t Impl::needed_bytes() const {
   const auto size_of = [this](const std::string& property) {
     std::uint64_t bytes = 0;
     db->GetAggregatedIntProperty(property, &bytes);
@@ -514,7 +511,7 @@ std::uint64_t Inside::needed_bytes() const {
 
 // Blocks while the disk is full. After a failed append the log is unusable, so all memtables are
 // flushed before the next write; that also makes them durable.
-core::Result<void> Inside::await_room() {
+core::Result<void> Impl::await_room() {
   std::unique_lock lock{room_mutex};
   while (want->is_there) {
     if (is_ending) return core::fail(core::Errc::unavailable, "the disk is full: " + path);
@@ -532,7 +529,7 @@ core::Result<void> Inside::await_room() {
 }
 
 // Blocks. No other thread may write meanwhile.
-core::Result<void> Inside::end_log() {
+core::Result<void> Impl::end_log() {
   if (!is_log_full()) return {};
   auto status = db->SyncWAL();
   if (!status.ok()) return failure(status, path);
@@ -547,7 +544,7 @@ core::Result<void> Inside::end_log() {
   return {};
 }
 
-bool Inside::is_much_stale() const {
+bool Impl::is_much_stale() const {
   std::uint64_t entries = 0;
   db->GetIntProperty(families[records], rocksdb::DB::Properties::kEstimateNumKeys, &entries);
   return stale_records > entries / stale_share;
@@ -556,7 +553,7 @@ bool Inside::is_much_stale() const {
 // A compaction of RocksDB may need more room than there is. It would use up the disk, fail, and
 // begin again. So free_space() does all of them while space is short, and then first ends its work:
 // RocksDB would begin with the same files, and take much room for them.
-void Inside::mind_room(const DiskUse& use) {
+void Impl::update_compaction_mode(const DiskUse& use) {
   if (use.total_bytes == 0) return;
   const auto bound = short_below(use.needed_bytes, use.total_bytes);
   const auto enough = is_much_stale() ? 2 * bound : bound / 4 * 5;
@@ -574,7 +571,7 @@ void Inside::mind_room(const DiskUse& use) {
 }
 
 // Blocks. The log ends with this, so it must be durable: see is_log_full.
-core::Result<void> Inside::flush_all() {
+core::Result<void> Impl::flush_all() {
   const std::scoped_lock lock{writing};
   auto status = db->SyncWAL();
   if (!status.ok()) return failure(status, path);
@@ -585,85 +582,84 @@ core::Result<void> Inside::flush_all() {
 
 core::Result<void> RocksStore::free_space(bool is_urgent) {
   // If a flush or a compaction has found the disk full, no writer may be waiting.
-  if (auto room = inside_->await_room(); !room) {
-    return inside_->is_ending ? core::Result<void>{} : room;
+  if (auto room = impl_->await_room(); !room) {
+    return impl_->is_ending ? core::Result<void>{} : room;
   }
   // Values are large, and merging their entries costs little.
-  const bool has_values = inside_->stale_values > 0;
-  std::uint64_t unmerged = 0;  // Files that only a merge can put in order: see mind_room.
-  inside_->db->GetIntProperty(inside_->families[records],
-                              rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &unmerged);
-  const bool has_records = (is_urgent ? inside_->stale_records > 0 : inside_->is_much_stale()) ||
+  const bool has_values = impl_->stale_values > 0;
+  std::uint64_t unmerged =
+      0;  // Files that only a merge can put in order: see update_compaction_mode.
+  impl_->db->GetIntProperty(impl_->families[records],
+                            rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &unmerged);
+  const bool has_records = (is_urgent ? impl_->stale_records > 0 : impl_->is_much_stale()) ||
                            unmerged >= unmerged_files_max;
   // Even the log of an idle node grows, and only a flush gives its space back to the ballast.
-  const bool has_long_log =
-      inside_->ballast.lent_bytes() > 0 && inside_->log_bytes() >= room_to_resume;
+  const bool has_long_log = impl_->ballast.lent_bytes() > 0 && impl_->log_bytes() >= room_to_resume;
   if (!has_values && !has_records && !has_long_log) return {};
-  const auto stale_values = inside_->stale_values.exchange(0);
-  const auto stale_records = has_records ? inside_->stale_records.exchange(0) : 0;
-  if (auto flushed = inside_->flush_all(); !flushed) return flushed;
+  const auto stale_values = impl_->stale_values.exchange(0);
+  const auto stale_records = has_records ? impl_->stale_records.exchange(0) : 0;
+  if (auto flushed = impl_->flush_all(); !flushed) return flushed;
   Reclaimer reclaimer{
-      *inside_->db,
-      {inside_->file_bytes, [this] { return inside_->free_bytes(); }, inside_->is_ending}};
+      *impl_->db, {impl_->file_bytes, [this] { return impl_->free_bytes(); }, impl_->is_ending}};
   rocksdb::Status status;
-  if (has_values) status = reclaimer.merge(inside_->families[values]);
-  if (has_values && status.ok()) status = reclaimer.rewrite(inside_->families[values]);
-  if (has_records && status.ok()) status = reclaimer.merge(inside_->families[records]);
-  if (!status.ok() && !inside_->is_ending && !inside_->want->note(status)) {
-    return failure(status, inside_->path);
+  if (has_values) status = reclaimer.merge(impl_->families[values]);
+  if (has_values && status.ok()) status = reclaimer.rewrite(impl_->families[values]);
+  if (has_records && status.ok()) status = reclaimer.merge(impl_->families[records]);
+  if (!status.ok() && !impl_->is_ending && !impl_->want->note(status)) {
+    return failure(status, impl_->path);
   }
   if (!status.ok() || reclaimer.has_left_some()) {
-    inside_->stale_values += stale_values;
-    inside_->stale_records += stale_records;
+    impl_->stale_values += stale_values;
+    impl_->stale_records += stale_records;
   }
   return {};
 }
 
 core::Result<ports::WriteOutcome> RocksStore::write(const ports::Batch& batch) {
-  const std::unique_lock lock{inside_->writing, std::try_to_lock};
-  const bool must_wait = !lock || inside_->want->is_there || inside_->is_log_full();
+  const std::unique_lock lock{impl_->writing, std::try_to_lock};
+  const bool must_wait = !lock || impl_->want->is_there || impl_->is_log_full();
   if (must_wait || replaces_unreadable(batch) || drops_history(batch))
     return ports::WriteOutcome::refused;
-  auto composed = inside_->compose(batch, {});
+  auto composed = impl_->compose(batch, {});
   rocksdb::WriteOptions options;
   options.no_slowdown = true;
-  const auto status = inside_->db->Write(options, &composed);
-  if (status.IsIncomplete() || inside_->want->note(status)) return ports::WriteOutcome::refused;
-  if (!status.ok()) return failure(status, inside_->path);
-  inside_->history->kept_values().on_written();
+  const auto status = impl_->db->Write(options, &composed);
+  if (status.IsIncomplete() || impl_->want->note(status)) return ports::WriteOutcome::refused;
+  if (!status.ok()) return failure(status, impl_->path);
+  impl_->history->kept_values().on_written();
   return ports::WriteOutcome::written;
 }
 
-core::Result<void> RocksStore::write_patiently(const ports::Batch& batch) {
-  const auto outdated = inside_->find_outdated(batch);
+core::Result<void> RocksStore::write_blocking(const ports::Batch& batch) {
+  const auto outdated = impl_->find_outdated(batch);
   if (!outdated) return std::unexpected(outdated.error());
   for (;;) {
-    if (auto room = inside_->await_room(); !room) return room;
-    const std::scoped_lock lock{inside_->writing};
-    if (auto ended = inside_->end_log(); !ended) return ended;
-    if (inside_->want->is_there) continue;
-    auto composed = inside_->compose(batch, *outdated);
-    const auto status = inside_->db->Write({}, &composed);
-    if (inside_->want->note(status)) continue;
-    if (!status.ok()) return failure(status, inside_->path);
-    inside_->history->kept_values().on_written();
+    if (auto room = impl_->await_room(); !room) return room;
+    const std::scoped_lock lock{impl_->writing};
+    if (auto ended = impl_->end_log(); !ended) return ended;
+    if (impl_->want->is_there) continue;
+    auto composed = impl_->compose(batch, *outdated);
+    const auto status = impl_->db->Write({}, &composed);
+    if (impl_->want->note(status)) continue;
+    if (!status.ok()) return failure(status, impl_->path);
+    impl_->history->kept_values().on_written();
     break;
   }
-  return drops_history(batch) ? inside_->clear_history() : core::Result<void>{};
+  return drops_history(batch) ? impl_->clear_history() : core::Result<void>{};
 }
 
 core::Result<void> RocksStore::sync() {
-  if (auto room = inside_->await_room(); !room) return room;
+  if (auto room = impl_->await_room(); !room) return room;
   // A failed sync is final, whatever the reason: the kernel may have marked the lost pages clean,
   // and a second call would falsely succeed.
-  const auto status = inside_->db->SyncWAL();
-  if (!status.ok()) return failure(status, inside_->path);
+  const auto status = impl_->db->SyncWAL();
+  if (!status.ok()) return failure(status, impl_->path);
   return {};
 }
 
 core::Result<void> RocksStore::checkpoint(const std::string& folder) const {
   rocksdb::Checkpoint* made = nullptr;
-  auto status = rocksdb::Checkpoint::Create(inside_->db.get(), &made);
+  auto status = rocksdb::Checkpoint::Create(impl_->db.get(), &made);
   const std::unique_ptr<rocksdb::Checkpoint> checkpoint{made};
   // Copies the log as it is. A flush would end it before it is synced.
   constexpr auto never_flushed = std::numeric_limits<std::uint64_t>::max();
@@ -673,20 +669,20 @@ core::Result<void> RocksStore::checkpoint(const std::string& folder) const {
 }
 
 DiskUse RocksStore::measure_disk() {
-  auto use = inside_->ballast.measure();
-  use.is_out_of_room = inside_->want->is_there;
-  use.is_stuck = inside_->is_stuck(use);
-  use.needed_bytes = inside_->needed_bytes();
-  inside_->mind_room(use);
-  use.is_short = inside_->is_short;
-  use.history = inside_->history->usage();
-  use.stale = inside_->stale_values + inside_->stale_records;
-  if (!use.is_out_of_room) inside_->ballast.take();
+  auto use = impl_->ballast.measure();
+  use.is_out_of_room = impl_->want->is_there;
+  use.is_stuck = impl_->is_stuck(use);
+  use.needed_bytes = impl_->needed_bytes();
+  impl_->update_compaction_mode(use);
+  use.is_short = impl_->is_short;
+  use.history = impl_->history->usage();
+  use.stale = impl_->stale_values + impl_->stale_records;
+  if (!use.is_out_of_room) impl_->ballast.take();
   return use;
 }
 
 MemoryUse RocksStore::memory_use() const {
-  const auto& [cache, memtables, memtable_bytes_max] = inside_->memory;
+  const auto& [cache, memtables, memtable_bytes_max] = impl_->memory;
   return {.cache_bytes = cache->GetUsage(),
           .cache_bytes_max = cache->GetCapacity(),
           .memtable_bytes = memtables->memory_usage(),
@@ -695,16 +691,16 @@ MemoryUse RocksStore::memory_use() const {
 
 void RocksStore::stop_waiting() {
   {
-    const std::scoped_lock lock{inside_->room_mutex};
-    inside_->is_ending = true;
+    const std::scoped_lock lock{impl_->room_mutex};
+    impl_->is_ending = true;
   }
-  inside_->room_changed.notify_all();
+  impl_->room_changed.notify_all();
 }
 
 // ---- the history --------------------------------------------------------------------------------
 
 // See Database::write. Unlike a batch of the node, this write does not wait for space.
-core::Result<void> Inside::write_for_history(const Database::Compose& fill, bool is_synced) {
+core::Result<void> Impl::write_for_history(const Database::Compose& fill, bool is_synced) {
   const std::scoped_lock lock{writing};
   const auto has_room = [this] { return !want->is_there && free_bytes() >= room_to_resume; };
   if (has_room()) {
@@ -722,7 +718,7 @@ core::Result<void> Inside::write_for_history(const Database::Compose& fill, bool
   return {};
 }
 
-RocksHistory::Bounds Inside::history_bounds() const {
+RocksHistory::Bounds Impl::history_bounds() const {
   const auto disk = ballast.measure();
   if (disk.total_bytes == 0) return {history_bytes, history_bytes, 0, history_bytes};
   const auto most = disk.total_bytes / 100 * limits::history_disk_percent;
@@ -739,10 +735,10 @@ RocksHistory::Bounds Inside::history_bounds() const {
 
 core::Result<void> RocksStore::trim_history(core::WallTime now, bool is_undoing) {
   const auto ms = static_cast<std::uint64_t>(std::max<std::int64_t>(now.ms, 0));
-  while (inside_->history_bytes > 0 && !inside_->is_ending && !inside_->want->is_there) {
-    auto bounds = inside_->history_bounds();
+  while (impl_->history_bytes > 0 && !impl_->is_ending && !impl_->want->is_there) {
+    auto bounds = impl_->history_bounds();
     bounds.is_held = is_undoing;
-    const auto has_merged = inside_->history->trim(bounds, core::Hlc::from_ms(ms));
+    const auto has_merged = impl_->history->trim(bounds, core::Hlc::from_ms(ms));
     if (!has_merged && has_merged.error().code != core::Errc::unavailable)
       return std::unexpected(has_merged.error());
     if (!has_merged.value_or(false)) break;
@@ -751,7 +747,7 @@ core::Result<void> RocksStore::trim_history(core::WallTime now, bool is_undoing)
 }
 
 // Blocks. Removes the logs, which hold the newest rows.
-core::Result<void> Inside::flush_logs() {
+core::Result<void> Impl::flush_logs() {
   if (auto flushed = flush_all(); !flushed) return flushed;
   if (want->is_there) return failure(rocksdb::Status::NoSpace(), path);
   return {};
@@ -759,24 +755,24 @@ core::Result<void> Inside::flush_logs() {
 
 core::Result<void> RocksStore::drop_history_and_journal(core::Hlc up_to) {
   for (;;) {
-    if (auto room = inside_->await_room(); !room) return room;
-    auto done = inside_->flush_logs();
-    if (done) done = inside_->history->erase(up_to);
-    if (done || done.error().code != core::Errc::unavailable || inside_->is_ending) return done;
+    if (auto room = impl_->await_room(); !room) return room;
+    auto done = impl_->flush_logs();
+    if (done) done = impl_->history->erase(up_to);
+    if (done || done.error().code != core::Errc::unavailable || impl_->is_ending) return done;
     std::this_thread::sleep_for(room_interval);
   }
 }
 
 // Blocks. Meta::history is empty until this is done, so a start repeats it after a crash.
-core::Result<void> Inside::clear_history() {
+core::Result<void> Impl::clear_history() {
   if (auto flushed = flush_logs(); !flushed) return flushed;
   if (auto dropped = history->drop_all(); !dropped) return dropped;
   return history->forget();
 }
 
-core::Result<void> Inside::open_history() {
-  history.emplace(Database{path, *db, families, std::bind_front(&Inside::write_for_history, this),
-                           std::bind_front(&Inside::delete_value, this)});
+core::Result<void> Impl::open_history() {
+  history.emplace(Database{path, *db, families, std::bind_front(&Impl::write_for_history, this),
+                           std::bind_front(&Impl::delete_value, this)});
   if (auto loaded = history->load(); !loaded) return loaded;
   const auto name = slice(name_of(ports::Meta::history));
   core::Bytes ledger;
@@ -795,42 +791,42 @@ core::Result<std::unique_ptr<RocksStore>> RocksStore::open(const RocksOptions& o
   if (const auto checked = check_alone(options); !checked) {
     return std::unexpected(checked.error());
   }
-  auto inside = std::make_unique<Inside>(options);
-  inside->file_bytes = file_bytes_on(inside->ballast.measure().total_bytes);
+  auto impl = std::make_unique<Impl>(options);
+  impl->file_bytes = file_bytes_on(impl->ballast.measure().total_bytes);
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
   for (const auto family : {records, values, meta, leaves, rescue, conflicts, history_seconds,
                             history_hours, history_days, audit, anchored, unused}) {
     wanted.emplace_back(family_names[family],
-                        family_options(family, inside->memory, inside->file_bytes));
+                        family_options(family, impl->memory, impl->file_bytes));
   }
-  auto chosen = database_options(inside->memory, inside->env_of_db.get());
+  auto chosen = database_options(impl->memory, impl->env_of_db.get());
   chosen.max_open_files = static_cast<int>(options.files_max);
-  chosen.listeners.push_back(inside->want);
+  chosen.listeners.push_back(impl->want);
   chosen.listeners.push_back(std::make_shared<ModestCompactions>());
   rocksdb::DB* db = nullptr;
-  auto status = rocksdb::DB::Open(chosen, options.path, wanted, &inside->families, &db);
+  auto status = rocksdb::DB::Open(chosen, options.path, wanted, &impl->families, &db);
   // Opening replays the log into new files, which needs space: delete the ballast and try again.
-  if (status.IsNoSpace() && inside->ballast.drop()) {
-    inside->want->is_there = false;
-    status = rocksdb::DB::Open(chosen, options.path, wanted, &inside->families, &db);
+  if (status.IsNoSpace() && impl->ballast.drop()) {
+    impl->want->is_there = false;
+    status = rocksdb::DB::Open(chosen, options.path, wanted, &impl->families, &db);
   }
   if (!status.ok()) return failure(status, options.path);
-  inside->db.reset(db);
+  impl->db.reset(db);
   std::string found;
-  status = db->Get({}, inside->families[meta], slice(format_key), &found);
+  status = db->Get({}, impl->families[meta], slice(format_key), &found);
   if (status.IsNotFound()) {
     rocksdb::WriteOptions durably;
     durably.sync = true;
-    status = db->Put(durably, inside->families[meta], slice(format_key), slice(format_version));
+    status = db->Put(durably, impl->families[meta], slice(format_key), slice(format_version));
   }
   if (!status.ok()) return failure(status, options.path);
   save_format_file(options.path);
-  if (auto opened = inside->open_history(); !opened) return std::unexpected(opened.error());
-  inside->reader.emplace(inside->path, *db, inside->families, *inside->history);
-  return std::make_unique<RocksStore>(std::move(inside));
+  if (auto opened = impl->open_history(); !opened) return std::unexpected(opened.error());
+  impl->reader.emplace(impl->path, *db, impl->families, *impl->history);
+  return std::make_unique<RocksStore>(std::move(impl));
 }
 
-RocksStore::RocksStore(std::unique_ptr<Inside> inside) : inside_{std::move(inside)} {}
+RocksStore::RocksStore(std::unique_ptr<Impl> impl) : impl_{std::move(impl)} {}
 RocksStore::~RocksStore() = default;
 
 }

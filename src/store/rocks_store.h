@@ -72,7 +72,7 @@ class RocksStore final : public ports::Store {
   std::optional<ports::Listing> list_in_memory(const core::Range& range,
                                                ports::ListOptions options) const override;
   core::Result<ports::WriteOutcome> write(const ports::Batch& batch) override;
-  core::Result<void> write_patiently(const ports::Batch& batch) override;
+  core::Result<void> write_blocking(const ports::Batch& batch) override;
   core::Result<void> sync() override;
   core::Result<ports::ReadResult> fetch(core::BytesView key, ports::Want want) const override;
   std::unique_ptr<ports::Snapshot> snapshot() const override;
@@ -112,11 +112,11 @@ class RocksStore final : public ports::Store {
   // end of the process.
   void stop_waiting();
 
-  struct Inside;
-  explicit RocksStore(std::unique_ptr<Inside> inside);
+  struct Impl;
+  explicit RocksStore(std::unique_ptr<Impl> impl);
 
  private:
-  std::unique_ptr<Inside> inside_;
+  std::unique_ptr<Impl> impl_;
 };
 
 }

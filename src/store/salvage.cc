@@ -380,7 +380,7 @@ class Copy {
   core::Result<void> flush() {
     if (batch_.is_empty()) return {};
     progress_(found_.records);
-    return to_.write_patiently(std::exchange(batch_, {}));
+    return to_.write_blocking(std::exchange(batch_, {}));
   }
 
   DamagedStore& from_;

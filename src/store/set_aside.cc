@@ -53,7 +53,7 @@ class SetAside {
         {ports::Meta::clock_lease, core::little_endian(bound_.value)},
         {ports::Meta::clock_confirmed, core::little_endian(bound_.value)},
         {ports::Meta::acknowledged, core::little_endian(std::min(acknowledged, bound_.value))}};
-    return store_.write_patiently(batch);
+    return store_.write_blocking(batch);
   }
 
   // The records leave without rows, and rows that end far ahead would never grow old.
@@ -63,7 +63,7 @@ class SetAside {
     if (!*ledger) return {};
     ports::Batch batch;
     drop_history(batch);
-    return store_.write_patiently(batch);
+    return store_.write_blocking(batch);
   }
 
   core::Result<void> move(const core::Bytes& key, const core::RecordHead& head) {
@@ -113,7 +113,7 @@ class SetAside {
     if (batch_.is_empty()) return {};
     batch_.drops_all_leaves = true;
     batch_.meta.emplace_back(ports::Meta::live_records, core::encode_by_space(live_));
-    return store_.write_patiently(std::exchange(batch_, {}));
+    return store_.write_blocking(std::exchange(batch_, {}));
   }
 
   ports::Store& store_;

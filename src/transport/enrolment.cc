@@ -197,7 +197,7 @@ Enrolment::Outcome Enrolment::judge_answer(core::BytesView payload) const {
 
 void Enrolment::on_unreachable(const std::string& why) {
   if (outcome_) return;
-  trouble_ += (trouble_.empty() ? "" : "; ") + addresses_[tried_] + ": " + why;
+  failure_ += (failure_.empty() ? "" : "; ") + addresses_[tried_] + ": " + why;
   dialler_->rest();
   if (stream_) stream_->close();
   abandon_proof();
@@ -216,10 +216,10 @@ void Enrolment::on_unreachable(const std::string& why) {
   tried_ = (tried_ + 1) % addresses_.size();
   if (tried_ != 0) return next_try_.arm(now);
   if (now < waits_until_) {
-    trouble_.clear();
+    failure_.clear();
     return next_try_.arm(now + round_pause);
   }
-  end(core::fail(core::Errc::unavailable, "the inviting member cannot be reached: " + trouble_));
+  end(core::fail(core::Errc::unavailable, "the inviting member cannot be reached: " + failure_));
 }
 
 void Enrolment::end(Outcome outcome) {

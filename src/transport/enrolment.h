@@ -97,7 +97,7 @@ class Enrolment {
   bool is_connected_ = false;
   core::Instant connected_at_{};
   std::size_t tried_ = 0;  // The index of the address being tried.
-  std::string trouble_;
+  std::string failure_;
   std::size_t drops_ = 0;  // Connections that the peer has accepted, but not answered.
   core::Bytes member_key_;
   // Shared with the worker that makes it. Replaced with each connection.

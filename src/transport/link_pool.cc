@@ -99,7 +99,7 @@ class MessageCodec {
       // An empty message has the sequence of the next one, whose list may get the same address.
       if (rumours == nullptr || rumours->records->empty()) return make(frames, version);
       ids.push_back({rumours->route, rumours->first_sequence, rumours->is_awaited,
-                     rumours->has_predecessor, rumours->thinned, rumours->records.identity()});
+                     rumours->has_predecessor, rumours->coalesced, rumours->records.identity()});
     }
     std::erase_if(recent_, [](const Recent& one) { return one.message.expired(); });
     for (auto one = recent_.begin(); one != recent_.end(); ++one) {
@@ -120,7 +120,7 @@ class MessageCodec {
     std::uint64_t first;
     bool is_awaited;
     bool has_predecessor;
-    std::optional<gossip::Thinned> thinned;
+    std::optional<gossip::Coalesced> coalesced;
     const void* records;  // Sequences are never used again, so an old address does no harm.
     bool operator==(const RumoursId&) const = default;
   };
@@ -193,7 +193,7 @@ LinkBuffer::Priority priority_of(const node::StreamBody& body, std::size_t bytes
                                                           : LinkBuffer::Priority::normal;
 }
 
-struct LinkPool::Inside final : LinkOwner {
+struct LinkPool::Impl final : LinkOwner {
   using Links = std::vector<std::unique_ptr<PeerLink>>;
 
   struct Dialled {
@@ -233,8 +233,8 @@ struct LinkPool::Inside final : LinkOwner {
   MessageCodec codec{loop, options};
   std::unique_ptr<net::Listener> listener;
 
-  Inside(net::EventLoop& on, LinkOptions chosen, const Security& security, const core::Prng& seeded,
-         std::move_only_function<void(node::Event)> told)
+  Impl(net::EventLoop& on, LinkOptions chosen, const Security& security, const core::Prng& seeded,
+       std::move_only_function<void(node::Event)> told)
       : loop{on},
         options{std::move(chosen)},
         terms{options.cluster,
@@ -246,7 +246,7 @@ struct LinkPool::Inside final : LinkOwner {
         prng{seeded.fork("dial")},
         sink{std::move(told)},
         silent{on, options.silent_connections_max, options.times.handshake_timeout,
-               std::bind_front(&Inside::on_incoming, this)},
+               std::bind_front(&Impl::on_incoming, this)},
         handshakes{on.now().instant},
         free_closed{on, [this] { closed.clear(); }},
         report_owed_soon{on, [this] { report_owed(); }},
@@ -764,38 +764,37 @@ struct LinkPool::Inside final : LinkOwner {
 
 LinkPool::LinkPool(net::EventLoop& loop, LinkOptions options, const Security& security,
                    const core::Prng& prng, std::move_only_function<void(node::Event)> sink)
-    : inside_{std::make_unique<Inside>(loop, std::move(options), security, prng, std::move(sink))} {
-}
+    : impl_{std::make_unique<Impl>(loop, std::move(options), security, prng, std::move(sink))} {}
 
 LinkPool::~LinkPool() = default;
 
 core::Result<net::SocketAddress> LinkPool::listen(const net::SocketAddress& address) {
-  auto* const inside = inside_.get();
+  auto* const impl = impl_.get();
   auto listener = net::Listener::on_tcp(
-      inside->loop, address, inside->options.dial.limits,
-      [inside](std::unique_ptr<net::ByteStream> stream) { inside->silent.add(std::move(stream)); });
+      impl->loop, address, impl->options.dial.limits,
+      [impl](std::unique_ptr<net::ByteStream> stream) { impl->silent.add(std::move(stream)); });
   if (!listener) return std::unexpected{listener.error()};
-  inside->listener = std::move(*listener);
-  const auto bound = inside->listener->address();
-  inside->options.dial.from = bound;
-  if (inside->terms.self.address.empty()) inside->terms.self.address = bound.to_text();
+  impl->listener = std::move(*listener);
+  const auto bound = impl->listener->address();
+  impl->options.dial.from = bound;
+  if (impl->terms.self.address.empty()) impl->terms.self.address = bound.to_text();
   return bound;
 }
 
 const std::map<membership::Address, ProxyFailure>& LinkPool::proxy_failures() const {
-  return inside_->proxy_failures;
+  return impl_->proxy_failures;
 }
 
-void LinkPool::stop_listening() { inside_->listener.reset(); }
+void LinkPool::stop_listening() { impl_->listener.reset(); }
 
 void LinkPool::close_connections() {
-  while (!inside_->greeting.empty()) inside_->bury(inside_->take(*inside_->greeting.front()));
-  for (auto& [peer, link] : std::exchange(inside_->up, {})) inside_->bury(std::move(link));
-  inside_->dialled.clear();
+  while (!impl_->greeting.empty()) impl_->bury(impl_->take(*impl_->greeting.front()));
+  for (auto& [peer, link] : std::exchange(impl_->up, {})) impl_->bury(std::move(link));
+  impl_->dialled.clear();
 }
 
 void LinkPool::dial(const membership::Address& address, core::NodeId peer) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   auto& entry = in.dialled[address];
   entry.wanted.insert(peer);
   if (!entry.dialler) {
@@ -805,7 +804,7 @@ void LinkPool::dial(const membership::Address& address, core::NodeId peer) {
                        in.on_connected(address, std::move(stream));
                      },
                      [&in](const std::string&) { ++in.counters.dials_failed; },
-                     std::bind_front(&Inside::on_proxy_failed, &in, address)});
+                     std::bind_front(&Impl::on_proxy_failed, &in, address)});
     for (const auto& [linked, link] : in.up) {
       if (link->peer().address != address) continue;
       entry.peer = linked;
@@ -817,13 +816,13 @@ void LinkPool::dial(const membership::Address& address, core::NodeId peer) {
 
 void LinkPool::test(const membership::Address& address) {
   dial(address);
-  auto& entry = inside_->dialled.at(address);
+  auto& entry = impl_->dialled.at(address);
   if (entry.link == nullptr) return entry.dialler->try_soon();
-  if (inside_->is_up(*entry.link)) inside_->report_soon(node::DialAnswered{address, entry.peer});
+  if (impl_->is_up(*entry.link)) impl_->report_soon(node::DialAnswered{address, entry.peer});
 }
 
 void LinkPool::undial(const membership::Address& address, core::NodeId peer) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   const auto found = in.dialled.find(address);
   if (found == in.dialled.end()) return;
   found->second.wanted.erase(peer);
@@ -837,7 +836,7 @@ void LinkPool::undial(const membership::Address& address, core::NodeId peer) {
 }
 
 bool LinkPool::send(core::NodeId peer, std::span<const node::Frame> frames) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   PeerLink* link = nullptr;
   if (const auto found = in.up.find(peer); found != in.up.end()) link = found->second.get();
   if (const auto found = in.asleep.find(peer); found != in.asleep.end()) {
@@ -867,12 +866,12 @@ bool LinkPool::send(core::NodeId peer, std::span<const node::Frame> frames) {
 }
 
 void LinkPool::set_metered(core::NodeId peer, bool is_metered) {
-  const auto found = inside_->up.find(peer);
-  if (found != inside_->up.end()) found->second->set_metered(is_metered);
+  const auto found = impl_->up.find(peer);
+  if (found != impl_->up.end()) found->second->set_metered(is_metered);
 }
 
 void LinkPool::drop(core::NodeId peer, const std::string& reason) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   if (in.up.contains(peer)) {
     in.close_up(peer);
     in.report_soon(node::LinkDown{peer, reason});
@@ -883,13 +882,13 @@ void LinkPool::drop(core::NodeId peer, const std::string& reason) {
 
 void LinkPool::renew(const std::string& reason) {
   // A handshake that has begun proves the old key, which members may refuse by now.
-  while (!inside_->greeting.empty()) inside_->bury(inside_->take(*inside_->greeting.front()));
-  while (!inside_->asleep.empty()) drop(inside_->asleep.begin()->first, reason);
-  while (!inside_->up.empty()) drop(inside_->up.begin()->first, reason);
+  while (!impl_->greeting.empty()) impl_->bury(impl_->take(*impl_->greeting.front()));
+  while (!impl_->asleep.empty()) drop(impl_->asleep.begin()->first, reason);
+  while (!impl_->up.empty()) drop(impl_->up.begin()->first, reason);
 }
 
 void LinkPool::on_datagram(core::NodeId peer) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   if (const auto found = in.up.find(peer); found != in.up.end()) {
     if (!found->second->is_stuck_on_sign()) return;
     found->second->close();
@@ -911,7 +910,7 @@ void LinkPool::on_datagram(core::NodeId peer) {
 }
 
 void LinkPool::move(const membership::Address& address) {
-  auto& in = *inside_;
+  auto& in = *impl_;
   in.terms.self.address = address;
   std::vector<core::NodeId> cut_off;
   for (const auto& [peer, link] : in.up) {
@@ -936,14 +935,14 @@ void LinkPool::move(const membership::Address& address) {
 }
 
 pacing::TrafficByPeer LinkPool::take_traffic() {
-  for (const auto& [peer, link] : inside_->up) link->report_traffic();
-  for (const auto& [peer, old] : inside_->asleep) old.link->report_traffic();
-  return std::exchange(inside_->traffic, {});
+  for (const auto& [peer, link] : impl_->up) link->report_traffic();
+  for (const auto& [peer, old] : impl_->asleep) old.link->report_traffic();
+  return std::exchange(impl_->traffic, {});
 }
 
 std::vector<LinkReport> LinkPool::links() const {
   std::vector<LinkReport> reports;
-  for (const auto& [peer, link] : inside_->up) {
+  for (const auto& [peer, link] : impl_->up) {
     reports.push_back({.peer = peer,
                        .was_dialled = link->side() == PeerLink::Side::dialled,
                        .queued_bytes = link->queued_bytes(),
@@ -954,11 +953,11 @@ std::vector<LinkReport> LinkPool::links() const {
   return reports;
 }
 
-const LinkCounters& LinkPool::counters() const { return inside_->counters; }
+const LinkCounters& LinkPool::counters() const { return impl_->counters; }
 
 std::size_t LinkPool::queued_bytes() const {
   std::size_t bytes = 0;
-  for (const auto& [peer, link] : inside_->up) bytes += link->queued_bytes();
+  for (const auto& [peer, link] : impl_->up) bytes += link->queued_bytes();
   return bytes;
 }
 

@@ -122,8 +122,8 @@ class LinkPool {
   std::size_t queued_bytes() const;
 
  private:
-  struct Inside;
-  std::unique_ptr<Inside> inside_;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 }

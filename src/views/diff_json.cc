@@ -93,7 +93,7 @@ std::string diff_page_json(const diff::Page& page, core::Hlc now) {
                {"records", page.records},
                {"questions", summary.questions},
                {"bytes", summary.bytes},
-               {"trouble", summary.trouble}});
+               {"failure", summary.failure}});
 }
 
 }

@@ -337,7 +337,7 @@ std::string conflict_summary_json(const ConflictSummary& summary) {
                    {"shown", summary.shown},
                    {"more", summary.has_more},
                    {"restored", summary.is_restored},
-                   {"trouble", summary.trouble},
+                   {"failure", summary.failure},
                    {"rules", summary.rules},
                    {"tested", summary.tested},
                    {"unknown", summary.unknown}});

@@ -52,7 +52,7 @@ struct ConflictSummary {
   std::uint64_t shown = 0;
   bool has_more = false;     // The journal has more entries.
   bool is_restored = false;  // The last loser shown was written again.
-  std::string trouble{};     // Why it was not restored; empty: no error.
+  std::string failure{};     // Why it was not restored; empty: no error.
   // Rules that would have given the same result: see verdict_on().
   std::vector<std::string> rules{};
   // For the test of a precedent: conflicts that were replayed, and those of which a value is not

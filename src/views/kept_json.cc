@@ -115,7 +115,7 @@ std::string rescue_summary_json(const RescueSummary& summary) {
             {"not_listed", summary.not_listed},
             {"left", summary.left.unsent},
             {"left_unmarked", summary.left.unmarked},
-            {"trouble", summary.trouble}};
+            {"failure", summary.failure}};
   if (!summary.next.empty()) put_bytes(json, "next", summary.next);
   return dump(json);
 }

@@ -20,7 +20,7 @@ struct RescueSummary {
   std::uint64_t not_listed = 0;  // Named keys that are not on the rescue list.
   ports::RescueCount left;       // Records that remain on the rescue list.
   core::Bytes next;              // The place at which LIST continues; empty at the end.
-  std::string trouble;           // Why the operation stopped early; empty: it completed.
+  std::string failure;           // Why the operation stopped early; empty: it completed.
 
   void count(node::RescueOutcome outcome);
 };

@@ -21,8 +21,8 @@ constexpr std::array undo_outcome_names{
     "unchanged",        "spared",      "popped",  "changed_since", "expired",
     "popped_elsewhere", "ttl_changed", "counted", "overwritten",   "recreated",
     "deleted",          "created",     "not_kept"};
-constexpr std::array obstacle_names{"bad_cursor",   "excluded", "future",
-                                    "beyond_reach", "thinned",  "gap"};
+constexpr std::array obstacle_names{"bad_cursor",   "excluded",    "future",
+                                    "beyond_reach", "downsampled", "gap"};
 constexpr std::array hindrance_names{"none", "history_off", "was_offline", "behind", "frozen"};
 static_assert(change_names.size() == std::to_underlying(history::Change::Kind::ttl_changed) + 1);
 static_assert(undo_outcome_names.size() == std::to_underlying(history::Outcome::not_kept) + 1);

@@ -140,7 +140,7 @@ void fields(auto& pass, Is<diff::Group> auto& group) {
 }
 
 void fields(auto& pass, Is<diff::Summary> auto& summary) {
-  pass(FIELD(Trouble), summary.trouble, Text{core::limits::reason_bytes_max, "trouble"});
+  pass(FIELD(Failure), summary.failure, Text{core::limits::reason_bytes_max, "failure"});
   pass(FIELD(AName), summary.a_name, node_name);
   pass(FIELD(BName), summary.b_name, node_name);
   pass(FIELD(Groups), summary.groups, AtMost{diff::limits::shown_groups + 2, "groups"});

@@ -84,14 +84,14 @@ void fields(auto& pass, Is<gossip::Rumours> auto& rumours) {
   pass(FIELD(Origin), rumours.origin, or_none);
   pass(FIELD(Follows), rumours.follows);
   pass(FIELD(Records), rumours.records, RecordList{{rumours.follows, rumours.origin}});
-  pass.optional(FIELD(Thinned), rumours.thinned);
+  pass.optional(FIELD(Coalesced), rumours.coalesced);
 }
 
-void fields(auto& pass, Is<gossip::Thinned> auto& thinned) {
-  pass(FIELD(Newest), thinned.newest);
-  pass(FIELD(Until), thinned.until);
-  pass(FIELD(Skipped), thinned.skipped);
-  pass.require(thinned.skipped < std::uint64_t{1} << 62, "too many skipped sequences");
+void fields(auto& pass, Is<gossip::Coalesced> auto& coalesced) {
+  pass(FIELD(Newest), coalesced.newest);
+  pass(FIELD(Until), coalesced.until);
+  pass(FIELD(Skipped), coalesced.skipped);
+  pass.require(coalesced.skipped < std::uint64_t{1} << 62, "too many skipped sequences");
 }
 
 void fields(auto& pass, Is<gossip::RumourEcho> auto& echo) {

@@ -86,7 +86,7 @@ def check(history):
     if not any(row["definite"] for row in report.workloads.values()):
         report.doubts.append("no write of the run is certain to have happened")
     for event in history.events:
-        if event.what == "trouble":
+        if event.what == "failure":
             report.doubts.append(f"the test program failed: {event.text}")
     if unread := [node for node in history.nodes if node not in history.finals]:
         report.doubts.append(f"the final state of {', '.join(unread)} was not read")

@@ -27,7 +27,7 @@ class Client(threading.Thread):
         self.dice = random.Random(f"{self.recorder.history.seed} {self.name}")
         self.connection, self.used_at = None, 0.0
         self.calls = 0
-        self.trouble = None  # An error of the test program, not of the node.
+        self.failure = None  # An error of the test program, not of the node.
 
     def run(self):
         try:
@@ -37,7 +37,7 @@ class Client(threading.Thread):
                 for _ in range(BURST):
                     self._act()
         except Exception as error:
-            self.trouble = error
+            self.failure = error
         finally:
             self._hang_up()
 
@@ -139,8 +139,8 @@ class Clients:
         for client in self.clients:
             client.join()
         for client in self.clients:
-            if client.trouble:
-                raise client.trouble
+            if client.failure:
+                raise client.failure
 
     def calls_to(self, node):
         return sum(client.calls for client in self.clients if client.node == node)

@@ -124,7 +124,7 @@ class Event:
     "left over"     a node keeps `text` records although no key is left
     "died"          a process ended although nobody stopped it
     "sanitizer"     the log of a node has a report of a sanitizer
-    "trouble"       the test program failed: its data so far is judged, but the run proves nothing
+    "failure"       the test program failed: its data so far is judged, but the run proves nothing
     "note"          text only
     `backlog`: the number of keys written during the fault, which must be transferred.
     """

@@ -59,7 +59,7 @@ class Run:
                 except FieldError as error:
                     if self.recorder is None:
                         raise
-                    self.recorder.event("trouble", text=str(error))  # What was seen until now is kept, and judged.
+                    self.recorder.event("failure", text=str(error))  # What was seen until now is kept, and judged.
                 if self.options.sanitized:
                     self._ask_sanitizers()
                 for node, text in self.field.crashes():

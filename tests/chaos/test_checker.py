@@ -104,7 +104,7 @@ class Destroyed(Case):
 
     def test_tester_in_trouble(self):
         value = self.h.set("a", "k")
-        self.h.event("trouble", text="the engine is gone")
+        self.h.event("failure", text="the engine is gone")
         self.h.ends(k=value)
         self.is_unknown("the engine is gone")
 

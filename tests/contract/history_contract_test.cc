@@ -20,7 +20,7 @@ void write_rows(ports::Store& store, Rows rows) {
   ports::Batch batch;
   batch.rows = std::move(rows);
   batch.meta.emplace_back(ports::Meta::history, "a ledger");
-  REQUIRE(store.write_patiently(batch).has_value());
+  REQUIRE(store.write_blocking(batch).has_value());
 }
 
 TEST_CASE_TEMPLATE("rows are listed by position, across families, pages and restarts", Home,
@@ -75,11 +75,11 @@ TEST_CASE_TEMPLATE("a row shares a large value, also one of its own batch", Home
   const auto a = make_value(1, make_noise(5000, 1)), b = make_value(1, make_noise(6000, 2));
   ports::Batch batch;
   batch.records = testing::change_list({make_change("a", a)});
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   batch.records = testing::change_list({make_change("b", b)});
   delete_sharing(batch, "a", a, 2);
   delete_sharing(batch, "b", b, 2);
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   home.restart();
   const auto snapshot = home.store().snapshot();
   CHECK(all_rows(*snapshot).rows ==
@@ -95,7 +95,7 @@ TEST_CASE_TEMPLATE("local tables are apart, ordered, and outlast the history", H
   ports::Batch batch;
   batch.tables = {{audit, "d", "4"}, {audit, "a", "1"},          {audit, "c", "3"},
                   {audit, "b", "2"}, {audit, "c", std::nullopt}, {anchored, "e", "5"}};
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   REQUIRE(store::set_aside_above(home.store(), core::Hlc::from_ms(5)).has_value());
   home.restart();
   core::Bytes seen;

@@ -206,7 +206,7 @@ TEST_CASE_TEMPLATE("entries that begin alike keep their order, and the last writ
     for (auto left = prng.below(4); left > 0; --left) key += "\x00\x01\x80\xFF"[prng.below(4)];
     batch.records.add_derived(key, expected[key] = std::to_string(number));
   }
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   const core::Range all{"sz", "sz\xFF\xFF\xFF\xFF"};
   for (int round = 0; round < 2; ++round, home.restart()) {
     const auto listed = list(home.store(), all, all_values).records;
@@ -226,7 +226,7 @@ TEST_CASE_TEMPLATE("facts about the node are stored", Home, MemoryHome, RocksHom
     batch.meta.emplace_back(meta, "fact " + std::to_string(static_cast<int>(meta)));
   }
   testing::add_write(batch.records, make_change("beside them", make_value(1, "in one batch")));
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   home.restart();
   for (const auto& [meta, value] : batch.meta) CHECK(*home.store().read_meta(meta) == value);
   CHECK(fetch(home.store(), "beside them").record.value == "in one batch");
@@ -351,7 +351,7 @@ TEST_CASE_TEMPLATE("a head alone leaves out a large value and tells its length",
   ports::Batch batch;
   testing::add_write(batch.records, make_change("small", small));
   testing::add_write(batch.records, make_change("large", large));
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   const auto head = home.store().fetch(encode_key("large"), ports::Want::heads).value();
   CHECK(head.presence == Presence::found);
   CHECK(head.record.head == large.head);
@@ -396,7 +396,7 @@ TEST_CASE_TEMPLATE("a refused batch changes nothing, and a patient write accepts
   CHECK(*home.store().read_meta(Meta::horizon) == std::nullopt);
 
   home.warm();
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   CHECK(read(home.store(), "k") == make_tombstone(2));
   CHECK(read(home.store(), "n").value.size() == 9000);
   CHECK(*home.store().read_meta(Meta::horizon) == "moved");
@@ -548,7 +548,7 @@ TEST_CASE_TEMPLATE("a removed record is gone completely, and a record written af
   ports::Batch batch;
   batch.removals = {make_removal("expired", expired)};
   batch.records = testing::change_list({make_change("expired", make_value(6, "anew"))});
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   home.restart();
   CHECK(fetch(home.store(), "expired").record.value == "anew");
   CHECK(fetch(home.store(), "tombstone").presence == Presence::absent);
@@ -568,7 +568,7 @@ TEST_CASE_TEMPLATE("a part of the purge index goes as a whole, and later entries
   batch.purged = core::PurgeSpan{{}, {core::Hlc::from_ms(20), encode_key("b")}};
   // The same batch may write into this part again.
   batch.records = testing::change_list({make_change("d", make_tombstone(15))});
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   home.restart();
   CHECK(keys_of(list_purgeable(home.store(), {}, at_last)) ==
         std::vector{encode_key("d"), encode_key("c")});
@@ -636,7 +636,7 @@ TEST_CASE_TEMPLATE("an unreadable record stays purgeable, until another record r
   ports::Batch batch;
   batch.records =
       testing::change_list({back, make_change("rotten", make_tombstone(5), back.after)});
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   const auto later = list_purgeable(home.store(), {}, at_last);
   REQUIRE(keys_of(later) == std::vector{encode_key("there"), encode_key("rotten")});
   CHECK(later.records[1].head == make_tombstone(5).head);
@@ -652,7 +652,7 @@ TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryH
                    {encode_key("small"), small},
                    {encode_key("deleted"), make_tombstone(3)}};
   batch.records = testing::change_list({make_change("small", make_value(9, "another"))});
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   home.restart();
 
   CHECK(home.store().count_rescued()->total() == 3);
@@ -679,7 +679,7 @@ TEST_CASE_TEMPLATE("the rescue list is separate from the records", Home, MemoryH
   for (const auto& [key, record, mark] : {batch.rescues[1], batch.rescues[2]})
     next.rescues_dropped.push_back(ports::rescue_place(key, record.head, mark));
   next.rescues = {{encode_key("small"), make_value(4, "newer")}};
-  REQUIRE(home.store().write_patiently(next).has_value());
+  REQUIRE(home.store().write_blocking(next).has_value());
   const auto left = list_rescued(home.store(), core::all_keys(), all_values);
   REQUIRE(keys_of(left) == std::vector{encode_key("large"), encode_key("small")});
   CHECK(left.records[1].record.value == "newer");
@@ -698,7 +698,7 @@ TEST_CASE_TEMPLATE("the rescue list keeps all versions with their marks, in key 
   batch.rescues = {{longer, make_value(3, "share")},
                    {field, make_value(1, "older"), ports::Mark::none},
                    {field, make_value(2, "newer")}};
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   home.restart();
 
   CHECK(home.store().count_rescued()->unsent == 2);
@@ -727,7 +727,7 @@ TEST_CASE_TEMPLATE("a refused batch neither removes nor rescues records", Home, 
   CHECK(home.store().count_rescued()->total() == 0);
   CHECK(keys_of(list_purgeable(home.store(), {}, at_last)) == std::vector{encode_key("k")});
   home.warm();
-  REQUIRE(home.store().write_patiently(batch).has_value());
+  REQUIRE(home.store().write_blocking(batch).has_value());
   home.restart();
   CHECK(fetch(home.store(), "k").presence == Presence::absent);
   CHECK(home.store().count_rescued()->total() == 1);

@@ -29,13 +29,13 @@ class Client(threading.Thread):
     def __init__(self, node, rate, seconds):
         super().__init__()
         self.node, self.rate, self.seconds = node, rate, seconds
-        self.writes, self.trouble = 0, None
+        self.writes, self.failure = 0, None
 
     def run(self):
         try:
             self.write()
         except Exception as error:  # Raised again by join().
-            self.trouble = error
+            self.failure = error
 
     def write(self):
         dice = random.Random(self.node.name)
@@ -69,7 +69,7 @@ def run(rate, seconds):
             client.start()
         for client in clients:
             client.join()
-            assert not client.trouble, (client.node.name, client.trouble)
+            assert not client.failure, (client.node.name, client.failure)
         stopped = time.monotonic()
         states = cluster.wait_equal(timeout=EQUAL_WITHIN)
         equal_after = time.monotonic() - stopped

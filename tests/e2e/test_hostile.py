@@ -129,7 +129,7 @@ class Customer(threading.Thread):
 
     def __init__(self, node):
         super().__init__(daemon=True)
-        self.node, self.calls, self.slowest, self.trouble = node, 0, 0.0, None
+        self.node, self.calls, self.slowest, self.failure = node, 0, 0.0, None
         self.ends = threading.Event()
 
     def run(self):
@@ -143,12 +143,12 @@ class Customer(threading.Thread):
                     self.slowest = max(self.slowest, time.monotonic() - start)
                     self.calls += 1
         except Exception as error:
-            self.trouble = error
+            self.failure = error
 
     def stop(self):
         self.ends.set()
         self.join(15)
-        assert self.trouble is None, repr(self.trouble)
+        assert self.failure is None, repr(self.failure)
         assert self.calls > 0
         timed(self.calls > 100 and self.slowest < 2, f"{self.calls} calls, the slowest took {self.slowest:.1f} s")
 

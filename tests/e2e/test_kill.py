@@ -37,7 +37,7 @@ class Client(threading.Thread):
         self.acknowledged, self.sent = {}, {}  # key -> number
         self.count, self.promised = 0, 0  # Writes sent, and writes acknowledged.
         self.lost_connections = 0
-        self.trouble = None
+        self.failure = None
         self.stopping = threading.Event()
 
     def run(self):
@@ -50,7 +50,7 @@ class Client(threading.Thread):
                         self.write(connection)
             except ReplyError as error:
                 if not str(error).startswith("LOADING"):
-                    self.trouble = error
+                    self.failure = error
                     return
             except OSError:  # The node was killed.
                 self.lost_connections += 1
@@ -83,8 +83,8 @@ def check(node, client):
 
 def await_writes(client, more):
     enough = client.promised + more
-    wait_until(lambda: client.trouble or client.promised >= enough, 60, f"{more} writes on {client.node.name}")
-    assert not client.trouble, (client.node.name, client.trouble)
+    wait_until(lambda: client.failure or client.promised >= enough, 60, f"{more} writes on {client.node.name}")
+    assert not client.failure, (client.node.name, client.failure)
 
 
 def main():

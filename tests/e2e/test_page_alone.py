@@ -423,7 +423,7 @@ def silence(browser, server):
         page.wait(heading("edge-d differs"))
         server.is_silent = True
         try:
-            page.wait("!document.getElementById('trouble').hidden")
+            page.wait("!document.getElementById('failure').hidden")
             contains(page.text(), "edge-a does not answer: no connection. The last answer came at ", "13:00:00; the",
                      "edge-d differs in 41 keys")
             page.wait("getComputedStyle(document.querySelector('main')).opacity < 1")
@@ -431,7 +431,7 @@ def silence(browser, server):
             server.is_silent = False
         server.answers["monitor"] = healthy()
         page.wait(heading("All 5 members hold the same data"))
-        page.wait("document.getElementById('trouble').hidden && !document.body.classList.contains('stale')")
+        page.wait("document.getElementById('failure').hidden && !document.body.classList.contains('stale')")
     with checks.case("nothing is asked while the page is hidden"):
         page.evaluate("Object.defineProperty(document, 'hidden', {value: true, configurable: true}), 1")
         before = len(server.asked)
@@ -442,7 +442,7 @@ def silence(browser, server):
         for answer, words in ((None, "the HTTP status 404"), (b"<html>", "its answer is not JSON")):
             server.answers["monitor"] = answer
             page = browser.open(server.url)
-            page.wait(f"document.getElementById('trouble').textContent.includes({json.dumps(words)})")
+            page.wait(f"document.getElementById('failure').textContent.includes({json.dumps(words)})")
             page.close()
 
 

@@ -26,7 +26,7 @@ class Writer(threading.Thread):
     def __init__(self, node, rate):
         super().__init__()
         self.node, self.rate = node, rate
-        self.writes, self.trouble, self.stops = 0, None, threading.Event()
+        self.writes, self.failure, self.stops = 0, None, threading.Event()
 
     def run(self):
         try:
@@ -36,7 +36,7 @@ class Writer(threading.Thread):
                 client.set(f"{self.node.name}:{self.writes}", "v" * 100)
                 self.writes += 1
         except Exception as error:  # Raised again by join().
-            self.trouble = error
+            self.failure = error
 
 
 def total(states, name):
@@ -69,7 +69,7 @@ def main():
             writer.stops.set()
         for writer in writers:
             writer.join()
-            assert not writer.trouble, (writer.node.name, writer.trouble)
+            assert not writer.failure, (writer.node.name, writer.failure)
         states = cluster.wait_equal(timeout=EQUAL_WITHIN)
 
         writes = sum(writer.writes for writer in writers)

@@ -43,7 +43,7 @@ class Work(threading.Thread):
 
     def __init__(self, step):
         super().__init__(daemon=True)
-        self.step, self.steps, self.trouble, self.ends = step, 0, None, threading.Event()
+        self.step, self.steps, self.failure, self.ends = step, 0, None, threading.Event()
         self.start()
 
     def run(self):
@@ -52,12 +52,12 @@ class Work(threading.Thread):
                 self.step()
                 self.steps += 1
         except Exception as error:  # Reported by stop().
-            self.trouble = error
+            self.failure = error
 
     def stop(self):
         self.ends.set()
         self.join(30)
-        assert not self.is_alive() and self.trouble is None, repr(self.trouble)
+        assert not self.is_alive() and self.failure is None, repr(self.failure)
         return self.steps
 
 

@@ -87,7 +87,7 @@ void Process::perform(Effect& effect) {
     for (const auto& [name, value] : effect.changes.meta) {
       if (name == ports::Meta::split_call) has_split_call = !value.empty();
     }
-    store_.write_patiently(effect.changes).value();
+    store_.write_blocking(effect.changes).value();
     from_store_.emplace_back(node::Written{effect.batch});
   } else if constexpr (std::is_same_v<Effect, node::SyncStore>) {
     store_.sync().value();

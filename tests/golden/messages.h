@@ -199,8 +199,8 @@ inline std::vector<NamedFrame> frames() {
                                                      .needed_until = {80}});
   add("gossip/forwarded_rumours",
       gossip::Rumours{81, records(), false, gossip::Route::detour, {82}, {87}});
-  add("gossip/thinned_rumours",
-      gossip::Rumours{.records = records(), .thinned = {{{91}, {92}, 93}}});
+  add("gossip/coalesced_rumours",
+      gossip::Rumours{.records = records(), .coalesced = {{{91}, {92}, 93}}});
   auto entry = records().front();
   entry.key = core::encode_element(entry.key, core::Kind::entry,
                                    types::entry_name(entry.record.head.stamp));

@@ -533,7 +533,8 @@ void Cluster::apply(Action action) {
     case Kind::inherit:
       for (std::uint8_t one = 0; one < hosts_.size(); ++one) {
         for (std::uint8_t other = 0; other < hosts_.size(); ++other) {
-          if (!must_wait({Kind::repair, one, other})) inherit_currency(hosts_[one], hosts_[other]);
+          if (!must_wait({Kind::repair, one, other}))
+            mark_caught_up_from_peer(hosts_[one], hosts_[other]);
         }
       }
       break;

@@ -260,7 +260,7 @@ class Cluster {
   void purge(Host& host);
   void move_horizon(Host& host);
   std::optional<Message> heartbeat_of(const Host& host, bool is_full) const;
-  void inherit_currency(Host& host, const Host& member);
+  void mark_caught_up_from_peer(Host& host, const Host& member);
   void on_heartbeat(Host& host, const Message& heartbeat);
   Message standing_of(const Host& host) const;
   void on_standing(Host& host, const Message& theirs);

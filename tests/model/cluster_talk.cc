@@ -104,7 +104,7 @@ bool Cluster::may_meet_in_session(const Host& a, const Host& b) const {
          (are_members || !holds(Guard::session_members));
 }
 
-void Cluster::inherit_currency(Host& host, const Host& member) {
+void Cluster::mark_caught_up_from_peer(Host& host, const Host& member) {
   if (host.stability.is_current() || !member.stability.is_current() ||
       !may_meet_in_session(host, member))
     return;

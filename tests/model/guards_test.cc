@@ -41,7 +41,7 @@ const std::set<Guard> not_told{
     Guard::expire_of_number,
     // counters_test.cc has this.
     Guard::purged_share_ends,
-    // coverage_test.cc and thinning_test.cc have these.
+    // coverage_test.cc and coalescing_test.cc have these.
     Guard::successor_has_value, Guard::successor_before_base, Guard::held_after_successors,
     Guard::cover_without_refusal, Guard::cover_first_cut, Guard::cover_after_removal,
     Guard::frontier_successors,

@@ -125,7 +125,7 @@ class Workload {
     batch.leaves_dropped = index_.take_outdated();
     batch.meta.emplace_back(ports::Meta::clock_lease, core::little_endian(number));
     begun_.push_back(disk.diary().steps());
-    REQUIRE(store_->write_patiently(batch).has_value());
+    REQUIRE(store_->write_blocking(batch).has_value());
     for (const auto& request : index_.take_split_requests()) {
       index_.on_split_listed(request.id, heads_in(records_, request.range));
     }

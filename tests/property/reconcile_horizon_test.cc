@@ -153,7 +153,7 @@ TEST_CASE(
     for (const auto& end : pair.a.ended) CHECK(end.outcome == Outcome::repaired);
     for (const auto& end : pair.b.ended) {
       CHECK(end.outcome == Outcome::refused);
-      CHECK(end.trouble.empty());
+      CHECK(end.failure.empty());
     }
     check_quiet(pair, true);
     REQUIRE(pair.errors.empty());
@@ -184,7 +184,7 @@ TEST_CASE("two nodes that are behind exchange only records above the horizon") {
     const bool is_equal = visible(wanted.a) == visible(wanted.b);
     for (const auto& end : pair.a.ended) {
       CHECK(end.outcome == (is_equal ? Outcome::repaired : Outcome::refused));
-      CHECK(end.trouble.empty());
+      CHECK(end.failure.empty());
     }
     check_quiet(pair, is_equal);
     REQUIRE(pair.errors.empty());

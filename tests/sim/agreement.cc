@@ -74,7 +74,7 @@ Violations check_rest(const node::Status& status) {
 
 Violations check_comparison(const std::optional<diff::Summary>& summary) {
   if (!summary) return {{"comparison", "no answer"}};
-  if (!summary->trouble.empty()) return {{"comparison", summary->trouble}};
+  if (!summary->failure.empty()) return {{"comparison", summary->failure}};
   if (summary->is_equal()) return {};
   return {{"comparison", "finds differences between equal hosts"}};
 }
@@ -85,9 +85,9 @@ Violations check_roster(std::size_t host, std::size_t before, std::size_t after)
            std::format("host {} knew {} members, and knows {}", host, before, after)}};
 }
 
-Violations check_wire(const std::string& what, const std::string& trouble) {
-  if (trouble.empty()) return {};
-  return {{"wire", what + ": " + trouble}};
+Violations check_wire(const std::string& what, const std::string& failure) {
+  if (failure.empty()) return {};
+  return {{"wire", what + ": " + failure}};
 }
 
 }

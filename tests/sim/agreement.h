@@ -39,7 +39,7 @@ Violations check_comparison(const std::optional<diff::Summary>& summary);
 // A roster is persisted before it takes effect: after a restart a host knows at least as many
 // members.
 Violations check_roster(std::size_t host, std::size_t before, std::size_t after);
-// Every message that a host encodes must decode. `trouble` is the text of the decoding error.
-Violations check_wire(const std::string& what, const std::string& trouble);
+// Every message that a host encodes must decode. `failure` is the text of the decoding error.
+Violations check_wire(const std::string& what, const std::string& failure);
 
 }

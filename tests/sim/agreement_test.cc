@@ -96,7 +96,7 @@ TEST_CASE("a comparison that is missing, has failed or finds differences is foun
   summary.groups = {{.kinds = {1}}};
   CHECK_FALSE(check_comparison(summary).empty());
   summary = {};
-  summary.trouble = "no link";
+  summary.failure = "no link";
   CHECK_FALSE(check_comparison(summary).empty());
 }
 

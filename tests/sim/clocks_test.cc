@@ -183,7 +183,7 @@ TEST_CASE("nobody follows a host that is years ahead, even the office or one of 
 TEST_CASE("a spoke that was a day ahead while offline goes back under a new id") {
   Plan plan;
   plan.profile = Profile::accident;
-  plan.trouble = 90s;
+  plan.fault_period = 90s;
   plan.changes_keys = false;
   plan.shut = {{0, 2}, {1, 2}, {2, 1}};
   plan.knobs = {.delay_min = 5ms,

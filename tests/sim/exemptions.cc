@@ -147,7 +147,7 @@ constexpr Sample samples[] = {
     {"keys at past cuts that have expired since", 0},
     {"undos", 200},
     {"keys selected for an undo", 8'000},
-    {"keys of undos that begin at a thinned second", 0},
+    {"keys of undos that begin at a downsampled second", 0},
     {"such keys that are not kept", 0},
 };
 
@@ -215,13 +215,14 @@ std::string Tally::summary() const {
   };
   return std::format(
       "{} past cuts ({:.2f} % of their keys uncertain, {:.2f} % expired since) and {} undos of {} "
-      "keys judged ({:.2f} % of these not kept; {} of {} from a thinned second), {} cases of "
+      "keys judged ({:.2f} % of these not kept; {} of {} from a downsampled second), {} cases of "
       "limits, {} of known issues, {} "
       "ceilings broken",
       of(Basis::cuts), percent(of(Exemption::past_not_kept), Basis::past_keys),
       percent(of(Basis::expired_keys), Basis::past_keys), of(Basis::undos), of(Basis::undone_keys),
-      percent(of(Exemption::undo_not_kept), Basis::undone_keys), of(Basis::thinned_keys_not_kept),
-      of(Basis::thinned_keys), limits, bugs, broken_ceilings());
+      percent(of(Exemption::undo_not_kept), Basis::undone_keys),
+      of(Basis::downsampled_keys_not_kept), of(Basis::downsampled_keys), limits, bugs,
+      broken_ceilings());
 }
 
 }

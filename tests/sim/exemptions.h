@@ -73,8 +73,8 @@ enum class Basis {
   expired_keys,
   undos,
   undone_keys,
-  thinned_keys,
-  thinned_keys_not_kept,
+  downsampled_keys,
+  downsampled_keys_not_kept,
 };
 
 struct Terms {

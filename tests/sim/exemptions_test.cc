@@ -39,7 +39,7 @@ Plan drawn(std::uint64_t seed) { return make_plan({.seed = seed, .hosts = 2}); }
 Plan with_restored_inviter() {
   Plan plan;
   plan.hosts = 2;
-  plan.trouble = 40s;
+  plan.fault_period = 40s;
   plan.knobs = {.delay_min = 5ms,
                 .link_queue_bytes_max = 1 << 20,
                 .work_spread = 1ms,

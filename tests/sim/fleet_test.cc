@@ -227,7 +227,7 @@ TEST_CASE("a comparison opens a link, also to a host behind a router, and closes
       distant.push_back(host);
       fleet.deliver(0, node::LocalCompare{fleet.reply_to(0), cluster.member(host).name});
       fleet.run_for(7s);
-      CHECK(std::get<diff::Page>(fleet.replies.at(distant.size() - 1)).summary->trouble == "");
+      CHECK(std::get<diff::Page>(fleet.replies.at(distant.size() - 1)).summary->failure == "");
     }
     REQUIRE(distant.size() > 3);
     fleet.run_for(130s);

@@ -21,7 +21,7 @@ constexpr std::uint64_t plans_without_hope = 2;  // For violations that no known
 Plan drawn(std::uint64_t seed) { return make_plan({.seed = seed, .hosts = 4}); }
 
 Plan busy(std::uint64_t seed) {
-  auto plan = make_plan({.seed = seed, .hosts = 3, .trouble = 30s});
+  auto plan = make_plan({.seed = seed, .hosts = 3, .fault_period = 30s});
   plan.is_calm = false;
   plan.faults.clear();
   plan.knobs.horizon_step_seconds = 1;
@@ -46,7 +46,7 @@ Plan with_power_losses(std::uint64_t seed) {
 // rare that the horizon moves meanwhile.
 Plan with_stuck_link(std::uint64_t seed) {
   auto plan = busy(seed);
-  plan.trouble = 128s;
+  plan.fault_period = 128s;
   plan.changes_keys = false;  // A new key would end the link.
   plan.knobs.keys = 12;
   plan.knobs.think_time = 6s;
@@ -167,7 +167,7 @@ Plan with_history(std::uint64_t seed) {
   auto plan = quiet_but(
       seed, {{FaultKind::stuck_link, 8s, 4s, {0, 1}}, {FaultKind::stuck_link, 14s, 4s, {0, 1}}});
   plan.hosts = 2;
-  plan.trouble = 20s;
+  plan.fault_period = 20s;
   plan.knobs.typed_think_time = 100ms;
   plan.knobs.history.is_on = true;
   return plan;

@@ -200,7 +200,7 @@ void Host::put_meta(ports::Meta meta, const core::Bytes& bytes) {
   store::MemoryStore store{disk_};
   ports::Batch batch;
   batch.meta.emplace_back(meta, bytes);
-  store.write_patiently(batch).value();
+  store.write_blocking(batch).value();
   store.sync().value();
 }
 
@@ -479,7 +479,7 @@ void Host::perform(node::WriteBatch&& effect) {
     process_->node.handle(node::Written{effect.batch}, now());
     return;
   }
-  on_worker([this, effect = std::move(effect)]() mutable { write_patiently(std::move(effect)); });
+  on_worker([this, effect = std::move(effect)]() mutable { write_blocking(std::move(effect)); });
 }
 
 void Host::log_versions(const ports::Batch& changes) {
@@ -517,14 +517,14 @@ bool Host::has_room_for(const ports::Batch& changes) const {
 }
 
 // As the store does: it deletes the ballast, and waits until there is room.
-void Host::write_patiently(node::WriteBatch&& effect) {
+void Host::write_blocking(node::WriteBatch&& effect) {
   is_out_of_room_ = !has_room_for(effect.changes);
   if (is_out_of_room_ && bytes_used() + effect.changes.bytes > *room_) {
     return on_worker(
-        [this, effect = std::move(effect)]() mutable { write_patiently(std::move(effect)); });
+        [this, effect = std::move(effect)]() mutable { write_blocking(std::move(effect)); });
   }
   outdated_bytes_ += effect.changes.bytes;
-  STARLING_ASSERT(process_->store.write_patiently(effect.changes).has_value());
+  STARLING_ASSERT(process_->store.write_blocking(effect.changes).has_value());
   log_versions(effect.changes);
   deliver(node::Written{effect.batch});
 }

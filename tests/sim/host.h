@@ -267,7 +267,7 @@ class Host {
   void perform(core::Notice&& effect) { around_.on_notice(options_.index, effect); }
   // Runs `job` after a random delay, unless the process has ended by then.
   void on_worker(Timeline::Action job);
-  void write_patiently(node::WriteBatch&& effect);
+  void write_blocking(node::WriteBatch&& effect);
   // Call it when the disk has taken the batch.
   void log_versions(const ports::Batch& changes);
   void follow_ledger(core::BytesView ledger);

@@ -84,7 +84,7 @@ TEST_CASE("pairs: a clone at another site may confirm what only its original hol
   Plan plan;
   plan.profile = Profile::accident;
   plan.spares = 1;
-  plan.trouble = 20s;
+  plan.fault_period = 20s;
   plan.changes_keys = false;
   plan.knobs = {.delay_min = 5ms,
                 .link_queue_bytes_max = 1 << 20,

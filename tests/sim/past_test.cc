@@ -96,7 +96,7 @@ TEST_CASE("roots, horizons and journals are the same with and without history") 
 TEST_CASE("runs with history that once broke a promise") {
   const std::pair<std::uint64_t, std::size_t> runs[] = {
       {56300382, 4},  // A replacement has taken increments after the stamps of its elements.
-      {56300532, 4},  // Load has thinned out the members of a replaced set.
+      {56300532, 4},  // Load has downsampled the members of a replaced set.
       {56301123, 3},  // A node finds damage while it lacks refused rumours.
       {56400077, 4},  // An expired sibling has ended another one.
       {56400082, 5},  // Only the amendment of a write has arrived.

@@ -119,16 +119,16 @@ Fault make_fault(core::Prng& prng, const Plan& plan) {
   } while (is_act(fault.kind) || is_attack(fault.kind));
   // Faults usually begin after the hosts have joined, and sometimes during that.
   const auto earliest = prng.chance(1, 8) ? 0s : 4s;
-  fault.from = between(prng, earliest, plan.trouble - 2s);
+  fault.from = between(prng, earliest, plan.fault_period - 2s);
   const auto longest = fault.kind == FaultKind::pause ? core::Duration{8s} : core::Duration{25s};
-  fault.lasts = std::min(between(prng, 200ms, longest), plan.trouble - fault.from);
+  fault.lasts = std::min(between(prng, 200ms, longest), plan.fault_period - fault.from);
   if (fault.kind == FaultKind::away) {
-    fault.from = std::min(between(prng, 3s, 8s), plan.trouble - 2s);
-    fault.lasts =
-        std::max<core::Duration>(between(prng, plan.trouble / 2, plan.trouble) - fault.from, 200ms);
+    fault.from = std::min(between(prng, 3s, 8s), plan.fault_period - 2s);
+    fault.lasts = std::max<core::Duration>(
+        between(prng, plan.fault_period / 2, plan.fault_period) - fault.from, 200ms);
   }
   if (fault.kind == FaultKind::stuck_link) {
-    fault.lasts = between(prng, 2s, plan.trouble - fault.from);
+    fault.lasts = between(prng, 2s, plan.fault_period - fault.from);
   }
   fault.hosts = some_hosts(prng, plan.hosts, hosts_of(fault.kind, plan.hosts));
   if (fault.kind == FaultKind::clock_step) {
@@ -152,8 +152,8 @@ Fault make_act(core::Prng& prng, Plan& plan) {
   constexpr auto last = static_cast<std::uint64_t>(FaultKind::join);
   Fault act;
   act.kind = static_cast<FaultKind>(first + prng.below(last - first + 1));
-  act.from = between(prng, 4s, plan.trouble / 2);
-  act.lasts = between(prng, 4s, plan.trouble * 9 / 10 - act.from);
+  act.from = between(prng, 4s, plan.fault_period / 2);
+  act.lasts = between(prng, 4s, plan.fault_period * 9 / 10 - act.from);
   act.hosts = some_hosts(prng, plan.hosts, 1);
   if (act.kind == FaultKind::join) act.hosts = {plan.hosts + plan.spares++};
   if (act.kind == FaultKind::clone) act.hosts.push_back(plan.hosts + plan.spares++);
@@ -165,8 +165,8 @@ Fault make_act(core::Prng& prng, Plan& plan) {
 Fault make_clocks_ahead(core::Prng& prng, const Plan& plan) {
   Fault fault;
   fault.kind = FaultKind::clocks_ahead;
-  fault.from = between(prng, 6s, plan.trouble / 2);
-  fault.lasts = between(prng, 2s, plan.trouble * 9 / 10 - fault.from);
+  fault.from = between(prng, 6s, plan.fault_period / 2);
+  fault.lasts = between(prng, 2s, plan.fault_period * 9 / 10 - fault.from);
   const bool are_all = plan.hosts < 4 || !plan.faults.empty();
   fault.hosts = some_hosts(prng, plan.hosts, are_all ? plan.hosts : plan.hosts - 1);
   fault.step_ms = far_ahead_ms;
@@ -180,8 +180,8 @@ Fault make_attack(core::Prng& prng, Plan& plan) {
   Fault attack;
   attack.kind = plan.is_calm ? FaultKind::stranger
                              : static_cast<FaultKind>(first + prng.below(last - first + 1));
-  attack.from = between(prng, 4s, plan.trouble / 2);
-  attack.lasts = between(prng, 4s, plan.trouble * 9 / 10 - attack.from);
+  attack.from = between(prng, 4s, plan.fault_period / 2);
+  attack.lasts = between(prng, 4s, plan.fault_period * 9 / 10 - attack.from);
   attack.hosts = some_hosts(prng, plan.hosts, 1);
   if (attack.kind == FaultKind::expel) {
     const auto size = static_cast<std::int64_t>(often_zero(prng, 8'000));
@@ -250,9 +250,9 @@ void add_old_date(core::Prng& prng, std::size_t host, const Fault& night, core::
 
 // Divides the run into two to five days.
 void add_nights(core::Prng& prng, Plan& plan) {
-  const auto nights_max = std::clamp<std::uint64_t>(plan.trouble / 10s, 1, 4);
+  const auto nights_max = std::clamp<std::uint64_t>(plan.fault_period / 10s, 1, 4);
   const auto nights = static_cast<std::int64_t>(1 + prng.below(nights_max));
-  const auto day = plan.trouble / (nights + 1);
+  const auto day = plan.fault_period / (nights + 1);
   for (std::int64_t i = 1; i <= nights; ++i) {
     const auto count = prng.chance(1, 2) ? plan.hosts : 1 + prng.below(plan.hosts);
     const Fault night{.kind = FaultKind::night,
@@ -272,8 +272,8 @@ void add_nights(core::Prng& prng, Plan& plan) {
 
 void add_ordinary_faults(core::Prng& prng, Plan& plan) {
   const auto add = [&](FaultKind kind, std::size_t host) -> Fault& {
-    const auto from = between(prng, 4s, plan.trouble / 2);
-    const auto lasts = between(prng, 4s, plan.trouble * 9 / 10 - from);
+    const auto from = between(prng, 4s, plan.fault_period / 2);
+    const auto lasts = between(prng, 4s, plan.fault_period * 9 / 10 - from);
     return plan.faults.emplace_back(Fault{kind, from, lasts, {host}});
   };
   if (prng.chance(1, 8)) add(FaultKind::stranger, 0);
@@ -314,7 +314,7 @@ Fault add_accident(core::Prng& prng, FaultKind kind, core::Duration strikes_at, 
     accident.from = between(prng, 4s, strikes_at * 3 / 4);
     accident.lasts = strikes_at - accident.from;
   } else {
-    accident.lasts = between(prng, 4s, plan.trouble - strikes_at);
+    accident.lasts = between(prng, 4s, plan.fault_period - strikes_at);
   }
   switch (kind) {
     case FaultKind::clone:
@@ -349,10 +349,10 @@ void add_overlapping_accidents(core::Prng& prng, Plan& plan) {
   // An isolated host cannot join, so a join is never the first accident. Two sites take its place.
   if (kind == FaultKind::join_with_data)
     kind = prng.chance(1, 2) ? FaultKind::mutual_forget : FaultKind::copied_image;
-  const auto start = between(prng, 6s, plan.trouble / 2);
+  const auto start = between(prng, 6s, plan.fault_period / 2);
   auto unresolved = add_accident(prng, kind, start, plan);
   if (is_resolved_on_contact(kind)) {
-    const auto lasts = between(prng, 4s, plan.trouble - start);
+    const auto lasts = between(prng, 4s, plan.fault_period - start);
     unresolved = Fault{FaultKind::isolation, start - 1ms, lasts, {unresolved.hosts.back()}};
     plan.faults.push_back(unresolved);
   }
@@ -365,7 +365,7 @@ void add_overlapping_accidents(core::Prng& prng, Plan& plan) {
 void add_profile_faults(core::Prng prng, Plan& plan) {
   add_ordinary_faults(prng, plan);
   if (plan.profile == Profile::accident) {
-    const auto at = between(prng, 6s, plan.trouble * 3 / 4);
+    const auto at = between(prng, 6s, plan.fault_period * 3 / 4);
     add_accident(prng, draw_accident(prng), at, plan);
   }
   if (plan.profile == Profile::overlapping) add_overlapping_accidents(prng, plan);
@@ -392,7 +392,7 @@ void keep_address(std::size_t hub, Plan& plan) {
 void await_first_syncs(Plan& plan) {
   constexpr auto delay = 5s;
   if (plan.is_calm) return;
-  plan.trouble += delay;
+  plan.fault_period += delay;
   for (auto& fault : plan.faults) fault.from += delay;
 }
 
@@ -404,8 +404,8 @@ void add_firewall(core::Prng prng, Plan& plan) {
   if (plan.is_calm || !prng.chance(1, 4)) return;
   Fault fault;
   fault.kind = prng.chance(1, 2) ? FaultKind::no_datagrams : FaultKind::detour;
-  fault.from = between(prng, 0s, plan.trouble / 2);
-  fault.lasts = plan.trouble - fault.from;
+  fault.from = between(prng, 0s, plan.fault_period / 2);
+  fault.lasts = plan.fault_period - fault.from;
   const bool is_detour = fault.kind == FaultKind::detour;
   fault.hosts = some_hosts(prng, plan.hosts, is_detour ? 2 : 1 + prng.below(plan.hosts));
   plan.faults.push_back(fault);
@@ -457,9 +457,9 @@ void add_edge_fault(core::Prng prng, FaultKind kind, Plan& plan) {
       kind == FaultKind::other_addresses || kind == FaultKind::late_addresses;
   Fault fault;
   fault.kind = kind;
-  fault.from = between(prng, 4s, plan.trouble * 2 / 3);
-  const auto longest = is_of_addresses ? core::Duration{12s} : plan.trouble - fault.from;
-  fault.lasts = std::min(between(prng, 100ms, longest), plan.trouble - fault.from);
+  fault.from = between(prng, 4s, plan.fault_period * 2 / 3);
+  const auto longest = is_of_addresses ? core::Duration{12s} : plan.fault_period - fault.from;
+  fault.lasts = std::min(between(prng, 100ms, longest), plan.fault_period - fault.from);
   const bool are_all = kind == FaultKind::full_disks || prng.chance(1, 3);
   fault.hosts = some_hosts(prng, plan.hosts, are_all ? plan.hosts : 1 + prng.below(plan.hosts));
   fault.moves = kind == FaultKind::other_addresses || (is_of_addresses && prng.chance(1, 2));
@@ -476,10 +476,10 @@ void add_second_site(core::Prng prng, Plan& plan) {
       !prng.chance(1, 4))
     return;
   Fault fault{FaultKind::mutual_forget,
-              between(prng, 5s, plan.trouble / 3),
+              between(prng, 5s, plan.fault_period / 3),
               {},
               some_hosts(prng, plan.hosts, plan.hosts / 2)};
-  fault.lasts = plan.trouble - fault.from - between(prng, 0s, 4s);
+  fault.lasts = plan.fault_period - fault.from - between(prng, 0s, 4s);
   if (prng.chance(1, 2)) {
     fault.kind = FaultKind::copied_image;
     fault.hosts = {plan.hosts, plan.hosts + 1};
@@ -657,12 +657,12 @@ Plan make_plan(const PlanOptions& options) {
   // Drawn even if the option is set, so that the option does not change the other draws.
   // In a star, hosts find their roles after half a minute.
   const bool is_long = prng.chance(options.is_star ? 4 : 1, 8);
-  const auto trouble = is_long ? between(prng, 60s, 150s) : between(prng, 20s, 40s);
+  const auto fault_period = is_long ? between(prng, 60s, 150s) : between(prng, 20s, 40s);
   plan.hosts = options.hosts != 0 ? options.hosts : draw_hosts(options);
-  plan.trouble = options.trouble > 6s ? options.trouble : trouble;
+  plan.fault_period = options.fault_period > 6s ? options.fault_period : fault_period;
   plan.is_calm = prng.chance(1, 8) && (!plan.profile || plan.profile == Profile::ordinary);
   plan.knobs = plan.is_calm ? calm_knobs(prng) : wild_knobs(prng);
-  if (plan.trouble > 45s) plan.knobs.think_time *= 3;
+  if (plan.fault_period > 45s) plan.knobs.think_time *= 3;
   plan.knobs.think_time *=
       std::max<std::int64_t>(1, static_cast<std::int64_t>(plan.hosts) / busy_hosts);
   // Not in all plans: it makes a run half as long again.
@@ -672,10 +672,11 @@ Plan make_plan(const PlanOptions& options) {
   }
   // Links that hosts opened to join close after a minute. Records on these links need a repair.
   if (plan.is_calm && longer_joining(plan.hosts) > 0s) {
-    plan.trouble = std::min<core::Duration>(plan.trouble + longer_joining(plan.hosts), 55s);
+    plan.fault_period =
+        std::min<core::Duration>(plan.fault_period + longer_joining(plan.hosts), 55s);
   }
   if (plan.is_calm)
-    plan.trouble = std::max<core::Duration>(plan.trouble, plan.settled_after() + 5s);
+    plan.fault_period = std::max<core::Duration>(plan.fault_period, plan.settled_after() + 5s);
   plan.changes_keys = !prng.chance(1, 8);
   // A new key ends the links of its host, and what it was forwarding then needs a repair.
   if (plan.is_calm && plan.hosts > node::limits::small_cluster_members_max)
@@ -693,7 +694,7 @@ Plan make_plan(const PlanOptions& options) {
     add_edge_fault(core::Prng{options.seed}.fork(name_of(kind)), kind, plan);
   }
   if (const auto hub = plan.fixed_hub()) keep_address(*hub, plan);
-  if (plan.profile && options.trouble == 0s && prng.chance(3, 4)) await_first_syncs(plan);
+  if (plan.profile && options.fault_period == 0s && prng.chance(3, 4)) await_first_syncs(plan);
   if (!plan.profile && !options.is_steady)
     add_second_site(core::Prng{options.seed}.fork("second site"), plan);
   std::ranges::stable_sort(plan.faults, {}, &Fault::from);
@@ -723,7 +724,7 @@ Plan make_plan(const PlanOptions& options) {
 
 core::Duration Plan::ample_window() const {
   constexpr auto recovery = 10min;
-  core::Duration length = trouble + recovery;
+  core::Duration length = fault_period + recovery;
   for (const auto& fault : faults)
     length += fault.skips + 1ms * std::max<std::int64_t>(0, fault.step_ms);
   return std::chrono::ceil<std::chrono::seconds>(length);
@@ -780,7 +781,7 @@ std::string Plan::text() const {
       "  clients: {} on each host, one call in {:.0f} ms, {} keys, {} % erase, {} % of writes "
       "expire\n"
       "  horizon: in steps of {} s\n",
-      seed, hosts, whole_seconds_of(trouble), is_calm ? "calm" : "trouble",
+      seed, hosts, whole_seconds_of(fault_period), is_calm ? "calm" : "faults",
       changes_keys ? "" : ", keys stay", static_cast<double>(knobs.loss_per_1000) / 10,
       static_cast<double>(knobs.duplicates_per_1000) / 10,
       static_cast<double>(knobs.late_per_1000) / 10, ms_of(knobs.delay_min),

@@ -154,8 +154,8 @@ std::string_view name_of(Window window);
 
 struct PlanOptions {
   std::uint64_t seed = 1;
-  std::size_t hosts = 0;     // 0: drawn from the range below.
-  core::Duration trouble{};  // Duration of the phase with faults; zero: drawn.
+  std::size_t hosts = 0;          // 0: drawn from the range below.
+  core::Duration fault_period{};  // Duration of the phase with faults; zero: drawn.
   std::size_t hosts_min = 2;
   std::size_t hosts_max = 9;
   bool is_steady = false;
@@ -190,14 +190,14 @@ struct Plan {
   std::size_t hosts = 3;
   std::size_t spares = 0;   // Further hosts, started when an act needs one.
   std::size_t thieves = 0;  // Hosts of attackers, numbered after the spares.
-  core::Duration trouble{};
+  core::Duration fault_period{};
   bool is_calm = false;      // No faults: then no repair may be needed.
   bool changes_keys = true;  // Each host changes its key now and then.
   bool is_star = false;      // Hosts 0 and 1 are offices; the others form sites behind routers.
   Knobs knobs;
   std::optional<SteadyWrites> steady;
-  std::vector<Fault> faults;  // By start time; all end within `trouble`.
-  // Routers and firewalls are no faults: they stay after `trouble`, and the hosts must agree.
+  std::vector<Fault> faults;  // By start time; all end within `fault_period`.
+  // Routers and firewalls are no faults: they stay after `fault_period`, and the hosts must agree.
   std::set<std::size_t> behind_nat;                    // All know the same address of themselves.
   std::set<std::pair<std::size_t, std::size_t>> shut;  // The first host cannot dial the second one.
 

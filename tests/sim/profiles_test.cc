@@ -21,7 +21,7 @@ std::vector<Plan> plans_of(Profile profile) {
   std::vector<Plan> plans;
   for (std::uint64_t seed = 1; seed <= 1'000; ++seed) {
     plans.push_back(make_plan({.seed = seed,
-                               .trouble = seed % 5 == 0 ? 7s : 0s,
+                               .fault_period = seed % 5 == 0 ? 7s : 0s,
                                .is_steady = (seed & 1) != 0,
                                .is_star = (seed & 2) != 0,
                                .has_pairs = (seed & 4) != 0,
@@ -79,7 +79,7 @@ TEST_CASE("all faults end in time and name hosts that exist, and the profiles om
         kinds.insert(fault.kind);
         REQUIRE(fault.from >= 0s);
         REQUIRE(fault.lasts >= 0s);
-        REQUIRE(fault.ends_at() <= plan.trouble);
+        REQUIRE(fault.ends_at() <= plan.fault_period);
         const auto last = std::ranges::max(fault.hosts);
         REQUIRE(last < plan.hosts + plan.spares + plan.thieves);
         REQUIRE((last >= plan.hosts + plan.spares) == (fault.kind == FaultKind::thief));
@@ -102,7 +102,7 @@ TEST_CASE("each profile runs with a star, steady writes and pairs") {
   for (const auto profile : profiles) {
     const auto plan = make_plan({.seed = 2,
                                  .hosts = 3,
-                                 .trouble = 15s,
+                                 .fault_period = 15s,
                                  .is_steady = true,
                                  .is_star = true,
                                  .has_history = true,
@@ -121,7 +121,7 @@ Plan plan_with(Profile profile, std::vector<Fault> faults) {
   plan.profile = profile;
   plan.hosts = 2;
   plan.spares = 1;
-  plan.trouble = 25s;
+  plan.fault_period = 25s;
   plan.changes_keys = false;
   plan.knobs = {.delay_min = 5ms,
                 .link_queue_bytes_max = 1 << 20,
@@ -187,7 +187,7 @@ TEST_CASE("a host of a large cluster finds the others, although all have moved w
                         {{FaultKind::kill, 10s, 30s, {10}, 0, true},
                          {FaultKind::blackout, 12s, 2s, {0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 0, true}});
   plan.hosts = 11;
-  plan.trouble = 41s;
+  plan.fault_period = 41s;
   plan.knobs.think_time = 5s;
   const auto outcome = World{plan, false}.run();
   INFO(outcome.text());
@@ -207,7 +207,7 @@ TEST_CASE("a large cluster unites again after all addresses have changed during 
         plan_with(Profile::ordinary, {{FaultKind::halves, 8s, 20s, {0, 1, 2, 3, 4}},
                                       {kind, 9s, 2s, {0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, 0, true}});
     plan.hosts = 10;
-    plan.trouble = 30s;
+    plan.fault_period = 30s;
     plan.knobs.think_time = 2s;
     const auto outcome = World{plan, false}.run();
     INFO(outcome.text());

@@ -144,8 +144,9 @@ bool run(starling::sim::PlanOptions options, const Series& series) {
     return !series.minutes ||
            seconds_of(std::chrono::steady_clock::now() - began) < *series.minutes * 60;
   };
-  const auto seconds =
-      options.trouble.count() == 0 ? "" : std::format(" --seconds {}", seconds_of(options.trouble));
+  const auto seconds = options.fault_period.count() == 0
+                           ? ""
+                           : std::format(" --seconds {}", seconds_of(options.fault_period));
   const auto first = options.seed;
   Totals totals;
   for (; totals.runs == 0 || (totals.runs < runs_max && has_time()); ++options.seed) {
@@ -357,7 +358,7 @@ int main(int count, char** arguments) {
                *number <= starling::core::limits::roster_members_max) {
       options.hosts = of_scene.hosts = *number;
     } else if (name == "--seconds" && *number >= 7 && *number <= 3600) {
-      options.trouble = of_scene.lasts = std::chrono::seconds{*number};
+      options.fault_period = of_scene.lasts = std::chrono::seconds{*number};
     } else if (name == "--loss" && *number <= 50) {
       of_scene.loss_per_1000 = *number * 10;
     } else if (name == "--records" && *number > 0) {

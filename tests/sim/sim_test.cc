@@ -128,7 +128,7 @@ TEST_CASE("one missing record shows among 1,000 busy keys, one and two hops from
   using namespace std::chrono_literals;
   Plan plan;
   plan.hosts = 3;
-  plan.trouble = 10s;
+  plan.fault_period = 10s;
   plan.knobs = {.delay_min = 20ms,
                 .link_queue_bytes_max = 1 << 20,
                 .work_spread = 1ms,
@@ -159,7 +159,7 @@ TEST_CASE("clusters of eleven hosts, which forward records, keep all promises") 
 
 TEST_CASE("clocks that were ahead together cost no host its id, and no client a write") {
   for (const std::uint64_t seed : {1, 2, 3}) {
-    auto plan = make_plan({.seed = seed, .hosts = 4, .trouble = std::chrono::seconds{60}});
+    auto plan = make_plan({.seed = seed, .hosts = 4, .fault_period = std::chrono::seconds{60}});
     plan.faults = {{.kind = FaultKind::clocks_ahead,
                     .from = std::chrono::seconds{12},
                     .lasts = std::chrono::seconds{25},
@@ -175,7 +175,7 @@ TEST_CASE("clocks that were ahead together cost no host its id, and no client a 
 }
 
 TEST_CASE("what its writer had seen adds at most 40 bytes to a record that five hosts write") {
-  auto plan = make_plan({.seed = 5, .hosts = 5, .trouble = std::chrono::seconds{150}});
+  auto plan = make_plan({.seed = 5, .hosts = 5, .fault_period = std::chrono::seconds{150}});
   plan.is_calm = true;
   plan.faults.clear();
   plan.knobs = {.delay_min = std::chrono::milliseconds{5},
@@ -195,7 +195,7 @@ TEST_CASE("what its writer had seen adds at most 40 bytes to a record that five 
 }
 
 TEST_CASE("a healthy cluster corrects nothing in a day" * doctest::test_suite("long")) {
-  auto plan = make_plan({.seed = 11, .hosts = 3, .trouble = std::chrono::hours{24}});
+  auto plan = make_plan({.seed = 11, .hosts = 3, .fault_period = std::chrono::hours{24}});
   plan.is_calm = true;
   plan.changes_keys = false;  // They would change 12,000 times.
   plan.faults.clear();
@@ -214,10 +214,10 @@ TEST_CASE("a healthy cluster corrects nothing in a day" * doctest::test_suite("l
 TEST_CASE("in a short plan, too, each fault begins in time and ends after it has begun") {
   using namespace std::chrono_literals;
   for (std::uint64_t seed = 1; seed <= 500; ++seed) {
-    const auto plan = make_plan({.seed = seed, .trouble = std::chrono::seconds{7 + seed % 8}});
+    const auto plan = make_plan({.seed = seed, .fault_period = std::chrono::seconds{7 + seed % 8}});
     for (const auto& fault : plan.faults) {
       REQUIRE(fault.from >= 0s);
-      REQUIRE(fault.from <= plan.trouble);
+      REQUIRE(fault.from <= plan.fault_period);
       REQUIRE(fault.lasts >= 0s);
     }
   }

@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 Plan plan_with(std::vector<Fault> faults) {
   Plan plan;
   plan.hosts = plan.spares = 2;
-  plan.trouble = 40s;
+  plan.fault_period = 40s;
   plan.changes_keys = false;
   plan.knobs = {.delay_min = 5ms,
                 .link_queue_bytes_max = 1 << 20,

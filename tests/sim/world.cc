@@ -127,7 +127,7 @@ Outcome World::run() {
     timeline_.at(began_ + fault.from + fault.lasts, [this, &fault] { end(fault); });
   }
   if (plan_.is_calm) run_calm();
-  timeline_.run_until(began_ + plan_.trouble);
+  timeline_.run_until(began_ + plan_.fault_period);
   heal();
   if (plan_.steady) run_steady();
   clients_.stop();
@@ -170,11 +170,11 @@ void World::run_calm() {
   // Among many new hosts, repairs start over whenever one of their two hosts becomes current.
   if (is_large() ||
       (plan_.changes_keys && !std::ranges::all_of(statuses(), &node::Status::is_ready)))
-    timeline_.run_until(began_ + std::min(plan_.trouble, keys_last + plan_.settled_after()));
+    timeline_.run_until(began_ + std::min(plan_.fault_period, keys_last + plan_.settled_after()));
   const auto settled = statuses();
   const auto refused = clients_.refused() + typed_.refused();
   has_repaired_values_ = false;
-  timeline_.run_until(began_ + plan_.trouble);
+  timeline_.run_until(began_ + plan_.fault_period);
   // There may be a stranger: it must not stop any write.
   if (const auto all = clients_.refused() + typed_.refused(); all > refused) {
     add({{"no call is refused without a fault", std::format("{} were", all - refused)}});
@@ -506,7 +506,7 @@ bool World::rot(std::size_t host) {
 // One host after the other, also while hosts are down or cut off. That can lock a host out until it
 // is invited again, so in an ordinary run the operator waits until all hosts see each other.
 void World::change_keys() {
-  if (timeline_.time() >= began_ + plan_.trouble) return;
+  if (timeline_.time() >= began_ + plan_.fault_period) return;
   const auto host = outcome_.stats.keys_changed % hosts_.size();
   if (is_ready(host) && (plan_.profile != Profile::ordinary || !what_is_unsettled())) {
     hosts_[host]->change_key(operator_id, ++orders_);

@@ -2,7 +2,7 @@
 // A simulated cluster in one thread: hosts, network, clients, faults and checkers. The seed
 // determines the plan, and the plan determines the history.
 //
-//   trouble: clients write while faults begin and end
+//   faults: clients write while faults begin and end
 //   steady:  in some plans clients go on writing, and the hosts must make progress meanwhile
 //   healed:  no writes, no faults; all hosts must become equal within a time limit
 //   quiet:   no repair may run any more

@@ -276,7 +276,7 @@ void World::check_comparison() {
 
 void World::look_at_directories() {
   if (plan_.knobs.typed_think_time == core::Duration{}) return;
-  if (timeline_.time() > began_ + plan_.trouble) return;
+  if (timeline_.time() > began_ + plan_.fault_period) return;
   const auto host = directories_seen_++ % hosts_.size();
   add(check_metadata(host, stored_on(host)));
   timeline_.after(directories_seen_every, [this] { look_at_directories(); });

@@ -71,7 +71,7 @@ void World::start_application(std::size_t host) {
 
 // Repeats the lookup for the rest of the faults, so it also follows each restart.
 void World::store_default(std::size_t host) {
-  if (timeline_.time() >= began_ + plan_.trouble) return;
+  if (timeline_.time() >= began_ + plan_.fault_period) return;
   timeline_.after(application_retries_after, [this, host] { store_default(host); });
   node::LocalCall call;
   call.reply_to = at(host).reply_to(operator_id, ++orders_);

@@ -151,7 +151,7 @@ bool World::sees(std::size_t host, std::size_t other) {
   });
 }
 
-// If every host that can be dialled has a new address, the operator expects trouble, and looks for
+// If every host that can be dialled has a new address, the operator expects problems, and looks for
 // the hosts to which no chain of links leads.
 std::set<std::size_t> World::stranded_hosts(std::size_t through) {
   std::map<core::NodeId, std::size_t> unreached;
@@ -247,7 +247,7 @@ void World::prepare_removal() {
   clients_.stop_on(host);
   typed_.stop_on(host);
   timeline_.after(order_again_after, [this, host] {
-    if (timeline_.time() >= began_ + plan_.trouble) return;
+    if (timeline_.time() >= began_ + plan_.fault_period) return;
     core::Hlc newest;
     for (const auto& [key, record] : contents_of(host)) {
       if (record.head.made().origin == at(host).id())

@@ -45,7 +45,7 @@ core::Cut World::some_cut(const Versions& versions, const history::Ledger& ledge
 
 void World::plan_looks_at_past() {
   const auto some_time = [this] {
-    return began_ + plan_.trouble / 100 * static_cast<std::int64_t>(10 + past_.below(90));
+    return began_ + plan_.fault_period / 100 * static_cast<std::int64_t>(10 + past_.below(90));
   };
   for (int looks = 0; looks < 2; ++looks)
     timeline_.at(some_time(), [this] { ask_for_past(past_.below(hosts_.size())); });

@@ -167,7 +167,7 @@ void World::check_deprived(std::size_t host) {
   if (holders_ && !is_large()) add({{"a missing record shows", "WAIT has counted all members"}});
   await("a missing record shows", 2 * proven_within, [this]() -> std::optional<std::string> {
     if (is_large() || (comparison_ && listed_.contains(withheld_key))) return std::nullopt;
-    return comparison_ ? "diff does not list it. " + comparison_->trouble : "diff does not end";
+    return comparison_ ? "diff does not list it. " + comparison_->failure : "diff does not end";
   });
   comparison_.reset();
   deprived_.reset();

@@ -227,15 +227,15 @@ void World::check_undo() {
 }
 
 void World::count_not_kept(const Undo& undo) {
-  const bool is_thinned = std::ranges::any_of(undo.used, [&](std::size_t host) {
+  const bool is_downsampled = std::ranges::any_of(undo.used, [&](std::size_t host) {
     return !past_of_.at(host).first.ledger.has_rows_of(undo.query.selection.since, {});
   });
   outcome_.tally.add(Basis::undone_keys, undo.outcomes.size());
-  if (is_thinned) outcome_.tally.add(Basis::thinned_keys, undo.outcomes.size());
+  if (is_downsampled) outcome_.tally.add(Basis::downsampled_keys, undo.outcomes.size());
   for (const auto& [key, outcomes] : undo.outcomes) {
     if (!outcomes.contains(history::Outcome::not_kept)) continue;
     add({{"an undo restores every key", text_of_key(key), Exemption::undo_not_kept}});
-    if (is_thinned) outcome_.tally.add(Basis::thinned_keys_not_kept, 1);
+    if (is_downsampled) outcome_.tally.add(Basis::downsampled_keys_not_kept, 1);
   }
 }
 

@@ -46,6 +46,6 @@ int main(int count, char** words) {
   }
   batch.meta.emplace_back(ports::Meta::live_records, core::encode_by_space(live));
   batch.meta.emplace_back(ports::Meta::tree, "");  // The node must build its tree anew.
-  target.write_patiently(batch).value();
+  target.write_blocking(batch).value();
   target.sync().value();
 }

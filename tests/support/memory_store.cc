@@ -332,7 +332,7 @@ core::Result<ports::WriteOutcome> MemoryStore::write(const ports::Batch& batch) 
   return ports::WriteOutcome::written;
 }
 
-core::Result<void> MemoryStore::write_patiently(const ports::Batch& batch) {
+core::Result<void> MemoryStore::write_blocking(const ports::Batch& batch) {
   const std::scoped_lock lock{disk_.mutex_};
   disk_.apply(batch);
   return {};

@@ -22,7 +22,7 @@
 
 namespace starling::store {
 
-// How many of 1,000 calls fail. fetch, write_patiently and sync never fail; the simulator may only
+// How many of 1,000 calls fail. fetch, write_blocking and sync never fail; the simulator may only
 // delay them.
 struct DiskFaults {
   std::uint64_t misses = 0;    // read answers not_in_memory.
@@ -97,7 +97,7 @@ class MemoryStore : public ports::Store {
   std::optional<ports::Listing> list_in_memory(const core::Range& range,
                                                ports::ListOptions options) const override;
   core::Result<ports::WriteOutcome> write(const ports::Batch& batch) override;
-  core::Result<void> write_patiently(const ports::Batch& batch) override;
+  core::Result<void> write_blocking(const ports::Batch& batch) override;
   core::Result<void> sync() override;
   core::Result<ports::ReadResult> fetch(core::BytesView key, ports::Want want) const override;
   std::unique_ptr<ports::Snapshot> snapshot() const override;

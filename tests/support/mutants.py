@@ -14,7 +14,7 @@ FOLDER = pathlib.Path(__file__).resolve().parents[2] / "src/replica"
 # can_leave_out() in guards.h lists the same guards.
 PATCHES = [
     ("share_per_generation", "write/collection.cc", "entry_.has_element_shares |= type != Type::string;",
-     "if (entry_.is_empty()) take_shares(types::range_of_element(begin));"),
+     "if (entry_.is_empty()) reset_shares(types::range_of_element(begin));"),
     ("delete_leaves_ttl", "write/collection.cc", "const auto* const written = transaction_.write(key_, std::move(base),",
      "amend(0);"),
     ("longest_generation", "write/collection_ttl.cc", "const auto& [generation, end_ms] = *longest;",

@@ -30,7 +30,7 @@ int rot(const std::string& directory, const std::string& user_key) {
   rotten.value.front() = static_cast<char>(rotten.value.front() ^ 1);
   starling::ports::Batch batch;
   batch.records.add_write(key, read->record.head, rotten);
-  const auto written = (*store)->write_patiently(batch);
+  const auto written = (*store)->write_blocking(batch);
   if (!written) return complain(user_key.c_str(), written.error());
   const auto synced = (*store)->sync();
   return synced ? 0 : complain("sync", synced.error());

@@ -63,7 +63,7 @@ class Subject {
       for (auto i = first; i < std::min(first + load_batch, records); ++i) {
         batch.records.add_write(key_of(i), std::nullopt, next_record());
       }
-      checked(store_->write_patiently(batch));
+      checked(store_->write_blocking(batch));
     }
     become(mode);
   }
@@ -125,7 +125,7 @@ class Subject {
     }
     if (mode_ == Mode::indexed) batch.leaves_dropped = index_->take_outdated();
     if (checked(store_->write(batch)) == ports::WriteOutcome::refused) {
-      checked(store_->write_patiently(batch));
+      checked(store_->write_blocking(batch));
     }
     if (mode_ != Mode::indexed) return;
     for (const auto& change : testing::writes_of(batch)) {

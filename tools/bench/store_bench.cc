@@ -65,7 +65,7 @@ void put_all(ports::Store& store, const std::string& name, std::size_t batch_rec
     watch.start();
     if (checked(store.write(batch)) == ports::WriteOutcome::refused) {
       refused += 1;
-      if (!store.write_patiently(batch)) std::exit(1);
+      if (!store.write_blocking(batch)) std::exit(1);
     }
     watch.stop();
   }

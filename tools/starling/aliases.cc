@@ -125,7 +125,7 @@ Outcome<AliasSteps> expand_alias(std::string_view name, const std::vector<std::s
                     : word + 1 != words.end()   ? *++word
                                                 : "";
     if (has_allowed_value(*option)) continue;
-    return trouble(
+    return failure(
         option->name + "=" + escaped(option->value) + ": write " + allowed_values(*option),
         "starling " + alias.name + " --help");
   }

@@ -148,9 +148,9 @@ class CommandLine {
     } catch (const CLI::ExtrasError&) {
       return unexpected_argument(app_.remaining(true).front());
     } catch (const CLI::ParseError& error) {
-      return trouble(one_line(error.what()), name_of_chosen() + " --help");
+      return failure(one_line(error.what()), name_of_chosen() + " --help");
     }
-    if (chosen() == &app_) return trouble("no command given", "starling --help");
+    if (chosen() == &app_) return failure("no command given", "starling --help");
     return finished();
   }
 
@@ -189,14 +189,14 @@ class CommandLine {
     words.resize(first);
     // A script made for redis-cli would print the help, and seem to succeed.
     if (!redis_.words.empty() && std::ranges::contains(words, std::string_view{"-h"})) {
-      return trouble("redis: -h names no host here; nothing was sent",
+      return failure("redis: -h names no host here; nothing was sent",
                      "starling --addr HOST:PORT redis COMMAND");
     }
     if (words.back() == std::string_view{"--"}) return {};
     // Otherwise "DEL k --db 3" would delete three keys of database 0.
     for (const auto& word : redis_.words) {
       if (!word.starts_with('-') || find_option(word, redis) == nullptr) continue;
-      return trouble(
+      return failure(
           "redis: " + escaped(word) + " follows the Redis command; nothing was sent",
           "put options before the command, or send the word as data: starling redis -- COMMAND");
     }
@@ -209,21 +209,21 @@ class CommandLine {
     return option != nullptr ? option : app_.get_option_no_throw(name);
   }
 
-  std::unexpected<Trouble> unknown_command(const std::string& word) const {
+  std::unexpected<Failure> unknown_command(const std::string& word) const {
     auto known = alias_names();
     for (const auto* command : app_.get_subcommands({})) known.push_back(command->get_name());
-    return trouble("no such command: " + escaped(word) + did_you_mean(word, known),
+    return failure("no such command: " + escaped(word) + did_you_mean(word, known),
                    "starling --help; for a Redis command: starling redis COMMAND");
   }
 
-  std::unexpected<Trouble> unexpected_argument(const std::string& word) const {
+  std::unexpected<Failure> unexpected_argument(const std::string& word) const {
     std::vector<std::string> known;
     for (const auto* app : {chosen(), &app_}) {
       for (const auto* option : app->get_options()) {
         if (option->nonpositional()) known.push_back(option->get_name());
       }
     }
-    return trouble("unexpected argument: " + escaped(word) + did_you_mean(word, known),
+    return failure("unexpected argument: " + escaped(word) + did_you_mean(word, known),
                    name_of_chosen() + " --help");
   }
 
@@ -1253,20 +1253,20 @@ class CommandLine {
     if (max_ttl.typed.empty()) return {};
     const auto ttl = parse_duration(max_ttl.typed, std::chrono::days{3650});
     if (max_ttl.typed != "none" && (!ttl || ttl->count() == 0 || ttl->count() % 1000 != 0)) {
-      return trouble(
+      return failure(
           "max-ttl " + escaped(max_ttl.typed) +
               ": not a time; write a number and one of the units s, m, h and d, up to 3650d",
           "starling max-ttl 7d --db 1");
     }
     if (ttl) max_ttl.ttl = *ttl;
     if (invocation_.access.database) return read_time("--within", within_, max_ttl.within);
-    return trouble("max-ttl: name the database", "starling max-ttl " + max_ttl.typed + " --db 1");
+    return failure("max-ttl: name the database", "starling max-ttl " + max_ttl.typed + " --db 1");
   }
 
   Outcome<void> finish(Redis& redis) {
     redis.has_timeout = app_.get_option("--timeout")->count() > 0;
     if (!redis.words.empty()) return {};
-    return trouble("redis: name the command to send", "starling redis PING");
+    return failure("redis: name the command to send", "starling redis PING");
   }
 
   Outcome<void> finish(Leave& leave) {
@@ -1279,21 +1279,21 @@ class CommandLine {
         return read;
     }
     if (!diff.sides.empty() || diff.is_with_all) return {};
-    return trouble("diff: name a member to compare with, or pass --all",
+    return failure("diff: name a member to compare with, or pass --all",
                    "starling members, then starling diff NAME");
   }
 
   Outcome<void> finish(Import& import) {
     if (import.follows && !is_redis_url(import.file))
-      return trouble("import: only a server can be followed", "starling import FILE");
+      return failure("import: only a server can be followed", "starling import FILE");
     if (!invocation_.access.database) return {};
-    return trouble("import: takes no --db; the file says to which database each key belongs",
+    return failure("import: takes no --db; the file says to which database each key belongs",
                    "starling import FILE");
   }
 
   Outcome<void> finish(Set& set) {
     if (!set.is_from_stdin && app_.get_subcommand("set")->get_option("VALUE")->empty()) {
-      return trouble("set: no value given", "starling set KEY VALUE, or starling set KEY --stdin");
+      return failure("set: no value given", "starling set KEY VALUE, or starling set KEY --stdin");
     }
     if (ttl_.empty()) return {};
     Milliseconds ttl{};
@@ -1314,7 +1314,7 @@ class CommandLine {
     const bool needs_name = spec.action != Action::list && spec.action != Action::checks;
     if (needs_name != spec.name.empty()) return {};
     const bool needs_file = spec.action == Action::test || spec.action == Action::apply;
-    return trouble("spec " + spec_action_ + (needs_name ? ": no name given" : ": takes no name"),
+    return failure("spec " + spec_action_ + (needs_name ? ": no name given" : ": takes no name"),
                    "starling spec " + spec_action_ +
                        (!needs_name  ? ""
                         : needs_file ? " FILE"
@@ -1330,7 +1330,7 @@ class CommandLine {
                                                : ReportFormat::text;
     const auto period = parse_duration(period_, std::chrono::days{30});
     if (!period)
-      return trouble("report --period " + escaped(period_) + ": not a time of up to 30 days",
+      return failure("report --period " + escaped(period_) + ": not a time of up to 30 days",
                      "starling report --period 30d");
     report.period = *period;
     return {};
@@ -1342,12 +1342,12 @@ class CommandLine {
                        : conflicts_action_ == "restore" ? Action::restore
                                                         : Action::list;
     if (conflicts.action != Action::restore && (conflicts.is_for_all || conflicts.value)) {
-      return trouble("conflicts " + conflicts_action_ + ": --always and --value are for restore",
+      return failure("conflicts " + conflicts_action_ + ": --always and --value are for restore",
                      "starling conflicts restore KEY");
     }
     const bool has_key = !app_.get_subcommand("conflicts")->get_option("KEY")->empty();
     if (has_key != (conflicts.action != Action::list)) {
-      return trouble("conflicts " + conflicts_action_ +
+      return failure("conflicts " + conflicts_action_ +
                          (has_key ? ": takes no key" : ": name the key to " + conflicts_action_),
                      has_key ? "starling conflicts list --prefix P, or starling conflicts show KEY"
                              : "starling conflicts list, then starling conflicts " +
@@ -1368,18 +1368,18 @@ class CommandLine {
                                                          : Action::list;
     const bool has_rule = precedents.action == Action::add || precedents.action == Action::test;
     if (has_rule && (precedents.word.empty() || !precedents.prefix)) {
-      return trouble("precedents " + precedents_action_ + ": name a rule and a prefix",
+      return failure("precedents " + precedents_action_ + ": name a rule and a prefix",
                      "starling precedents " + precedents_action_ + " union --prefix P");
     }
     if (precedents.action == Action::revoke && precedents.word.empty()) {
-      return trouble("precedents revoke: name the precedent",
+      return failure("precedents revoke: name the precedent",
                      "starling precedents list, then starling precedents revoke ID");
     }
     if (until_.empty()) return {};
     std::chrono::sys_days day;
     std::istringstream text{until_};
     if (!(text >> std::chrono::parse("%F", day)) || text.peek() != EOF) {
-      return trouble("--until " + until_ + ": not a day", "--until 2027-03-01");
+      return failure("--until " + until_ + ": not a day", "--until 2027-03-01");
     }
     precedents.until_ms = static_cast<std::uint64_t>(
         std::chrono::duration_cast<Milliseconds>(day.time_since_epoch()).count());
@@ -1389,40 +1389,40 @@ class CommandLine {
   Outcome<void> finish(Voters& voters) {
     const bool trusts = voters.action == "trust";
     if (voters.is_forced && !trusts)
-      return trouble("voters: --force is for trust", "starling voters --help");
+      return failure("voters: --force is for trust", "starling voters --help");
     if (voters.action == "propose") return {};
     if (!voters.guarded.empty() || !voters.permit.empty() || voters.is_anew)
-      return trouble("voters: --guard, --permit and --anew are for propose",
+      return failure("voters: --guard, --permit and --anew are for propose",
                      "starling voters --help");
     if (voters.words.size() == (trusts ? 1 : 0)) return {};
-    return trouble("voters: trust takes one hash, and list and plan take nothing",
+    return failure("voters: trust takes one hash, and list and plan take nothing",
                    "starling voters --help");
   }
 
   Outcome<void> finish(Points& points) {
     const bool needs_name = points.action == "add" || points.action == "remove";
     if (needs_name == points.name.empty())
-      return trouble("points: add and remove take a name, and list takes none",
+      return failure("points: add and remove take a name, and list takes none",
                      "starling points add before-release");
     points.lasts = parse_duration(point_lasts_, std::chrono::days{30}).value_or(Milliseconds{});
     if (points.lasts >= std::chrono::seconds{1}) return {};
-    return trouble("--for " + escaped(point_lasts_) + ": not a time from 1s to 30d", "--for 7d");
+    return failure("--for " + escaped(point_lasts_) + ": not a time from 1s to 30d", "--for 7d");
   }
 
   Outcome<void> finish_erase(const History& history) {
     const auto* const remedy = "starling history erase --prefix P";
     const auto& [since, until, by] = history.changes;
     if (history.key != "erase")
-      return trouble("history: --everything and --yes are for erase", remedy);
+      return failure("history: --everything and --yes are for erase", remedy);
     if (history.is_everything == history.prefix.has_value() || history.prefix == "")
-      return trouble("history erase: pass either --prefix P or --everything", remedy);
+      return failure("history erase: pass either --prefix P or --everything", remedy);
     if (since || until || !by.empty() || history.rows_max)
-      return trouble(
+      return failure(
           "history erase takes the whole past of its keys, so --since, --until, --by and --limit "
           "do not apply",
           remedy);
     if (!history.is_everything || !invocation_.access.database) return {};
-    return trouble("history erase --everything takes all databases, so --db does not apply",
+    return failure("history erase --everything takes all databases, so --db does not apply",
                    remedy);
   }
 
@@ -1431,7 +1431,7 @@ class CommandLine {
         history.is_everything || history.has_yes || (history.key == "erase" && history.prefix);
     if (history.erases) return finish_erase(history);
     if (!history.key || !history.prefix) return {};
-    return trouble("history: name a key or a prefix, not both", "starling history --help");
+    return failure("history: name a key or a prefix, not both", "starling history --help");
   }
 
   Outcome<void> finish(Undo& undo) {
@@ -1439,9 +1439,9 @@ class CommandLine {
     // An empty prefix is more often an unset shell variable than a wish.
     if ((!undo.key && undo.prefixes.empty() && !undo.is_all) ||
         std::ranges::contains(undo.prefixes, std::string{}))
-      return trouble("undo: name a key, or pass --prefix P or --all", remedy);
+      return failure("undo: name a key, or pass --prefix P or --all", remedy);
     if (undo.changes.since) return {};
-    return trouble("undo: pass --since with a time before the mistake", remedy);
+    return failure("undo: pass --since with a time before the mistake", remedy);
   }
 
   Outcome<void> finish(Rescue& rescue) {
@@ -1450,7 +1450,7 @@ class CommandLine {
                     : rescue_action_ == "discard" ? Action::discard
                                                   : Action::list;
     if (rescue.action != Action::list && rescue.keys.empty() && !rescue.is_all) {
-      return trouble(
+      return failure(
           "rescue " + rescue_action_ + ": name the keys to " + rescue_action_ + ", or pass --all",
           "starling rescue list, then starling rescue " + rescue_action_ + " KEY… or --all");
     }
@@ -1461,7 +1461,7 @@ class CommandLine {
                                  Milliseconds& into) {
     const auto time = parse_duration(text);
     if (!time) {
-      return trouble(flag + " " + text + ": not a duration; write a number and a unit, up to 7d",
+      return failure(flag + " " + text + ": not a duration; write a number and a unit, up to 7d",
                      flag + " 500ms, " + flag + " 30s, " + flag + " 2m or " + flag + " 1h");
     }
     into = *time;

@@ -64,5 +64,5 @@ int main(int argc, char** argv) {
   const auto parsed = parse_command_line(argc, argv);
   const auto result = parsed ? perform(*parsed) : Outcome<Exit>{std::unexpected(parsed.error())};
   if (!result) complain(result.error());
-  return static_cast<int>(result ? *result : Exit::trouble);
+  return static_cast<int>(result ? *result : Exit::failure);
 }

@@ -15,7 +15,7 @@ const cells = 64;  // Parts of the key space.
 const seen = {
   monitor: null,
   answered_at: null,  // The time of the last answer, by the clock of the node if possible.
-  trouble: "",  // Why the last question had no answer; empty: it had one.
+  failure: "",  // Why the last question had no answer; empty: it had one.
   lists_all: false,  // The user has asked for the list of all members.
   members: null,  // That list. The page of a member may need it, too.
   members_at: 0,
@@ -611,7 +611,7 @@ const rows_max = 300;  // More rows would make a phone slow; the filter finds th
 
 function all_members_view() {
   const report = object(seen.members);
-  if (text(report.trouble)) return make("p", {class: "bad"}, report.trouble);
+  if (text(report.failure)) return make("p", {class: "bad"}, report.failure);
   const known = new Map(list(object(object(seen.monitor).members).worst).map(member => [member.id, member]));
   const members = list(report.members).map(member => ({...from_report(member), ...known.get(member.id)}));
   const urgency = [differs, member => member.state !== "alive", member => member.verdict !== "equal", () => true];
@@ -975,22 +975,22 @@ function header_view(monitor) {
 }
 
 function render() {
-  document.body.classList.toggle("stale", seen.trouble !== "");
-  const trouble = at("trouble");
-  trouble.hidden = seen.trouble === "";
-  if (seen.trouble) {
+  document.body.classList.toggle("stale", seen.failure !== "");
+  const failure = at("failure");
+  failure.hidden = seen.failure === "";
+  if (seen.failure) {
     const who = seen.monitor ? name_of(object(seen.monitor.node)) : `The daemon at ${location.host}`;
-    const words = seen.answered_at === null ? `${who} has not answered yet: ${seen.trouble}. This page keeps asking.`
-      : `${who} does not answer: ${seen.trouble}. The last answer came at ${moment(seen.answered_at)}; the metrics ` +
+    const words = seen.answered_at === null ? `${who} has not answered yet: ${seen.failure}. This page keeps asking.`
+      : `${who} does not answer: ${seen.failure}. The last answer came at ${moment(seen.answered_at)}; the metrics ` +
         "below are from then. This page keeps asking. On that host, type: systemctl status starlingd";
-    if (trouble.textContent !== words) trouble.textContent = words;
+    if (failure.textContent !== words) failure.textContent = words;
     at("spoken").dataset.kind = "";  // The next verdict is news again.
     document.title = `No answer – ${seen.monitor ? name_of(object(seen.monitor.node)) : "Starling"}`;
   }
   const id = chosen();
   at("overview").hidden = id !== null || !seen.monitor;
   at("member").hidden = id === null || !seen.monitor;
-  if (!seen.monitor || seen.trouble && at("verdict").firstChild && id === null) return;
+  if (!seen.monitor || seen.failure && at("verdict").firstChild && id === null) return;
   header_view(seen.monitor);
   if (id !== null) {
     show("member", member_view(id));
@@ -1016,7 +1016,7 @@ async function read_members() {
   try {
     seen.members = await ask("members");
   } catch (error) {
-    seen.members ??= {trouble: `The list of members could not be read: ${reason_of(error)}.`};
+    seen.members ??= {failure: `The list of members could not be read: ${reason_of(error)}.`};
   }
 }
 
@@ -1030,14 +1030,14 @@ async function poll() {
   try {
     seen.monitor = await ask("monitor");
     seen.answered_at = number(seen.monitor.time_ms) ?? Date.now();
-    seen.trouble = "";
+    seen.failure = "";
   } catch (error) {
-    seen.trouble = reason_of(error);
+    seen.failure = reason_of(error);
   }
   const id = chosen();
   const is_listed = list(object(object(seen.monitor).members).worst).some(member => member.id === id);
   const is_old = !seen.members || Date.now() - seen.members_at >= members_ms;
-  if (!seen.trouble && is_old && (id === null ? seen.lists_all : !is_listed)) await read_members();
+  if (!seen.failure && is_old && (id === null ? seen.lists_all : !is_listed)) await read_members();
   render();
 }
 

@@ -174,10 +174,10 @@ core::Result<void> write_private(const fs::path& path, core::BytesView bytes) {
   const auto size = static_cast<ssize_t>(bytes.size());
   const bool is_written = file >= 0 && write(file, bytes.data(), bytes.size()) == size &&
                           fsync(file) == 0 && rename(draft.c_str(), path.c_str()) == 0;
-  const int trouble = errno;
+  const int failure = errno;
   if (file >= 0) close(file);
   if (is_written) return store::make_durable(path.parent_path());
-  return core::fail(core::Errc::io, path.string() + ": " + std::strerror(trouble));
+  return core::fail(core::Errc::io, path.string() + ": " + std::strerror(failure));
 }
 
 core::Result<void> set_restored_from(const std::string& data_dir,

@@ -104,7 +104,7 @@ core::Result<std::uint64_t> read_number(const ports::Store& store, ports::Meta n
 }
 
 core::Result<void> write_durably(ports::Store& store, const ports::Batch& batch) {
-  if (auto written = store.write_patiently(batch); !written) return written;
+  if (auto written = store.write_blocking(batch); !written) return written;
   return store.sync();
 }
 

@@ -156,20 +156,20 @@ void SecurePeers::join(const transport::JoinCredential& credential, const wire::
     return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
   }
   attempt_ = std::make_unique<Attempt>(credential, self, prng, std::move(done));
-  auto trouble = std::make_shared<core::Result<void>>();  // Filled by the worker.
+  auto failure = std::make_shared<core::Result<void>>();  // Filled by the worker.
   const bool is_taken = workers_.submit(
-      [this, trouble, present = credentials_] {
+      [this, failure, present = credentials_] {
         auto key = next_key_for(data_dir_, present, invitation_id_of(attempt_->credential));
         auto tls = key ? identity::Tls::make(*key) : std::unexpected(key.error());
         if (!tls) {
-          *trouble = std::unexpected(tls.error());
+          *failure = std::unexpected(tls.error());
           return;
         }
         attempt_->key = *std::move(key);
         attempt_->tls = *std::move(tls);
       },
-      [this, trouble, wait] {
-        if (!*trouble) return end_attempt(std::unexpected(trouble->error()));
+      [this, failure, wait] {
+        if (!*failure) return end_attempt(std::unexpected(failure->error()));
         auto& attempt = *attempt_;
         attempt.self.node = attempt.key->id();
         attempt.enrolment = std::make_unique<transport::Enrolment>(
@@ -219,25 +219,25 @@ void SecurePeers::rotate_key(Rotating done) {
     return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
   }
   next_ = std::make_shared<Credentials>(credentials_);
-  auto trouble = std::make_shared<core::Result<void>>();  // Filled by the worker.
+  auto failure = std::make_shared<core::Result<void>>();  // Filled by the worker.
   auto shared_done = std::make_shared<Rotating>(std::move(done));
   const bool is_taken = workers_.submit(
-      [this, trouble, next = next_] {
-        *trouble = discard_next_key(data_dir_, *next);
-        if (!*trouble) return;
+      [this, failure, next = next_] {
+        *failure = discard_next_key(data_dir_, *next);
+        if (!*failure) return;
         auto made = prepare_rotation(data_dir_, *next);
         if (made) {
           *next = *std::move(made);
         } else {
-          *trouble = std::unexpected(made.error());
+          *failure = std::unexpected(made.error());
         }
       },
-      [this, trouble, shared_done] {
-        if (*trouble) {
+      [this, failure, shared_done] {
+        if (*failure) {
           return (*shared_done)(node::KeyRotated{{}, next_->key.hash(), next_->vouchers});
         }
         next_.reset();
-        (*shared_done)(std::unexpected(trouble->error()));
+        (*shared_done)(std::unexpected(failure->error()));
       });
   if (is_taken) return;
   next_.reset();

@@ -94,7 +94,7 @@ core::Result<void> Driver::write_on_worker(const ports::Batch& changes) {
   if (!outcome) return std::unexpected(outcome.error());
   if (*outcome == ports::WriteOutcome::written) return {};
   ++stalls_;
-  return store_.write_patiently(changes);
+  return store_.write_blocking(changes);
 }
 
 void Driver::on_written(node::Written written) {

@@ -67,7 +67,7 @@ void GapTracker::add_hole(Writer& writer, const Span& span) const {
 }
 
 // A link never skips the last version before a full hour.
-void GapTracker::note_thinned(core::NodeId writer, const Span& span) {
+void GapTracker::note_coalesced(core::NodeId writer, const Span& span) {
   const auto hour = gossip::last_cut_end(span.up_to, history::hour_seconds);
   note(writer, {span.after, hour});
   note(writer, {std::max(span.after, hour), span.up_to});
@@ -89,8 +89,8 @@ GapTracker::Span GapTracker::on_rumours(core::NodeId id, const gossip::Rumours& 
   add_hole(writer, {std::max(writer.heard, may_be_start), follows});
   // A later message may have overtaken this one on another path.
   const auto certain = writer.doubt.is_empty() ? writer.heard : writer.doubt.after;
-  if (message.thinned && newest > certain) {
-    note_thinned(id, {std::max(certain, follows), std::min(message.thinned->until, limit)});
+  if (message.coalesced && newest > certain) {
+    note_coalesced(id, {std::max(certain, follows), std::min(message.coalesced->until, limit)});
   }
   auto oldest = newest;
   for (const auto& one : *message.records) oldest = std::min(oldest, one.record.head.made().hlc);

@@ -71,7 +71,7 @@ class GapTracker {
   void add_hole(Writer& writer, const Span& span) const;
   void on_missed(const core::Stamp& write, core::Hlc replaced_at);
   void note(core::NodeId writer, const Span& span, core::Hlc assumed_up_to = {});
-  void note_thinned(core::NodeId writer, const Span& span);
+  void note_coalesced(core::NodeId writer, const Span& span);
 
   replica::Storage& storage_;
   const replica::HeardWrites& bounds_;

@@ -12,8 +12,8 @@
 namespace starling::node {
 namespace {
 
-diff::Page failed_page(std::string trouble) {
-  return {.summary = diff::Summary{.trouble = std::move(trouble)}};
+diff::Page failed_page(std::string failure) {
+  return {.summary = diff::Summary{.failure = std::move(failure)}};
 }
 
 constexpr auto comparison_is_gone =
@@ -46,13 +46,13 @@ struct Compares::Job {
       auto* const next = std::get_if<diff::Page>(&answer.body);
       page = next != nullptr ? std::move(*next) : failed_page("an answer that is no page");
       has_page_of_a = true;
-      if (!page.summary || page.summary->trouble.empty()) return;
-      page.summary->trouble.insert(0, a_name + " says: ");
+      if (!page.summary || page.summary->failure.empty()) return;
+      page.summary->failure.insert(0, a_name + " says: ");
     });
   }
-  void fail(std::string trouble) {
-    if (comparison) return comparison->fail(std::move(trouble));
-    page = failed_page(std::move(trouble));
+  void fail(std::string failure) {
+    if (comparison) return comparison->fail(std::move(failure));
+    page = failed_page(std::move(failure));
     has_page_of_a = true;
   }
   diff::Page take_page() {
@@ -236,7 +236,7 @@ void Compares::on_run(const Requester& requester, diff::Run run) {
 void Compares::answer(const Requester& requester, diff::Body body) {
   if (!shared_.links.is_up(requester.link)) return;
   if (auto* const page = std::get_if<diff::Page>(&body); page != nullptr && page->summary) {
-    page->summary->trouble = page->summary->trouble.substr(0, core::limits::reason_bytes_max);
+    page->summary->failure = page->summary->failure.substr(0, core::limits::reason_bytes_max);
   }
   diff::Message message{requester.number, host_.id(), requester.id, host_.state(), std::move(body)};
   shared_.out.at_once(SendFrame{requester.link, {host_.hlc(), std::move(message)}});
@@ -269,7 +269,7 @@ void Compares::advance(Job& job) {
     } else if (job.comparison && now >= job.ready_at + limits::compare_silence_max) {
       job.fail(job.a_name + " is starting or overloaded");
     }
-    if (auto trouble = job.channel.advance()) job.fail(*std::move(trouble));
+    if (auto failure = job.channel.advance()) job.fail(*std::move(failure));
     const bool is_late = job.is_paced && now >= job.asked_at + limits::compare_page_interval;
     if (!job.is_page_wanted || !(job.has_page() || is_late)) return;
     hand_out(job);

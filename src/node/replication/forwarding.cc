@@ -53,7 +53,7 @@ std::optional<gossip::SharedRecords> Forwarding::on_rumours(core::NodeId from,
        .route = verdict.route,
        .origin = message.route == Route::own ? from : message.origin,
        .follows = message.follows,
-       .thinned = message.thinned},
+       .coalesced = message.coalesced},
       std::move(verdict.receivers));
   return std::nullopt;
 }

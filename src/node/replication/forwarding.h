@@ -50,7 +50,9 @@ class Forwarding {
   void give_up_if_silent(core::NodeId peer, core::Instant bound) {
     log_.give_up_if_silent(peer, bound);
   }
-  void thin_backlog(core::NodeId peer, core::Hlc run_end) { log_.thin_backlog(peer, run_end); }
+  void coalesce_backlog(core::NodeId peer, core::Hlc run_end) {
+    log_.coalesce_backlog(peer, run_end);
+  }
   void on_ack(core::NodeId peer, std::uint64_t through) { log_.on_ack(peer, through, instant()); }
   void on_complete(core::NodeId peer, core::Hlc bound) { log_.on_complete(peer, bound); }
   // Picks the records of a repair that are recent, so that neighbours may have missed them, too.

@@ -73,8 +73,9 @@ bool RumourTraffic::is_late(core::Hlc stamp) const {
 }
 
 core::Result<void> RumourTraffic::on_rumours(core::NodeId peer, gossip::Rumours rumours) {
-  if (const auto link = links_.find(peer); rumours.thinned && link != links_.end()) {
-    link->second.heard_thinned_until = clock_.instant() + gossip::limits::round_trip_measured_every;
+  if (const auto link = links_.find(peer); rumours.coalesced && link != links_.end()) {
+    link->second.heard_coalesced_until =
+        clock_.instant() + gossip::limits::round_trip_measured_every;
   }
   if (rumours.route != gossip::Route::own) return on_forwarded(peer, std::move(rumours));
   auto arrival = intake_.on_rumours(peer, rumours);
@@ -178,7 +179,7 @@ void RumourTraffic::take(core::NodeId peer, gossip::Rumours rumours,
 void RumourTraffic::merge(core::NodeId writer, gossip::Rumours rumours,
                           replica::Merger::OnMerged done) {
   const replica::HeardWrites::Span span{rumours.follows, gossip::newest_of(rumours),
-                                        rumours.thinned.value_or(gossip::Thinned{}).until};
+                                        rumours.coalesced.value_or(gossip::Coalesced{}).until};
   const bool is_first = rumours.route == gossip::Route::own && rumours.first_sequence == 1;
   auto records = std::move(rumours.records).take();
   const auto early = std::erase_if(records, [&](const ports::KeyedRecord& one) {
@@ -285,7 +286,7 @@ void RumourTraffic::on_differs(core::NodeId peer) {
   const bool is_overdue =
       unmatched.size() == core::limits::cuts_kept || !storage_.index.is_kept(unmatched.front().cut);
   if (is_overdue && is_link_full(peer))
-    links_.at(peer).saturated_until = clock_.instant() + gossip::limits::thinning_most;
+    links_.at(peer).saturated_until = clock_.instant() + gossip::limits::coalescing_max;
 }
 
 bool RumourTraffic::is_saturated(core::NodeId peer) const {
@@ -298,15 +299,15 @@ void RumourTraffic::on_covered(core::NodeId peer, const gossip::Covered& word) {
   forwarding_.on_complete(peer, core::end_of(word.cut));
   const auto cuts = word.ended.second - std::min(word.ended, word.cut).second;
   const bool was_slow = cuts > gossip::limits::slow_repair_cuts;
-  const bool is_thinning = links_.at(peer).window.is_thinning(clock_.instant());
-  if (word.is_partial && (is_left_to_repair(peer) ? was_slow : is_thinning))
+  const bool is_coalescing = links_.at(peer).window.is_coalescing(clock_.instant());
+  if (word.is_partial && (is_left_to_repair(peer) ? was_slow : is_coalescing))
     leave_to_repair(peer, cuts);
 }
 
 void RumourTraffic::resume(core::NodeId peer) {
   if (!is_left_to_repair(peer)) return;
   links_.at(peer).repairs_until = {};
-  thin_backlog(peer);
+  coalesce_backlog(peer);
   may_push_ = true;
 }
 
@@ -378,7 +379,7 @@ bool RumourTraffic::is_link_full(core::NodeId peer) const {
   const auto link = links_.find(peer);
   const auto now = clock_.instant();
   return link != links_.end() &&
-         (link->second.window.is_thinning(now) || now < link->second.heard_thinned_until ||
+         (link->second.window.is_coalescing(now) || now < link->second.heard_coalesced_until ||
           is_left_to_repair(peer));
 }
 
@@ -419,7 +420,7 @@ void RumourTraffic::poll() {
 void RumourTraffic::warn_of_backlog(core::NodeId peer, Link& link) {
   const auto now = clock_.instant();
   if (shared_.is_frozen()) link.may_warn_at = now + limits::backlog_warned_after;
-  if (now < link.may_warn_at || !link.window.is_thinning(now)) return;
+  if (now < link.may_warn_at || !link.window.is_coalescing(now)) return;
   const auto old = core::Hlc::from_ms(clock_.hlc().ms() - limits::backlog_warned_after.count());
   if (!log_.is_behind(peer, old) && !forwarding_.log().is_behind(peer, old)) return;
   link.may_warn_at = now + limits::backlog_warned_every;
@@ -530,7 +531,7 @@ void RumourTraffic::push() {
   for (auto& [peer, link] : links_) {
     if (!shared_.links.is_up(peer)) continue;
     if (std::exchange(link.has_returned, false) && shared_.links.is_metered(peer))
-      thin_backlog(peer);
+      coalesce_backlog(peer);
     const auto until = delayed_until(peer, link);
     core::take_earlier(next_push_at_, until);
     if (!until) push_to(peer, link);
@@ -538,9 +539,9 @@ void RumourTraffic::push() {
   has_heard_awaited_ = false;
 }
 
-void RumourTraffic::thin_backlog(core::NodeId peer) {
-  log_.thin_backlog(peer, gossip::last_cut_end(clock_.hlc()));
-  forwarding_.thin_backlog(peer, gossip::last_cut_end(clock_.hlc()));
+void RumourTraffic::coalesce_backlog(core::NodeId peer) {
+  log_.coalesce_backlog(peer, gossip::last_cut_end(clock_.hlc()));
+  forwarding_.coalesce_backlog(peer, gossip::last_cut_end(clock_.hlc()));
 }
 
 bool RumourTraffic::may_delay(core::NodeId peer) const {
@@ -581,7 +582,7 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
   if (!may_delay(peer) || !log_.oldest_unsent(peer)) link.batch_begin = added_bytes();
   const bool is_blocked = log_.is_window_full(peer) || forwarding_.log().is_window_full(peer);
   send(peer, link.window.on_burst_ended(is_blocked, now));
-  if (link.window.is_thinning(now)) {
+  if (link.window.is_coalescing(now)) {
     const core::Instant next_run = now + std::chrono::milliseconds{1001 - clock_.hlc().ms() % 1000};
     core::take_earlier(next_push_at_, std::optional{next_run});
   }
@@ -590,7 +591,7 @@ void RumourTraffic::push_to(core::NodeId peer, Link& link) {
 std::optional<gossip::Rumours> RumourTraffic::next_for(core::NodeId peer, Link& link) {
   const auto now = clock_.instant();
   std::optional<core::Hlc> run_end;
-  if (link.window.is_thinning(now) || is_left_to_repair(peer))
+  if (link.window.is_coalescing(now) || is_left_to_repair(peer))
     run_end = core::end_of(round_end(peer, {clock_.hlc().ms() / 1000}));
   // A client that waits should not wait for the next cut, too.
   const bool is_urgent =

@@ -134,7 +134,7 @@ class RumourTraffic {
     core::Instant batch_sent_at{};
     std::uint64_t batch_begin = 0;  // added_bytes() when the present batch began.
     bool has_returned = false;      // The link has come up since the last push.
-    core::Instant heard_thinned_until{};
+    core::Instant heard_coalesced_until{};
     core::Instant heard_backlog_until{};
     core::Instant may_warn_at{};
     core::Instant saturated_until{};
@@ -175,7 +175,7 @@ class RumourTraffic {
   std::optional<core::Cut> last_contact() const;
   void push();
   // After an outage or a pause, each key is sent once.
-  void thin_backlog(core::NodeId peer);
+  void coalesce_backlog(core::NodeId peer);
   // When the rumours for this link must leave. None: they need not wait.
   std::optional<core::Instant> delayed_until(core::NodeId peer, const Link& link) const;
   bool may_delay(core::NodeId peer) const;

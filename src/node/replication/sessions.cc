@@ -205,7 +205,7 @@ void Sessions::ask_if_current(core::NodeId peer) {
 }
 
 // The repair has found this node equal to a current member, under the present roster and horizon.
-void Sessions::inherit_currency(const reconcile::Ended& ended) {
+void Sessions::mark_caught_up_from_peer(const reconcile::Ended& ended) {
   const auto& stability = storage_.stability;
   if (!asked_if_current_ || storage_.is_renewing() || stability.is_current()) return;
   const auto& terms = reconcile_.local_state();
@@ -478,11 +478,11 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
   const auto& stats = ended.stats;
   auto& counters = counters_;
   // A refusal without a reason is no failure: another session will do this repair.
-  const bool is_quiet = ended.outcome == Outcome::refused && ended.trouble.empty();
+  const bool is_quiet = ended.outcome == Outcome::refused && ended.failure.empty();
   const bool is_equal = ended.outcome == Outcome::equal || ended.outcome == Outcome::repaired;
   const bool is_done = proofs_.on_ended(ended) || is_equal;
   if (is_equal) reset_backoff(ended.peer);
-  if (is_equal && ended.is_peer_current) inherit_currency(ended);
+  if (is_equal && ended.is_peer_current) mark_caught_up_from_peer(ended);
   if (ended.lacks_current_member) {
     note_obstacle(ended.peer, Obstacle::both_behind);
     on_both_behind();
@@ -505,7 +505,7 @@ void Sessions::end_repair(const reconcile::Ended& ended) {
     heartbeats_.on_equal(ended.peer, stats.cut, storage_.index.root(stats.cut));
   }
   const bool has_moved = stats.records_sent + stats.records_received > 0;
-  const bool is_warning = !is_done && !ended.trouble.empty() && keeps_failing(ended.peer);
+  const bool is_warning = !is_done && !ended.failure.empty() && keeps_failing(ended.peer);
   if (has_moved || is_warning) log_repair(ended, is_warning);
 }
 
@@ -540,7 +540,7 @@ void Sessions::log_repair(const reconcile::Ended& ended, bool is_warning) {
                   std::to_string(stats.descent_sent + stats.descent_received) +
                   " bytes of descent" +
                   (untold == 0 ? "" : ", after " + std::to_string(untold) + " other sessions") +
-                  (is_warning ? "; " + ended.trouble : ""));
+                  (is_warning ? "; " + ended.failure : ""));
 }
 
 }

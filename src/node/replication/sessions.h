@@ -96,7 +96,7 @@ class Sessions {
   void charge(core::NodeId peer, const reconcile::Message& message);
   void note_obstacle(core::NodeId peer, Obstacle obstacle);
   void on_both_behind();
-  void inherit_currency(const reconcile::Ended& ended);
+  void mark_caught_up_from_peer(const reconcile::Ended& ended);
   void merge_late(reconcile::Message& message);
   void refuse(core::NodeId peer, const reconcile::Probe& probe, reconcile::Verdict verdict);
   template <typename... Result>

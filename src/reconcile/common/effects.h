@@ -97,8 +97,8 @@ enum class Outcome : std::uint8_t {
   equal,       // No difference was found, or none was left when we looked again.
   repaired,    // Records moved, and the roots are equal now.
   incomplete,  // Every difference found was repaired, yet the roots differ: writes continued.
-  refused,     // Not possible at the moment: see `trouble`. Empty: normal, not worth a warning.
-  failed,      // See `trouble`.
+  refused,     // Not possible at the moment: see `failure`. Empty: normal, not worth a warning.
+  failed,      // See `failure`.
 };
 
 struct SessionStats {
@@ -121,7 +121,7 @@ struct SessionStats {
 struct Ended {
   core::NodeId peer{};
   Outcome outcome = Outcome::failed;
-  std::string trouble{};  // The reason, for logs and clients; may be empty.
+  std::string failure{};  // The reason, for logs and clients; may be empty.
   SessionStats stats{};
   SessionId session{};
   // The repair has moved all that differed at its first cut and is still stored

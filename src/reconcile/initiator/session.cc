@@ -180,7 +180,7 @@ core::Result<void> Session::on(ProbeReply reply, core::Instant now, Effects& eff
   }
 }
 
-std::optional<std::string> Session::trouble_with(const ProbeReply& reply) const {
+std::optional<std::string> Session::failure_with(const ProbeReply& reply) const {
   const auto& local_state = context_.local_state;
   const bool is_same =
       reply.horizon == local_state.horizon && reply.roster_hash == local_state.roster_hash;
@@ -193,9 +193,9 @@ std::optional<std::string> Session::trouble_with(const ProbeReply& reply) const 
 
 core::Result<void> Session::on_differ(const ProbeReply& reply, core::Instant now,
                                       Effects& effects) {
-  if (auto trouble = trouble_with(reply)) {
+  if (auto failure = failure_with(reply)) {
     on_answer(now);
-    end(Outcome::refused, *std::move(trouble), SendAbort::yes, now, effects);
+    end(Outcome::refused, *std::move(failure), SendAbort::yes, now, effects);
     return {};
   }
   // A sketch does not see two versions with the same clock reading: the walk finds what is left.
@@ -364,7 +364,7 @@ void Session::leave_to_others(core::Instant now, Effects& effects) {
   end(Outcome::refused, {}, SendAbort::yes, now, effects);
 }
 
-void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, core::Instant now,
+void Session::end(Outcome outcome, std::string failure, SendAbort send_abort, core::Instant now,
                   Effects& effects) {
   // The peer's half would take minutes to time out while the link carries other messages.
   const bool is_open_there = outcome == Outcome::refused && (has_walked_all_ || has_used_sketch_);
@@ -378,7 +378,7 @@ void Session::end(Outcome outcome, std::string trouble, SendAbort send_abort, co
   stats_.took = now - started_at_;
   effects.push_back(Ended{.peer = options_.peer,
                           .outcome = outcome,
-                          .trouble = std::move(trouble),
+                          .failure = std::move(failure),
                           .stats = stats_,
                           .session = options_.id,
                           .has_moved_all = is_complete(outcome),

@@ -127,8 +127,8 @@ class Session {
   core::Result<void> on(ProbeReply reply, core::Instant now, Effects& effects);
   core::Result<void> on_differ(const ProbeReply& reply, core::Instant now, Effects& effects);
   core::Result<void> begin(const ProbeReply& reply);
-  // Why the two nodes cannot repair now, as in Ended::trouble; none: they can.
-  std::optional<std::string> trouble_with(const ProbeReply& reply) const;
+  // Why the two nodes cannot repair now, as in Ended::failure; none: they can.
+  std::optional<std::string> failure_with(const ProbeReply& reply) const;
   void on_no_such_cut(const ProbeReply& reply, core::Instant now, Effects& effects);
 
   // ---- the sketch -----------------------------------------------------------------------------
@@ -195,7 +195,7 @@ class Session {
   bool was_equal() const {
     return stats_.records_sent + stats_.records_received + stats_.records_left == 0;
   }
-  void end(Outcome outcome, std::string trouble, SendAbort send_abort, core::Instant now,
+  void end(Outcome outcome, std::string failure, SendAbort send_abort, core::Instant now,
            Effects& effects);
 
   SessionOptions options_;

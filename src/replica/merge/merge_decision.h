@@ -1,6 +1,6 @@
 #pragma once
 // Decides the merge of a peer's record with the stored record of its key (last writer wins). The
-// function is pure; Merger::take_record carries the decision out.
+// function is pure; Merger::merge_record carries the decision out.
 
 #include <cstdint>
 #include <functional>

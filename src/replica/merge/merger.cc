@@ -296,7 +296,7 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
   storage_.origins.note(incoming.record.head);
   sweeper_.writer_waits().on_record(incoming.record.head.stamp.origin);
   const auto& stored = records.pinned(incoming.key);
-  if (!work.terms && has_had(incoming, stored)) {
+  if (!work.terms && is_stale_duplicate(incoming, stored)) {
     // This node must not count as a holder. It may only have been declared complete, or have
     // compared itself with a copy of the writer.
     ++work.merged.refused;
@@ -309,7 +309,7 @@ void Merger::take(Work& work, ports::KeyedRecord&& incoming) {
   } else if (core::space_of(incoming.key) == core::siblings) {
     take_sibling(work, std::move(incoming));
   } else if (!core::is_element(incoming.key) && !records.metadata_filter().may_have(incoming.key)) {
-    take_record(work, std::move(incoming));
+    merge_record(work, std::move(incoming));
   } else {
     if (stored.presence == ports::Presence::corrupt) {
       storage_.note_corrupt(incoming.key, stored.record.head);
@@ -341,7 +341,7 @@ void Merger::take_base(Work& work, ports::KeyedRecord&& incoming) {
     collection.stage(incoming.key, incoming.record);
   }
   if (!transaction.finish()) return take_again(work, std::move(incoming));
-  take_record(work, std::move(incoming)) ? void(transaction.commit()) : transaction.drop();
+  merge_record(work, std::move(incoming)) ? void(transaction.commit()) : transaction.drop();
 }
 
 void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
@@ -396,7 +396,7 @@ void Merger::take_element(Work& work, ports::KeyedRecord&& incoming) {
   if (shows_rollback) report_rollback(storage_, split);
   if (older) storage_.records.merge_in(key, *older);
   const bool is_stored = split.is_share ? wins && take_share(work, key, std::move(record))
-                                        : take_record(work, std::move(incoming), is_no_conflict);
+                                        : merge_record(work, std::move(incoming), is_no_conflict);
   // An entry for the whole gain would overlap with one for the rest.
   if (is_stored && divided) storage_.records.drop_journaled(key, *divided);
   is_stored ? void(transaction.commit()) : transaction.drop();
@@ -409,7 +409,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
       collection.entry().floor.hlc <= storage_.stability.horizon())
     work.merged.passed_winners.insert(ender);
   if (!incoming.record.is_bare) collection.journal_dead(incoming.key, incoming.record, ender);
-  if (knows_better(work) && !storage_.records.is_pinned(ender)) transaction.lack(ender);
+  if (is_peer_authoritative(work) && !storage_.records.is_pinned(ender)) transaction.lack(ender);
   // Nodes that got the element before its end have lost the tombstone that it replaces. If the
   // element is late, a repair may have restored their tombstones, so this node keeps its own.
   const auto& ours = storage_.records.pinned(incoming.key);
@@ -425,7 +425,7 @@ void Merger::refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collect
   // A delete or TTL that the horizon has passed is hidden from the peer. If the current members
   // hold an element that it ends, they have dropped it, or never knew it. The next session brings
   // the element.
-  if (!knows_better(work) || !storage_.records.is_pinned(ender)) return;
+  if (!is_peer_authoritative(work) || !storage_.records.is_pinned(ender)) return;
   const auto& stored = storage_.records.pinned(ender);
   if (stored.presence != ports::Presence::found ||
       !storage_.index.has_passed(ender, stored.record.head)) {
@@ -459,7 +459,7 @@ bool Merger::take_share(Work& work, const core::Bytes& key, core::Record&& recor
 
 // ---- single records -----------------------------------------------------------------------------
 
-bool Merger::take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict) {
+bool Merger::merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict) {
   auto& [key, record] = incoming;
   auto& records = storage_.records;
   const auto& stored = records.pinned(key);
@@ -548,7 +548,7 @@ void Merger::take_sibling(Work& work, ports::KeyedRecord&& incoming) {
     const bool is_hidden = newest.presence == ports::Presence::found &&
                            storage_.index.has_passed(of_users, newest.record.head);
     if (is_hidden) work.merged.passed_winners.emplace(of_users);
-    if (!is_hidden || !knows_better(work)) return;
+    if (!is_hidden || !is_peer_authoritative(work)) return;
     if (newest.bytes_left_out > 0) {
       work.records.push_back(std::move(incoming));
     } else {
@@ -638,7 +638,7 @@ bool Merger::borrow_room(const Work& work, std::size_t bytes) {
 }
 
 // The records come from a current member, and this node is behind.
-bool Merger::knows_better(const Work& work) const {
+bool Merger::is_peer_authoritative(const Work& work) const {
   return work.terms && terms_now(*work.terms).is_peer_current && !storage_.stability.is_current() &&
          core::holds(core::Guard::hidden_tombstones);
 }
@@ -690,7 +690,8 @@ bool Merger::is_fresh_amendment(const ports::KeyedRecord& incoming,
 
 // The rumour is a late copy of an element. Its generation may have been removed meanwhile, with
 // the TTL record that would end it.
-bool Merger::has_had(const ports::KeyedRecord& rumour, const ports::ReadResult& stored) const {
+bool Merger::is_stale_duplicate(const ports::KeyedRecord& rumour,
+                                const ports::ReadResult& stored) const {
   const auto& made = rumour.record.head.made();
   return core::is_element(rumour.key) && made.hlc <= storage_.stability.completeness() &&
          stored.presence == ports::Presence::absent &&

@@ -87,7 +87,7 @@ class Merger {
   void merge_when_readable(Work work, ports::Want want);
   void take(Work& work, ports::KeyedRecord&& incoming);
   // False: nothing was stored. `is_no_conflict`: the loser does not go into the journal.
-  bool take_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict = false);
+  bool merge_record(Work& work, ports::KeyedRecord&& incoming, bool is_no_conflict = false);
   void take_base(Work& work, ports::KeyedRecord&& incoming);
   void take_element(Work& work, ports::KeyedRecord&& incoming);
   void refuse_dead(Work& work, const ports::KeyedRecord& incoming, Collection& collection,
@@ -103,9 +103,9 @@ class Merger {
                 const ports::ReadResult& stored) const;
   bool is_fresh_amendment(const ports::KeyedRecord& incoming,
                           const ports::ReadResult& stored) const;
-  bool has_had(const ports::KeyedRecord& rumour, const ports::ReadResult& stored) const;
+  bool is_stale_duplicate(const ports::KeyedRecord& rumour, const ports::ReadResult& stored) const;
   stability::RepairTerms terms_now(stability::RepairTerms terms) const;
-  bool knows_better(const Work& work) const;
+  bool is_peer_authoritative(const Work& work) const;
   bool borrow_room(const Work& work, std::size_t bytes);
   bool was_lost(const Work& work, const core::RecordHead& head,
                 const ports::ReadResult& stored) const;

@@ -500,7 +500,7 @@ bool Collection::write_element(core::BytesView element, core::Record record, cor
   if (entry_.sweep.is_removing()) journal_if_dead(element);
   return change_element(element, no_generation, [&](const Reading&) {
     if (entry_.has_shares && entry_.has_element_shares && !keeps_increments_)
-      take_shares_of(element);
+      reset_shares_of(element);
     entry_.has_elements |= !record.head.tombstone;
     transaction_.write(element, std::move(record), std::max(stamps_above(), generation));
   });
@@ -526,7 +526,7 @@ void Collection::write_share(core::BytesView key, core::BytesView long_name, cor
 }
 
 // Replaces the gains of the shares in `range`, also of expired ones.
-void Collection::take_shares(const core::Range& range, core::Hlc begun_up_to) {
+void Collection::reset_shares(const core::Range& range, core::Hlc begun_up_to) {
   if (!entry_.has_shares) return;
   std::vector<core::Bytes> keys;
   transaction_.each(range, Direction::forwards, 0, [&](const Row& row) {
@@ -555,19 +555,19 @@ void Collection::take_share(core::BytesView key, TakenBy by) {
 }
 
 // Expired increments are replaced too, because another host may have extended their TTL.
-void Collection::take_shares_of(core::BytesView element) {
+void Collection::reset_shares_of(core::BytesView element) {
   auto range = types::range_of_element(element);
   auto mark = mark_of(element);
-  if (mark.live_from == core::Hlc{}) return take_shares(range);
+  if (mark.live_from == core::Hlc{}) return reset_shares(range);
   range.begin = core::encode_field_ttl(element, {mark.live_from, {}});
-  take_shares(range);
+  reset_shares(range);
   if (mark.untaken_from == mark.live_from) return;
   const core::Range expired{core::encode_field_ttl(element, {mark.untaken_from, {}}), range.begin};
   if (is_too_long_to_clear(expired)) {
     mark.is_clearing = entry_.sweep.clears_marked = true;
     transaction_.answer_after_sweep(key_);
   } else {
-    take_shares(expired);
+    reset_shares(expired);
     mark.untaken_from = mark.live_from;
   }
   set_mark(element, mark);
@@ -782,7 +782,7 @@ void Collection::write_beside_increments(const core::Record& base) {
 void Collection::replace(core::Record base) {
   if (keeps_increments_ && entry_.has_shares) return write_beside_increments(base);
   const bool needs_sweep = entry_.sweep.is_clearing() || has_many_shares();
-  needs_sweep ? transaction_.answer_after_sweep(key_) : take_shares(range_of_shares());
+  needs_sweep ? transaction_.answer_after_sweep(key_) : reset_shares(range_of_shares());
   // A write of which this node may lack earlier ones does not count as seen.
   for (const auto& [hlc, origin] : entry_.writers) {
     base.context.push_back({std::min(hlc, writer_.heard().up_to(origin)), origin});

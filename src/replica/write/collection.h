@@ -260,8 +260,8 @@ class Collection {
                    const core::Stamp& since, const core::Stamp& now);
   enum class TakenBy : std::uint8_t { command, withdrawal };
   void take_share(core::BytesView key, TakenBy by);
-  void take_shares(const core::Range& range, core::Hlc begun_up_to = {~std::uint64_t{0}});
-  void take_shares_of(core::BytesView element);
+  void reset_shares(const core::Range& range, core::Hlc begun_up_to = {~std::uint64_t{0}});
+  void reset_shares_of(core::BytesView element);
   void take(const history::Take& planned);
   void write_beside_increments(const core::Record& base);
   bool can_continue(const types::Row& share) const;

@@ -105,7 +105,7 @@ void KeySweep::clear_some() {
   auto part = elements_from(key_, progress_.cleared_to);
   progress_.cleared_to = visit_part(transaction_, part, [](const types::Row&) {});
   if (!progress_.cleared_to.empty()) part.end = progress_.cleared_to;
-  collection_.take_shares(part, entry_.sweep.clears_up_to);
+  collection_.reset_shares(part, entry_.sweep.clears_up_to);
   if (!progress_.cleared_to.empty()) return;
   // No share that began earlier has a gain now, so nothing comes back without this floor.
   entry_.sweep.clears_up_to = {};
@@ -137,7 +137,7 @@ void KeySweep::clear_some_marked() {
   const auto end = next.empty()
                        ? mark.live_from
                        : core::Hlc{core::split_element(next).first_generation().hlc.value + 1};
-  collection_.take_shares(shares_before(end));
+  collection_.reset_shares(shares_before(end));
   mark.untaken_from = end;
   mark.is_clearing = end < mark.live_from;
   transaction_.set_derived(place, mark.encode());

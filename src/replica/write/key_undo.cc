@@ -79,7 +79,7 @@ void KeyUndo::end_string() {
                     });
   for (const auto& share : shares) {
     collection_.change_element(share, Collection::no_generation, [&](const auto&) {
-      collection_.take_shares({share, share + '\0'});
+      collection_.reset_shares({share, share + '\0'});
     });
   }
   if (!entry_.has_live_string) return;

@@ -76,7 +76,7 @@ class ScanOperation final : public ListingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     auto* scanned = readable_part(answer);
-    if (scanned == nullptr) return fail(reply, trouble_of(answer));
+    if (scanned == nullptr) return fail(reply, failure_of(answer));
     if (options_.type) {
       std::erase_if(scanned->live, [&](const auto& key) { return key.type != *options_.type; });
     }
@@ -129,7 +129,7 @@ class KeysOperation final : public ListingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     auto* scanned = readable_part(answer);
-    if (scanned == nullptr) return fail(reply, trouble_of(answer));
+    if (scanned == nullptr) return fail(reply, failure_of(answer));
     looked_at_ += scanned->looked_at;
     bool was_slow = false;
     for (auto& key : matching(*scanned, pattern_, was_slow)) {
@@ -176,7 +176,7 @@ class FlushOperation final : public AskingOperation {
         found_.push_back(std::move(key));
       }
     } else if (!std::holds_alternative<node::Answer>(answer)) {
-      return fail(reply, trouble_of(answer));
+      return fail(reply, failure_of(answer));
     }
     if (!found_.empty() || !rest_.is_empty() || must_confirm_) return Step::ask;
     reply.ok();
@@ -228,7 +228,7 @@ class RandomKeyOperation final : public ListingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     auto* scanned = readable_part(answer);
-    if (scanned == nullptr) return fail(reply, trouble_of(answer));
+    if (scanned == nullptr) return fail(reply, failure_of(answer));
     rest_ = std::move(scanned->rest);
     const auto& live = scanned->live;
     if (live.empty() && rest_.is_empty() && std::exchange(may_wrap_, false)) rest_ = all_;

@@ -31,7 +31,7 @@ core::Hlc AskingOperation::now() {
   return core::Hlc::from_ms(core::hlc_of(service_.world.now().wall).ms() + *clock_lead_ms_);
 }
 
-std::string AskingOperation::trouble_of(const node::LocalReply& answer) const {
+std::string AskingOperation::failure_of(const node::LocalReply& answer) const {
   if (const auto* result = std::get_if<node::AdminResult>(&answer)) return "ERR " + result->text;
   const auto* refused = std::get_if<node::Refused>(&answer);
   if (refused == nullptr) return "ERR the node gave an unexpected answer";

@@ -29,7 +29,7 @@ class AskingOperation : public Operation {
   void ask_scan(core::Range range, std::size_t records, std::uint64_t cursor = 0);
   core::Hlc now();  // Node time.
   // The error text when the node refused the call or gave a reply of an unexpected type.
-  std::string trouble_of(const node::LocalReply& answer) const;
+  std::string failure_of(const node::LocalReply& answer) const;
   // Ends the operation with an error.
   static Step fail(Reply& reply, core::BytesView text);
 

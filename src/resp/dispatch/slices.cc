@@ -51,7 +51,7 @@ class SlicedCommand final : public AskingOperation {
 
   Step on_reply(node::LocalReply answered, Reply& reply) override {
     auto* answer = std::get_if<node::Answer>(&answered);
-    if (answer == nullptr) return fail(reply, trouble_of(answered));
+    if (answer == nullptr) return fail(reply, failure_of(answered));
     auto& bytes = answer->bytes;
     if (!bytes.starts_with(answers_values_ ? '*' : ':')) {
       reply.adopt(std::move(bytes));  // An error.

@@ -108,7 +108,7 @@ std::string text_of_error(lua_State* lua, const std::string& name) {
 
 }
 
-struct ScriptEngine::Inside final : ScriptWork {
+struct ScriptEngine::Impl final : ScriptWork {
   std::map<std::string, Script, std::less<>> scripts;
   std::size_t weight = 0;
   std::uint64_t uses = 0;
@@ -123,7 +123,7 @@ struct ScriptEngine::Inside final : ScriptWork {
   int instructions_counted = 0;
   lua_State* lua = nullptr;
 
-  Inside(std::uint64_t most_steps, std::size_t most_memory) {
+  Impl(std::uint64_t most_steps, std::size_t most_memory) {
     steps_max = most_steps;
     memory_max = most_memory;
     lua = lua_newstate(allocate, static_cast<ScriptWork*>(this));
@@ -132,9 +132,9 @@ struct ScriptEngine::Inside final : ScriptWork {
     STARLING_ASSERT(opened == 0);
     bytes_floor = bytes_used;
   }
-  ~Inside() { lua_close(lua); }
+  ~Impl() { lua_close(lua); }
 
-  static Inside& of(void* work) { return static_cast<Inside&>(*static_cast<ScriptWork*>(work)); }
+  static Impl& of(void* work) { return static_cast<Impl&>(*static_cast<ScriptWork*>(work)); }
 
   // Memory that is filled takes time, too, whoever asks for it: a text that is joined again and
   // again, for instance.
@@ -242,11 +242,11 @@ struct ScriptEngine::Inside final : ScriptWork {
 };
 
 ScriptEngine::ScriptEngine(std::uint64_t steps_max, std::size_t memory_max)
-    : inside_{std::make_unique<Inside>(steps_max, memory_max)} {}
+    : impl_{std::make_unique<Impl>(steps_max, memory_max)} {}
 ScriptEngine::~ScriptEngine() = default;
 
 std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text) {
-  auto& self = *inside_;
+  auto& self = *impl_;
   auto name = identity::sha1_in_hex(text);
   if (has(name)) return name;
   if (text.size() > limits::script_text_bytes_max)
@@ -292,29 +292,29 @@ std::expected<std::string, std::string> ScriptEngine::load(core::BytesView text)
 }
 
 bool ScriptEngine::has(core::BytesView name) const {
-  return inside_->find(name) != inside_->scripts.end();
+  return impl_->find(name) != impl_->scripts.end();
 }
 
 core::BytesView ScriptEngine::text_of(core::BytesView name) const {
-  return has(name) ? core::BytesView{inside_->find(name)->second.text} : core::BytesView{};
+  return has(name) ? core::BytesView{impl_->find(name)->second.text} : core::BytesView{};
 }
 
 bool ScriptEngine::only_reads(core::BytesView name) const {
-  return inside_->find(name)->second.only_reads;
+  return impl_->find(name)->second.only_reads;
 }
 
 void ScriptEngine::forget_all() {
-  while (!inside_->scripts.empty()) inside_->forget(inside_->scripts.begin());
+  while (!impl_->scripts.empty()) impl_->forget(impl_->scripts.begin());
 }
 
-std::size_t ScriptEngine::size() const { return inside_->scripts.size(); }
+std::size_t ScriptEngine::size() const { return impl_->scripts.size(); }
 
-std::uint64_t ScriptEngine::steps() const { return inside_->steps; }
+std::uint64_t ScriptEngine::steps() const { return impl_->steps; }
 
 ScriptEngine::End ScriptEngine::run(core::BytesView called, std::span<const core::Bytes> keys,
                                     std::span<const core::Bytes> arguments, std::uint64_t seed,
                                     ScriptCommands& commands, Reply& reply) {
-  auto& self = *inside_;
+  auto& self = *impl_;
   const auto found = self.find(called);
   STARLING_ASSERT(found != self.scripts.end());
   auto& [name, script] = *found;

@@ -58,8 +58,8 @@ class ScriptEngine {
   std::uint64_t steps() const;
 
  private:
-  struct Inside;
-  std::unique_ptr<Inside> inside_;
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
 };
 
 }

@@ -106,8 +106,8 @@ class ConflictsOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     if (const auto* written = std::get_if<node::Answer>(&answer)) {
-      summary_.trouble = written->bytes;
-      summary_.is_restored = summary_.trouble.empty();
+      summary_.failure = written->bytes;
+      summary_.is_restored = summary_.failure.empty();
       if (!verdict_) return finish(reply);
       summary_.rules = verdict_->rules;
       service_.administration.carry_out(
@@ -116,7 +116,7 @@ class ConflictsOperation final : public AskingOperation {
       return finish(reply);
     }
     auto* listing = std::get_if<node::KeptListing>(&answer);
-    if (listing == nullptr) return fail(reply, trouble_of(answer));
+    if (listing == nullptr) return fail(reply, failure_of(answer));
     for (auto& conflict : listing->records) {
       if (!is_meant(conflict.key) || conflict.found < since_) continue;
       if (options_.precedent && !would_change(conflict)) continue;
@@ -171,14 +171,14 @@ class ConflictsOperation final : public AskingOperation {
   bool may_restore() {
     if (options_.value) return !core::is_element(lost_->key) || take_value_of_element();
     const auto& loser = lost_->record;
-    if (loser.is_bare) summary_.trouble = "the lost value could not be read when it was lost";
+    if (loser.is_bare) summary_.failure = "the lost value could not be read when it was lost";
     if (!loser.head.tombstone && loser.head.is_expired(now().ms())) {
-      summary_.trouble = "the lost value has expired";
+      summary_.failure = "the lost value has expired";
     }
-    if (summary_.trouble.empty() && !is_loser_well_formed()) {
-      summary_.trouble = "the lost value is damaged";
+    if (summary_.failure.empty() && !is_loser_well_formed()) {
+      summary_.failure = "the lost value is damaged";
     }
-    return summary_.trouble.empty();
+    return summary_.failure.empty();
   }
 
   bool is_loser_well_formed() const {
@@ -194,7 +194,7 @@ class ConflictsOperation final : public AskingOperation {
     const auto record = element_with(*lost_, name, *options_.value);
     if (record) lost_->record = *record;
     if (record && is_loser_well_formed()) return true;
-    summary_.trouble =
+    summary_.failure =
         "only a field or an item takes another value, and a member of a sorted set a score";
     return false;
   }

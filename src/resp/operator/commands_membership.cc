@@ -35,7 +35,7 @@ class LeaveOperation final : public AskingOperation {
   std::size_t held_bytes() const override { return sizeof *this; }
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
-    if (!std::holds_alternative<node::Done>(answer)) return fail(reply, trouble_of(answer));
+    if (!std::holds_alternative<node::Done>(answer)) return fail(reply, failure_of(answer));
     reply.bulk(views::leave_json(service_.world.status()));
     return Step::done;
   }

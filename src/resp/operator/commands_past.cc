@@ -84,7 +84,7 @@ class PastOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* past = std::get_if<node::PastPage>(&answer);
-    if (past == nullptr) return fail(reply, trouble_of(answer));
+    if (past == nullptr) return fail(reply, failure_of(answer));
     if (past->page && past->page->obstacle &&
         past->page->obstacle->kind == history::Obstacle::Kind::bad_cursor) {
       return fail(reply, texts::invalid_cursor);

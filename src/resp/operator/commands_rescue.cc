@@ -59,8 +59,8 @@ class RescueOperation final : public AskingOperation {
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     auto* chunk = std::get_if<node::RescueChunk>(&answer);
     if (chunk == nullptr) {
-      if (looked_at_ == 0 && !streams_) return fail(reply, trouble_of(answer));
-      summary_.trouble = trouble_of(answer);  // Earlier chunks are done; the summary counts them.
+      if (looked_at_ == 0 && !streams_) return fail(reply, failure_of(answer));
+      summary_.failure = failure_of(answer);  // Earlier chunks are done; the summary counts them.
       return finish(reply);
     }
     take(*chunk, reply);

@@ -54,7 +54,7 @@ class CompareOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* page = std::get_if<diff::Page>(&answer);
-    if (page == nullptr) return fail(reply, trouble_of(answer));
+    if (page == nullptr) return fail(reply, failure_of(answer));
     const auto at = now();
     const bool is_whole = call_.pages == ComparedPages::all;
     for (const auto& entry : page->entries) {
@@ -93,7 +93,7 @@ class AdminOperation final : public AskingOperation {
     } else if (std::holds_alternative<node::Done>(answer)) {
       reply.ok();
     } else {
-      return fail(reply, trouble_of(answer));
+      return fail(reply, failure_of(answer));
     }
     return Step::done;
   }

@@ -31,7 +31,7 @@ class VerifyOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* found = std::get_if<node::Verified>(&answer);
-    if (found == nullptr) return fail(reply, trouble_of(answer));
+    if (found == nullptr) return fail(reply, failure_of(answer));
     const auto rest = found->rest.is_empty() ? next_stage() : found->rest;
     const auto cursor = rest.is_empty() ? 0 : service_.cursors.remember(rest);
     if (keys_ == core::all_keys()) add_up(*found, cursor);

@@ -28,7 +28,7 @@ class SurveyOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* report = std::get_if<node::MetricsReport>(&answer);
-    if (report == nullptr) return fail(reply, trouble_of(answer));
+    if (report == nullptr) return fail(reply, failure_of(answer));
     reply.bulk(views::survey_json(*report, views::names_of(service_.world.status())));
     return Step::done;
   }

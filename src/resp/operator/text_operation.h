@@ -24,7 +24,7 @@ class TextOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* result = std::get_if<node::AdminResult>(&answer);
-    if (result == nullptr || !result->is_done) return fail(reply, trouble_of(answer));
+    if (result == nullptr || !result->is_done) return fail(reply, failure_of(answer));
     reply.bulk(result->text);
     return Step::done;
   }

@@ -18,7 +18,7 @@ class WhyOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* report = std::get_if<node::WhyReport>(&answer);
-    if (report == nullptr) return fail(reply, trouble_of(answer));
+    if (report == nullptr) return fail(reply, failure_of(answer));
     reply.bulk(views::why_json(*report, views::names_of(service_.world.status()), now()));
     return Step::done;
   }

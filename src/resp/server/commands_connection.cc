@@ -83,7 +83,7 @@ class WaitOperation final : public AskingOperation {
     if (const auto* holders = std::get_if<node::Holders>(&answer)) {
       reply.integer(static_cast<std::int64_t>(holders->peers));
     } else {
-      reply.error(trouble_of(answer));
+      reply.error(failure_of(answer));
     }
     return Step::done;
   }
@@ -110,7 +110,7 @@ class AwaitOperation final : public AskingOperation {
 
   Step on_reply(node::LocalReply answer, Reply& reply) override {
     const auto* const awaited = std::get_if<node::Awaited>(&answer);
-    if (awaited == nullptr) return fail(reply, trouble_of(answer));
+    if (awaited == nullptr) return fail(reply, failure_of(answer));
     switch (awaited->outcome) {
       case node::Awaited::Outcome::timed_out:
         return fail(reply, "INCOMPLETE " + reason_of(*awaited));

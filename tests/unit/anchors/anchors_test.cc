@@ -27,7 +27,7 @@ struct Host {
     batch.records.add_write(
         encoded, {},
         {{{{++writes}, {1}}, value.empty() ? 0 : merkle::value_hash(value), value.empty()}, value});
-    REQUIRE(store.write_patiently(batch));
+    REQUIRE(store.write_blocking(batch));
   }
   void set(int first, int end, const core::Bytes& value) {
     for (; first < end; ++first) put(core::encode_key("k" + std::to_string(first)), value);
@@ -189,7 +189,7 @@ TEST_CASE("only the witness's own anchor for this cluster, hour, prefixes and us
 
   ports::Batch batch;
   batch.tables.push_back(hour_change(hour(1), tally.encode()));
-  REQUIRE(liar.store.write_patiently(batch));
+  REQUIRE(liar.store.write_blocking(batch));
   CHECK(signed_hours_since(liar.store, {}, 10'000)->contains("\"signatures_left_out\":0"));
   CHECK(signed_hours_since(liar.store, {}, 1'000)->contains("\"signatures_left_out\":1"));
   CHECK_FALSE(counts(with(&policy::Anchor::root, std::string(64, '1')), witness));

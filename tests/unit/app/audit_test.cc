@@ -16,7 +16,7 @@ struct Log {
   void write(std::vector<ports::TableChange> changes) {
     ports::Batch batch;
     batch.tables = std::move(changes);
-    REQUIRE(tables.write_patiently(batch).has_value());
+    REQUIRE(tables.write_blocking(batch).has_value());
   }
   std::vector<AuditEntry> read(AuditKind kind) const {
     return read_audit(*tables.snapshot(), kind).value();

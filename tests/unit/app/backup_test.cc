@@ -75,7 +75,7 @@ TEST_CASE("a restored store holds the records of the backup and gets a new node 
     record.head.stamp = {{9}, {7}};
     record.head.tombstone = true;
     batch.records.add_write(core::encode_key("k"), std::nullopt, record);
-    REQUIRE((*store)->write_patiently(batch).has_value());
+    REQUIRE((*store)->write_blocking(batch).has_value());
     REQUIRE(back_up(**store, path("backup"), manifest).has_value());
     CHECK(back_up(**store, path("backup"), manifest).error().code == core::Errc::bad_setting);
   }
@@ -157,7 +157,7 @@ TEST_CASE("a data directory that is a backup is restored in place, once") {
     give_id(**store, 7);
     ports::Batch batch;
     batch.records.add_write(core::encode_key("k"), std::nullopt, record);
-    REQUIRE((*store)->write_patiently(batch).has_value());
+    REQUIRE((*store)->write_blocking(batch).has_value());
     REQUIRE(back_up(**store, folder, manifest).has_value());
   }
   const auto start = [&](const std::string& key, const std::string& written) {
@@ -168,7 +168,7 @@ TEST_CASE("a data directory that is a backup is restored in place, once") {
           ports::Presence::found);
     ports::Batch batch;
     batch.records.add_write(core::encode_key(written), std::nullopt, record);
-    REQUIRE((*store)->write_patiently(batch).has_value());
+    REQUIRE((*store)->write_blocking(batch).has_value());
   };
   start("k", "later");
   CHECK(restore(folder, folder).error().code == core::Errc::bad_setting);

@@ -20,7 +20,7 @@ struct Home {
   void put(ports::Meta name, core::Bytes value) {
     ports::Batch batch;
     batch.meta.emplace_back(name, std::move(value));
-    REQUIRE(store.write_patiently(batch).has_value());
+    REQUIRE(store.write_blocking(batch).has_value());
   }
 };
 

@@ -12,9 +12,9 @@
 namespace starling::cli::client_test {
 
 TEST_CASE("an error of a server cannot send escape sequences to the terminal") {
-  CHECK(trouble_of_error("ERR a\x1b[2J").what.contains("a\\x1b[2J"));
+  CHECK(failure_of_error("ERR a\x1b[2J").what.contains("a\\x1b[2J"));
   // A node has escaped this name already.
-  CHECK(trouble_of_error("ERR no key a\\x00").what.contains("a\\x00"));
+  CHECK(failure_of_error("ERR no key a\\x00").what.contains("a\\x00"));
 }
 
 TEST_CASE("a reply that is nested too deeply breaks the connection") {

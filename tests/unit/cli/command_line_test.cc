@@ -24,7 +24,7 @@ A parsed_as(std::initializer_list<const char*> words) {
   return *found;
 }
 
-Trouble mistake(std::initializer_list<const char*> words) {
+Failure mistake(std::initializer_list<const char*> words) {
   const auto parsed = parse(words);
   REQUIRE_FALSE(parsed.has_value());
   return parsed.error();

@@ -34,14 +34,14 @@ std::string small_export() {
 // The keys that can be read, and why reading stopped.
 struct Read {
   std::vector<std::string> keys;
-  std::string trouble;
+  std::string failure;
 };
 
 Read read_all(std::string_view file) {
   Read read;
   for (auto reader = reader_of(file);;) {
     const auto item = reader.next();
-    if (!item) read.trouble = item.error().what;
+    if (!item) read.failure = item.error().what;
     if (!item || std::holds_alternative<ExportEnd>(*item)) return read;
     if (const auto* key = std::get_if<ExportedKey>(&*item)) read.keys.push_back(key->key);
   }
@@ -69,17 +69,17 @@ TEST_CASE("a file that was cut anywhere gives its complete keys, and is called i
                           command_of(ExportedKey{"k\r\n", "$5\r\n", 1700}).size();
   for (std::size_t size = 0; size < file.size(); ++size) {
     const auto read = read_all(std::string_view{file}.substr(0, size));
-    CHECK(read.trouble.starts_with("the file is incomplete"));
+    CHECK(read.failure.starts_with("the file is incomplete"));
     CHECK(read.keys.empty() == (size < first_ends));
   }
-  CHECK(read_all(file).trouble.empty());
+  CHECK(read_all(file).failure.empty());
 }
 
 TEST_CASE("every flipped bit is noticed") {
   for (std::size_t bit = 0; bit < 8 * small_export().size(); ++bit) {
     auto file = small_export();
     file[bit / 8] = static_cast<char>(file[bit / 8] ^ (1 << bit % 8));
-    REQUIRE_FALSE(read_all(file).trouble.empty());
+    REQUIRE_FALSE(read_all(file).failure.empty());
   }
 }
 
@@ -93,13 +93,13 @@ TEST_CASE("a key with elements is read back part by part, and counts once") {
     CHECK(command_of(std::get<KeyPart>(reader.next().value())) == command_of(part));
   }
   CHECK(std::holds_alternative<ExportEnd>(reader.next().value()));
-  CHECK(read_all(command_of(second)).trouble.contains("\"HSET\""));
-  CHECK(read_all(command_of(scored) + command_of(second)).trouble.contains("\"HSET\""));
+  CHECK(read_all(command_of(second)).failure.contains("\"HSET\""));
+  CHECK(read_all(command_of(scored) + command_of(second)).failure.contains("\"HSET\""));
 }
 
 TEST_CASE("anything else is refused, with its name and its position") {
   const auto refusal = [](const std::string& text) {
-    return read_all(command_of(ExportedDatabase{0}) + text).trouble;
+    return read_all(command_of(ExportedDatabase{0}) + text).failure;
   };
   const std::string at = "command at byte 23: ";
   CHECK(refusal("*1\r\n$8\r\nFLUSHALL\r\n").starts_with(at + "the command \"FLUSHALL\""));
@@ -111,8 +111,8 @@ TEST_CASE("anything else is refused, with its name and its position") {
   CHECK(refusal("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$18446744073709551615\r\n").contains("16 MiB"));
   CHECK(refusal("*3\r\n$99999999999999999999999").contains("is no length"));
   CHECK(refusal("*\r\n").contains("a length is missing"));
-  CHECK(read_all(with_end("", 1)).trouble.contains("0 keys precede it"));
-  CHECK(read_all(with_end("", 0) + "x").trouble.contains("goes on after its end mark"));
+  CHECK(read_all(with_end("", 1)).failure.contains("0 keys precede it"));
+  CHECK(read_all(with_end("", 0) + "x").failure.contains("goes on after its end mark"));
 }
 
 }

@@ -56,7 +56,7 @@ TEST_CASE("a key that is not on the list and a corrupt record are shown as such"
 TEST_CASE("the totals say what was done, and how many records are left") {
   const auto item = parse_rescue_item(
       R"({"type":"summary","shown":5,"written":3120,"newer_here":4,"kept":1,"left":5,)"
-      R"("next":"z","trouble":""})");
+      R"("next":"z","failure":""})");
   REQUIRE(item);
   REQUIRE(item->totals);
   CHECK(item->totals->next == "z");

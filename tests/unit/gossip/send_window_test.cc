@@ -50,7 +50,7 @@ TEST_CASE("the send window fills slow and distant links, and keeps their queue s
       link.run(10s);
       CHECK(link.run(60s) >= 85);
       CHECK(link.busy_until - link.now < 2s);
-      CHECK(link.window.is_thinning(link.now));
+      CHECK(link.window.is_coalescing(link.now));
     }
   }
 }
@@ -73,10 +73,10 @@ TEST_CASE("the send window recovers from lost echoes") {
 
 TEST_CASE("a link skips versions only for a while after it was full") {
   SaturatedLink link{125'000, 10ms};
-  CHECK_FALSE(link.window.is_thinning(link.now));
+  CHECK_FALSE(link.window.is_coalescing(link.now));
   link.run(1s);
-  CHECK(link.window.is_thinning(link.now));
-  CHECK_FALSE(link.window.is_thinning(link.now + limits::thinning_least));
+  CHECK(link.window.is_coalescing(link.now));
+  CHECK_FALSE(link.window.is_coalescing(link.now + limits::coalescing_min));
 }
 
 }

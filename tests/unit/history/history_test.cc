@@ -122,7 +122,7 @@ TEST_CASE(
   strings.go_to(120);
   CHECK(strings.recorder.step_seconds() == 10);
   const auto refused = strings.state_at(115).obstacle.value();
-  CHECK(refused.kind == Obstacle::Kind::thinned);
+  CHECK(refused.kind == Obstacle::Kind::downsampled);
   CHECK(refused.earlier == second(110));
   CHECK(strings.state_at(110).keys.at(2).values.at(0).second.text == "109");
 
@@ -183,7 +183,7 @@ TEST_CASE("under load, a value that another member overwrites is kept, unless al
   if (!is_flood) CHECK(plan.restores.at(0).payload == "115");
 }
 
-TEST_CASE("undo reports a counter whose version at the end of the selection is thinned out") {
+TEST_CASE("undo reports a counter whose version at the end of the selection is downsampled") {
   Strings strings{3};
   const core::Stamp generation{strings.now, {}};
   for (std::uint64_t at = 100; at < 119; ++at) {
@@ -198,7 +198,7 @@ TEST_CASE("undo reports a counter whose version at the end of the selection is t
   }
 }
 
-TEST_CASE("undo reports a wrongly expired counter whose earlier version is thinned out") {
+TEST_CASE("undo reports a wrongly expired counter whose earlier version is downsampled") {
   Strings strings{3};
   const core::Stamp generation{strings.now, {}};
   for (std::uint64_t at = 100; at <= 115; ++at) {

@@ -35,13 +35,13 @@ diff::Page outcome_of(const FakeHost& host, std::uint64_t ticket) {
   return all;
 }
 
-std::string trouble_of(const FakeHost& host, std::uint64_t ticket) {
+std::string failure_of(const FakeHost& host, std::uint64_t ticket) {
   const auto outcome = outcome_of(host, ticket);
-  return outcome.summary ? outcome.summary->trouble : "(no summary)";
+  return outcome.summary ? outcome.summary->failure : "(no summary)";
 }
 
 Kinds kinds_of(const FakeHost& host, std::uint64_t ticket) {
-  CHECK(trouble_of(host, ticket) == "");
+  CHECK(failure_of(host, ticket) == "");
   Kinds kinds;
   for (const auto& entry : outcome_of(host, ticket).entries) {
     CHECK(kinds.emplace(*core::decode_key(entry.key), entry.kind).second);
@@ -187,25 +187,25 @@ TEST_CASE("a comparison with one of two linked members of one name asks for the 
   rename(2);
   rename(3);
   trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "twin"});
-  CHECK(trouble_of(trio.a, 901).contains("several members are called twin, say which by its id"));
+  CHECK(failure_of(trio.a, 901).contains("several members are called twin, say which by its id"));
 }
 TEST_CASE(
     "a comparison with an unknown node, with itself or without a link fails with the reason") {
   FakePair pair;
   pair.start();
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "nobody"});
-  CHECK(trouble_of(pair.a, 901) == "no member is called nobody");
+  CHECK(failure_of(pair.a, 901) == "no member is called nobody");
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(902), "n2", {}, "nobody"});
-  CHECK(trouble_of(pair.a, 902) == "no member is called nobody");
+  CHECK(failure_of(pair.a, 902) == "no member is called nobody");
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(903), "n2", {}, "host-2:1"});
-  CHECK(trouble_of(pair.a, 903) == "both are n2: there is nothing to compare");
+  CHECK(failure_of(pair.a, 903) == "both are n2: there is nothing to compare");
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(904), "n1"});
-  CHECK(trouble_of(pair.a, 904) == "both are n1: there is nothing to compare");
+  CHECK(failure_of(pair.a, 904) == "both are n1: there is nothing to compare");
   pair.partition();
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(905), "n2"});
-  CHECK(trouble_of(pair.a, 905) == "no link to n2 at host-2:1");
+  CHECK(failure_of(pair.a, 905) == "no link to n2 at host-2:1");
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(906), "n1", {}, "n2"});
-  CHECK(trouble_of(pair.a, 906) == "no link to n2 at host-2:1");
+  CHECK(failure_of(pair.a, 906) == "no link to n2 at host-2:1");
   CHECK(outcome_of(pair.a, 906).summary->a_name == "n2");
 }
 
@@ -223,7 +223,7 @@ TEST_CASE("a comparison outlasts a lost link and lost answers, and fails after l
   }
   SUBCASE("it stays silent") {
     trio.pass(limits::compare_silence_max);
-    CHECK(trouble_of(trio.a, 901) == "n2 says: n3 does not answer");
+    CHECK(failure_of(trio.a, 901) == "n2 says: n3 does not answer");
   }
 }
 
@@ -236,12 +236,12 @@ TEST_CASE("the number of comparisons is limited, and those of a client end with 
   }
   trio.carry();
   trio.b.deliver(LocalCompare{trio.b.make_reply_to(902), "n1"});
-  CHECK(trouble_of(trio.b, 902).contains("comparisons are open already"));
+  CHECK(failure_of(trio.b, 902).contains("comparisons are open already"));
   trio.a.deliver(LocalCancel{{1}});
   trio.carry();
   trio.b.deliver(LocalCompare{trio.b.make_reply_to(903), "n1"});
   trio.carry();
-  CHECK(trouble_of(trio.b, 903) == "");
+  CHECK(failure_of(trio.b, 903) == "");
 }
 
 TEST_CASE("an answer that does not fit its question ends the comparison") {
@@ -254,7 +254,7 @@ TEST_CASE("an answer that does not fit its question ends the comparison") {
   SUBCASE("no progress") { answer = diff::Divided{}; }
   SUBCASE("another range") { answer = diff::Divided{{{core::all_databases(), 0, {}, {0}}}}; }
   pair.a.deliver(FrameReceived{{2}, {{}, diff::Message{number, {2}, {1}, {}, answer}}});
-  CHECK(trouble_of(pair.a, 901).contains("does not fit"));
+  CHECK(failure_of(pair.a, 901).contains("does not fit"));
 }
 
 TEST_CASE("only members are answered, and an impossible question drops the link") {

@@ -91,7 +91,7 @@ struct Members : FakePair {
     const auto now = core::hlc_of(b.now.wall);
     message.records = {{core::encode_key("k"),
                         {{.stamp = {now, {1}}, .value_hash = merkle::value_hash(value)}, value}}};
-    if (message.thinned) message.thinned = {now, now, 1};
+    if (message.coalesced) message.coalesced = {now, now, 1};
     b.deliver(FrameReceived{{1}, {now, std::move(message)}});
     b.pass(3s);
     return now;
@@ -290,8 +290,8 @@ TEST_CASE_FIXTURE(Members, "a write that does not follow the last one leaves a g
   const auto second = send({.first_sequence = 2, .records = {}, .follows = first}, "2");
   const core::Hlc missed{second.value + 1};
   SUBCASE("dropped") { send({.first_sequence = 9, .records = {}, .follows = missed}, "3"); }
-  SUBCASE("thinned") {
-    send({.first_sequence = 3, .records = {}, .follows = second, .thinned = gossip::Thinned{}},
+  SUBCASE("coalesced") {
+    send({.first_sequence = 3, .records = {}, .follows = second, .coalesced = gossip::Coalesced{}},
          "3");
   }
   SUBCASE("forwarded") {
@@ -303,10 +303,11 @@ TEST_CASE_FIXTURE(Members, "a write that does not follow the last one leaves a g
   CHECK(value_at(b, last_cut(b)) == "3");
 }
 
-TEST_CASE_FIXTURE(Members, "thinned rumours leave the full hour readable") {
+TEST_CASE_FIXTURE(Members, "coalesced rumours leave the full hour readable") {
   const auto first = send({}, "1");
   b.pass(1h);
-  send({.first_sequence = 2, .records = {}, .follows = first, .thinned = gossip::Thinned{}}, "2");
+  send({.first_sequence = 2, .records = {}, .follows = first, .coalesced = gossip::Coalesced{}},
+       "2");
   const auto hour = last_cut(b).second / 3600 * 3600;
   CHECK(ledger_of(b).gap_at({hour - 1}) != nullptr);
   CHECK(ledger_of(b).gap_at({hour}) == nullptr);

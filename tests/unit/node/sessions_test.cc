@@ -95,7 +95,7 @@ TEST_CASE("a comparison names exactly the differing keys and changes nothing, fr
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(901), "n2"});
   pair.pass(5s);
   const auto page = std::get<diff::Page>(*pair.a.reply_to(901));
-  CHECK(page.summary->trouble.empty());
+  CHECK(page.summary->failure.empty());
   CHECK(page.entries.size() == 302);  // Frozen from the start, so b has no record of a.
   CHECK(pair.a.store.records == before);
 }

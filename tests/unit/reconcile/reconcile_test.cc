@@ -104,7 +104,7 @@ TEST_CASE("a node that is behind opens a session itself when a current peer prob
   REQUIRE(pair.run());
   REQUIRE(pair.b.ended.size() == 1);
   CHECK(pair.b.ended[0].outcome == Outcome::refused);
-  CHECK(pair.b.ended[0].trouble.empty());
+  CHECK(pair.b.ended[0].failure.empty());
   REQUIRE(pair.a.ended.size() == 1);
   CHECK(pair.a.ended[0].outcome == Outcome::repaired);
   CHECK(pair.a.store == pair.b.store);
@@ -204,7 +204,7 @@ TEST_CASE(
   CHECK(pair.a.store.size() == 200);
   CHECK(pair.b.store == before);
   CHECK(pair.a.ended.at(0).outcome == Outcome::refused);
-  CHECK(pair.a.ended.at(0).trouble.empty());
+  CHECK(pair.a.ended.at(0).failure.empty());
   pair.on_the_way = [](testing::Side&, Message&) { return true; };
   pair.run_for(3s);
   pair.heartbeat(pair.a);

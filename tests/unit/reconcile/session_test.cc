@@ -38,7 +38,7 @@ TEST_CASE("a current node leaves the repair to a peer that is behind") {
   SUBCASE("the verdict says so") { one.answer_probe(Verdict::behind); }
   SUBCASE("its local state says so") { REQUIRE(one.hear(differ(false))); }
   CHECK(one.ended().outcome == Outcome::refused);
-  CHECK(one.ended().trouble.empty());
+  CHECK(one.ended().failure.empty());
 }
 
 TEST_CASE("a session ends when the horizon, the roster or the state of the peer changes") {
@@ -74,18 +74,18 @@ TEST_CASE("very different record counts make a session a bulk repair before any 
 }
 
 TEST_CASE("a refusal ends the session with its reason, unless repairs only take turns") {
-  const auto trouble_of = [](Verdict verdict) {
+  const auto failure_of = [](Verdict verdict) {
     Played one;
     one.start();
     one.answer_probe(verdict);
     CHECK(one.ended().outcome == Outcome::refused);
-    return one.ended().trouble;
+    return one.ended().failure;
   };
   for (const auto verdict : {Verdict::frozen, Verdict::starting, Verdict::foreign}) {
-    CHECK_FALSE(trouble_of(verdict).empty());
+    CHECK_FALSE(failure_of(verdict).empty());
   }
   for (const auto verdict : {Verdict::busy, Verdict::crossed}) {
-    CHECK(trouble_of(verdict).empty());
+    CHECK(failure_of(verdict).empty());
   }
 }
 
@@ -197,7 +197,7 @@ TEST_CASE("a lost link, an abort and our own decision end a session") {
   SUBCASE("our own decision") {
     one.session.give_up("frozen", noon, one.effects);
     CHECK(sent<Abort>(one.effects).size() == 1);
-    CHECK(one.ended().trouble == "frozen");
+    CHECK(one.ended().failure == "frozen");
   }
   CHECK(one.ended().outcome == Outcome::failed);
   CHECK_FALSE(one.session.next_deadline().has_value());

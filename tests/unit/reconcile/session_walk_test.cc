@@ -129,7 +129,7 @@ TEST_CASE("two nodes that are behind neither offer nor take records below the ho
   CHECK(one.session.state() == Session::State::verifying);
   REQUIRE(one.hear(differ(false)));
   CHECK(one.ended().outcome == Outcome::refused);
-  CHECK(one.ended().trouble.empty());
+  CHECK(one.ended().failure.empty());
   CHECK(one.session.is_for_others());
 }
 

@@ -42,7 +42,7 @@ TEST_CASE("RESCUE LIST shows records and continues after a given one") {
   CHECK(says(heard, R"({"type":"rescued","key":"a","outcome":"waits","rescued":{"hlc":)"));
   CHECK(says(heard, R"("present":null)"));
   CHECK(says(heard, R"("key":"b","outcome":"newer_here")"));
-  CHECK(says(heard, R"("left":9,"left_unmarked":0,"trouble":"","next":"uc"})"));
+  CHECK(says(heard, R"("left":9,"left_unmarked":0,"failure":"","next":"uc"})"));
   REQUIRE(server.node.rescued.size() == 1);
   CHECK(server.node.rescued[0].act == Act::list);
   CHECK(server.node.rescued[0].records_max == 2);
@@ -72,7 +72,7 @@ TEST_CASE("RESCUE APPLY ALL handles all records and shows the first hundred") {
   CHECK(heard.starts_with("*101\r\n"));
   CHECK(says(heard,
              R"({"type":"summary","act":"apply","shown":152,"written":150,"discarded":0,)"
-             R"("newer_here":1,"kept":1,"not_listed":0,"left":2,"left_unmarked":0,"trouble":""})"));
+             R"("newer_here":1,"kept":1,"not_listed":0,"left":2,"left_unmarked":0,"failure":""})"));
   CHECK(server.node.rescued[0].act == Act::apply);
 }
 
@@ -122,7 +122,7 @@ TEST_CASE("if the node refuses a later chunk, the summary shows what was done be
                          node::Refused{node::Refusal::overloaded}};
   const auto heard = server.ask("STARLING RESCUE APPLY ALL");
   CHECK(says(heard, R"("written":1,)"));
-  CHECK_FALSE(says(heard, R"("trouble":"")"));
+  CHECK_FALSE(says(heard, R"("failure":"")"));
   server.node.rescues = {node::Refused{node::Refusal::loading}};
   CHECK(server.ask("STARLING RESCUE LIST").starts_with("-LOADING "));
 }

@@ -104,7 +104,7 @@ TEST_CASE("the summary of DIFF says why a comparison failed") {
   server.node.comparison = {diff::Page{.summary = diff::Summary{"edge-z is not a member"}}};
   const auto heard = server.ask("STARLING DIFF edge-z");
   CHECK(heard.find("\"equal\":false") != std::string::npos);
-  CHECK(heard.find("\"trouble\":\"edge-z is not a member\"") != std::string::npos);
+  CHECK(heard.find("\"failure\":\"edge-z is not a member\"") != std::string::npos);
 }
 
 TEST_CASE("CHECK is equal when every other member is alive and was equal when last compared") {

@@ -110,7 +110,7 @@ TEST_CASE("a new log begins only when the previous one is synced") {
     REQUIRE(outcome.has_value());
     if (*outcome == ports::WriteOutcome::written) continue;
     ++refused;
-    REQUIRE(faulty.store->write_patiently(batch).has_value());
+    REQUIRE(faulty.store->write_blocking(batch).has_value());
   }
   const auto [left, logs] = left_behind(faulty.disk.diary());
   CHECK(left == 0);
@@ -165,7 +165,7 @@ TEST_CASE("on a full disk a write is refused, a patient write waits, and nothing
 
   std::atomic<bool> is_done = false;
   std::jthread patient{[&] {
-    is_done = faulty.store->write_patiently(Faulty::batch(2)).has_value() &&
+    is_done = faulty.store->write_blocking(Faulty::batch(2)).has_value() &&
               faulty.store->sync().has_value();
   }};
   while (faulty.disk.orders().refused < 3) std::this_thread::yield();  // It has checked for space.
@@ -203,7 +203,7 @@ TEST_CASE("a flush on a full disk stops writes, which continue when there is spa
   }
   CHECK(written > 10);
   faulty.heal();
-  REQUIRE(faulty.store->write_patiently(Faulty::batch(written + 1)).has_value());
+  REQUIRE(faulty.store->write_blocking(Faulty::batch(written + 1)).has_value());
   faulty.open();
   for (std::uint64_t i = 1; i <= written + 1; ++i) CHECK(faulty.has(i));
 }
@@ -249,7 +249,7 @@ TEST_CASE("if RocksDB does not go on although the disk has space, the store says
     if (name.ends_with(".log")) hung.wait();
     return IOStatus::OK();
   });
-  std::jthread patient{[&] { CHECK(store.write_patiently(Faulty::batch(1)).has_value()); }};
+  std::jthread patient{[&] { CHECK(store.write_blocking(Faulty::batch(1)).has_value()); }};
   while (!store.measure_disk().is_stuck) std::this_thread::yield();
   hung.count_down();
   patient.join();
@@ -261,7 +261,7 @@ TEST_CASE("a write that waits for disk space does not keep the process from endi
   faulty.fill();
   CHECK(*faulty.store->write(Faulty::batch(1)) == ports::WriteOutcome::refused);
   std::jthread patient{[&] {
-    CHECK(faulty.store->write_patiently(Faulty::batch(1)).error().code == core::Errc::unavailable);
+    CHECK(faulty.store->write_blocking(Faulty::batch(1)).error().code == core::Errc::unavailable);
   }};
   faulty.store->stop_waiting();
   patient.join();

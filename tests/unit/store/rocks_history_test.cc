@@ -39,7 +39,7 @@ struct History {
   }
   void write(ports::Batch batch) {
     batch.meta.emplace_back(ports::Meta::history, "a ledger");
-    REQUIRE(store->write_patiently(batch).has_value());
+    REQUIRE(store->write_blocking(batch).has_value());
   }
   // Each file has one row, which ends a millisecond after the one before it.
   void add_files(int count, ports::Family family = seconds, std::size_t bytes = 95'000) {

@@ -111,7 +111,7 @@ TEST_CASE("the loop reads small blocks from the page cache, as many as it is all
     changes.push_back(make_change(std::to_string(i), make_value(i, make_noise(1000, i))));
   }
   changes.push_back(make_change("large", make_value(1, make_noise(100'000, 1))));
-  REQUIRE(home.store().write_patiently(batch_of(changes)).has_value());
+  REQUIRE(home.store().write_blocking(batch_of(changes)).has_value());
   home.chill();
   home.chill();  // The first start has written the tables, and has cached their blocks.
   auto& store = home.rocks();
@@ -155,7 +155,7 @@ TEST_CASE("a checkpoint copies a new log that gets its first write meanwhile") {
   const auto put = [&](const char* key) {
     ports::Batch batch;
     testing::add_write(batch.records, make_change(key, make_value(1, "v")));
-    REQUIRE(store->write_patiently(batch).has_value());
+    REQUIRE(store->write_blocking(batch).has_value());
   };
   put("before");
   store.reset();
@@ -178,13 +178,13 @@ TEST_CASE("deleted records give their space back, whatever their size") {
     for (std::size_t i = 0; i < count; ++i) {
       changes.push_back(make_change(std::to_string(i), make_value(i + 1, make_noise(size, i))));
     }
-    REQUIRE(store.write_patiently(batch_of(changes)).has_value());
+    REQUIRE(store.write_blocking(batch_of(changes)).has_value());
     REQUIRE(store.free_space(true).has_value());
     ports::Batch removal;
     for (std::size_t i = 0; i < count; ++i) {
       if (i % 20 != 0) removal.removals.push_back({changes[i].key, changes[i].after.head});
     }
-    REQUIRE(store.write_patiently(removal).has_value());
+    REQUIRE(store.write_blocking(removal).has_value());
     // Each call may leave something to the next one.
     for (int call = 0; call < 4; ++call) REQUIRE(store.free_space(true).has_value());
     CHECK(shrinks_below(count * (size + 100) / 10, home.path()));
@@ -230,8 +230,8 @@ TEST_CASE("new files are merged although there is no room to rewrite the level b
                                     make_value(i + 1, make_noise(bytes, 2 * i + first))));
     }
     removal.removals.push_back({changes[0].key, changes[0].after.head});
-    REQUIRE(store.write_patiently(batch_of(changes)).has_value());
-    REQUIRE(store.write_patiently(removal).has_value());
+    REQUIRE(store.write_blocking(batch_of(changes)).has_value());
+    REQUIRE(store.write_blocking(removal).has_value());
     removal = {};
     for (const auto& change : changes) removal.removals.push_back({change.key, change.after.head});
     REQUIRE(store.free_space(true).has_value());
@@ -357,7 +357,7 @@ TEST_CASE("an overwrite between reading header and value does not look like corr
   std::atomic<bool> is_done{false};
   std::jthread writer{[&] {
     for (std::size_t i = 1; i < 4000; ++i) {
-      if (!home.store().write_patiently(
+      if (!home.store().write_blocking(
               batch_of({make_change("k", sides[i % 2], sides[(i + 1) % 2])})))
         break;
     }

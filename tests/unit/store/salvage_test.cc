@@ -45,7 +45,7 @@ class Damaged {
         batch.meta.emplace_back(ports::Meta::identity, "12345678");
         batch.rescues.push_back({core::encode_key("aside"), record_of(1)});
       }
-      REQUIRE(store->write_patiently(batch).has_value());
+      REQUIRE(store->write_blocking(batch).has_value());
     }
     store.reset();
     open();  // Replaying the log moves all records into table files.

@@ -174,7 +174,7 @@ class Draw {
   static void mend(gossip::Rumours& rumours) {
     rumours.first_sequence = (rumours.first_sequence >> 1) | 1;
   }
-  static void mend(gossip::Thinned& thinned) { thinned.skipped %= std::uint64_t{1} << 62; }
+  static void mend(gossip::Coalesced& coalesced) { coalesced.skipped %= std::uint64_t{1} << 62; }
   static void mend(membership::PartHashes& parts) {
     if (!parts.empty()) parts.resize(membership::part_count);
   }

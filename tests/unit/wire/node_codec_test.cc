@@ -199,8 +199,8 @@ TEST_CASE("a page of a comparison has valid keys, and bounded texts and lists") 
   CHECK(with([](auto& page) { page.entries[0].kind = diff::Kind{7}; }) == Errc::malformed);
   CHECK(with([](auto& page) { page.entries[0].a.value.resize(1025); }) == Errc::over_limit);
   CHECK(with([](auto& page) { page.entries.resize(513, page.entries[0]); }) == Errc::over_limit);
-  CHECK(with([](auto& page) { page.summary->trouble.assign(257, 'x'); }) == Errc::over_limit);
-  CHECK(with([](auto& page) { page.summary->trouble = "\n"; }) == Errc::malformed);
+  CHECK(with([](auto& page) { page.summary->failure.assign(257, 'x'); }) == Errc::over_limit);
+  CHECK(with([](auto& page) { page.summary->failure = "\n"; }) == Errc::malformed);
 }
 
 TEST_CASE("a head that includes its value is refused") {

@@ -148,7 +148,7 @@ Outcome<std::map<std::string, std::string>> witnesses_for(const Anchors& command
       if (one.is_in_roster && one.is_called(typed)) chosen.push_back(&one);
     }
     if (chosen.size() == before + 1) continue;
-    return trouble("--witness " + shell_word(typed) +
+    return failure("--witness " + shell_word(typed) +
                        (chosen.size() == before ? ": no such member"
                                                 : ": several members have this name; pass an id"),
                    "starling members");
@@ -168,7 +168,7 @@ Outcome<std::map<std::string, std::string>> witnesses_for(const Anchors& command
     if (member != chosen.end()) witnesses[text_field(one, "key")] = (*member)->name;
   }
   if (witnesses.size() >= 2 && witnesses.size() <= 5) return witnesses;
-  return trouble("anchors need 2 to 5 witnesses, not " + std::to_string(witnesses.size()),
+  return failure("anchors need 2 to 5 witnesses, not " + std::to_string(witnesses.size()),
                  roster.members.size() < 2 ? "starling invite"
                                            : "starling anchors start --witness A --witness B");
 }
@@ -200,7 +200,7 @@ Outcome<std::string> document_to_extend(const std::string& id, const Access& acc
       return next_version_of(text_field(versions.back(), "text"), number_field(one, "newest") + 1);
   }
   if (const auto sample = sample_specification(id)) return next_version_of(*sample, 1);
-  return trouble("there is no specification or sample " + escaped(id), "starling spec list");
+  return failure("there is no specification or sample " + escaped(id), "starling spec list");
 }
 
 struct AnchorTerms {
@@ -233,7 +233,7 @@ struct AnchorTerms {
 
 Outcome<AnchorTerms> terms_for(const Anchors& command, Asked& asked, Output& output) {
   if (!std::ranges::all_of(command.prefixes, is_utf8))
-    return trouble("--prefix: a specification can only hold UTF-8", "a shorter prefix");
+    return failure("--prefix: a specification can only hold UTF-8", "a shorter prefix");
   const auto roster = ask_roster(asked.client);
   if (!roster) return std::unexpected(roster.error());
   const auto witnesses = witnesses_for(command, *roster, asked, output);
@@ -273,7 +273,7 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
                   : !present.empty()             ? present
                                                  : anchors_sample;
   if (!present.empty() && id != present)
-    return trouble("only one specification can have [anchors], and " + escaped(present) + " has",
+    return failure("only one specification can have [anchors], and " + escaped(present) + " has",
                    "the same command without --spec");
   const auto terms = terms_for(command, asked, context.output);
   if (!terms) return std::unexpected(terms.error());

@@ -14,10 +14,10 @@ namespace {
 constexpr std::size_t evidence_bytes_max = 512 * 1024 * 1024;
 
 // Adds the witnesses, prefixes and hours for which there is evidence.
-std::unexpected<Trouble> evidence_refused(Trouble why, const Json& anchors) {
+std::unexpected<Failure> evidence_refused(Failure why, const Json& anchors) {
   if (!why.remedy.empty()) return std::unexpected(why);
   if (!is_true(anchors, "on"))
-    return trouble(why.what + "\nanchors are off", "starling anchors start --prefix P");
+    return failure(why.what + "\nanchors are off", "starling anchors start --prefix P");
   why.what += "\nwitnesses:";
   for (const auto& one : part(anchors, "witnesses"))
     why.what += " " + escaped(text_field(one, one.contains("name") ? "name" : "key"));
@@ -25,7 +25,7 @@ std::unexpected<Trouble> evidence_refused(Trouble why, const Json& anchors) {
   if (const auto& hours = part(anchors, "hours"); !hours.empty())
     why.what += "\nhours: " + moment_word(number_field(hours.back(), "hour_ms")) + " to " +
                 moment_word(number_field(hours.front(), "hour_ms"));
-  return trouble(why.what, "starling anchors   # shows which witness has signed which hour");
+  return failure(why.what, "starling anchors   # shows which witness has signed which hour");
 }
 
 void show_evidence_summary(const Json& summary, Output& output) {
@@ -55,14 +55,14 @@ void show_evidence_summary(const Json& summary, Output& output) {
 
 Outcome<Exit> write_evidence(const Evidence& command, Context context) {
   if (!command.prefix)
-    return trouble("evidence: name the keys; '' means all", "starling evidence --prefix P > FILE");
+    return failure("evidence: name the keys; '' means all", "starling evidence --prefix P > FILE");
   auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
   if (!asked) return std::unexpected(asked.error());
   std::vector<std::string> words{"STARLING", "EVIDENCE", *command.prefix, "NEWEST"};
   if (command.at) {
     const auto ms = parse_moment(*command.at, number_field(asked->object, "now_ms"));
     if (!ms)
-      return trouble("--at " + shell_word(*command.at) + ": not a time",
+      return failure("--at " + shell_word(*command.at) + ": not a time",
                      "--at 'yesterday 18:00' (UTC), or an hour from starling anchors");
     words.back() = std::to_string(*ms);
   }
@@ -76,7 +76,7 @@ Outcome<Exit> write_evidence(const Evidence& command, Context context) {
   file += end_of_evidence(file);
   const auto proven = verify_evidence(file);
   if (!proven)
-    return trouble("the evidence of this node is not valid: " + proven.error().what,
+    return failure("the evidence of this node is not valid: " + proven.error().what,
                    "the same command on another witness");
   context.output.bytes(file);
   context.output.flush();
@@ -90,12 +90,12 @@ Outcome<Proven> verify_with_demands(std::string_view file, const Evidence& comma
   auto proven = verify_evidence(file);
   if (!proven) return proven;
   if (command.anchor && !proven->anchors.contains(*command.anchor))
-    return trouble("it does not lead to the anchor " + *command.anchor +
+    return failure("it does not lead to the anchor " + *command.anchor +
                    ". It has those of one witness, from " + moment_word(proven->hour_ms) + " to " +
                    moment_word(proven->last_hour_ms));
   for (const auto& key : command.keys) {
     if (!proven->keys.contains(key))
-      return trouble("the key " + key + " has not signed these data");
+      return failure("the key " + key + " has not signed these data");
   }
   return proven;
 }
@@ -140,7 +140,7 @@ Outcome<Exit> verify_evidence_file(const Evidence& command, Output& output) {
   if (command.anchor) hashes.push_back(*command.anchor);
   for (const auto& hash : hashes) {
     if (hash.size() != 64 || hash.find_first_not_of("0123456789abcdef") != hash.npos)
-      return trouble(shell_word(hash) + " is not a hash: pass all 64 digits", "starling anchors");
+      return failure(shell_word(hash) + " is not a hash: pass all 64 digits", "starling anchors");
   }
   const auto file = read_whole(command.file, evidence_bytes_max);
   if (!file) return std::unexpected(file.error());

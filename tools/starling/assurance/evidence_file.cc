@@ -169,8 +169,8 @@ class EvidenceReader {
     ++number_;
   }
   bool is_at(std::string_view type) const { return text_field(line_, "type") == type; }
-  std::unexpected<Trouble> wrong(const std::string& what) const {
-    return trouble("line " + std::to_string(number_) + ": " +
+  std::unexpected<Failure> wrong(const std::string& what) const {
+    return failure("line " + std::to_string(number_) + ": " +
                    (line_.is_null() ? "it is missing, damaged, or has wrong fields" : what));
   }
 
@@ -268,7 +268,7 @@ class EvidenceReader {
     const auto count = anchor_.number("items");
     PartialTree tree;
     if (first_ > count || !tree.skip_to(first_, path_))
-      return trouble("the hashes in line 1 do not fit the items");
+      return failure("the hashes in line 1 do not fit the items");
     std::vector<Place> places;
     for (; is_at("item"); advance()) {
       const auto leaf = leaf_of_line();
@@ -284,12 +284,12 @@ class EvidenceReader {
     const bool has_begin = first_ == 0 || (!places.empty() && places.front() == Place::before);
     const bool has_end = tree.size() == count || (!places.empty() && places.back() == Place::after);
     if (!tree.skip_to(count, path_) || !path_.empty())
-      return trouble("an item is missing or was added: the hashes in line 1 do not fit the items");
+      return failure("an item is missing or was added: the hashes in line 1 do not fit the items");
     if (tree.root() != bytes_of_hex(anchor_.word("root")))
-      return trouble(
+      return failure(
           "the items do not give the signed root: an item or a hash was changed, added or removed");
     if (has_begin && has_end && std::ranges::is_sorted(places)) return {};
-    return trouble("items may be missing: the file does not show where the keys under " +
+    return failure("items may be missing: the file does not show where the keys under " +
                    shell_word(proven_.prefix) + " begin and end");
   }
 

@@ -158,7 +158,7 @@ Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::siz
 Outcome<Exit> run(const Pairs& command, Context context) {
   const bool is_plan = command.action == "plan";
   if (command.count && !is_plan) {
-    return trouble("pairs: only plan takes --count",
+    return failure("pairs: only plan takes --count",
                    "starling pairs plan --count " + std::to_string(*command.count));
   }
   const auto members = survey_pairs(context.access);

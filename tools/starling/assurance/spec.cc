@@ -21,7 +21,7 @@ Outcome<std::string> read_document(const std::string& name) {
   if (text || name.find_first_of("./") != std::string::npos) return text;
   std::string remedy = "name a file, or one of the samples:";
   for (const auto& sample : samples()) remedy.append(" ").append(sample.id);
-  return trouble(text.error().what, remedy);
+  return failure(text.error().what, remedy);
 }
 
 std::string list_of(const Json& words) {
@@ -262,7 +262,7 @@ void show_ahead(const Json& ahead, Output& output) {
 
 Exit exit_for_standing(const Json& standing) {
   const auto result = text_field(standing, "result");
-  return result == "pass" ? Exit::yes : result == "fail" ? Exit::no : Exit::trouble;
+  return result == "pass" ? Exit::yes : result == "fail" ? Exit::no : Exit::failure;
 }
 
 void show_kept_out(const Json& specification, Output& output) {
@@ -340,7 +340,7 @@ Outcome<Exit> run(const Spec& command, Context context) {
     case Spec::Action::remove:
       return remove(command, context);
   }
-  return Exit::trouble;
+  return Exit::failure;
 }
 
 // 1: this node violates a specification. Otherwise 2: one is incomplete, or its newest version is
@@ -351,7 +351,7 @@ Outcome<Exit> health_by_rules(const Health& command, Context context) {
   const auto rules = ask_for_object(context.access, {"STARLING", "SPEC", "LIST"});
   if (!rules) return std::unexpected(rules.error());
   if (find_specification(rules->object, wanted) == nullptr) {
-    return trouble("there is no specification" + (wanted.empty() ? "" : " " + escaped(wanted)),
+    return failure("there is no specification" + (wanted.empty() ? "" : " " + escaped(wanted)),
                    "starling spec list");
   }
   Json forecast;
@@ -377,7 +377,7 @@ Outcome<Exit> health_by_rules(const Health& command, Context context) {
       }
     }
     if (is_followed && !part(one, "refused").is_object()) continue;
-    results.push_back(Exit::trouble);
+    results.push_back(Exit::failure);
     show_kept_out(one, output);
   }
   if (!std::ranges::contains(results, Exit::no)) return std::ranges::max(results);

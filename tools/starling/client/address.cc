@@ -8,8 +8,8 @@ namespace {
 constexpr std::size_t socket_path_bytes_max = 107;  // The size of sun_path, without its final zero.
 constexpr std::size_t host_bytes_max = 253;
 
-std::unexpected<Trouble> not_an_address(std::string_view text, const std::string& why) {
-  return trouble("--addr " + std::string{text} + ": " + why,
+std::unexpected<Failure> not_an_address(std::string_view text, const std::string& why) {
+  return failure("--addr " + std::string{text} + ": " + why,
                  "--addr " + std::string{standard_address} + ", or --addr 127.0.0.1:7379");
 }
 
@@ -25,7 +25,7 @@ Outcome<Address> parse_address(std::string_view text) {
   // The error must not repeat a password.
   if ((text.contains("://") && !text.starts_with("unix:")) ||
       (text.contains('@') && !text.contains('/'))) {
-    return trouble("--addr takes no URL and no password", "--addr HOST:PORT --password-file FILE");
+    return failure("--addr takes no URL and no password", "--addr HOST:PORT --password-file FILE");
   }
   const bool is_marked = text.starts_with("unix:");
   if (is_marked || text.contains('/')) {

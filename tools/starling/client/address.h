@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "tools/starling/format/trouble.h"
+#include "tools/starling/format/failure.h"
 
 namespace starling::cli {
 

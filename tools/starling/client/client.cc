@@ -92,11 +92,11 @@ Outcome<std::string> read_password(const std::string& path) {
   std::ifstream file{path, std::ios::binary};
   std::string line;
   if (!file || !std::getline(file, line)) {
-    return trouble("cannot read a password from " + path, "ls -l " + path);
+    return failure("cannot read a password from " + path, "ls -l " + path);
   }
   if (line.ends_with('\r')) line.pop_back();
   if (line.empty() || line.size() > password_bytes_max) {
-    return trouble(path + ": the first line is not a password of 1 to 1024 bytes");
+    return failure(path + ": the first line is not a password of 1 to 1024 bytes");
   }
   return line;
 }
@@ -106,7 +106,7 @@ Outcome<void> secure(redisContext* context, const Access& access) {
   const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> settings{SSL_CTX_new(TLS_client_method()),
                                                                    SSL_CTX_free};
   if (!settings || SSL_CTX_load_verify_file(settings.get(), access.certificate_file.c_str()) != 1) {
-    return trouble("cannot read a certificate from " + access.certificate_file,
+    return failure("cannot read a certificate from " + access.certificate_file,
                    "ls -l " + access.certificate_file);
   }
   SSL_CTX_set_verify(settings.get(), SSL_VERIFY_PEER, nullptr);
@@ -121,7 +121,7 @@ Outcome<void> secure(redisContext* context, const Access& access) {
     return {};
   }
   const auto verdict = SSL_get_verify_result(tls.get());
-  return trouble(
+  return failure(
       "no encrypted connection to " + access.address.to_text() + ": " +
           (verdict == X509_V_OK ? context->errstr : X509_verify_cert_error_string(verdict)),
       "check that --cacert names the node's clients.crt, and that it has [resp] tls");
@@ -147,10 +147,10 @@ Outcome<Client> Client::connect(const Access& access) {
   errno = 0;
   auto* const context = redisConnectWithOptions(&options);
   const int error = errno;
-  if (context == nullptr) return trouble("out of memory while connecting");
+  if (context == nullptr) return failure("out of memory while connecting");
   Client client{context, access};
   if (context->err != 0) {
-    return trouble("no node answers at " + address.to_text() + ": " + context->errstr,
+    return failure("no node answers at " + address.to_text() + ": " + context->errstr,
                    remedy_of_connect(address, error));
   }
   limit_depth(*context->reader);
@@ -182,7 +182,7 @@ Outcome<Reply> Client::ask(const std::vector<std::string>& words) {
   if (auto sent = send(words); !sent) return std::unexpected(sent.error());
   auto reply = receive();
   if (reply && reply->kind == Reply::Kind::error) {
-    return std::unexpected(trouble_of_error(reply->text));
+    return std::unexpected(failure_of_error(reply->text));
   }
   return reply;
 }
@@ -225,7 +225,7 @@ Outcome<Reply> Client::receive(const std::function<void()>& while_waiting) {
   auto reply = receive_within(access_.timeout, while_waiting);
   if (!reply) return std::unexpected(reply.error());
   if (*reply) return **std::move(reply);
-  return trouble(
+  return failure(
       "no answer from " + access_.address.to_text() + " within " + took_text(access_.timeout),
       "wait longer: --timeout 60s");
 }
@@ -246,16 +246,16 @@ Outcome<std::optional<Reply>> Client::receive_within(Milliseconds timeout,
     }
     pollfd watched{context->fd, POLLIN, 0};
     const int ready = poll(&watched, 1, static_cast<int>(std::min(breath, timeout).count()));
-    if (ready < 0 && errno != EINTR) return trouble(std::string{"poll: "} + std::strerror(errno));
+    if (ready < 0 && errno != EINTR) return failure(std::string{"poll: "} + std::strerror(errno));
     if (ready > 0 && redisBufferRead(context) != REDIS_OK) return broken();
     while_waiting();
     if (ready <= 0 && Clock::now() > deadline) return std::nullopt;
   }
 }
 
-std::unexpected<Trouble> Client::broken() const {
+std::unexpected<Failure> Client::broken() const {
   const bool may_want_tls = access_.address.socket.empty() && access_.certificate_file.empty();
-  return trouble("the connection to " + access_.address.to_text() +
+  return failure("the connection to " + access_.address.to_text() +
                      " broke: " + opened(context_.get())->errstr,
                  may_want_tls ? "--cacert FILE, if that address wants TLS"
                               : "starling status   (shows whether the node still runs)");
@@ -267,7 +267,7 @@ Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words) 
   return client->ask(words);
 }
 
-Trouble trouble_of_error(const std::string& error) {
+Failure failure_of_error(const std::string& error) {
   // The server may be hostile. A node has escaped the names in its texts already.
   std::string text;
   for (const auto part : error | std::views::split('\\'))

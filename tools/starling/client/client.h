@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "tools/starling/client/address.h"
+#include "tools/starling/format/failure.h"
 #include "tools/starling/format/text.h"
-#include "tools/starling/format/trouble.h"
 
 namespace starling::cli {
 
@@ -36,7 +36,7 @@ class Client {
  public:
   static Outcome<Client> connect(const Access& access);
 
-  // Sends one command and returns its reply. An error reply becomes a `Trouble`.
+  // Sends one command and returns its reply. An error reply becomes a `Failure`.
   Outcome<Reply> ask(const std::vector<std::string>& words);
   // Sends commands without waiting for each reply, and returns all replies, error replies included.
   Outcome<std::vector<Reply>> ask_all(const std::vector<std::vector<std::string>>& commands);
@@ -56,7 +56,7 @@ class Client {
   };
 
   Client(void* context, Access access);
-  std::unexpected<Trouble> broken() const;
+  std::unexpected<Failure> broken() const;
 
   std::unique_ptr<void, Close> context_;
   Access access_;
@@ -66,6 +66,6 @@ class Client {
 Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words);
 
 // Translates an error reply into a message for the user.
-Trouble trouble_of_error(const std::string& error);
+Failure failure_of_error(const std::string& error);
 
 }

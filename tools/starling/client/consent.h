@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "tools/starling/format/trouble.h"
+#include "tools/starling/format/failure.h"
 
 namespace starling::cli {
 

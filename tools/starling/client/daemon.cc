@@ -87,15 +87,15 @@ BackupDaemon::~BackupDaemon() {
 
 Outcome<std::string> BackupDaemon::start(const std::string& folder) {
   int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return trouble("cannot create a pipe");
+  if (pipe2(ends, O_CLOEXEC) != 0) return failure("cannot create a pipe");
   process_ = start_program({daemon_program(), "read-backup", folder}, ends[1]);
   close(ends[1]);
   std::string line;  // The path, or an error.
   for (char byte = 0; read(ends[0], &byte, 1) == 1 && byte != '\n';) line += byte;
   close(ends[0]);
-  if (!process_) return trouble("only starlingd can read a backup, and it is not on the PATH");
+  if (!process_) return failure("only starlingd can read a backup, and it is not on the PATH");
   if (line.starts_with('/')) return line;
-  return trouble(
+  return failure(
       "cannot read the backup " + escaped(folder) + ": " + escaped(line.substr(line.find(' ') + 1)),
       "a directory that starling backup has made, as a user who may read it");
 }

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/starling/format/trouble.h"
+#include "tools/starling/format/failure.h"
 
 namespace starling::cli {
 

@@ -18,14 +18,14 @@ namespace {
 // The first part of each is in memory, which has up to 1 MiB on a node.
 constexpr std::size_t collections_at_once = 16;
 
-std::unexpected<Trouble> unknown_database(std::uint64_t number) {
-  return trouble("it has keys in database " + std::to_string(number) +
+std::unexpected<Failure> unknown_database(std::uint64_t number) {
+  return failure("it has keys in database " + std::to_string(number) +
                      ", and Starling has the databases 0 to 15",
                  "the same command with --db N, for each of these");
 }
 
-std::unexpected<Trouble> unreadable_key(const std::string& key, const std::string& error) {
-  return trouble("cannot read " + escaped(key) + ": " + shortened(error, 200),
+std::unexpected<Failure> unreadable_key(const std::string& key, const std::string& error) {
+  return failure("cannot read " + escaped(key) + ": " + shortened(error, 200),
                  "the same command with --exclude " + shell_word(key));
 }
 

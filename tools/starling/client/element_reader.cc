@@ -195,7 +195,7 @@ Outcome<void> ElementReader::scan(std::span<Page> pages) {
     } else if (page.has_ranges()) {
       page.take_range(listed);
     } else if (listed.elements.size() != 2) {
-      return trouble("cannot parse the reply to " + std::string{part.type->scans});
+      return failure("cannot parse the reply to " + std::string{part.type->scans});
     } else {
       page.cursor = listed.elements[0].text;
       page.is_done = page.cursor == "0";
@@ -243,7 +243,7 @@ Outcome<void> scan_keys(Client& client, const std::string& prefix,
     if (only != nullptr) words.insert(words.end(), {"TYPE", std::string{only->name}});
     auto reply = client.ask(words);
     if (!reply) return std::unexpected(reply.error());
-    if (reply->elements.size() != 2) return trouble("cannot parse the reply to SCAN");
+    if (reply->elements.size() != 2) return failure("cannot parse the reply to SCAN");
     cursor = reply->elements[0].text;
     std::vector<std::string> keys;
     for (auto& key : reply->elements[1].elements) keys.push_back(std::move(key.text));

@@ -97,7 +97,7 @@ Outcome<void> Past::read_clock() {
   if (!reply) return std::unexpected(reply.error());
   const auto page = parse_json(reply->elements.empty() ? "" : reply->elements.back().text);
   if (text_field(part(page, "obstacle"), "kind") == "history_off") {
-    return trouble("this node keeps no history: its configuration has history = \"0\"",
+    return failure("this node keeps no history: its configuration has history = \"0\"",
                    "the same command on another member; to keep a history from now on, remove that "
                    "setting and restart starlingd");
   }
@@ -117,7 +117,7 @@ Outcome<void> Past::wait_for(std::uint64_t ms) {
       std::chrono::steady_clock::now() + access_.timeout + Milliseconds{near_future_ms};
   while (now_ms_ <= ms) {
     if (std::chrono::steady_clock::now() > deadline)
-      return trouble("the node's clock does not reach " + time_text(ms) + " UTC",
+      return failure("the node's clock does not reach " + time_text(ms) + " UTC",
                      "starling doctor");
     std::this_thread::sleep_for(Milliseconds{std::clamp<std::uint64_t>(ms + 1 - now_ms_, 5, 250)});
     if (auto read = read_clock(); !read) return read;
@@ -139,12 +139,12 @@ Outcome<std::uint64_t> Past::time_of(const std::string& flag, const std::string&
   }
   const auto option = flag + " " + shell_word(typed);
   if (!ms) {
-    return trouble(option + ": neither a time nor a restore point" + did_you_mean(typed, names),
+    return failure(option + ": neither a time nor a restore point" + did_you_mean(typed, names),
                    flag + " 10m (ago), " + flag + " 15:00 (UTC), " + flag + " " +
                        moment_word(now_ms_) + ", or a name from starling points");
   }
   if (*ms <= now_ms_ + near_future_ms) return *ms;
-  return trouble(option + " lies in the future: it is " + time_text(now_ms_) +
+  return failure(option + " lies in the future: it is " + time_text(now_ms_) +
                      " UTC on this node\n" + reach_text(),
                  flag + " " + moment_word(now_ms_) + ", or earlier");
 }
@@ -161,10 +161,10 @@ Outcome<std::string> Past::id_of(const std::string& typed) const {
   }
   if (ids.size() == 1) return ids.front();
   if (!ids.empty())
-    return trouble("--by " + shell_word(typed) + ": several members have this name", choices);
+    return failure("--by " + shell_word(typed) + ": several members have this name", choices);
   if (typed.size() == 16 && typed.find_first_not_of("0123456789abcdef") == std::string::npos)
     return typed;
-  return trouble(
+  return failure(
       "--by " + shell_word(typed) + ": no such member" + did_you_mean(typed, names),
       program({}) + " history   # shows who has written, and a forgotten member by its id");
 }
@@ -178,7 +178,7 @@ Outcome<Selection> Past::select(KeyScope scope, const std::optional<std::string>
                          : Outcome<std::uint64_t>{std::max(*begin, cut_after(now_ms_) * 1000)};
   if (!end) return std::unexpected(end.error());
   if (until && *end <= *begin) {
-    return trouble(
+    return failure(
         "--until " + time_text(*end) + " is not after --since " + time_text(*begin) + " (UTC)",
         "--since " + moment_word(*end) + " --until " + moment_word(std::max(*begin, *end + 1000)));
   }
@@ -232,7 +232,7 @@ Outcome<void> Past::read_pages(std::vector<std::string> words, unsigned database
     if (!part(object, "obstacle").is_object()) continue;
     obstacle_ = part(object, "obstacle");
     obstacle_["database"] = database;
-    if (is_true(object, "refused")) return std::unexpected(obstacle_trouble());
+    if (is_true(object, "refused")) return std::unexpected(obstacle_failure());
   } while (cursor != "0");
   return {};
 }
@@ -258,7 +258,7 @@ Outcome<void> Past::read_at(const std::string& at, const KeyScope& scope,
   return done;
 }
 
-Trouble Past::obstacle_trouble() const {
+Failure Past::obstacle_failure() const {
   const auto kind = text_field(obstacle_, "kind");
   const std::string elsewhere = "the same command on another member";
   if (kind == "excluded") {
@@ -284,9 +284,9 @@ Trouble Past::obstacle_trouble() const {
             (writer.empty() ? "the other members" : writer) + " then. " +
             (writer.empty() ? "Another member" : writer) + " may know more";
   } else {
-    text += kind == "future"    ? "it lies in the future"
-            : kind == "thinned" ? "this node was busy, and kept fewer moments"
-                                : "the history of this node does not reach back that far";
+    text += kind == "future"        ? "it lies in the future"
+            : kind == "downsampled" ? "this node was busy, and kept fewer moments"
+                                    : "the history of this node does not reach back that far";
   }
   std::string nearest;
   for (const auto* name : {"earlier_ms", "later_ms"}) {

@@ -68,7 +68,7 @@ class Past {
 
   // The last obstacle that read() has met; null: none. Only a partial undo goes on after one.
   const Json& obstacle() const { return obstacle_; }
-  Trouble obstacle_trouble() const;
+  Failure obstacle_failure() const;
   const Json& reach() const { return reach_; }
   std::string reach_text() const;
   // "15:02:11", with the date unless it is today.

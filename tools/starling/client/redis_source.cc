@@ -36,11 +36,11 @@ std::string percent_decoded(std::string_view text) {
   return decoded;
 }
 
-std::unexpected<Trouble> server_is_lost(const Trouble& why) {
-  return trouble(why.what, "check the Redis server, then the same command with --overwrite");
+std::unexpected<Failure> server_is_lost(const Failure& why) {
+  return failure(why.what, "check the Redis server, then the same command with --overwrite");
 }
-std::unexpected<Trouble> server_is_odd() {
-  return trouble("the server does not answer as Redis does");
+std::unexpected<Failure> server_is_odd() {
+  return failure("the server does not answer as Redis does");
 }
 
 std::string remedy_for_refusal(const std::string& command, const std::string& error) {
@@ -52,10 +52,10 @@ std::string remedy_for_refusal(const std::string& command, const std::string& er
          "PING, MULTI, SUBSCRIBE and CLIENT; or load its RDB file into another redis-server";
 }
 
-std::unexpected<Trouble> refusal_of(const std::string& command, const std::string& error) {
+std::unexpected<Failure> refusal_of(const std::string& command, const std::string& error) {
   // A server may repeat the arguments of a command that it refuses.
   const bool may_repeat = command == "AUTH" && !error.starts_with("WRONGPASS");
-  return trouble(
+  return failure(
       "the Redis server has refused " + command + (may_repeat ? "" : ": " + shortened(error, 200)),
       remedy_for_refusal(command, error));
 }
@@ -99,7 +99,7 @@ bool is_redis_url(std::string_view text) {
 
 Outcome<RedisUrl> parse_redis_url(std::string_view text) {
   const auto wrong =
-      trouble("this is no address of a Redis server", "redis://[USER@]HOST[:PORT][/DATABASE]");
+      failure("this is no address of a Redis server", "redis://[USER@]HOST[:PORT][/DATABASE]");
   RedisUrl url{.has_tls = text.starts_with("rediss")};
   text.remove_prefix(text.find("//") + 2);
   if (const auto at = text.rfind('@'); at != text.npos) {
@@ -129,7 +129,7 @@ Outcome<Client> log_in(const RedisUrl& url, const std::string& certificate_file,
   auto client =
       Client::connect({url.address, "", url.has_tls ? certificate_file : "", {}, timeout});
   if (!client)
-    return trouble(client.error().what,
+    return failure(client.error().what,
                    "check the address of the Redis server; with rediss://, also --source-cacert");
   const char* const variable = std::getenv("REDISCLI_AUTH");
   const std::string password =
@@ -145,12 +145,12 @@ Outcome<void> check_has_all_keys(Client& server) {
   const auto info = ask_server(server, {{"INFO"}});
   if (!info) return std::unexpected(info.error());
   if (info->text.contains("cluster_enabled:1") && !info->text.contains("server_name:starling")) {
-    return trouble("this server is a part of a Redis Cluster, and holds only some of the keys",
+    return failure("this server is a part of a Redis Cluster, and holds only some of the keys",
                    "start a redis-server without cluster on the RDB file of each part, and import "
                    "these with --overwrite");
   }
   if (info->text.contains("master_link_status:down")) {
-    return trouble("this server is a replica without a link to its master, so it may lack keys",
+    return failure("this server is a replica without a link to its master, so it may lack keys",
                    "name the master; if that is gone, send REPLICAOF NO ONE to this one first");
   }
   return {};
@@ -214,7 +214,7 @@ Outcome<void> RedisSource::hear_changes() {
       const auto has_key = has_key_from_before_flush(database);
       if (!has_key) return std::unexpected(has_key.error());
       if (*has_key) continue;
-      return trouble(
+      return failure(
           "database " + std::to_string(database) + " of the Redis server was emptied meanwhile",
           "delete the imported keys, and import again");
     }
@@ -335,7 +335,7 @@ Outcome<void> RedisSource::read_collections(unsigned database, std::vector<KeyPa
       retyped_.push_back(key);
       return {};
     }
-    return trouble(
+    return failure(
         "the Redis server has refused to read " + escaped(key) + ": " + shortened(error, 200),
         "check that this user may read all keys");
   };

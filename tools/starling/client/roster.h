@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "tools/starling/client/client.h"
-#include "tools/starling/format/trouble.h"
+#include "tools/starling/format/failure.h"
 
 namespace starling::cli {
 

@@ -144,13 +144,13 @@ auto SnapshotReader::read_strings(std::vector<Key> keys) -> Outcome<std::vector<
     auto reply = receive_transaction(client_, 2);
     if (!reply) return std::unexpected(reply.error());
     if (reply->text.starts_with("ERR unknown command")) {
-      return trouble("the server does not know PEXPIRETIME: it is older than Redis 7.0",
+      return failure("the server does not know PEXPIRETIME: it is older than Redis 7.0",
                      "check --addr");
     }
     if (reply->text.starts_with("WRONGTYPE")) {
       others.push_back(std::move(key));
     } else if (reply->elements.size() != 2) {
-      takers_.left_out(key.name, trouble_of_error(reply->text).what);
+      takers_.left_out(key.name, failure_of_error(reply->text).what);
     } else if (auto& value = reply->elements[0]; value.kind == Reply::Kind::text) {
       commands_.clear();
       commands_.append(
@@ -246,7 +246,7 @@ Outcome<void> SnapshotReader::read_in_parts(Key key) {
   if (!after) return std::unexpected(after.error());
   const auto& exists = after->back().elements;
   if (type_name == "none" || miss == "") return {};
-  if (miss && !miss->starts_with("WRONGTYPE")) return leave_out(trouble_of_error(*miss).what);
+  if (miss && !miss->starts_with("WRONGTYPE")) return leave_out(failure_of_error(*miss).what);
   if (type == nullptr && type_name != "string") {
     return leave_out("Starling has no keys of the type " + escaped(type_name));
   }

@@ -37,7 +37,7 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
   struct stat daemon{};
   const bool has_socket = lstat(access.address.socket.c_str(), &daemon) == 0;
   if (geteuid() != 0 && has_socket && !S_ISLNK(daemon.st_mode) && daemon.st_uid != geteuid()) {
-    return trouble("only root and the user that runs starlingd may read its data",
+    return failure("only root and the user that runs starlingd may read its data",
                    "sudo starling backup " + shell_word(command.folder));
   }
   // The node removes the backup when this connection ends, even if this program is killed.
@@ -47,7 +47,7 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
   if (!made) return std::unexpected(made.error());
   const auto taken = take(made->text);
   if (std::error_code error; !taken && !std::filesystem::exists(made->text + "/manifest", error)) {
-    return trouble(
+    return failure(
         "another backup or a restart of the node has ended this one, or its data "
         "directory is not mounted here",
         "the same command again, where starlingd runs");
@@ -58,11 +58,11 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
 
 Outcome<Exit> stream_backup(const Backup& command, const Access& access, const Output& output) {
   if (isatty(STDOUT_FILENO) != 0) {
-    return trouble("backup does not write an archive to a terminal",
+    return failure("backup does not write an archive to a terminal",
                    "starling backup - > FILE.tar   (ssh, docker and kubectl: without -t)");
   }
   if (access.address.socket.empty()) {
-    return trouble("a backup to standard output needs the node's unix socket",
+    return failure("a backup to standard output needs the node's unix socket",
                    "starling --addr SOCKET backup -   (where starlingd runs)");
   }
   BackupArchive archive;
@@ -85,12 +85,12 @@ Outcome<Exit> run(const Backup& command, Context context) {
   const auto next = "starling restore DIR --data-dir D   (on the host that needs the data)";
   std::error_code error;
   const auto folder = fs::absolute(command.folder, error).lexically_normal();
-  if (error) return trouble(escaped(command.folder) + ": " + error.message());
+  if (error) return failure(escaped(command.folder) + ": " + error.message());
   if (access.address.socket.empty()) {  // On another host, the daemon writes the directory itself.
     return carry_out({access, context.output}, {"STARLING", "BACKUP", folder.string()}, "backup",
                      next);
   }
-  if (fs::exists(folder, error)) return trouble(escaped(folder.string()) + " exists already");
+  if (fs::exists(folder, error)) return failure(escaped(folder.string()) + " exists already");
   const auto copied = take_backup(command, access, [&](const std::string& made) {
     return copy_directory(made, folder, "manifest");
   });
@@ -101,12 +101,12 @@ Outcome<Exit> run(const Backup& command, Context context) {
 // Only `starlingd` can open a store, so it does the work.
 Outcome<Exit> run(const Restore& command, Context context) {
   if (command.folder.contains("://")) {
-    return trouble("restore takes a directory, no URL", "starling import redis://HOST:PORT");
+    return failure("restore takes a directory, no URL", "starling import redis://HOST:PORT");
   }
   const bool is_archive = command.folder == "-";
   if (std::error_code error;
       !is_archive && std::filesystem::is_regular_file(command.folder, error)) {
-    return trouble("restore reads an archive from standard input",
+    return failure("restore reads an archive from standard input",
                    "starling restore - --data-dir D < " + shell_word(command.folder));
   }
   std::vector<std::string> words{daemon_program(), "restore", command.folder};
@@ -114,7 +114,7 @@ Outcome<Exit> run(const Restore& command, Context context) {
   if (!command.config.empty()) words.insert(words.end(), {"--config", command.config});
   context.output.flush();
   if (exit_code_of(words) != 0) {
-    return trouble("nothing was restored", is_archive
+    return failure("nothing was restored", is_archive
                                                ? "starling restore - --data-dir D < FILE.tar   "
                                                  "(docker and kubectl: with -i, without -t)"
                                                : "starling restore DIR --data-dir D, with a whole "

@@ -82,7 +82,7 @@ struct CheckRound {
 Outcome<CheckRound> round_from(const Json& status) {
   const auto now = milliseconds_of_stamp(text_field(status, "hlc"));
   if (!now) {
-    return trouble("the node's reply to STARLING STATUS has no clock reading",
+    return failure("the node's reply to STARLING STATUS has no clock reading",
                    "starling version   (the daemon must have the same version)");
   }
   const auto& counters = part(status, "counters");
@@ -212,7 +212,7 @@ Outcome<Exit> run(const Check& command, Context context) {
 Outcome<Exit> run(const Upgrade& command, Context context) {
   if (unsigned last = 0;
       !command.to.empty() && std::sscanf(command.to.c_str(), "%*u.%*u.%u", &last) != 1) {
-    return trouble(escaped(command.to) + " is no release", "starling upgrade --check --to 0.5.0");
+    return failure(escaped(command.to) + " is no release", "starling upgrade --check --to 0.5.0");
   }
   const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
   if (!checked) return std::unexpected(checked.error());

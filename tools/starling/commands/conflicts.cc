@@ -136,7 +136,7 @@ void show_conflicts(const Conflicts& command, const std::vector<Conflict>& confl
 Outcome<Exit> keep_decision(const Conflicts& command, const std::vector<std::string>& rules,
                             Context context) {
   if (rules.empty()) {
-    return trouble(
+    return failure(
         "the value is written, but no rule gives it: it is neither of the two writes, nor what "
         "both make together",
         "starling precedents add --help");
@@ -169,14 +169,14 @@ Outcome<Exit> run(const Conflicts& command, Context context) {
       });
   if (!totals) return std::unexpected(totals.error());
   if (output.is_json()) output.line(to_json(*totals));
-  if (!totals->trouble.empty()) {
-    return trouble("cannot restore " + escaped(command.key) + ": " + totals->trouble,
+  if (!totals->failure.empty()) {
+    return failure("cannot restore " + escaped(command.key) + ": " + totals->failure,
                    command_for("show", command, context.access));
   }
   if (is_for_people) show_conflicts(command, conflicts, *totals, context);
   if (command.is_for_all && totals->is_restored) {
     if (is_element) {
-      return trouble(
+      return failure(
           "the write is restored, but no rule was added: conflict rules are for strings only, not "
           "for hashes, sets, sorted sets or increments",
           "starling conflicts restore KEY, without --always");

@@ -22,19 +22,19 @@ struct Pair {
 
 Outcome<const Member*> member_called(const Roster& roster, const std::string& side) {
   if (const auto* const member = roster.find(side)) return member;
-  return trouble("no member has the name, id or peer address " + escaped(side), "starling members");
+  return failure("no member has the name, id or peer address " + escaped(side), "starling members");
 }
 
 // With one side, A is the node that this program is connected to.
 Outcome<Pair> resolve(const Roster& roster, const std::vector<std::string>& sides) {
   const auto* const self = roster.self();
-  if (self == nullptr) return trouble("the node is not ready yet", "starling status");
+  if (self == nullptr) return failure("the node is not ready yet", "starling status");
   const auto a = sides.size() == 1 ? Outcome<const Member*>{self} : member_called(roster, sides[0]);
   if (!a) return std::unexpected(a.error());
   const auto b = member_called(roster, sides.back());
   if (!b) return std::unexpected(b.error());
   if (*a == *b) {
-    return trouble(escaped(sides.back()) +
+    return failure(escaped(sides.back()) +
                        (sides.size() == 1 ? " is the connected node itself" : " is named twice") +
                        "; name two different members",
                    "starling members, then starling diff NAME");
@@ -101,8 +101,8 @@ DiffEnd reported_end(const Json& summary, const Pair& pair) {
     end.notes.push_back(escaped(member->name) +
                         " is frozen and exchanges no records until `starling thaw` on it.");
   }
-  if (const auto why = text_field(summary, "trouble"); !why.empty()) {
-    end.trouble = {escaped(pair.a.name + " … " + pair.b.name + " could not be compared: " + why),
+  if (const auto why = text_field(summary, "failure"); !why.empty()) {
+    end.failure = {escaped(pair.a.name + " … " + pair.b.name + " could not be compared: " + why),
                    why.contains("no link")
                        ? "starling members   (diff spans two links at most: compare hop by hop)"
                        : "the same command again, then starling status"};
@@ -160,7 +160,7 @@ Exit compare_members(const Diff& command, const Pair& pair, Context context) {
                       .keys_max = command.keys_max};
   DiffPrinter printer{view, context.output};
   const auto end = read_pages(pair, view, printer, context.access);
-  return printer.finish(end ? *end : DiffEnd{.trouble = end.error()});
+  return printer.finish(end ? *end : DiffEnd{.failure = end.error()});
 }
 
 Outcome<std::vector<Pair>> pairs_of(const Diff& command, const Roster& roster) {
@@ -188,7 +188,7 @@ Outcome<Exit> run(const Diff& command, Context context) {
   if (!roster) return std::unexpected(roster.error());
   if (has_outside_side(command, *roster)) return run_outside_diff(command, *roster, context);
   if (command.ttl_tolerance) {
-    return trouble("--ttl-tolerance is for a server, file or backup: members are compared exactly",
+    return failure("--ttl-tolerance is for a server, file or backup: members are compared exactly",
                    "the same command without it");
   }
   const auto pairs = pairs_of(command, *roster);

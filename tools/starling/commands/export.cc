@@ -97,12 +97,12 @@ class NewFile {
     return {};
   }
 
-  std::unexpected<Trouble> exists() const {
-    return trouble(path_ + " exists, and export never overwrites files",
+  std::unexpected<Failure> exists() const {
+    return failure(path_ + " exists, and export never overwrites files",
                    "starling export ANOTHER_FILE");
   }
-  std::unexpected<Trouble> failed(const std::string& what) const {
-    return trouble("cannot " + what + " " + path_ + ": " + std::strerror(errno),
+  std::unexpected<Failure> failed(const std::string& what) const {
+    return failure("cannot " + what + " " + path_ + ": " + std::strerror(errno),
                    "starling export ANOTHER_FILE, in a directory with enough space");
   }
 
@@ -292,7 +292,7 @@ Outcome<Exit> run(const Export& command, Context context) {
   auto& output = context.output;
   const bool is_to_stdout = command.file == "-";
   if (is_to_stdout && isatty(STDOUT_FILENO) != 0) {
-    return trouble("export does not write to a terminal", "starling export FILE");
+    return failure("export does not write to a terminal", "starling export FILE");
   }
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());

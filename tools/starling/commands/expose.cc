@@ -92,7 +92,7 @@ Outcome<void> make_password(const fs::path& path, const std::string& data_dir) {
   std::string secret(24, '\0');
   if (RAND_bytes(reinterpret_cast<unsigned char*>(secret.data()),
                  static_cast<int>(secret.size())) != 1) {
-    return trouble("this host gives no random numbers");
+    return failure("this host gives no random numbers");
   }
   auto password = to_base64(secret);
   std::erase_if(password, [](char byte) { return byte == '+' || byte == '/'; });  // For URLs.
@@ -101,7 +101,7 @@ Outcome<void> make_password(const fs::path& path, const std::string& data_dir) {
   if (stat(data_dir.c_str(), &data) != 0 || data.st_uid == geteuid() ||
       chown(path.c_str(), data.st_uid, data.st_gid) == 0)
     return {};
-  return trouble("cannot give " + path.string() + " to the owner of " + data_dir,
+  return failure("cannot give " + path.string() + " to the owner of " + data_dir,
                  "sudo starling expose");
 }
 
@@ -119,8 +119,8 @@ Outcome<void> replace_config(const std::string& config, const std::string& text)
     return {};
   }
   fs::remove(draft, error);
-  if (checked.exit_code == 0) return trouble("cannot replace " + config, "sudo starling expose");
-  return trouble(
+  if (checked.exit_code == 0) return failure("cannot replace " + config, "sudo starling expose");
+  return failure(
       config + " was not changed: " + checked.output.substr(0, checked.output.find('\n')),
       "starling expose --help");
 }
@@ -137,7 +137,7 @@ Outcome<bool> put_in_force(const Expose& command, const Json& settings) {
   if (command.config != standard_config || !service("is-active")) return false;
   if (service("restart")) return true;
   const bool is_back = replace_config(command.config, *before) && service("restart");
-  return trouble("the node does not start with " + command.address +
+  return failure("the node does not start with " + command.address +
                      (is_back ? ", so it runs as before" : ", nor as before"),
                  "journalctl -u starlingd -n 20");
 }
@@ -146,16 +146,16 @@ Outcome<bool> put_in_force(const Expose& command, const Json& settings) {
 
 Outcome<Exit> run(const Expose& command, Context context) {
   if (const auto fault = fault_of_address(command.address); !fault.empty()) {
-    return trouble("cannot expose " + escaped(command.address) + ": " + fault,
+    return failure("cannot expose " + escaped(command.address) + ": " + fault,
                    "starling expose 0.0.0.0:7379, or name one address of this host with a port");
   }
   auto present = settings_in(command.config);
   if (!present.contains("name")) {
-    return trouble(escaped(command.config) +
+    return failure(escaped(command.config) +
                        " is missing, not valid, or names files that this user cannot read",
                    "sudo starling doctor --config " + shell_word(command.config));
   }
-  if (!is_utf8(command.config)) return trouble("the path must be UTF-8");
+  if (!is_utf8(command.config)) return failure("the path must be UTF-8");
   const bool had_password = !present["resp.password_file"].empty();
   const auto password = had_password
                             ? fs::path{present["resp.password_file"]}

@@ -45,11 +45,11 @@ Outcome<std::variant<Reply, KeyPart>> read_any(Client& client, const std::string
   if (!replies) return std::unexpected(replies.error());
   auto& reply = replies->front();
   if (reply.kind != Reply::Kind::error) return std::move(reply);
-  if (!reply.text.starts_with("WRONGTYPE")) return std::unexpected(trouble_of_error(reply.text));
+  if (!reply.text.starts_with("WRONGTYPE")) return std::unexpected(failure_of_error(reply.text));
   std::string refusal;
   auto whole = read_collection(client, key, refusal);
   if (!whole) return std::unexpected(whole.error());
-  if (!refusal.empty()) return std::unexpected(trouble_of_error(refusal));
+  if (!refusal.empty()) return std::unexpected(failure_of_error(refusal));
   if (*whole) return **std::move(whole);
   return client.ask({"GET", key});  // The key has changed meanwhile.
 }
@@ -89,7 +89,7 @@ Outcome<Exit> get_past(const Get& command, Context context) {
     show_collection(whole, context.output);
   }
   if (missing > 0) {
-    return trouble(escaped(command.key) + ": " +
+    return failure(escaped(command.key) + ": " +
                        plural(missing, "value of that time is", "values of that time are") +
                        " not kept",
                    past->program(context.access.database) + " history " + shell_word(command.key));

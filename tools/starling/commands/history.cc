@@ -122,7 +122,7 @@ class HistoryView {
     if (!done) return std::unexpected(done.error());
     finish({"KEY", "CHANGE", "WITHOUT IT", "NOW"});
     if (past_.obstacle().is_null()) return Exit::yes;
-    output_.note("the list may be incomplete. " + past_.obstacle_trouble().what);
+    output_.note("the list may be incomplete. " + past_.obstacle_failure().what);
     return Exit::no;
   }
 
@@ -186,7 +186,7 @@ class HistoryView {
       const auto& counts = part(page, "counts");
       for (const auto* work : {"deleted", "recreated", "overwritten", "counted", "ttl_changed",
                                "created", "popped", "not_kept", "elements"}) {
-        if (number_field(counts, work) > 0) return trouble("it is not undone");
+        if (number_field(counts, work) > 0) return failure("it is not undone");
       }
       unchanged += number_field(counts, "unchanged");
       output_.progress(plural(unchanged, "key is", "keys are") + " as before");
@@ -239,7 +239,7 @@ class HistoryView {
       const auto refilled = count("recreated") + count("overwritten");
       const auto others = count("deleted") + count("ttl_changed") + count("unchanged");
       is_refill = refilled > 0 && refilled >= others;
-      if (refilled + others > 0) return trouble("it is decided");
+      if (refilled + others > 0) return failure("it is decided");
       return {};
     };
     if (past_.wait_for(narrow.until_ms))

@@ -148,7 +148,7 @@ class Importer {
       auto item = reader.next();
       const auto* const part = item ? std::get_if<KeyPart>(&*item) : nullptr;
       if (is_told_to_end != 0 && (part == nullptr || part->is_first)) {
-        return trouble("it was interrupted", "the same command again");
+        return failure("it was interrupted", "the same command again");
       }
       if (!item) return std::unexpected(item.error());
       const auto done = std::visit([this](auto& one) { return write(std::move(one)); }, *item);
@@ -171,7 +171,7 @@ class Importer {
     database_ = database.number;
     const auto selected = client_.ask({"SELECT", number});
     if (selected) return {};
-    return trouble("cannot select database " + number + ": " + selected.error().what,
+    return failure("cannot select database " + number + ": " + selected.error().what,
                    "starling status");
   }
 
@@ -207,7 +207,7 @@ class Importer {
     if (part.is_first) {
       if (auto added = add_to_batch(part.key); !added) return added;
     } else if (part.type != batch_.back().wanted.type) {
-      return trouble("the parts of " + escaped(part.key) + " have different types",
+      return failure("the parts of " + escaped(part.key) + " have different types",
                      "export it again");
     }
     limit_groups(part);
@@ -422,7 +422,7 @@ class Importer {
       if (reply->kind == Reply::Kind::error) {
         if (concerns_this_key(reply->text)) {
           leave_out(database_, sent.key,
-                    trouble_of_error(reply->text).what +
+                    failure_of_error(reply->text).what +
                         (sent.counts == Counts::bytes ? "; the node has only a part of this key now"
                                                       : ""));
         } else if (!refusal_) {
@@ -452,8 +452,8 @@ class Importer {
            error.starts_with("WRONGTYPE") || error.contains("too many results to unpack");
   }
 
-  static Trouble refusal_of(const std::string& key, const std::string& error) {
-    return {"cannot write " + escaped(key) + ": " + trouble_of_error(error).what,
+  static Failure refusal_of(const std::string& key, const std::string& error) {
+    return {"cannot write " + escaped(key) + ": " + failure_of_error(error).what,
             "starling status, then the same command again: it can be repeated safely (from a "
             "server: with --overwrite)"};
   }
@@ -470,7 +470,7 @@ class Importer {
   bool is_batching_parts_ = false;  // The current key is the last one of `batch_`.
   std::deque<Sent> unanswered_;
   std::size_t unanswered_bytes_ = 0;
-  std::optional<Trouble> refusal_;  // The first one.
+  std::optional<Failure> refusal_;  // The first one.
   bool was_last_written_ = false;   // By the last reply.
   LargeKey large_key_;
   std::uint64_t database_ = 0;
@@ -493,7 +493,7 @@ class Mirror {
     const auto keys = importer_.count_keys();
     if (!keys) return std::unexpected(keys.error());
     if (keys->integer == 0 || overwrites_) return {};
-    return trouble(
+    return failure(
         "database " + std::to_string(database) + " of this node has keys already",
         "the same command with --overwrite: keys of the server replace those with the same name");
   }
@@ -568,7 +568,7 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
   const RedisSource::Take take = std::bind_front(&Mirror::take, &mirror);
   const RedisSource::Take take_until_signal = [&](SourceKey found) -> Outcome<void> {
     if (is_told_to_end == 0 || (found.part && !found.part->is_first)) return take(std::move(found));
-    return trouble("it was interrupted", "the same command with --overwrite");
+    return failure("it was interrupted", "the same command with --overwrite");
   };
   defer_signals(SA_RESTART);
   if (auto done = source->read_all(take_until_signal); !done) return done;
@@ -594,7 +594,7 @@ Outcome<void> check_file(const InputFile& file, Output& output) {
   }};
   for (;;) {
     const auto item = reader.next();
-    if (!item) return trouble(item.error().what + "; nothing was written", item.error().remedy);
+    if (!item) return failure(item.error().what + "; nothing was written", item.error().remedy);
     if (std::holds_alternative<ExportEnd>(*item)) return {};
     if (std::holds_alternative<ExportCheck>(*item)) output.progress(size_text(offset) + " checked");
   }
@@ -677,7 +677,7 @@ Outcome<Exit> run(const Import& command, Context context) {
     const auto name = is_server             ? "the server's keys"
                       : command.file == "-" ? "standard input"
                                             : escaped(command.file);
-    return trouble("import of " + name + " stopped: " + done.error().what, done.error().remedy);
+    return failure("import of " + name + " stopped: " + done.error().what, done.error().remedy);
   }
   const auto comparison = is_server || (file->is_regular() && command.file != "-")
                               ? outside_diff_command(command.file, command.certificate_file)

@@ -32,7 +32,7 @@ struct Places {
 // Where the service of the Debian package expects everything.
 Outcome<Places> places_of_service() {
   if (getpwnam("starling") == nullptr) {
-    return trouble("there is no user starling, so the package is not installed on this host",
+    return failure("there is no user starling, so the package is not installed on this host",
                    "starling init DIR --name NAME, for a node that needs no installation");
   }
   return Places{.folder = "/etc/starling",
@@ -78,16 +78,16 @@ std::string configuration(const Init& command, const Places& places) {
 Outcome<void> write_all(const Init& command, const Places& places) {
   std::error_code error;
   fs::create_directories(places.folder, error);
-  if (error) return trouble("cannot create " + places.folder.string() + ": " + error.message());
+  if (error) return failure("cannot create " + places.folder.string() + ": " + error.message());
   if (!places.is_service && mkdir(places.data.c_str(), 0700) != 0) {
-    return trouble("cannot create " + places.data.string() + ": " + std::strerror(errno));
+    return failure("cannot create " + places.data.string() + ": " + std::strerror(errno));
   }
   return write_new(places.config, configuration(command, places), 0644);
 }
 
 Outcome<Places> places_of(const Init& command) {
   if (!is_name(command.name)) {
-    return trouble(
+    return failure(
         "--name " + escaped(command.name) + ": a name has 1 to 64 bytes, without spaces and quotes",
         "starling init " + escaped(command.folder) + " --name edge-a");
   }
@@ -96,11 +96,11 @@ Outcome<Places> places_of(const Init& command) {
   auto folder = fs::absolute(command.folder, error).lexically_normal();
   if (!folder.has_filename()) folder = folder.parent_path();
   if (error || !is_utf8(folder.native()) || escaped(folder.native()) != folder.native()) {
-    return trouble("the path is not printable UTF-8: " + escaped(command.folder));
+    return failure("the path is not printable UTF-8: " + escaped(command.folder));
   }
   const Places places{.folder = folder};
   if (const auto address = parse_address(places.socket.native()); !address) {
-    return trouble(
+    return failure(
         folder.string() + " is too long: the path of the socket in it would exceed 107 bytes",
         "a shorter path");
   }
@@ -113,7 +113,7 @@ Outcome<bool> create(const Init& command, const Places& places) {
   const bool has_config = fs::exists(fs::symlink_status(places.config, error));
   if (has_config && settings_in(places.config)["name"] == command.name) return false;
   if (has_config || (!places.is_service && fs::exists(fs::symlink_status(places.data, error)))) {
-    return trouble((has_config ? places.config : places.data).string() +
+    return failure((has_config ? places.config : places.data).string() +
                        " exists, and init never overwrites files",
                    "starling init ANOTHER_DIR --name " + command.name);
   }

@@ -42,7 +42,7 @@ Outcome<Json> await_status(const Access& access, Milliseconds timeout, const cha
     }
     std::this_thread::sleep_for(try_again_after);
   }
-  return trouble(otherwise, "starling status, and the log of starlingd");
+  return failure(otherwise, "starling status, and the log of starlingd");
 }
 
 // Its hash; empty: none, or the daemon knows no votes.
@@ -79,7 +79,7 @@ Outcome<void> await_first_sync(Context context) {
         status.is_null() ? received : number_field(part(status, "counters"), "exchanged_in");
     if (std::exchange(received, count) != count) received_at = now;
     if (now >= received_at + stalled_after) {
-      return trouble("this node has joined, but its first sync makes no progress: " + progress,
+      return failure("this node has joined, but its first sync makes no progress: " + progress,
                      "starling doctor; the node keeps trying");
     }
     context.output.note("first sync: " + progress);
@@ -98,7 +98,7 @@ bool has_equal_member(const Access& access, std::uint64_t cut) {
 
 Outcome<void> start_service(Context context) {
   std::array<char, 65> host{};
-  if (gethostname(host.data(), host.size() - 1) != 0) return trouble("this host has no name");
+  if (gethostname(host.data(), host.size() - 1) != 0) return failure("this host has no name");
   Output quiet{{.is_quiet = true}};
   const Init init{.folder = "", .name = host.data(), .awaits_join = true};
   if (auto made = run(init, {context.access, quiet}); !made) {
@@ -106,7 +106,7 @@ Outcome<void> start_service(Context context) {
   }
   // For systemd, the start ends only with the first sync.
   if (exit_code_of({"systemctl", "enable", "--now", "--no-block", "starlingd"}) != 0) {
-    return trouble("the service starlingd does not start", "journalctl -u starlingd");
+    return failure("the service starlingd does not start", "journalctl -u starlingd");
   }
   auto running =
       await_status(context.access, member_timeout, "the new node has not started after 30 s",
@@ -131,7 +131,7 @@ Outcome<Reply> ask_to_join(Context context, const std::vector<std::string>& word
   }
   auto reply = *early ? Outcome<Reply>{**early} : client->receive();
   if (!reply || reply->kind != Reply::Kind::error) return reply;
-  return std::unexpected(trouble_of_error(reply->text));
+  return std::unexpected(failure_of_error(reply->text));
 }
 
 // A FLUSHDB on a spare host would delete the keys of the whole fleet.
@@ -203,7 +203,7 @@ Outcome<Exit> run(const Join& command, Context context) {
     const auto checked = run_program(
         {daemon_program(), "check-config", "--name=new", "--peers-join=" + command.invitation});
     if (checked.exit_code != 0 || command.invitation.empty()) {
-      return trouble("this is no complete invitation; nothing has changed",
+      return failure("this is no complete invitation; nothing has changed",
                      "starling invite on a member, and copy the whole line");
     }
     if (auto started = start_service(context); !started) return std::unexpected(started.error());
@@ -222,7 +222,7 @@ Outcome<Exit> run(const Join& command, Context context) {
   const bool was_member = reply->text.ends_with("already");
   if (was_member && !command.decision.empty() &&
       !followed_decision(context.access).starts_with(command.decision)) {
-    return trouble("this node is a member already, but does not follow that decision",
+    return failure("this node is a member already, but does not follow that decision",
                    "starling voters");
   }
   if (was_member && !context.output.is_json()) {

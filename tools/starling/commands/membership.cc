@@ -16,12 +16,12 @@ namespace {
 // Asks on a terminal; a script must pass --yes.
 Outcome<void> ask_first(bool is_sure, const std::string& what, const std::string& again) {
   if (is_sure) return {};
-  if (isatty(STDIN_FILENO) == 0) return trouble(what + " cannot be undone", again + " --yes");
+  if (isatty(STDIN_FILENO) == 0) return failure(what + " cannot be undone", again + " --yes");
   std::cerr << what << " cannot be undone. Continue? [y/N] ";
   std::string answer;
   std::getline(std::cin, answer);
   if (answer == "y" || answer == "yes") return {};
-  return trouble("not confirmed; nothing was changed", again + " --yes");
+  return failure("not confirmed; nothing was changed", again + " --yes");
 }
 
 // Begins the leave, and shows its progress. Returns the node's last report.
@@ -90,7 +90,7 @@ Outcome<Exit> run(const Leave& command, Context context) {
   auto& output = context.output;
   if (output.is_json()) output.line(report->dump(-1, ' ', false, Json::error_handler_t::replace));
   if (state == "awaiting_removal") {
-    return trouble(text,
+    return failure(text,
                    "starling leave --yes waits again; or stop this node, and run on a "
                    "member: starling forget " +
                        escaped(text_field(*report, "id")));

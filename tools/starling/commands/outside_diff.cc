@@ -34,8 +34,8 @@ struct NamedDataset {
   std::string name;
   std::unique_ptr<Dataset> keys;
 
-  std::unexpected<Trouble> failed(const Trouble& why) const {
-    return trouble(escaped(name) + " could not be compared: " + why.what, why.remedy);
+  std::unexpected<Failure> failed(const Failure& why) const {
+    return failure(escaped(name) + " could not be compared: " + why.what, why.remedy);
   }
 };
 
@@ -53,7 +53,7 @@ class OutsideComparison {
       if (look_ > 1) std::this_thread::sleep_for(look_pause);
       done = look_at_pending();
     }
-    if (!done) end_.trouble = done.error();
+    if (!done) end_.failure = done.error();
     if (changing_ > 0) {
       end_.notes.push_back(grouped(changing_) +
                            " of these kept changing, and differed at each of " +
@@ -149,7 +149,7 @@ class OutsideComparison {
     const bool is_steady = difference && verdict.fingerprint == fingerprint_before;
     if (!is_steady && look_ < looks_max) return add_pending(key, verdict.fingerprint);
     if (!difference) {
-      end_.trouble = Trouble{escaped(key.name) + " changes faster than it can be compared",
+      end_.failure = Failure{escaped(key.name) + " changes faster than it can be compared",
                              "the same command with --exclude " + shell_word(key.name)};
       return;
     }
@@ -180,7 +180,7 @@ Outcome<NamedDataset> open_redis_side(const Diff& command, KeyFilter& filter,
   if (!url) return std::unexpected(url.error());
   if (const auto database = url->database) {
     if (*database >= node_databases || filter.database.value_or(*database) != *database) {
-      return trouble("diff compares databases with the same number, from 0 to 15",
+      return failure("diff compares databases with the same number, from 0 to 15",
                      "starling diff redis://HOST:PORT --db N");
     }
     filter.database = database;
@@ -225,9 +225,9 @@ bool has_outside_side(const Diff& command, const Roster& roster) {
 }
 
 Outcome<Exit> run_outside_diff(const Diff& command, const Roster& roster, Context context) {
-  if (roster.self() == nullptr) return trouble("the node is not ready yet", "starling status");
+  if (roster.self() == nullptr) return failure("the node is not ready yet", "starling status");
   if (command.sides.size() > 1) {
-    return trouble("a server, file or backup is compared with the connected node, so name it alone",
+    return failure("a server, file or backup is compared with the connected node, so name it alone",
                    "starling --addr NODE diff URL_OR_PATH");
   }
   const auto& side = command.sides.back();

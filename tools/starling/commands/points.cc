@@ -129,7 +129,7 @@ Outcome<PendingPoint> look_at_point(Client& client, const std::string& name) {
     return PendingPoint{
         point, Milliseconds{passed_ms - std::min(passed_ms, number_field(list, "now_ms"))}};
   }
-  return trouble("the restore point " + name + " was removed meanwhile", "starling points");
+  return failure("the restore point " + name + " was removed meanwhile", "starling points");
 }
 
 Outcome<Exit> add_point(const Points& command, Context context) {

@@ -92,7 +92,7 @@ Outcome<Exit> run(const Redis& command, Context context) {
   }
   const auto name = upper_case(words.front());
   if (name == "WAIT") {  // It would succeed at once, and so confirm copies that may not exist.
-    return trouble("WAIT covers only the writes of its own connection, and each call has a new one",
+    return failure("WAIT covers only the writes of its own connection, and each call has a new one",
                    "starling check --all --within 30s");
   }
   auto client = Client::connect(context.access);
@@ -108,7 +108,7 @@ Outcome<Exit> run(const Redis& command, Context context) {
   for (;;) {
     const auto reply = command.has_timeout ? client->receive() : receive_without_timeout(*client);
     if (!reply) return std::unexpected(reply.error());
-    if (reply->kind == Reply::Kind::error) return std::unexpected(trouble_of_error(reply->text));
+    if (reply->kind == Reply::Kind::error) return std::unexpected(failure_of_error(reply->text));
     show_reply(name, *reply, context.output);
     if (!is_subscription(name)) return reply->kind == Reply::Kind::nothing ? Exit::no : Exit::yes;
     context.output.flush();

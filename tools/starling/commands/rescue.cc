@@ -75,7 +75,7 @@ class Round {
     for (RescueTotals totals;;) {
       const auto reply = client_.receive([&] { show_progress(expected); });
       if (!reply) return std::unexpected(reply.error());
-      if (reply->kind == Reply::Kind::error) return std::unexpected(trouble_of_error(reply->text));
+      if (reply->kind == Reply::Kind::error) return std::unexpected(failure_of_error(reply->text));
       const auto is_last = take(reply->text, totals);
       if (!is_last) return std::unexpected(is_last.error());
       if (!*is_last) continue;
@@ -196,8 +196,8 @@ Outcome<Exit> run(const Rescue& command, Context context) {
         {"not_listed", totals->not_listed},
         {"left", totals->left},
         {"left_unmarked", totals->left_unmarked},
-        {"trouble",
-         totals->trouble}}.dump());
+        {"failure",
+         totals->failure}}.dump());
   } else if (context.output.shape() == Shape::people) {
     round.show_kept();
     if (is_list) {
@@ -210,9 +210,9 @@ Outcome<Exit> run(const Rescue& command, Context context) {
     }
     say_next(command, *totals, context.output);
   }
-  if (!totals->trouble.empty()) {
+  if (!totals->failure.empty()) {
     context.output.flush();
-    return trouble("stopped before the end: " + totals->trouble, "the same command again");
+    return failure("stopped before the end: " + totals->failure, "the same command again");
   }
   if (totals->not_listed > 0) return Exit::no;
   return is_list || totals->newer_here + totals->kept == 0 ? Exit::yes : Exit::no;

@@ -29,7 +29,7 @@ Outcome<Exit> run(const Scan& command, Context context) {
     if (!command.type.empty()) words.insert(words.end(), {"TYPE", command.type});
     const auto reply = client->ask(words);
     if (!reply) return std::unexpected(reply.error());
-    if (reply->elements.size() != 2) return trouble("cannot parse the node's reply to SCAN");
+    if (reply->elements.size() != 2) return failure("cannot parse the node's reply to SCAN");
     for (const auto& key : reply->elements[1].elements) {
       if (left == 0) return Exit::yes;
       --left;

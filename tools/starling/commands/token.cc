@@ -16,7 +16,7 @@ namespace {
 Outcome<Exit> create_token(Context context) {
   std::array<unsigned char, 32> random{};
   if (RAND_bytes(random.data(), random.size()) != 1)
-    return trouble("the system provides no random numbers");
+    return failure("the system provides no random numbers");
   constexpr std::string_view digits = "0123456789abcdef";
   std::string token;
   for (const unsigned byte : random) token += {digits[byte / 16], digits[byte % 16]};
@@ -29,7 +29,7 @@ Outcome<Exit> add_token(const std::string& file, Context context) {
   const auto token = read_whole(file, 4096);
   // The error must not quote the argument, which may be the token itself.
   if (!token) {
-    return trouble("token add: the argument must be a readable file that holds one token",
+    return failure("token add: the argument must be a readable file that holds one token",
                    "starling token add FILE, or - for standard input");
   }
   return carry_out(context, {"STARLING", "TOKEN", "ADD", *token}, "token-add",
@@ -69,7 +69,7 @@ Outcome<Exit> run(const Token& command, Context context) {
     return carry_out(context, {"STARLING", "TOKEN", "REVOKE", *argument}, "token-revoke",
                      "starling token list");
   }
-  return trouble("token " + action + (argument ? " takes no argument" : " needs an argument"),
+  return failure("token " + action + (argument ? " takes no argument" : " needs an argument"),
                  "starling token create | list | add FILE | revoke ID");
 }
 

@@ -78,7 +78,7 @@ class Refresher {
       if (asked) {
         take(std::move(asked->object));
       } else {
-        view_.trouble = asked.error().what;
+        view_.failure = asked.error().what;
       }
       on_news_();
     }
@@ -90,7 +90,7 @@ class Refresher {
     view_.differing.assign(differing_.begin(), differing_.end());
     view_.rates = rates_between(view_.reply, reply);
     view_.reply = std::move(reply);
-    view_.trouble.clear();
+    view_.failure.clear();
     const auto members = members_shown(view_);
     if (view_.selected >= members) view_.selected = members == 0 ? 0 : members - 1;
   }

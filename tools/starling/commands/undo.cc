@@ -147,7 +147,7 @@ class UndoRun {
       begun_ms_ = std::max(begun_ms_, *next);
     }
     if (auto waited = past_.wait_for(begun_ms_); !waited) return waited;
-    if (is_undo_interrupted != 0) return trouble("it was interrupted");
+    if (is_undo_interrupted != 0) return failure("it was interrupted");
     std::vector<std::string> options;
     if (command_.is_even_changed) options = {"EVENCHANGED", std::to_string(begun_ms_)};
     if (command_.is_partial) options.emplace_back("PARTIAL");
@@ -172,7 +172,7 @@ class UndoRun {
                      plural(totals_.keys_to_write, "key", "keys") + " and " +
                      plural(totals_.elements, "element", "elements") +
                      (is_dry ? " to restore" : " restored"));
-    if (is_undo_interrupted != 0) return trouble("it was interrupted");
+    if (is_undo_interrupted != 0) return failure("it was interrupted");
     return {};
   }
 
@@ -250,7 +250,7 @@ class UndoRun {
   }
 
   // For a bound that is not kept. A longer period still has the whole mistake, so it comes first.
-  Trouble advice(Trouble refused) const {
+  Failure advice(Failure refused) const {
     const auto& obstacle = past_.obstacle();
     const auto at = number_field(obstacle, "at_ms");
     if (text_field(obstacle, "kind") == "was_offline") refused.remedy = advice_after_outage();
@@ -350,7 +350,7 @@ class UndoRun {
         std::ranges::any_of(command_.prefixes, [](auto& one) { return one.ends_with('*'); }))
       output_.note("a prefix is no pattern: leave out the *");
     if (is_finished && !past_.obstacle().is_null())
-      output_.note("the result may be incomplete. " + past_.obstacle_trouble().what);
+      output_.note("the result may be incomplete. " + past_.obstacle_failure().what);
   }
 
   void report_counts(bool is_dry) {

@@ -33,7 +33,7 @@ Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t le
     const auto reply = client.ask(words);
     if (!reply) return std::unexpected(reply.error());
     const auto piece = parse_json(reply->text);
-    if (!piece.is_object()) return trouble("cannot parse the node's reply to STARLING VERIFY");
+    if (!piece.is_object()) return failure("cannot parse the node's reply to STARLING VERIFY");
     all.leaves += number_field(piece, "leaves");
     all.leaves_wrong += number_field(piece, "leaves_wrong");
     all.records += number_field(piece, "records");

@@ -153,7 +153,7 @@ class Watcher {
 
  private:
   // Returns only when the connection is broken.
-  Trouble follow() {
+  Failure follow() {
     auto events = Client::connect(access_);
     if (!events) return events.error();
     auto data = Client::connect(access_);
@@ -196,7 +196,7 @@ class Watcher {
       return std::unexpected(sent.error());
     const auto reply = data.receive_within(wait_.timeout + access_.timeout);
     if (!reply) return std::unexpected(reply.error());
-    if (!*reply) return trouble("the node does not answer");
+    if (!*reply) return failure("the node does not answer");
     if ((*reply)->kind == Reply::Kind::error) {
       note_wait((*reply)->text);
       wait_.timeout = std::min(2 * wait_.timeout, await_most);
@@ -344,7 +344,7 @@ class Watcher {
       const auto reply = data.ask(
           {"SCAN", cursor, "MATCH", pattern_of_prefix(command_.prefix), "COUNT", page_of_keys});
       if (!reply) return std::unexpected(reply.error());
-      if (reply->elements.size() != 2) return trouble("cannot parse the node's reply to SCAN");
+      if (reply->elements.size() != 2) return failure("cannot parse the node's reply to SCAN");
       Burst keys;
       for (const auto& key : reply->elements[1].elements) {
         if (present.insert(key.text).second) keys.emplace(key.text, 0);
@@ -397,7 +397,7 @@ class Watcher {
 
   // One value that the node cannot return must not hide the changes of all others.
   Outcome<void> note_refusal(const std::string& key, const std::string& error) {
-    const auto why = trouble_of_error(error);
+    const auto why = failure_of_error(error);
     if (!error.starts_with("ERR ")) return std::unexpected(why);
     output_.note(escaped(key) + ": " + why.what);
     return {};
@@ -500,10 +500,10 @@ class Watcher {
     if (command_.state_file.empty()) return {};
     const auto path = command_.state_file + ".lock";
     const int file = open(path.c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600);
-    if (file < 0) return trouble("cannot write " + path + ": " + std::strerror(errno));
+    if (file < 0) return failure("cannot write " + path + ": " + std::strerror(errno));
     // Held until this process ends.
     if (flock(file, LOCK_EX | LOCK_NB) == 0) return {};
-    return trouble("another starling watch uses " + command_.state_file,
+    return failure("another starling watch uses " + command_.state_file,
                    "give each of them a file of its own");
   }
 

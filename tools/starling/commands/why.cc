@@ -21,7 +21,7 @@ Outcome<Reply> ask_why(const Why& command, const Access& access) {
     type = here->text;
   }
   if (collection_type(type) == nullptr) {
-    return trouble(escaped(command.key) + " has no elements on this node",
+    return failure(escaped(command.key) + " has no elements on this node",
                    "the same command with --type hash, set, zset, list or stream");
   }
   return ask(access, {"STARLING", "WHY", command.key, type, *command.element});

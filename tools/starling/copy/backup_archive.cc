@@ -26,9 +26,9 @@ constexpr std::uint64_t unsynced_bytes_max = 4 * 1024 * 1024;
 // A lost connection does not always close the pipe, and the open files take disk space.
 constexpr unsigned reader_timeout_seconds = 10 * 60;
 
-std::unexpected<Trouble> archive_trouble(const std::string& action) {
+std::unexpected<Failure> archive_failure(const std::string& action) {
   const int error = errno;
-  return trouble("cannot " + escaped(action) + ": " + std::strerror(error),
+  return failure("cannot " + escaped(action) + ": " + std::strerror(error),
                  error == EMFILE ? "raise ulimit -Hn, or use starling backup DIR" : "");
 }
 
@@ -59,7 +59,7 @@ void abandon_reader(int) {
   if (pollfd errors{STDERR_FILENO, POLLOUT, 0}; poll(&errors, 1, 0) == 1) {
     [[maybe_unused]] const auto ignored = ::write(STDERR_FILENO, text.data(), text.size());
   }
-  _exit(static_cast<int>(Exit::trouble));
+  _exit(static_cast<int>(Exit::failure));
 }
 
 }
@@ -73,13 +73,13 @@ Outcome<void> BackupArchive::open(const std::filesystem::path& folder) {
   constexpr int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
   const int top = ::open(folder.c_str(), flags);
   const int store = top < 0 ? top : openat(top, "store", flags);
-  if (store < 0) return archive_trouble("open " + folder.string());
+  if (store < 0) return archive_failure("open " + folder.string());
   std::error_code error;
   for (std::filesystem::directory_iterator entry{folder / "store", error}, end;
        !error && entry != end; entry.increment(error)) {
     if (auto added = add(store, "store" / entry->path().filename()); !added) return added;
   }
-  if (error) return trouble("cannot list " + escaped(folder.string()) + ": " + error.message());
+  if (error) return failure("cannot list " + escaped(folder.string()) + ": " + error.message());
   // The daemon removes the manifest first. If it still exists, no file was missed.
   return add(top, "manifest");
 }
@@ -89,7 +89,7 @@ Outcome<void> BackupArchive::add(int directory, const std::filesystem::path& nam
       openat(directory, name.filename().c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   struct stat status{};
   if (file < 0 || fstat(file, &status) != 0) {
-    const auto failed = archive_trouble("open " + name.string());
+    const auto failed = archive_failure("open " + name.string());
     // The caller needs descriptors to remove the directory.
     for (const auto& other : files_) close(other.descriptor);
     files_.clear();
@@ -98,7 +98,7 @@ Outcome<void> BackupArchive::add(int directory, const std::filesystem::path& nam
   const auto bytes = static_cast<std::uint64_t>(status.st_size);
   if (!S_ISREG(status.st_mode) || bytes > tar_file_bytes_max ||
       name.native().size() > tar_name_bytes_max) {
-    return trouble(escaped(name.string()) + " does not fit into an archive", "starling backup DIR");
+    return failure(escaped(name.string()) + " does not fit into an archive", "starling backup DIR");
   }
   files_.push_back({name, file, bytes, static_cast<std::uint64_t>(status.st_mtime)});
   return {};
@@ -123,8 +123,8 @@ Outcome<void> BackupArchive::put_file(const File& file) {
   std::array<char, 64 * 1024> part;
   for (auto left = file.bytes; left > 0;) {
     const auto size = read(file.descriptor, part.data(), std::min(left, part.size()));
-    if (size < 0) return archive_trouble("read " + file.name);
-    if (size == 0) return trouble(escaped(file.name) + " was truncated during the backup");
+    if (size < 0) return archive_failure("read " + file.name);
+    if (size == 0) return failure(escaped(file.name) + " was truncated during the backup");
     if (auto done = put({part.data(), static_cast<std::size_t>(size)}); !done) return done;
     left -= static_cast<std::size_t>(size);
   }
@@ -138,7 +138,7 @@ Outcome<void> BackupArchive::put(std::string_view bytes) {
     pollfd output{STDOUT_FILENO, POLLOUT, 0};  // ssh may have made it non-blocking.
     poll(&output, 1, -1);
     const auto size = ::write(STDOUT_FILENO, bytes.data(), bytes.size());
-    if (size < 0 && errno != EAGAIN) return archive_trouble("write the backup");
+    if (size < 0 && errno != EAGAIN) return archive_failure("write the backup");
     if (size > 0) bytes.remove_prefix(static_cast<std::size_t>(size));
   }
   return written_bytes_ - synced_bytes_ < unsynced_bytes_max ? Outcome<void>{} : sync();
@@ -147,7 +147,7 @@ Outcome<void> BackupArchive::put(std::string_view bytes) {
 Outcome<void> BackupArchive::sync() {
   synced_bytes_ = written_bytes_;
   if (fdatasync(STDOUT_FILENO) == 0 || errno == EINVAL) return {};  // EINVAL: it is not a file.
-  return archive_trouble("write the backup");
+  return archive_failure("write the backup");
 }
 
 }

@@ -197,7 +197,7 @@ Outcome<ExportedItem> ExportReader::item_of(std::span<std::string> words) {
   return refused(words);
 }
 
-std::unexpected<Trouble> ExportReader::refused(std::span<const std::string> words) const {
+std::unexpected<Failure> ExportReader::refused(std::span<const std::string> words) const {
   return damaged("the command \"" + shortened(words.empty() ? "" : words[0], key_columns_max) +
                  "\" with these arguments is refused here: an export has only SELECT, SET, "
                  "transactions that write a key with elements, and its end mark");
@@ -206,7 +206,7 @@ std::unexpected<Trouble> ExportReader::refused(std::span<const std::string> word
 Outcome<ExportedItem> ExportReader::item_of_mark(std::string_view mark) {
   const auto expected = checksum_word + checksum_.text();
   if (!mark.ends_with(expected)) {
-    return trouble("the file is damaged: the bytes " + std::to_string(checked_) + " to " +
+    return failure("the file is damaged: the bytes " + std::to_string(checked_) + " to " +
                        std::to_string(position()) + " do not match their checksum",
                    "export or copy it again");
   }
@@ -295,14 +295,14 @@ Outcome<std::string> ExportReader::take_word() {
   return word;
 }
 
-std::unexpected<Trouble> ExportReader::ended_early() const {
-  return trouble("the file is incomplete: it ends after " + plural(keys_, "key", "keys") +
+std::unexpected<Failure> ExportReader::ended_early() const {
+  return failure("the file is incomplete: it ends after " + plural(keys_, "key", "keys") +
                      ", at byte " + std::to_string(position()) + ", without the end mark",
                  remedy_for_file(checked_));
 }
 
-std::unexpected<Trouble> ExportReader::damaged(const std::string& what) const {
-  return trouble("command at byte " + std::to_string(begin_) + ": " + what,
+std::unexpected<Failure> ExportReader::damaged(const std::string& what) const {
+  return failure("command at byte " + std::to_string(begin_) + ": " + what,
                  remedy_for_file(checked_));
 }
 

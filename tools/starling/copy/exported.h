@@ -25,7 +25,7 @@
 
 #include "tools/starling/format/checksum.h"
 #include "tools/starling/format/elements.h"
-#include "tools/starling/format/trouble.h"
+#include "tools/starling/format/failure.h"
 
 namespace starling::cli {
 
@@ -86,9 +86,9 @@ class ExportReader {
   Outcome<ExportedItem> take_part();
   Outcome<ExportedItem> item_of_mark(std::string_view mark);
 
-  std::unexpected<Trouble> ended_early() const;
-  std::unexpected<Trouble> refused(std::span<const std::string> words) const;
-  std::unexpected<Trouble> damaged(const std::string& what) const;
+  std::unexpected<Failure> ended_early() const;
+  std::unexpected<Failure> refused(std::span<const std::string> words) const;
+  std::unexpected<Failure> damaged(const std::string& what) const;
 
   Source source_;
   Copy copy_;

@@ -67,7 +67,7 @@ void Spool::clear() {
 
 void Spool::fail() {
   const std::string why = std::strerror(errno);
-  status_ = trouble("cannot use a temporary file in " + escaped(temporary_folder()) + ": " + why,
+  status_ = failure("cannot use a temporary file in " + escaped(temporary_folder()) + ": " + why,
                     "the same command after export TMPDIR=DIRECTORY, with enough space there");
 }
 

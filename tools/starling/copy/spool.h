@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/starling/format/trouble.h"
+#include "tools/starling/format/failure.h"
 
 namespace starling::cli {
 

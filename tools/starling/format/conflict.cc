@@ -25,7 +25,7 @@ Outcome<ConflictItem> parse_conflict_item(const std::string& json) {
                         .totals = ConflictTotals{.is_there = true,
                                                  .has_more = is_true(object, "more"),
                                                  .is_restored = is_true(object, "restored"),
-                                                 .trouble = text_field(object, "trouble"),
+                                                 .failure = text_field(object, "failure"),
                                                  .rules = std::move(rules)}};
   }
   auto key = kept_key_field(object, "conflict");
@@ -44,7 +44,7 @@ Outcome<ConflictItem> parse_conflict_item(const std::string& json) {
 std::string to_json(const ConflictTotals& totals) {
   const Json object{{"type", "summary"},         {"shown", totals.shown},
                     {"more", totals.has_more},   {"restored", totals.is_restored},
-                    {"trouble", totals.trouble}, {"rules", totals.rules}};
+                    {"failure", totals.failure}, {"rules", totals.rules}};
   return object.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 

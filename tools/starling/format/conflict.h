@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "tools/starling/format/failure.h"
 #include "tools/starling/format/side.h"
-#include "tools/starling/format/trouble.h"
 
 namespace starling::cli {
 
@@ -25,7 +25,7 @@ struct ConflictTotals {
   std::size_t shown = 0;
   bool has_more = false;     // Not all were shown.
   bool is_restored = false;  // The lost value was written again.
-  std::string trouble{};
+  std::string failure{};
   std::vector<std::string> rules{};  // Rules that give this value: "union", "prefer ID".
 };
 

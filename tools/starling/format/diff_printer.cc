@@ -87,23 +87,23 @@ Exit DiffPrinter::finish(const DiffEnd& end) {
     show_json(groups, total, end);
   } else if (output_.is_plain()) {
     if (view_.is_stat) show_plain(groups);
-  } else if (total.keys() > 0 || !end.trouble) {
+  } else if (total.keys() > 0 || !end.failure) {
     output_.line(output_.painted(Paint::strong, headline(total, end)));
     if (total.keys() > std::min(rows_max_, rows_for_people)) show_groups(groups, total);
     if (!view_.is_stat) show_rows(total);
     for (const auto& note : end.notes) output_.line(note);
-    if (total.keys() > 0 && !end.trouble) advise(groups.front(), total);
+    if (total.keys() > 0 && !end.failure) advise(groups.front(), total);
   }
   output_.flush();
-  if (!end.trouble) return total.keys() == 0 ? Exit::yes : Exit::no;
-  complain(*end.trouble);
-  return Exit::trouble;
+  if (!end.failure) return total.keys() == 0 ? Exit::yes : Exit::no;
+  complain(*end.failure);
+  return Exit::failure;
 }
 
 std::string DiffPrinter::headline(const DiffGroup& total, const DiffEnd& end) const {
   auto text = escaped(view_.names.a) + " … " + escaped(view_.names.b) + "   ";
   if (view_.filter.database) text += "database " + std::to_string(*view_.filter.database) + "   ";
-  if (end.trouble) text += "incomplete: at least ";
+  if (end.failure) text += "incomplete: at least ";
   text += plural(total.keys() - total.invisible(), "key differs", "keys differ");
   if (total.invisible() > 0) text += ", " + grouped(total.invisible()) + " invisible to clients";
   if (total.oldest_ms) text += ", oldest " + age_text(Milliseconds{*total.oldest_ms});
@@ -116,7 +116,7 @@ void DiffPrinter::show_json(const std::vector<DiffGroup>& groups, const DiffGrou
   Json object{{"type", "summary"},
               {"a", view_.names.a},
               {"b", view_.names.b},
-              {"equal", total.keys() == 0 && !end.trouble},
+              {"equal", total.keys() == 0 && !end.failure},
               {"keys_differ", total.keys() - total.invisible()},
               {"kinds", kinds_json(total)},
               {"oldest_age_ms", total.oldest_ms.value_or(0)},
@@ -132,7 +132,7 @@ void DiffPrinter::show_json(const std::vector<DiffGroup>& groups, const DiffGrou
     object["groups"].push_back(std::move(json));
   }
   for (const auto& [name, figure] : end.figures) object[name] = figure;
-  if (end.trouble) object["trouble"] = end.trouble->what;
+  if (end.failure) object["failure"] = end.failure->what;
   output_.line(object.dump(-1, ' ', false, Json::error_handler_t::replace));
 }
 

@@ -29,7 +29,7 @@ struct DiffView {
 
 // How a comparison has ended.
 struct DiffEnd {
-  std::optional<Trouble> trouble{};  // It has ended early, so its result is partial.
+  std::optional<Failure> failure{};  // It has ended early, so its result is partial.
   std::uint64_t in_flight = 0;       // Keys that differed at first, but not at a second look.
   // The counts of all keys, if the source has counted and added only the rows to show.
   std::optional<std::vector<DiffGroup>> groups{};
@@ -49,7 +49,7 @@ class DiffPrinter {
   void add(KeyDifference difference);
   // Shows on a terminal for how long the comparison runs, followed by `detail`.
   void progress(const std::string& detail);
-  // Prints the rest, and the trouble on stderr. A partial result never gives Exit::yes.
+  // Prints the rest, and the failure on stderr. A partial result never gives Exit::yes.
   Exit finish(const DiffEnd& end);
 
  private:

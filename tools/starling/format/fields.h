@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "tools/starling/format/elements.h"
+#include "tools/starling/format/failure.h"
 #include "tools/starling/format/side.h"
-#include "tools/starling/format/trouble.h"
 
 namespace starling::cli {
 

@@ -21,7 +21,7 @@ namespace fs = std::filesystem;
 
 Outcome<std::size_t> size_read(ssize_t result) {
   if (result >= 0) return static_cast<std::size_t>(result);
-  return trouble(std::string{"cannot read: "} + std::strerror(errno));
+  return failure(std::string{"cannot read: "} + std::strerror(errno));
 }
 
 std::error_code sync(const fs::path& path) {
@@ -61,13 +61,13 @@ std::error_code copy_entries(const fs::path& from, const fs::path& to, const std
 }
 
 Outcome<InputFile> InputFile::open(const std::string& path) {
-  if (path.contains("://")) return trouble("this kind of URL is not known", "redis://HOST:PORT");
+  if (path.contains("://")) return failure("this kind of URL is not known", "redis://HOST:PORT");
   InputFile file;
   file.descriptor_ = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   struct stat status{};
   if (file.descriptor_ < 0 || fstat(file.descriptor_, &status) != 0) {
     const std::string why = std::strerror(errno);
-    return trouble("cannot open " + escaped(path) + ": " + why, "ls -l " + shell_word(path));
+    return failure("cannot open " + escaped(path) + ": " + why, "ls -l " + shell_word(path));
   }
   if (S_ISREG(status.st_mode)) {
     file.begin_ = static_cast<std::uint64_t>(lseek(file.descriptor_, 0, SEEK_CUR));
@@ -86,13 +86,13 @@ Outcome<std::size_t> InputFile::read_at(std::uint64_t offset, std::span<char> bu
 
 Outcome<void> copy_directory(const fs::path& from, const fs::path& to, const std::string& last) {
   std::error_code error;
-  if (fs::exists(to, error)) return trouble(escaped(to.string()) + " exists already");
+  if (fs::exists(to, error)) return failure(escaped(to.string()) + " exists already");
   error = copy_entries(from, to, last);
   if (!error) error = sync(to.parent_path());
   if (!error) return {};
   std::error_code ignored;
   fs::remove_all(to, ignored);
-  return trouble("cannot copy to " + escaped(to.string()) + ": " + error.message(),
+  return failure("cannot copy to " + escaped(to.string()) + ": " + error.message(),
                  "ls -ld " + shell_word(to.parent_path().string()));
 }
 
@@ -108,13 +108,13 @@ Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max) 
   }
   // std::cin takes a read error for the end of the input.
   if (path == "-" && std::ferror(stdin) != 0) {
-    return trouble(std::string{"cannot read standard input: "} + std::strerror(errno));
+    return failure(std::string{"cannot read standard input: "} + std::strerror(errno));
   }
   if (from.bad() || (path != "-" && !file.is_open())) {
-    return trouble("cannot read " + escaped(path), "ls -l " + shell_word(path));
+    return failure("cannot read " + escaped(path), "ls -l " + shell_word(path));
   }
   if (text.size() <= bytes_max) return text;
-  return trouble((path == "-" ? "standard input" : escaped(path)) + " has more than " +
+  return failure((path == "-" ? "standard input" : escaped(path)) + " has more than " +
                  size_text(bytes_max));
 }
 
@@ -122,13 +122,13 @@ Outcome<std::string> read_value_from_stdin() { return read_whole("-", 16 << 20);
 
 Outcome<void> write_new(const fs::path& path, std::string_view text, unsigned mode) {
   const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-  if (file < 0) return trouble("cannot create " + path.string() + ": " + std::strerror(errno));
+  if (file < 0) return failure("cannot create " + path.string() + ": " + std::strerror(errno));
   const bool is_whole = write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
   const bool is_kept = fsync(file) == 0;
   const int error = errno;
   close(file);
   if (is_whole && is_kept) return {};
-  return trouble("cannot write " + path.string() + ": " + std::strerror(error));
+  return failure("cannot write " + path.string() + ": " + std::strerror(error));
 }
 
 }

@@ -8,7 +8,7 @@
 #include <span>
 #include <string>
 
-#include "tools/starling/format/trouble.h"
+#include "tools/starling/format/failure.h"
 
 namespace starling::cli {
 

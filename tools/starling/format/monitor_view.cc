@@ -418,8 +418,8 @@ ftxui::Element draw(const View& view, int columns, int rows) {
                            : "d diff  c conflicts  h health  a assurance  ? help  q quit ") |
                ftxui::dim}),
       ftxui::separator()};
-  if (!view.trouble.empty()) {
-    parts.push_back(ftxui::text(" no newer metrics: " + view.trouble) |
+  if (!view.failure.empty()) {
+    parts.push_back(ftxui::text(" no newer metrics: " + view.failure) |
                     ftxui::color(ftxui::Color::RedLight));
   }
   parts.push_back(verdict(part(view.reply, "findings")));
@@ -437,7 +437,7 @@ ftxui::Element draw(const View& view, int columns, int rows) {
   }
   parts.push_back(panel_of(view) | ftxui::yflex);
   auto whole_frame = ftxui::vbox(std::move(parts)) | ftxui::borderRounded;
-  return view.trouble.empty() ? whole_frame : whole_frame | ftxui::dim;
+  return view.failure.empty() ? whole_frame : whole_frame | ftxui::dim;
 }
 
 ftxui::Element in_ascii(ftxui::Element element) {

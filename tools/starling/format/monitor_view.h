@@ -21,7 +21,7 @@ struct View {
   std::vector<int> differing{};      // Keys that differed, at each of the last refreshes.
   std::vector<std::string> rates{};  // "Traffic": rates since the previous refresh.
   bool is_paused = false;
-  std::string trouble{};  // Why the last refresh failed; empty: it succeeded.
+  std::string failure{};  // Why the last refresh failed; empty: it succeeded.
 };
 
 std::size_t members_shown(const View& view);

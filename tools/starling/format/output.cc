@@ -41,7 +41,7 @@ void Output::bytes(std::string_view data) {
   end_progress();
   if (std::fwrite(data.data(), 1, data.size(), stdout) == data.size()) return;
   if (errno != EPIPE) std::fprintf(stderr, "starling: cannot write: %s\n", std::strerror(errno));
-  std::_Exit(static_cast<int>(Exit::trouble));
+  std::_Exit(static_cast<int>(Exit::failure));
 }
 
 void Output::line(std::string_view text) {
@@ -56,7 +56,7 @@ void Output::value(std::string_view data) {
 void Output::flush() {
   if (std::fflush(stdout) == 0) return;
   if (errno != EPIPE) std::fprintf(stderr, "starling: cannot write: %s\n", std::strerror(errno));
-  std::_Exit(static_cast<int>(Exit::trouble));
+  std::_Exit(static_cast<int>(Exit::failure));
 }
 
 void Output::table(const std::vector<std::string>& header,
@@ -120,10 +120,10 @@ void hide_passwords_in(std::vector<std::string> arguments) {
   arguments_typed = std::move(arguments);
 }
 
-void complain(const Trouble& trouble) {
-  std::fprintf(stderr, "starling: %s\n", without_passwords(trouble.what).c_str());
-  if (!trouble.remedy.empty())
-    std::fprintf(stderr, "try: %s\n", without_passwords(trouble.remedy).c_str());
+void complain(const Failure& failure) {
+  std::fprintf(stderr, "starling: %s\n", without_passwords(failure.what).c_str());
+  if (!failure.remedy.empty())
+    std::fprintf(stderr, "try: %s\n", without_passwords(failure.remedy).c_str());
 }
 
 }

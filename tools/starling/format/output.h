@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/starling/format/trouble.h"
+#include "tools/starling/format/failure.h"
 
 namespace starling::cli {
 
@@ -62,6 +62,6 @@ bool wants_color(std::string_view choice);
 // From now on, no error or note shows a password that is part of one of these arguments.
 void hide_passwords_in(std::vector<std::string> arguments);
 // Prints an error and its remedy on stderr.
-void complain(const Trouble& trouble);
+void complain(const Failure& failure);
 
 }

@@ -271,13 +271,13 @@ std::string line_at(std::string_view text, std::size_t at) {
 // The hash of the key that has signed the report.
 Outcome<std::string> signer_of(const SignedReport& report) {
   if (report.signature.empty()) {
-    return trouble("its signature is missing: the end of the file was cut off");
+    return failure("its signature is missing: the end of the file was cut off");
   }
   const auto signature = parse_json(report.signature);
   const auto public_key = from_base64(text_field(signature, "public_key"));
   const auto bytes = from_base64(text_field(signature, "signature"));
   if (!public_key || !bytes || !is_signed_by(*public_key, report.data, signed_for, *bytes)) {
-    return trouble("its data or its signature was changed: they do not belong together");
+    return failure("its data or its signature was changed: they do not belong together");
   }
   // The line could say the same in other words.
   const Json again{{"type", "signature"},
@@ -285,7 +285,7 @@ Outcome<std::string> signer_of(const SignedReport& report) {
                    {"use", signed_for},
                    {"public_key", to_base64(*public_key)},
                    {"signature", to_base64(*bytes)}};
-  if (again.dump() != report.signature) return trouble("the line with its signature was changed");
+  if (again.dump() != report.signature) return failure("the line with its signature was changed");
   return hash_text(*public_key);
 }
 
@@ -302,7 +302,7 @@ Outcome<SignedReport> find_report(std::string_view text) {
     }
     return report;
   }
-  return trouble("there is no report of a node in it", "starling report > report.txt");
+  return failure("there is no report of a node in it", "starling report > report.txt");
 }
 
 std::string report_file(const SignedReport& report, ReportFormat format) {
@@ -327,7 +327,7 @@ Outcome<std::string> verify_report(std::string_view file) {
                       : file.starts_with("<")      ? ReportFormat::html
                                                    : ReportFormat::text;
   if (report_file(*report, format) == file) return signer;
-  return trouble(
+  return failure(
       "the text around the signed data is not what the data says: it was changed, or another "
       "version of starling wrote it",
       "starling report show FILE   (makes the text again, from the signed data)");

@@ -15,7 +15,7 @@ RescueTotals totals_of(const Json& object) {
                       .not_listed = number_field(object, "not_listed"),
                       .left = number_field(object, "left"),
                       .left_unmarked = number_field(object, "left_unmarked"),
-                      .trouble = text_field(object, "trouble")};
+                      .failure = text_field(object, "failure")};
   totals.next = bytes_field(object, "next");
   return totals;
 }

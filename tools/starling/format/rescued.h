@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "tools/starling/format/failure.h"
 #include "tools/starling/format/side.h"
-#include "tools/starling/format/trouble.h"
 
 namespace starling::cli {
 
@@ -29,7 +29,7 @@ struct RescueTotals {
   std::uint64_t left = 0;  // Unsent records.
   std::uint64_t left_unmarked = 0;
   std::optional<std::string> next{};  // For AFTER: where the next page of the list begins.
-  std::string trouble{};
+  std::string failure{};
 };
 
 struct RescueItem {

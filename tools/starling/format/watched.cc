@@ -111,7 +111,7 @@ Outcome<Watched> Watched::from_text(const std::string& text) {
   for (std::string line; std::getline(lines, line);) {
     const auto space = line.find(' ');
     const auto key = from_base64(space == std::string::npos ? "?" : line.substr(space + 1));
-    if (!key || space == 0) return trouble("a line is damaged");
+    if (!key || space == 0) return failure("a line is damaged");
     const auto word = line.substr(0, space);
     if (word == node_word) {
       watched.node = *key;

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "tools/starling/format/elements.h"
-#include "tools/starling/format/trouble.h"
+#include "tools/starling/format/failure.h"
 
 namespace starling::cli {
 

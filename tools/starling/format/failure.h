@@ -7,24 +7,24 @@
 
 namespace starling::cli {
 
-struct Trouble {
+struct Failure {
   std::string what;    // Without a full stop; names the file, key, node or option.
   std::string remedy;  // A command to type or something to look at; may be empty.
 };
 
 template <typename T>
-class [[nodiscard]] Outcome : public std::expected<T, Trouble> {
+class [[nodiscard]] Outcome : public std::expected<T, Failure> {
  public:
-  using std::expected<T, Trouble>::expected;
+  using std::expected<T, Failure>::expected;
 };
 
-inline std::unexpected<Trouble> trouble(std::string what, std::string remedy = "") {
-  return std::unexpected(Trouble{std::move(what), std::move(remedy)});
+inline std::unexpected<Failure> failure(std::string what, std::string remedy = "") {
+  return std::unexpected(Failure{std::move(what), std::move(remedy)});
 }
 
 // The error for a malformed reply. `what`: "the node's reply to STARLING WHY".
-inline std::unexpected<Trouble> cannot_parse(const std::string& what) {
-  return trouble("cannot parse " + what,
+inline std::unexpected<Failure> cannot_parse(const std::string& what) {
+  return failure("cannot parse " + what,
                  "starling version   (the daemon must have the same version)");
 }
 
@@ -32,7 +32,7 @@ inline std::unexpected<Trouble> cannot_parse(const std::string& what) {
 enum class Exit : int {
   yes = 0,      // Done, equal, ready.
   no = 1,       // A negative answer: not equal, not found, not ready.
-  trouble = 2,  // An error: wrong usage, node unreachable, timeout.
+  failure = 2,  // An error: wrong usage, node unreachable, timeout.
 };
 
 }

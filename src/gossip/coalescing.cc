@@ -1,4 +1,4 @@
-#include "gossip/thinning.h"
+#include "gossip/coalescing.h"
 
 #include <algorithm>
 #include <functional>
@@ -134,7 +134,7 @@ void LoggedRumours::remove_overwritten(std::span<const core::Hlc> run_ends) {
       kept.push_back((*records)[place]);
       of_kept.push_back(successors[place]);
     } else {
-      thinned_until = std::max(thinned_until, successors[place]);
+      coalesced_until = std::max(coalesced_until, successors[place]);
     }
   }
   records = std::move(kept);
@@ -145,18 +145,18 @@ void LoggedRumours::absorb(const LoggedRumours& earlier) {
   STARLING_ASSERT(earlier.records->empty());
   follows = earlier.follows;
   oldest = earlier.oldest;
-  thinned_until = std::max(thinned_until, earlier.thinned_until);
+  coalesced_until = std::max(coalesced_until, earlier.coalesced_until);
 }
 
 // ---- messages -----------------------------------------------------------------------------------
 
 bool RumourPacker::add(const LoggedRumours& next) {
   STARLING_ASSERT(next.successors.empty() || next.successors.size() == next.records->size());
-  if (first_ != nullptr && (next.follows != thinned_.newest || next.oldest > run_end_))
+  if (first_ != nullptr && (next.follows != coalesced_.newest || next.oldest > run_end_))
     return false;
   const auto before = kept_.size();
   auto bytes = bytes_;
-  auto until = std::max(thinned_.until, next.thinned_until);
+  auto until = std::max(coalesced_.until, next.coalesced_until);
   kept_.reserve(before + next.records->size());
   for (std::size_t place = 0; place < next.records->size(); ++place) {
     const auto successor = next.successors.empty() ? core::Hlc{} : next.successors[place];
@@ -173,14 +173,14 @@ bool RumourPacker::add(const LoggedRumours& next) {
   is_first_alone_ = first_ == nullptr && kept_.size() == next.records->size();
   if (first_ == nullptr) first_ = &next;
   bytes_ = bytes;
-  thinned_ = {next.newest, until};
+  coalesced_ = {next.newest, until};
   return true;
 }
 
 Rumours RumourPacker::message() const {
   STARLING_ASSERT(first_ != nullptr);
   Rumours message{.records = first_->records, .follows = first_->follows};
-  if (!is_first_alone_ || thinned_.until != core::Hlc{}) message.thinned = thinned_;
+  if (!is_first_alone_ || coalesced_.until != core::Hlc{}) message.coalesced = coalesced_;
   if (is_first_alone_) return message;
   message.records = {};
   for (const auto* record : kept_) message.records.append(*record);

@@ -2,7 +2,7 @@
 // one behind it. The writer overwrites strings, changes their TTLs, and replaces a set. Links fall
 // behind, recover and break, and large values make the logs free memory.
 
-#include "gossip/thinning.h"
+#include "gossip/coalescing.h"
 
 #include <doctest/doctest.h>
 
@@ -21,7 +21,7 @@
 #include "gossip/rumours.h"
 #include "support/guards.h"
 
-namespace starling::model::thinning_test {
+namespace starling::model::coalescing_test {
 namespace {
 
 using core::Guard;

@@ -26,7 +26,7 @@ struct LoggedRumours {
   core::Hlc oldest{};   // Both cover all these writes, also those that were removed.
   core::Hlc newest{};
   SharedRecords records{};
-  core::Hlc thinned_until{};  // See Thinned::until.
+  core::Hlc coalesced_until{};  // See Coalesced::until.
   // Empty, or for each record: a run that ends at this reading or later may skip it. Zero: none
   // may.
   std::vector<core::Hlc> successors{};
@@ -67,7 +67,7 @@ class RumourPacker {
   // run. The first one is always added. It must outlive the packer.
   bool add(const LoggedRumours& next);
   bool is_empty() const { return kept_.empty(); }
-  // Has `records`, `follows` and `thinned`, without Thinned::skipped.
+  // Has `records`, `follows` and `coalesced`, without Coalesced::skipped.
   Rumours message() const;
 
  private:
@@ -75,7 +75,7 @@ class RumourPacker {
   const LoggedRumours* first_ = nullptr;
   std::vector<const ports::KeyedRecord*> kept_;
   std::size_t bytes_ = 0;
-  Thinned thinned_;
+  Coalesced coalesced_;
   bool is_first_alone_ = true;  // Nothing was added to it, and nothing skipped.
 };
 
