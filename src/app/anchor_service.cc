@@ -331,7 +331,7 @@ void AnchorService::find_problem() {
   if (!ignored_.empty())
     return say(
         "the [anchors] of " + ignored_ + " are ignored, because " + followed_->id + " has some",
-        "starling spec remove " + ignored_);
+        "starling policy spec remove " + ignored_);
   if (parts_.settings.history_bytes == 0 && computes_roots())
     return say("this node computes no roots, because it keeps no history",
                "remove history = \"0\" from its configuration, and restart it");
@@ -339,11 +339,11 @@ void AnchorService::find_problem() {
     if (views::member_with_key(parts_.node.roster(), key) != nullptr) continue;
     return say(
         "the witness with the key " + key.substr(0, 16) + " has left, or has another key now",
-        "starling anchors start");
+        "starling audit anchors start");
   }
   if (!skipped_because_.empty())
     return say("this node has no root for the last hour: " + skipped_because_,
-               "wait for the next hour; if it stays so: starling verify");
+               "wait for the next hour; if it stays so: starling node verify");
   if (metrics_.missed_in_a_row.value_or(0) > 0)
     return say("hours in a row without a confirmed root, or with another root here: " +
                    std::to_string(*metrics_.missed_in_a_row),
@@ -353,14 +353,14 @@ void AnchorService::find_problem() {
     return say("the witness " + views::member_with_key(parts_.node.roster(), key)->name +
                    " has stopped signing",
                "starling doctor on that host; if it has a new id, forget the old one, and run "
-               "starling anchors start");
+               "starling audit anchors start");
   }
   say("", "");
 }
 
 void AnchorService::measure(views::Daemon& daemon) const {
   auto& check = daemon.checks[policy::Check::anchors];
-  if (!followed_) return void(check.about = "anchors are off: starling anchors start");
+  if (!followed_) return void(check.about = "anchors are off: starling audit anchors start");
   daemon.anchors = metrics_;
   if (computes_roots()) daemon.anchors->items_per_second = rate_.per_second();
   if (parts_.settings.history_bytes == 0) {

@@ -88,7 +88,7 @@ core::Result<void> DataDirectory::prepare_identity() {
         return core::Result<void>{};
       notice({core::Severity::warning, "identity",
               evidence + ", so this node takes a new id. If the original no longer runs: " +
-                  "starling forget " + core::to_text(stored->id)});
+                  "starling cluster forget " + core::to_text(stored->id)});
     }
     return renew_identity(*store_);
   });

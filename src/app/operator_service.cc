@@ -98,7 +98,7 @@ void OperatorService::meet(node::LocalMeet request) {
   parts_.driver.deliver(std::move(request));
 }
 
-// On a restored node, `starling adopt` declares all other members lost.
+// On a restored node, `starling node adopt` declares all other members lost.
 void OperatorService::end_restore(node::LocalAdmin request) {
   const auto answer = request.reply_to.answer;
   request.is_restored = true;

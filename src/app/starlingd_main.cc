@@ -97,8 +97,8 @@ int restore(int argc, char** argv) {
       stderr,
       "restored the data of %s (%s) into %s\nthe node will join under a new id. If it had other "
       "members, type starling invite on one of them, and starling join --keep-data INVITATION "
-      "here; only if all are lost: starling adopt\n"
-      "after the join, if no other host runs under the old id: starling forget %s\n",
+      "here; only if all are lost: starling node adopt\n"
+      "after the join, if no other host runs under the old id: starling cluster forget %s\n",
       restored->name.c_str(), starling::core::to_text(restored->node).c_str(), data_dir.c_str(),
       starling::core::to_text(restored->node).c_str());
   return 0;

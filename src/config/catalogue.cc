@@ -372,7 +372,7 @@ constexpr std::array table{
         "and caught up",
         [](const Written& value, Settings& to) { return put_boolean(value, to.peers.await_join); }},
     Setting{"peers", "token", Shape::text, "", "a random word of at least 32 characters",
-            "Join token of the cluster, as from starling token create. Prefer token_file",
+            "Join token of the cluster, as from starling cluster token create. Prefer token_file",
             [](const Written& value, Settings& to) {
               to.peers.token = value.text;
               return true;

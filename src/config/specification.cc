@@ -59,10 +59,11 @@ class Reader {
     if (const auto& anchors = made_.anchors;
         anchors &&
         (anchors->prefixes.empty() || anchors->witnesses.empty() || anchors->since == 0)) {
-      return core::fail(core::Errc::bad_setting,
-                        file +
-                            ": [anchors] needs prefixes, witnesses and since; starling anchors "
-                            "start --dry-run writes them");
+      return core::fail(
+          core::Errc::bad_setting,
+          file +
+              ": [anchors] needs prefixes, witnesses and since; starling audit anchors "
+              "start --dry-run writes them");
     }
     return std::move(made_);
   }
@@ -142,9 +143,10 @@ class Reader {
       if (items.size() < policy::witnesses_min || items.size() > policy::witnesses_max ||
           !std::ranges::all_of(items, policy::is_hash_text) ||
           std::set(items.begin(), items.end()).size() < items.size())
-        return wrong(at,
-                     "it must be a list of the keys of 2 to 5 different members; starling anchors "
-                     "start --dry-run writes them");
+        return wrong(
+            at,
+            "it must be a list of the keys of 2 to 5 different members; starling audit anchors "
+            "start --dry-run writes them");
       anchors.witnesses = items;
     } else if (at.key == "since") {
       anchors.since = shape == Shape::number ? parse_number(text).value_or(0) : 0;
@@ -169,7 +171,7 @@ class Reader {
       for (const auto& known : kinds) names.emplace_back(known.name);
       return core::fail(core::Errc::bad_setting, at.place + ": [" + at.section +
                                                      "]: no such check" + suggestion(name, names) +
-                                                     "; starling spec checks lists them");
+                                                     "; starling policy spec checks lists them");
     }
     auto rule = std::ranges::find(made_.rules, kind->check, &Rule::check);
     if (rule == made_.rules.end()) {

@@ -140,7 +140,7 @@ class Validation {
     const auto& peers = settings_.peers;
     if (!peers.has_token() && !(peers.seeds.empty() && peers.founders.empty())) {
       return broken("peers", peers.seeds.empty() ? "founders" : "seeds",
-                    "needs a token: run starling token create, and set [peers] token_file");
+                    "needs a token: run starling cluster token create, and set [peers] token_file");
     }
     if (peers.seeds.empty() && peers.founders.size() > 1)
       return broken("peers", "founders", "they must find each other: list all in [peers] seeds");

@@ -98,7 +98,7 @@ core::Result<void> check_size(const stability::MembershipHistory& membership_his
     return core::fail(
         core::Errc::over_limit,
         "a cluster has room for " + std::to_string(core::limits::roster_members_max) +
-            " members: to make room, type starling forget NODE for hosts that are gone");
+            " members: to make room, type starling cluster forget NODE for hosts that are gone");
   }
   if (intervals.size() - members > forgotten_held_max) {
     return core::fail(core::Errc::over_limit, "too many forgotten nodes");

@@ -66,7 +66,7 @@ core::Result<void> TokenTable::add(const TokenEntry& token) {
   if (is(token.id, TokenState::revoked)) {
     return core::fail(core::Errc::refused, "the token " + core::to_hex(token.id) +
                                                " is revoked permanently: make a new one with "
-                                               "starling token create");
+                                               "starling cluster token create");
   }
   if (!entries_.contains(token.id) && entries_.size() >= limits::tokens_max) {
     return core::fail(core::Errc::over_limit,

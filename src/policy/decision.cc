@@ -115,7 +115,8 @@ core::Result<void> check_limits(const Decision& decision) {
   }
   if (encode(decision).size() > decision_bytes_max) {
     return over(
-        "the documents of a decision take at most 512 KiB: drop old versions with starling spec "
+        "the documents of a decision take at most 512 KiB: drop old versions with starling policy "
+        "spec "
         "remove ID");
   }
   return {};

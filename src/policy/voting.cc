@@ -45,7 +45,7 @@ bool has_hash(const VotingPort& port, core::BytesView record, const std::string&
 std::string rival_text(const SignedDecision& pending, const SignedDecision& rival) {
   return "this voter has signed " + pending.title() +
          ", which this one would undo if both pass; to give that one up, type on this voter: "
-         "starling approve --force " +
+         "starling policy approve --force " +
          rival.hash.substr(0, safe_hash_digits);
 }
 
@@ -248,7 +248,7 @@ const SignedDecision* Voting::pending() const {
 core::Result<void> Voting::may_sign(const VotingPort& port, const SignedDecision& proposal) const {
   if (!proposal.counts(port.own_key())) {
     return vote_refusal(
-        "this node is no voter: type the command on a member that starling voters lists");
+        "this node is no voter: type the command on a member that starling policy voters lists");
   }
   if (followed_ && !proposal.is_first() && proposal.basis != followed_->hash) {
     return vote_refusal("that proposal does not build on " + followed_->title() +
@@ -261,11 +261,11 @@ core::Result<void> Voting::may_sign(const VotingPort& port, const SignedDecision
   }
   if (proposal.is_first()) return {};
   if (!followed_)
-    return vote_refusal("this node trusts no decision: type starling voters trust HASH");
+    return vote_refusal("this node trusts no decision: type starling policy voters trust HASH");
   if (!std::ranges::includes(proposal.under, binding_lists())) {
     if (proposal.under.size() == lists_under_max)
       return vote_refusal(
-          "more than 8 lists of voters are undecided: type starling voters propose --anew");
+          "more than 8 lists of voters are undecided: type starling policy voters propose --anew");
     return vote_refusal(proposal.title() +
                         " leaves out a list of voters that this voter follows or has signed: "
                         "propose the change again on this voter");
@@ -377,7 +377,7 @@ core::Result<void> Voting::trust(const VotingPort& port, const std::string& hash
   const auto& newest = successor.followed_;
   if (!newest)
     return vote_refusal("this node holds no decision " + hash +
-                        " that has its quorum: see starling voters");
+                        " that has its quorum: see starling policy voters");
   if (followed_ && newest->hash == followed_->hash) return {};
   if (newest->number <= followed_number() && !may_go_back) {
     return vote_refusal("this node follows " + followed_->title() + ", and " + newest->title() +
@@ -408,7 +408,8 @@ core::Result<SignedDecision> Voting::find(const VotingPort& port, const std::str
   auto found = proposals(port, hash);
   if (followed_ && followed_->hash.starts_with(hash)) found.emplace(followed_->hash, *followed_);
   if (found.empty())
-    return vote_refusal("this node knows no open proposal " + hash + ": see starling voters");
+    return vote_refusal("this node knows no open proposal " + hash +
+                        ": see starling policy voters");
   if (found.size() > 1)
     return vote_refusal(hash + " is ambiguous: type all digits that the proposer has given you");
   return found.begin()->second;

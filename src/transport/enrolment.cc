@@ -186,10 +186,10 @@ Enrolment::Outcome Enrolment::judge_answer(core::BytesView payload) const {
   if (const auto* const at = std::get_if<TokenAt>(&credential_);
       at && welcome->token_proof !=
                 identity::token_answer(at->token.answer_key(), stream_->tls()->binding())) {
-    return core::fail(core::Errc::refused, "the node at " + address() +
-                                               " does not know the token " +
-                                               core::to_hex(at->token.id()) +
-                                               ": compare it with starling token list there");
+    return core::fail(core::Errc::refused,
+                      "the node at " + address() + " does not know the token " +
+                          core::to_hex(at->token.id()) +
+                          ": compare it with starling cluster token list there");
   }
   if (!welcome->refusal.empty()) return core::fail(core::Errc::refused, welcome->refusal);
   return welcome;

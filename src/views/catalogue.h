@@ -1,7 +1,7 @@
 #pragma once
 // The catalogue of metrics: every number that a daemon measures has one row here, with its name,
-// its unit and what it means. JSON reports, INFO, /metrics and `starling metrics` are made from it.
-// To add a metric, add a row to catalogue.cc.
+// its unit and what it means. JSON reports, INFO, /metrics and `starling node metrics` are made
+// from it. To add a metric, add a row to catalogue.cc.
 
 #include <cstdint>
 #include <optional>

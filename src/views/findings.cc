@@ -86,7 +86,7 @@ HealthFinding writes(const Status& status) {
             status.name + (status.is_ready() ? " reaches most members, but " : " is not ready: ") +
                 name + " has forgotten it",
             "run starling invite there, and starling join --keep-data INVITATION here; only if "
-            "that host should leave instead: starling forget " +
+            "that host should leave instead: starling cluster forget " +
                 name + " --expel"};
   }
   if (!status.is_ready() && !status.is_catching_up()) {
@@ -143,7 +143,8 @@ bool is_long_silent(const MemberStatus& member, const Status& status) {
 
 std::string advice_about_absent(const MemberStatus& member, const Status& status) {
   const std::string name = called(member, status);
-  if (is_long_gone(member, status)) return "only if it is gone for good: starling forget " + name;
+  if (is_long_gone(member, status))
+    return "only if it is gone for good: starling cluster forget " + name;
   return "switch the host on, or connect it again; it gets what it has missed";
 }
 
@@ -155,10 +156,11 @@ void look_for_others(const Status& status, Findings& findings) {
     if (!member.is_self && member.state == MemberState::dead) ++dead;
   }
   if (dead == 0) return;
-  findings.push_back({"member", Level::failure, "no other member answers",
-                      "check the network of this host; if hosts have new addresses, type here: "
-                      "starling meet ADDRESS, with the present address of a member, such as "
-                      "10.0.0.4:7381"});
+  findings.push_back(
+      {"member", Level::failure, "no other member answers",
+       "check the network of this host; if hosts have new addresses, type here: "
+       "starling cluster meet ADDRESS, with the present address of a member, such as "
+       "10.0.0.4:7381"});
 }
 
 void members(const Status& status, Findings& findings) {
@@ -218,7 +220,7 @@ void removals(const Status& status, Findings& findings) {
                   ? "no member that they could dial to return"
                   : "no majority, and has seen no handover, so they may be running elsewhere"),
          "start those hosts, or connect them again; only for a host that you know "
-         "to be destroyed or retired: starling forget NODE"});
+         "to be destroyed or retired: starling cluster forget NODE"});
   }
   constexpr auto limit = membership::forgotten_max_for(stability::RemovalReason::absent);
   if (status.forgotten_ids < limit * 3 / 4) return;
@@ -229,7 +231,7 @@ void removals(const Status& status, Findings& findings) {
                           " at " + std::to_string(limit) + ", and forget stops at " +
                           std::to_string(membership::forgotten_max),
                       "let hosts keep their data directories; to empty the list, move the data to "
-                      "a new cluster with starling export and starling import"});
+                      "a new cluster with starling kv export and starling kv import"});
 }
 
 // What the members say about themselves. data() has those that differ.
@@ -281,7 +283,7 @@ void network(const Status& status, Findings& findings) {
 std::string advice_about_unequal(const MemberStatus& member, const Status& status) {
   const auto there = "on " + called(member, status) + ": ";
   const auto diff = "starling diff " + called(member, status);
-  if (member.is_frozen) return there + "starling thaw; the keys: " + diff;
+  if (member.is_frozen) return there + "starling node thaw; the keys: " + diff;
   if (member.obstacle == node::Obstacle::no_room) return "free space on the disk of data_dir";
   if (member.obstacle == node::Obstacle::no_room_there)
     return there + "free space on the disk of data_dir";
@@ -379,7 +381,7 @@ HealthFinding clock(const Facts& facts) {
             "the time of " + called(member, status) + " is " + offset_text(*member.apart_ms) +
                 " this node's, so their data cannot converge",
             "run timedatectl status on both hosts, and correct the wrong date; if the nodes stay "
-            "apart: starling clock --help"};
+            "apart: starling node clock --help"};
   }
   const auto judged = judge(Check::clock, facts);
   if (!judged.about) return {"clock", Level::ok, "no other clock to compare with"};
@@ -461,7 +463,7 @@ HealthFinding horizon(const Measurements& from) {
             "this node has not found its cluster yet, so no delete is purged",
             from.daemon.is_restored
                 ? restored_advice
-                : "start another member; if it has a new address: starling meet ADDRESS"};
+                : "start another member; if it has a new address: starling cluster meet ADDRESS"};
   }
   // A step of the horizon takes a while, and hosts restart: both are no reason to act.
   if (fails(Check::horizon, {status})) {
@@ -485,25 +487,25 @@ HealthFinding standing(const Status& status) {
   if (status.first_sync) {
     return {"standing", Level::warning, "this node may lack keys until its first sync ends",
             "keep it connected to a member that is ready (to serve without one: [resp] "
-            "serve_while_loading); only if all of those are lost: starling adopt"};
+            "serve_while_loading); only if all of those are lost: starling node adopt"};
   }
   if (status.is_current) return {"standing", Level::ok, "this node is not behind the horizon"};
   return {"standing", Level::warning,
           "this node is behind: it sends no old records until it has caught up",
-          "wait for the other members; only if none is left that is current: starling adopt"};
+          "wait for the other members; only if none is left that is current: starling node adopt"};
 }
 
 HealthFinding frozen(const Status& status) {
   if (!status.is_frozen) return {"replication", Level::ok, "this node takes part in replication"};
   return {"replication", Level::warning, "replication of this node was stopped by freeze",
-          "starling thaw"};
+          "starling node thaw"};
 }
 
 HealthFinding rescue(const Status& status) {
   if (status.rescued_records == 0) return {"rescue", Level::ok, "no record waits for a decision"};
   return {"rescue", Level::warning,
           plural(status.rescued_records, "record waits", "records wait") + " for your decision",
-          "starling rescue list"};
+          "starling conflicts rescue list"};
 }
 
 HealthFinding conflicts(const Status& status) {
@@ -519,7 +521,7 @@ HealthFinding integrity(const Measurements& from) {
     return {"integrity", Level::warning,
             plural(counters.corrupt_records, "corrupt record was", "corrupt records were") +
                 " found since the start; copies of peers replace them",
-            "starling verify; then check the disk: smartctl -a"};
+            "starling node verify; then check the disk: smartctl -a"};
   }
   if (counters.lost_below_horizon > 0) {
     return {"integrity", Level::warning,
@@ -553,17 +555,20 @@ HealthFinding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
                               " lost the vote by a new key, a new id or a removal";
   if (metrics.alive < metrics.needed) {
     return {"voters", Level::warning, alive + lost,
-            "start the voters that starling voters lists; if they are lost: starling voters "
+            "start the voters that starling policy voters lists; if they are lost: starling policy "
+            "voters "
             "propose --anew"};
   }
   if (metrics.lost_keys > 0)
-    return {"voters", Level::warning, alive + lost,
-            "on a voter, with the names of all who shall vote: starling voters propose NAME..."};
+    return {
+        "voters", Level::warning, alive + lost,
+        "on a voter, with the names of all who shall vote: starling policy voters propose NAME..."};
   if (metrics.untrusting == 0) return {"voters", Level::ok, alive};
   return {
       "voters", Level::warning,
       "members that votes do not protect: " + policy::judge(policy::Check::voters, facts).evidence,
-      "compare starling voters here and there; where the decision is missing or outdated: starling "
+      "compare starling policy voters here and there; where the decision is missing or outdated: "
+      "starling "
       "voters trust HASH"};
 }
 
@@ -605,13 +610,14 @@ HealthFinding identity(const Measurements& from) {
     const auto former = core::to_text(status.former_origin);
     return {"identity", Level::warning,
             "this store had the id " + former + ", which is still a member",
-            "if no other host runs under it: starling forget " + former};
+            "if no other host runs under it: starling cluster forget " + former};
   }
   std::map<std::string, int> names;
   for (const auto& member : status.members) {
     if (member.state != MemberState::left && ++names[member.name] == 2) {
       return {"identity", Level::warning, "two members are called " + member.name,
-              "if one has replaced the other: starling forget ID, with the old id from starling "
+              "if one has replaced the other: starling cluster forget ID, with the old id from "
+              "starling "
               "members; else give one of them another name in its configuration, and restart it"};
     }
   }
@@ -631,13 +637,13 @@ std::string advice_about_holder(const Status& status) {
   if (found == status.members.end()) return "see starling members";
   const auto& member = *found;
   if (member.is_self) {
-    if (status.is_frozen) return "starling thaw";
+    if (status.is_frozen) return "starling node thaw";
     if (status.is_disk_tight) return "free space on the disk of data_dir";
     return "this node has not got all data of the others yet: wait, and see starling members";
   }
   const auto name = called(member, status);
   if (is_away(member)) return advice_about_absent(member, status);
-  if (member.is_frozen) return "on " + name + ": starling thaw";
+  if (member.is_frozen) return "on " + name + ": starling node thaw";
   if (member.is_tcp_blocked) return "let TCP pass between the two hosts";
   if (member.obstacle == node::Obstacle::no_room ||
       member.obstacle == node::Obstacle::no_room_there)
@@ -692,11 +698,12 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
     findings.push_back(voters(*from.daemon.voters, facts));
   if (auto pairs = pairs_finding(status)) findings.push_back(*std::move(pairs));
   if (const auto lost = lost_points(status.history).size(); lost > 0) {
-    findings.push_back({"history", Level::warning,
-                        plural(lost, "restore point has", "restore points have") +
-                            " fallen out of the history of this node",
-                        "starling points, here and on other members; if none has it: starling "
-                        "points remove NAME"});
+    findings.push_back(
+        {"history", Level::warning,
+         plural(lost, "restore point has", "restore points have") +
+             " fallen out of the history of this node",
+         "starling history points, here and on other members; if none has it: starling "
+         "points remove NAME"});
   }
   return findings;
 }

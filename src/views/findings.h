@@ -40,7 +40,7 @@ inline constexpr std::pair<membership::Condition, std::string_view> problem_name
 // For a node that was restored from a backup, and has not joined its cluster yet.
 inline constexpr auto restored_advice =
     "type starling invite on a member, and starling join --keep-data INVITATION here; only if all "
-    "other members are lost: starling adopt";
+    "other members are lost: starling node adopt";
 
 // True if no node has heard from the member for days. Only then may a finding advise forgetting it:
 // a host that is merely switched off or partitioned would lose its place in the cluster.

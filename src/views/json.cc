@@ -266,7 +266,7 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
                        check("current", status.is_current,
                              "behind: it sends peers no records from below the horizon"),
                        check("rescue", status.rescued_records == 0,
-                             "records need your decision: see starling rescue list"),
+                             "records need your decision: see starling conflicts rescue list"),
                        check("running", !is_draining, "draining")};
   return dump({{"type", "health"},
                {"ready", status.is_ready() && !is_draining},

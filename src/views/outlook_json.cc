@@ -141,7 +141,7 @@ void add_findings(const policy::Outlook& outlook, std::vector<HealthFinding>& fi
     findings.push_back({"forecast", Level::warning,
                         "if it goes on like this, the disk may be full within " +
                             duration_text((outlook.disk_full_in->least + 1) * policy::hour_ms),
-                        "starling forecast"});
+                        "starling node forecast"});
   }
 }
 

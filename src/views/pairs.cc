@@ -32,7 +32,7 @@ HealthFinding finding_of_alone(const node::Status& status, const node::PairStatu
         fix};
   };
   const std::string member = needs_site ? "member at another site" : "other member";
-  if (state == PairState::frozen) return because("this node is frozen", "starling thaw");
+  if (state == PairState::frozen) return because("this node is frozen", "starling node thaw");
   if (status.roster_members <= 1) {
     return because("this node is the only member",
                    "starling invite, and starling join on another host");
@@ -88,7 +88,7 @@ std::optional<HealthFinding> pairs_finding(const node::Status& status) {
     if (level.was_late) {
       return HealthFinding{"pairs", Level::warning,
                            "in the last minute, a write was confirmed only after its timeout",
-                           "starling pairs; on a slow link, raise [resp] ack_timeout"};
+                           "starling cluster pairs; on a slow link, raise [resp] ack_timeout"};
     }
   }
   if (!pairs.is_in_use()) return std::nullopt;

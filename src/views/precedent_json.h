@@ -1,6 +1,6 @@
 #pragma once
-// Precedents (policy/precedent.h) as JSON: as they are stored, and for `starling precedents`. Field
-// names are interface.
+// Precedents (policy/precedent.h) as JSON: as they are stored, and for `starling conflicts rules`.
+// Field names are interface.
 
 #include <optional>
 #include <string>

@@ -12,10 +12,10 @@
 
 namespace starling::views {
 
-// For `starling spec` and `starling health --spec`.
+// For `starling policy spec` and `starling health --spec`.
 std::string rules_json(const policy::Documents& documents, const policy::Enforcer& enforcer,
                        const node::Status& status, core::Now now);
-// For `starling forecast` and `starling health --spec --in 1h`.
+// For `starling node forecast` and `starling health --spec --in 1h`.
 std::string forecast_json(const Measurements& from, core::WallTime now);
 std::string tuning_json(const Measurements& from);
 // All checks and corrections that a document may name.

@@ -53,7 +53,7 @@ Tuned tuned_partner(const node::Status& status) {
           partner ? Json(name_in(names_of(status), partner)) : Json(),
           {},
           {},
-          partner ? "site and round trip: see starling pairs plan"
+          partner ? "site and round trip: see starling cluster pairs plan"
                   : "no linked member can hold writes"};
 }
 

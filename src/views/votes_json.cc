@@ -118,7 +118,8 @@ std::string awaited_text(const SignedDecision& proposal, const VoterList& in_for
     advice = list == in_force || list == proposal.voters
                  ? ""
                  : ". The list of an earlier proposal counts, too, because that may have passed";
-    advice += ". Start the voters that are away; if they are lost: starling voters propose --anew";
+    advice +=
+        ". Start the voters that are away; if they are lost: starling policy voters propose --anew";
   }
   std::string missing;
   for (const auto& name : names) missing += (missing.empty() ? ", and lacks " : ", ") + name;
@@ -196,7 +197,7 @@ std::string progress_text(const SignedDecision& proposal, const FollowedDecision
                      to_string(policy::total_weight(list));
   if (state == "in force") return head + share;
   if (state == "carried")
-    return head + share + ". next, on every member: starling voters trust " + hash;
+    return head + share + ". next, on every member: starling policy voters trust " + hash;
   if (state == "approved")
     return head + share + " have signed; " + awaited_text(proposal, list, status);
   const auto needed =
@@ -205,7 +206,7 @@ std::string progress_text(const SignedDecision& proposal, const FollowedDecision
          to_string(policy::weight_of(proposal.persons(), list)) +
          "; it needs two persons or more, with weight " + to_string(needed) +
          (replaced.empty() ? "" : ". It replaces " + replaced + ", even if that passes") +
-         ". next, on another voter: starling approve " + hash;
+         ". next, on another voter: starling policy approve " + hash;
 }
 
 std::string voters_json(const FollowedDecision& followed,

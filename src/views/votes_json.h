@@ -1,6 +1,6 @@
 #pragma once
-// Voters, proposals and decisions, for `starling voters`, `starling approve` and reports. Field
-// names are interface.
+// Voters, proposals and decisions, for `starling policy voters`, `starling policy approve` and
+// reports. Field names are interface.
 
 #include "policy/attendance.h"
 #include "policy/voting.h"

@@ -64,7 +64,7 @@ def run(hosts, checks):
         for host in hosts:
             host.run("iptables", "-A", "INPUT", "-d", f"{NETWORK}.255", "-j", "DROP")
         restart(hosts, [71, 72, 73])
-        contains(first.cli("doctor").stdout, "starling meet ADDRESS")
+        contains(first.cli("doctor").stdout, "starling cluster meet ADDRESS")
         for host in rest:
             done = host.cli("meet", f"{NETWORK}.71:7381", "--yes")
             equal(done.returncode, 0, done.stdout + done.stderr)

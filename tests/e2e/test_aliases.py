@@ -46,7 +46,7 @@ def aliases(cluster):
         contains(run(a, "--help").stdout, "Aliases: init_edge_sync")
         contains(run(a, "health_check --help").stdout, "starling health --spec")
     with checks.case("init_edge_sync applies its sample, and invites the other hosts"):
-        contains(run(a, INIT).stderr, "$ starling spec apply EDGE_SYNC_SPEC_V2", "$ starling invite --uses 999")
+        contains(run(a, INIT).stderr, "$ starling policy spec apply EDGE_SYNC_SPEC_V2", "$ starling invite --uses 999")
         contains(run(a, "invite --list").stdout, "999")
     with checks.case("five nodes are enough for 2 pairs, and not for 500"):
         contains(run(a, DEPLOY, 1).stderr, "no names", 'ack = "2"')

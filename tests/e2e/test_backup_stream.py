@@ -1,4 +1,4 @@
-"""`starling backup -` and `starling restore -`: a whole archive is restored, and any other leaves nothing behind."""
+"""`starling backup create -` and `starling backup restore -`: a whole archive is restored, and any other leaves nothing behind."""
 import io
 import os
 import pathlib

@@ -190,7 +190,7 @@ def divergence(cluster):
         cli(a, "set", "both", "old")
         cli(a, "set", "gone", "x")
         cli(a, "check", "--all", "--within", "30s")
-        contains(cli(a, "freeze").decode(), "edge-a is frozen", "next: starling thaw")
+        contains(cli(a, "freeze").decode(), "edge-a is frozen", "next: starling node thaw")
         equal(lines(cli(b, "freeze", "--json"))[0], {"type": "freeze", "name": "edge-b", "frozen": True})
         cli(c, "freeze", "-q")
         c.stop()

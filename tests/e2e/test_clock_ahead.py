@@ -30,7 +30,7 @@ def wait_new_id(node, former):
 
 
 def forget(node, former):
-    contains(node.cli("status").stdout, f"starling forget {former}")
+    contains(node.cli("status").stdout, f"starling cluster forget {former}")
     wait_until(lambda: node.cli("forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
     wait_until(lambda: all(one.status()["roster_members"] == 2 for one in node.cluster.nodes), 30, "the new roster")
 
@@ -64,7 +64,7 @@ def one_host(cluster, clock):
         equal(a.redis("MGET", "session", "configuration"), [b"1", b"old"])
         a.redis("SET", "meanwhile", 1)
     with checks.case("clock follow needs a confirmation, a member, and a corrected date"):
-        contains(b.cli("clock", "follow", a.name).stderr, "starling clock follow edge-a --yes")
+        contains(b.cli("clock", "follow", a.name).stderr, "starling node clock follow edge-a --yes")
         equal(b.cli("clock", "follow", "nobody", "--yes").returncode, 2)
         contains(b.cli("clock", "follow", a.name, "--yes").stderr, "date")
     with checks.case("when its date is corrected, the node goes back under a new id"):
@@ -86,7 +86,7 @@ def one_host(cluster, clock):
         equal(a.redis("GET", "only here"), b"by the host ahead")
     with checks.case("no job is delivered while the list has the removal of one"):
         with b.connect() as client:
-            contains(str(client.pipeline([read_log])[0]), "starling rescue list")
+            contains(str(client.pipeline([read_log])[0]), "starling conflicts rescue list")
         b.cli("rescue", "apply", "queue", "--yes", check=True)
         equal((b.redis("LLEN", "queue"), b.redis(*read_log)), (0, None))
     with checks.case("elements on the list are added to their keys, and increments to their counters"):

@@ -166,7 +166,7 @@ def main(folder):
             wait_until(lambda: any(one["decisions"] == 31 for one in precedents(a)[1]), 10, "advice after all decisions")
             advice = precedents(a)[1][0]
             equal((advice["rule"], advice["hits"], advice["decisions"], advice["prefix"]), ("union", 29, 31, "seat:"))
-            contains(a.cli("precedents", "list").stderr, "in 29 of 31 conflicts", "starling precedents add union")
+            contains(a.cli("precedents", "list").stderr, "in 29 of 31 conflicts", "starling conflicts rules add union")
     checks.end()
 
 

@@ -100,7 +100,7 @@ def lose_metadata(cluster):
     b.start().wait_ready(60)
     cluster.wait_linked().wait_equal()
     contains(b.log(), "rejoins its cluster under a new id")
-    contains(b.cli("doctor").stdout, f"starling forget {old}")
+    contains(b.cli("doctor").stdout, f"starling cluster forget {old}")
     b.cli("forget", old, "--yes", check=True)
     equal(a.redis("GET", "unsent"), b"v")
     check(b)

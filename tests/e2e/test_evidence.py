@@ -127,7 +127,7 @@ def four_nodes(cluster):
               ("figures:21:total", None): "100", ("figures:21:z", "m"): "0.1"}
     with checks.case("bad input starts nothing"):
         equal(a.cli("anchors").returncode, 1)
-        refused(a, "evidence --prefix figures:", "anchors are off", "starling anchors start")
+        refused(a, "evidence --prefix figures:", "anchors are off", "starling audit anchors start")
         refused(a, "anchors start --witness edge-a --witness edge-a", "2 to 5 witnesses")
         refused(a, "anchors start --witness edge-x", "no such member")
         refused(a, "anchors start --spec NONE", "no specification")
@@ -235,7 +235,7 @@ def wrong_clock(cluster):
         clock.set_ahead(0)
         cluster.heal()
         wait_until(lambda: (one := b.members()[a.name])["linked"] and one["id"] != former, 90, "a new id", 0.5)
-        wait_until(lambda: f"starling forget {former}" in b.cli("anchors", "start").stderr, 60, "the advice", 0.5)
+        wait_until(lambda: f"starling cluster forget {former}" in b.cli("anchors", "start").stderr, 60, "the advice", 0.5)
         wait_until(lambda: b.cli("forget", former, "--yes").returncode == 0, 60, "the old id is forgotten", 0.5)
         b.cli("anchors", "start", "--yes", check=True)
         next_hour(a, 2)

@@ -1,4 +1,4 @@
-"""`starling export` and `starling import` move data between clusters, and from and to Redis."""
+"""`starling kv export` and `starling kv import` move data between clusters, and from and to Redis."""
 import concurrent.futures
 import contextlib
 import hashlib

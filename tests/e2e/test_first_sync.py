@@ -140,7 +140,7 @@ def afterwards(cluster):
     with checks.case("if all ready members are lost, adopt ends the first sync"):
         check_loading(d.start(resp__serve_while_loading=False).wait_running())
         equal(d.cli("check", "--within", "1s").returncode, 1)
-        contains(d.cli("doctor").stdout, "starling adopt")
+        contains(d.cli("doctor").stdout, "starling node adopt")
         d.cli("adopt", "--yes", check=True)
         assert d.is_ready()
         d.stop()

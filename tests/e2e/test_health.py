@@ -83,7 +83,7 @@ def among_members(cluster, folder):
     cluster.wait_linked()
     b.cli("freeze", check=True)
     a.redis("SET", "k", "1")
-    expect("replication stopped by an operator", b, 0, "stopped by freeze; starling thaw")
+    expect("replication stopped by an operator", b, 0, "stopped by freeze; starling node thaw")
     expect("a member whose data differs", a, 0, "edge-b differs")
     b.cli("thaw", check=True)
     cluster.wait_equal()

@@ -36,7 +36,7 @@ def copies(office, shop):
         subprocess.run(["cp", "-a", moved, copy], check=True)
         copied = id_at_start(shop, data_dir=copy)
         assert copied != original, "the copy has kept its id; does this file system record birth times?"
-        contains(shop.log(), "the data directory is a copy", f"starling forget {original}")
+        contains(shop.log(), "the data directory is a copy", f"starling cluster forget {original}")
         equal(id_at_start(shop), copied)
     with checks.case("another host_id takes a new id, once"):
         elsewhere = id_at_start(shop, data_dir=moved, host_id="two")

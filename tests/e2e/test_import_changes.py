@@ -1,4 +1,4 @@
-"""`starling import --overwrite` and `--follow` write only the keys and elements that differ."""
+"""`starling kv import --overwrite` and `--follow` write only the keys and elements that differ."""
 import json
 import pathlib
 import random

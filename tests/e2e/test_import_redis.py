@@ -1,4 +1,4 @@
-"""`starling import redis://` reads a Redis server while others write to it.
+"""`starling kv import redis://` reads a Redis server while others write to it.
 
     test_import_redis.py [--keys 1000000]
 """

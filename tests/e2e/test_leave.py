@@ -1,4 +1,4 @@
-"""`starling leave`, and the handover at a shutdown: a host goes only when another one has its data."""
+"""`starling cluster leave`, and the handover at a shutdown: a host goes only when another one has its data."""
 import concurrent.futures
 import contextlib
 import itertools
@@ -72,7 +72,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
     a, b, c, *_ = checks.nodes = cluster.nodes
     hosts = {node.name: node for node in cluster.nodes}
     with checks.case("six of eight nodes leave at the same time under writes, and no acknowledged write is lost"):
-        contains(c.cli("leave").stderr, "starling leave --yes")
+        contains(c.cli("leave").stderr, "starling cluster leave --yes")
         a.cli("freeze", check=True)  # So the two that stay have missed writes when the others begin to leave.
         b.cli("freeze", check=True)
         with writers(cluster.nodes) as keys:

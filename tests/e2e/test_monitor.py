@@ -135,7 +135,7 @@ def main(folder):
             terminal.press("h")
             terminal.wait("largest offset")
             terminal.press("?")
-            terminal.wait("starling metrics explains")
+            terminal.wait("starling node metrics explains")
             equal(terminal.end(), 0)
 
         look_at_page(cluster, a, c)

@@ -98,7 +98,7 @@ def copies(node, stranger, server, url, folder):
         for place in made:
             node.cli("restore", place, "--data-dir", place / "restored", check=True)
     with checks.case("a backup that does not fit fails"):
-        done = shell(node, f"trap '' XFSZ; ulimit -f 8; starling backup {folder}/unfit")
+        done = shell(node, f"trap '' XFSZ; ulimit -f 8; starling backup create {folder}/unfit")
         equal((done.returncode, (folder / "unfit").exists()), (2, False))
     with checks.case("a backup whose log is cut off is restored only without its checksum"):
         torn = shutil.copytree(backup, folder / "torn")

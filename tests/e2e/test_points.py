@@ -104,7 +104,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             assert "user:18" not in c.cli("conflicts", "list").stdout
             wait_until(lambda: "no longer reaches back to the restore point release" in b.log(), 30, "the alarm")
             equal(points(b)["release"]["here"], "lost")
-            contains(b.cli("doctor").stdout, "starling points remove")
+            contains(b.cli("doctor").stdout, "starling history points remove")
             since = next_moment()
             b.redis("SET", "k", "fourth")
             b.stop()

@@ -117,7 +117,7 @@ def beyond_window(cluster):
         for batch in batches:
             office.redis("DEL", *batch)
         wait_until(lambda: office.status()["tombstones"] == 0, 150, "the purge", 0.5)
-        contains(rejoin(cluster), f"{JOBS + 3:,} old records", "starling rescue list --all")
+        contains(rejoin(cluster), f"{JOBS + 3:,} old records", "starling conflicts rescue list --all")
         equal(shop.redis("EXISTS", "sale", "offer", jobs[0]), 0)
         equal(listed(shop), unsent)
         equal(listed(shop, "--all"), sorted(unsent + jobs + ["cart", "offer", "queue"]))
@@ -127,8 +127,8 @@ def beyond_window(cluster):
         shop.start().wait_ready().cli("rescue", "apply", "--all", "--yes", check=True)
         cluster.wait_equal()
         check_merged(cluster)
-        assert "starling rescue" not in shop.cli("doctor").stdout
-        contains(shop.cli("rescue", "list").stdout, f"{JOBS + 3:,} unmarked records", "starling rescue list --all")
+        assert "starling conflicts rescue" not in shop.cli("doctor").stdout
+        contains(shop.cli("rescue", "list").stdout, f"{JOBS + 3:,} unmarked records", "starling conflicts rescue list --all")
     with checks.case("an unmarked record can be applied by name, and discard --all removes the rest"):
         shop.cli("rescue", "apply", "offer", "--yes", check=True)
         shop.cli("rescue", "discard", "--all", "--yes", check=True)

@@ -107,7 +107,7 @@ def old_copy(cluster):
         copy.rename(data(c))
         c.start()
         wait_for_log(c, "its store is an older copy")
-        wait_for_log(c, f"starling forget {old}")
+        wait_for_log(c, f"starling cluster forget {old}")
         wait_for_new_id(c, old)
         wait_for_keys(c, keys)
         cluster.wait_equal(["edge-a", "edge-b", "edge-c"])
@@ -189,7 +189,7 @@ def wiped(cluster):
         invite(a, b)
         assert identity(b) != old
         wait_for_keys(b, keys)
-        wait_for_log(b, f"starling forget {old}", start)
+        wait_for_log(b, f"starling cluster forget {old}", start)
         contains(cli(b, "forget", "edge-b", "--yes", code=TROUBLE), "several members are called edge-b", old)
         contains(cli(b, "forget", old, "--yes"), "is forgotten")
         cluster.wait_equal(["edge-a", "edge-b", "edge-c"])

@@ -16,7 +16,7 @@ checks = Checks()
 
 
 def rules(node):
-    """{id: specification} as `starling spec list --json` shows it."""
+    """{id: specification} as `starling policy spec list --json` shows it."""
     shown = json.loads(node.cli("spec", "list", "--json", check=True).stdout)
     return {one["id"]: one for one in shown["specifications"]}
 
@@ -45,7 +45,7 @@ def main(folder):
             equal(a.cli("spec", "list").returncode, 0)
             done = a.cli("health", "--spec")
             equal(done.returncode, 2)
-            contains(done.stderr, "there is no specification", "starling spec list")
+            contains(done.stderr, "there is no specification", "starling policy spec list")
             equal(a.redis("DBSIZE"), 2000)
 
         with checks.case("a second trial of the same document does not show the answers to the first"):

@@ -187,7 +187,7 @@ def restored(a, b, *_):
     a.kill()
     shutil.rmtree(a.folder / "data")
     a.cli("restore", backup, "--data-dir", a.folder / "data", check=True)
-    await_log(start(a, NEW), "run starling token add FILE")
+    await_log(start(a, NEW), "run starling cluster token add FILE")
     assert "valid" not in states(a)
     add(a, NEW)
     start(b, NEW, a).wait_ready()

@@ -78,7 +78,7 @@ def lifecycle(a, b, c, d):
             assert first[:31] not in done.stdout + done.stderr
             return done.stdout + done.stderr
 
-        contains(daemon("check-config", f"--peers-token={first[:31]}"), "32 to 1024 characters", "starling token create")
+        contains(daemon("check-config", f"--peers-token={first[:31]}"), "32 to 1024 characters", "starling cluster token create")
         contains(daemon("check-config", "--peers-token-file=/etc/passwd"), "chmod o=")
         contains(daemon("--print-config", f"--peers-token={first}"), 'token = "***"')
     with checks.case("a token in the wrong place is not printed, and a file that exposes one causes a warning"):
@@ -160,7 +160,7 @@ def theft(a, b, c, d):
         equal(tokens(b, "valid"), [])
     with checks.case("a new host joins after the steps that the warning names"):
         wait_until(lambda: not tokens(a, "valid"), 30, "the revocation on edge-a", 0.1)
-        contains(a.log() + b.log(), "starling token add FILE")
+        contains(a.log() + b.log(), "starling cluster token add FILE")
         follow(a, "After an expulsion")
         equal(start_empty(d, a, token_of(a)).wait_ready().redis("GET", "after:expulsion"), b"1")
 

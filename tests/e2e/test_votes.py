@@ -44,7 +44,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             lonely = e.cli("redis", "STARLING", "APPROVE", "0" * 32)
             contains(lonely.stdout + lonely.stderr, "equal with no member")
             refusal = says(a, f"spec apply {TOP}/deploy/specs/approval.toml --yes", 2)
-            contains(refusal, "not known to trust a decision", "needs a vote", "starling voters plan")
+            contains(refusal, "not known to trust a decision", "needs a vote", "starling policy voters plan")
             contains(says(a, "voters plan"), "persons need 4, a decision 8")
         with checks.case("persons sign the first decision, and it takes over the present rules"):
             says(a, f"spec apply {specification('OLD')} --yes")

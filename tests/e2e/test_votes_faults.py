@@ -107,7 +107,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(pathlib.
         await_limits(e.start().wait_ready(), 1)
         with subprocess.Popen([cluster.binary("starling"), "--addr", e.socket_path, "join", "--keep-data", "--yes", a.invitation()],
                               stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as join:
-            assert any("starling voters trust HASH" in line for line in join.stderr)
+            assert any("starling policy voters trust HASH" in line for line in join.stderr)
             trust(e, anew)
             equal(join.wait(), 0)
         equal(ttl(e, 1), -1)

@@ -1,4 +1,4 @@
-// The tar archive of `starling restore -`. Each line appends to it:
+// The tar archive of `starling backup restore -`. Each line appends to it:
 //
 //   header TYPE NAME SIZE PREFIX   a header with a correct checksum; SIZE is the field, in octal
 //   data BYTES                     these bytes, padded to a whole block

@@ -66,14 +66,14 @@ def large_backup(space):
         lost.kill()
     equal(shop[0].exec("ls", f"{DATA_DIR}/backup-for-client").stdout, "")
     with within_memory(shop[0], "backup"):
-        done = shell("kubectl exec shop-0 -c starling -- starling backup - > backup.tar")
+        done = shell("kubectl exec shop-0 -c starling -- starling backup create - > backup.tar")
     contains(done.stderr, f"{archive.stat().st_size} bytes")
     assert archive.stat().st_size > count * VALUE_BYTES
 
     copy = space.install("copy", {"replicas": 2, "restore": True}, wait=False)
     restorer = copy[0]
     wait_for(lambda: restorer.exec("ls", "/", container="await-restore"), 180, "the first pod waits for a backup")
-    restore = f"kubectl exec -i copy-0 -c restore -- starling restore - --data-dir {DATA_DIR}"
+    restore = f"kubectl exec -i copy-0 -c restore -- starling backup restore - --data-dir {DATA_DIR}"
     done = shell(f"head -c 10000000 backup.tar | {restore}", check=False)
     equal(done.returncode, 2)
     contains(done.stderr, "truncated")

@@ -45,7 +45,7 @@ def check_greeting(release, count):
 
 def check_is_no_operator(redis):
     equal(redis("set", "greeting", "hello").strip(), "OK")
-    for command in ("starling invite", "starling token list", "starling forget x", "starling freeze", "acl list", "monitor"):
+    for command in ("starling invite", "starling cluster token list", "starling cluster forget x", "starling node freeze", "acl list", "monitor"):
         contains(redis(*command.split()), "NOPERM")
 
 

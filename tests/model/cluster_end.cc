@@ -90,7 +90,7 @@ void Cluster::one_roster(Host& through, bool forgets_first) {
 }
 
 // If no member is current, the last current one lost its disk or its data, or was forgotten before
-// the others held its records (`starling adopt` is for that). Otherwise a current member was
+// the others held its records (`starling node adopt` is for that). Otherwise a current member was
 // wrongly considered to be behind.
 void Cluster::look_for_current() {
   int excuses = 0;

@@ -126,8 +126,8 @@ def first_day(suite, a, b):
         b(f"{till} set cart:1 tea")
         contains(b(f"{till} set price:tea 0", code=2), "permission")
     with checks.case(f"{suite}: one command lets other hosts connect; if the node cannot start so, it runs as before"):
-        contains(a("starling expose 0.0.0.0:7381 --yes", code=2), "runs as before")
-        a("starling expose --yes")
+        contains(a("starling node expose 0.0.0.0:7381 --yes", code=2), "runs as before")
+        a("starling node expose --yes")
         b("cat > /tmp/password", stdin=a("cat /etc/starling/resp.password"))
         b("cat > /tmp/trusted", stdin=a("cat /var/lib/starling/clients.crt"))
         b(f"starling --addr {a.name}:7379 --cacert /tmp/trusted --password-file /tmp/password get greeting")
@@ -205,9 +205,9 @@ def fleet():
         hosts[1].type_in("cd ../package-next\n" + code_of("upgrade.md", "Upgrade", placeholders=EXAMPLE_VERSIONS))
     with checks.case("an upgrade under load stops at the fourth host, which replicates no more after its restart"):
         hosts[3]("mkdir /run/systemd/system/starlingd.service.d; cat > /run/systemd/system/starlingd.service.d/fault.conf",
-                 stdin="[Service]\nExecStartPost=starling freeze\n")
+                 stdin="[Service]\nExecStartPost=starling node freeze\n")
         equal(upgrade(code=2), [NEXT] * 4 + [VERSION] * 5)
-        hosts[3]("starling thaw")
+        hosts[3]("starling node thaw")
     with checks.case("one host goes back as the manual says"):
         go_back(hosts[1], hosts[0])
     with checks.case("then the upgrade goes on, skips no host, and every host has every acknowledged write"):
@@ -217,7 +217,7 @@ def fleet():
         print(f"      {len(written):,} writes")
         assert len(written) > 1000
         for host in hosts:
-            equal(written - set(host("starling scan -q").split()), set(), f"missing on {host.name}")
+            equal(written - set(host("starling kv scan -q").split()), set(), f"missing on {host.name}")
     with checks.case("a tenth host joins by cloud-init"):
         hosts[0]("systemd-run python3 -m http.server -d /project/build/dist")
         package = f"starling_{VERSION}_amd64.deb"

@@ -92,8 +92,8 @@ class Host {
   // Replaces the data directory by a copy of `image`; null: by an empty one, which gives the host a
   // new id. The host must be down.
   void put_image(const Image* image);
-  // Turns the data directory into a backup restored by `starling restore`: it has no key, and its
-  // next start takes a new id. The host must be down.
+  // Turns the data directory into a backup restored by `starling backup restore`: it has no key,
+  // and its next start takes a new id. The host must be down.
   void renew();
   // Does what the daemon does if its store comes from another host. The host must be down.
   void fail_host_check();

@@ -33,7 +33,7 @@ enum class FaultKind {
   // ---- acts: what operators do to members and disks ---------------------------------------------
   forget,    // A host goes down, is forgotten on another host, and returns with its old store.
   put_back,  // An image of the disk is taken, and replaces the disk when the fault ends.
-  restore,   // The same, but the host gets a new id, as with `starling restore`.
+  restore,   // The same, but the host gets a new id, as with `starling backup restore`.
   wipe,      // A host goes down and returns with an empty disk.
   clone,     // The second of `hosts` starts with a copy of the first one's disk; both run.
   join,      // A new host starts with an empty disk.

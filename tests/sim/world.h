@@ -68,11 +68,11 @@ struct RunStats {
   std::uint64_t corrections = 0;    // Of hosts that violated their rules.
   std::uint64_t keys_changed = 0;
   std::uint64_t ids_changed = 0;
-  std::uint64_t set_aside = 0;            // Records on rescue lists, at the end.
-  std::uint64_t clock_commands = 0;       // How often the operator ran `starling clock follow`.
-  std::uint64_t anchored_keys = 0;        // Compared with another reading of the same versions.
-  std::uint64_t roots_found = 0;          // Signed roots, after a power loss.
-  std::uint64_t cuts_under_load = 0;      // At a step above a second.
+  std::uint64_t set_aside = 0;        // Records on rescue lists, at the end.
+  std::uint64_t clock_commands = 0;   // How often the operator ran `starling node clock follow`.
+  std::uint64_t anchored_keys = 0;    // Compared with another reading of the same versions.
+  std::uint64_t roots_found = 0;      // Signed roots, after a power loss.
+  std::uint64_t cuts_under_load = 0;  // At a step above a second.
   std::uint64_t cuts_beyond_seconds = 0;  // Their host had dropped the rows of those seconds.
   std::uint64_t undos_at_once = 0;
   std::uint64_t undos_interrupted = 0;

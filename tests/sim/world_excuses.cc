@@ -32,7 +32,7 @@ void World::note_discarded_disk(std::size_t host) {
   const auto book = book_of(host);
   const auto rescued = holdings_.rescued();
   holdings_.on_destroyed(book);
-  // `starling leave` refuses until the operator has applied or dropped the rescue list.
+  // `starling cluster leave` refuses until the operator has applied or dropped the rescue list.
   clients_.history().lose(Exemption::rescue_list, [&](const Write& write) {
     const auto& key = write.intent.key;
     return rescued.contains(key) && rescued.at(key) >= *write.at_least &&

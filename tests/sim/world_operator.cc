@@ -62,7 +62,7 @@ void World::recover() {
 }
 
 // All dates are right, but some nodes are still apart. Moving forward sets no write aside, so the
-// operator runs `starling clock follow` on the hosts that are behind.
+// operator runs `starling node clock follow` on the hosts that are behind.
 void World::unite_clocks() {
   timeline_.after(looks_every, [this] { unite_clocks(); });
   for (const auto& host : hosts_) {
@@ -306,7 +306,7 @@ void World::forget_retired() {
 
 // A node tells who has joined with its key. The operator knows the hosts that were invited.
 void World::look_for_intruder(const std::string& notice) {
-  constexpr std::string_view advice = "type starling forget ";
+  constexpr std::string_view advice = "type starling cluster forget ";
   const auto at = notice.find(advice);
   if (at == notice.npos || !notice.contains("has joined with a key of this node")) return;
   const auto id = core::from_hex(notice.substr(at + advice.size(), 16));

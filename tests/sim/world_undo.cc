@@ -113,7 +113,7 @@ void World::choose_selection(Undo& undo) {
   undo.hosts = past_.sample(undo.hosts, undo.hosts.size());
 }
 
-// As `starling undo` does, page by page.
+// As `starling history undo` does, page by page.
 void World::run_undo(Undo& undo, std::size_t host, core::Bytes cursor) {
   undo.used.insert(host);
   undo.running.insert(host);

@@ -34,7 +34,7 @@ class AssuranceStory:
         return said
 
     def approve(self, node, proposal):
-        digits = re.search(r"starling approve (\w+)", proposal)[1]
+        digits = re.search(r"starling policy approve (\w+)", proposal)[1]
         wait_until(lambda: digits in node.cli("voters", "--json").stdout, 30, "the proposal arrives", 0.2)
         wait_until(lambda: node.cli("check").returncode == 0, 60, f"{node.name} is equal with the others", 0.2)
         return self.run(node, f"approve {digits} --yes", tail=1)
@@ -83,7 +83,7 @@ class AssuranceStory:
         checked = subprocess.run([self.cluster.binary("starling"), "evidence", "verify", "-", "--anchor", noted],
                                  input=done.stdout, capture_output=True, text=True)
         demand(checked.returncode == 0, f"the evidence is valid: {checked.stdout}")
-        self.teller.quote(f"starling evidence verify FILE --anchor {noted}", checked.stdout)
+        self.teller.quote(f"starling audit evidence verify FILE --anchor {noted}", checked.stdout)
 
     def undo(self, hour):
         self.teller.chapter("The change is undone")

@@ -67,7 +67,7 @@ The daemon also reloads by itself when a symbolic link in the path of `password_
 """
 METRICS = """\
 Prometheus reads the metrics from `/metrics` on the admin port, by default <http://127.0.0.1:7380/metrics>.
-`starling metrics` and `starling status --json` show them under the names in the second column, with durations in milliseconds.
+`starling node metrics` and `starling status --json` show them under the names in the second column, with durations in milliseconds.
 A name that ends in `_total` is a counter, which starts at zero with the process. The others are gauges. `/metrics` leaves out
 a metric whose value is unknown. See also [monitoring](../operations/monitoring.md) and [concepts](../concepts.md).
 """

@@ -19,7 +19,7 @@ std::vector<std::string> alias_names();
 // `name` is one of these. `words`: all other arguments.
 Outcome<AliasSteps> expand_alias(std::string_view name, const std::vector<std::string>& words);
 std::string alias_help(std::string_view name);
-// "starling spec apply ID"
+// "starling policy spec apply ID"
 std::string command_text(const std::vector<std::string>& command);
 
 }

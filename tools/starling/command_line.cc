@@ -279,11 +279,12 @@ class CommandLine {
         ->type_name("NAME");
     command("status", Status{}, "Show this node: state, keys, root, members",
             "  starling status\n  starling status --json | jq .cut\n");
-    command("metrics", metrics_, "List the metrics of this node, with their meanings",
-            "  starling metrics                           all metrics\n"
-            "  starling metrics horizon                   those whose name contains \"horizon\"\n"
-            "  starling metrics --plain | cut -f 1,2      names and values, for scripts\n"
-            "Durations are in milliseconds. /metrics has the same metrics for Prometheus.\n")
+    command(
+        "metrics", metrics_, "List the metrics of this node, with their meanings",
+        "  starling node metrics                           all metrics\n"
+        "  starling node metrics horizon                   those whose name contains \"horizon\"\n"
+        "  starling node metrics --plain | cut -f 1,2      names and values, for scripts\n"
+        "Durations are in milliseconds. /metrics has the same metrics for Prometheus.\n")
         ->add_option("WORD", metrics_.word, "Part of a name");
     auto* const members = command(
         "members", members_, "List the members, and whether their data equals this node's",
@@ -300,7 +301,7 @@ class CommandLine {
         ->type_name("PATTERN");
     command(
         "streams", streams_, "List the streams, their groups, and what is still on its way",
-        "  starling streams\n"
+        "  starling kv streams\n"
         "  starling --db 2 streams --prefix orders --json\n"
         "OLDEST: the age of the first entry. WAITING FOR ORDER: entries that this host holds, but\n"
         "hides until earlier ones of their writer arrive. GROUPS: each with the host that owns "
@@ -312,8 +313,9 @@ class CommandLine {
         ->type_name("P");
     command(
         "survey", survey_, "Ask all members for their keys, disks, lag and uptime",
-        "  starling survey                            minimum, median, maximum, worst members\n"
-        "  starling survey --plain                    one row per answer: name, id, keys,\n"
+        "  starling cluster survey                            minimum, median, maximum, worst "
+        "members\n"
+        "  starling cluster survey --plain                    one row per answer: name, id, keys,\n"
         "                                             tombstones, conflicts, disk %, lag ms, "
         "uptime ms\n"
         "The node waits up to 3 s for answers, and keeps them for 5 s. Exit 1: a member has not\n"
@@ -330,7 +332,7 @@ class CommandLine {
         "With --spec: exit 1 if one is violated, else 2 if one is incomplete or not followed.\n");
     health
         ->add_option("--spec", health_specification_,
-                     "Check against a specification; see starling spec")
+                     "Check against a specification; see starling policy spec")
         ->expected(0, 1)
         ->type_name("[ID]");
     health
@@ -342,25 +344,30 @@ class CommandLine {
         ->type_name("TIME");
     command(
         "forecast", Forecast{}, "Forecast disk, keys and deletes, with the score of each forecast",
-        "  starling forecast\n"
+        "  starling node forecast\n"
         "A forecast is shown only if it has beaten \"no change\" over the last 7 days. It needs\n"
         "3 more days to learn. The trend of the disk extends its slopes of 3 and 7 days.\n");
     command("tuning", Tuning{}, "List the values that this node adjusts by itself, and why",
-            "  starling tuning\n");
+            "  starling node tuning\n");
     auto* const spec = command(
         "spec", spec_, "Apply rules to the fleet, and see which members comply",
-        "  starling spec list                         the rules, and how many members comply\n"
-        "  starling spec checks                       the checks that a document can use\n"
-        "  starling spec test edge.toml               ask every member whether it would comply\n"
-        "  starling spec apply edge.toml              test the document, then apply it\n"
-        "  starling spec apply EDGE_SYNC_SPEC_V2      the same with a built-in sample\n"
-        "  starling spec show EDGE_SYNC_SPEC_V2       the document, and every member's state\n"
-        "  starling spec diff edge.toml               what it would change; exit 1 if anything\n"
-        "  starling spec diff EDGE_SYNC_SPEC_V2       what its newest version has changed\n"
+        "  starling policy spec list                         the rules, and how many members "
+        "comply\n"
+        "  starling policy spec checks                       the checks that a document can use\n"
+        "  starling policy spec test edge.toml               ask every member whether it would "
+        "comply\n"
+        "  starling policy spec apply edge.toml              test the document, then apply it\n"
+        "  starling policy spec apply EDGE_SYNC_SPEC_V2      the same with a built-in sample\n"
+        "  starling policy spec show EDGE_SYNC_SPEC_V2       the document, and every member's "
+        "state\n"
+        "  starling policy spec diff edge.toml               what it would change; exit 1 if "
+        "anything\n"
+        "  starling policy spec diff EDGE_SYNC_SPEC_V2       what its newest version has changed\n"
         "Each member tries a new document on itself. If it would not comply, it keeps the\n"
         "old one, and all others show why. Samples: /usr/share/doc/starling/specs\n");
     spec->usage(
-        "Usage: starling spec [OPTIONS] list|checks|show|history|diff|test|apply|remove [ID|FILE]");
+        "Usage: starling policy spec [OPTIONS] list|checks|show|history|diff|test|apply|remove "
+        "[ID|FILE]");
     spec->add_option("ACTION", spec_action_,
                      "list, checks, show, history, diff, test, apply or remove")
         ->required()
@@ -371,14 +378,16 @@ class CommandLine {
     spec->add_flag("--yes", spec_.is_sure, "Do not ask for confirmation");
     auto* const report = command(
         "report", report_, "Write a signed report of rules, violations and metrics",
-        "  starling report --period 1h\n"
-        "  starling report --format html > monday.html      a page for printing\n"
-        "  starling report verify monday.html               on any machine, without a daemon\n"
-        "  starling report show monday.html --format json   the signed data itself\n"
-        "  ssh edge-a starling report | starling report verify -    shows whose key it is\n"
+        "  starling audit report --period 1h\n"
+        "  starling audit report --format html > monday.html      a page for printing\n"
+        "  starling audit report verify monday.html               on any machine, without a "
+        "daemon\n"
+        "  starling audit report show monday.html --format json   the signed data itself\n"
+        "  ssh edge-a starling audit report | starling audit report verify -    shows whose key it "
+        "is\n"
         "The text is made from the signed data in the same file. If a single byte of the file was\n"
         "changed, verify says so and exits with 1.\n");
-    report->usage("Usage: starling report [OPTIONS] [verify|show FILE]");
+    report->usage("Usage: starling audit report [OPTIONS] [verify|show FILE]");
     auto* const act = report->add_option("ACTION", report_action_, "verify or show")
                           ->check(one_of({"verify", "show"}));
     act->needs(
@@ -416,8 +425,8 @@ class CommandLine {
         ->type_name("FILE");
     auto* const expose = command(
         "expose", expose_, "Let clients on other hosts connect, with TLS and a password",
-        "  starling expose                            on all addresses, port 7379\n"
-        "  starling expose 10.0.0.1:7400 --yes\n"
+        "  starling node expose                            on all addresses, port 7379\n"
+        "  starling node expose 10.0.0.1:7400 --yes\n"
         "Makes a password, changes the configuration, and restarts the service. Programs of this\n"
         "host need no TLS; on the unix socket they need no password either.\n");
     expose->add_option("ADDRESS", expose_.address, "IP address and port to listen on")
@@ -427,8 +436,8 @@ class CommandLine {
         ->type_name("FILE");
     expose->add_flag("--yes", expose_.has_yes, "Do not ask for confirmation");
     command("freeze", freeze_, "Stop replication on this node until thaw, even across restarts",
-            "  starling freeze\n  starling --addr 127.0.0.1:7479 freeze\n");
-    command("thaw", thaw_, "Resume replication after freeze", "  starling thaw\n");
+            "  starling node freeze\n  starling --addr 127.0.0.1:7479 freeze\n");
+    command("thaw", thaw_, "Resume replication after freeze", "  starling node thaw\n");
     command("version", Version{}, "Show the version of this program", "  starling version\n");
   }
 
@@ -458,7 +467,7 @@ class CommandLine {
         ->add_option("KEY", del_.keys)
         ->required();
     auto* const scan =
-        command("scan", scan_, "Print keys", "  starling scan --prefix pkg/ --limit 10\n");
+        command("scan", scan_, "Print keys", "  starling kv scan --prefix pkg/ --limit 10\n");
     scan->add_option("--prefix", scan_.prefix, "Only keys with this prefix")->type_name("P");
     scan->add_option("--type", scan_.type,
                      "Only keys of this type: string, hash, set, zset, list or stream")
@@ -522,10 +531,10 @@ class CommandLine {
   void add_transfer() {
     auto* const to_file = command(
         "export", export_, "Write all keys to a file that Starling or Redis can load",
-        "  starling export keys.resp\n"
-        "  starling export cfg.resp --prefix cfg:\n"
-        "  starling export before.resp --at 15:00     a past moment; see starling history\n"
-        "  starling export - | gzip > keys.resp.gz\n"
+        "  starling kv export keys.resp\n"
+        "  starling kv export cfg.resp --prefix cfg:\n"
+        "  starling kv export before.resp --at 15:00     a past moment; see starling history\n"
+        "  starling kv export - | gzip > keys.resp.gz\n"
         "A new starlingd may refuse the store of an older release. To keep its data, start the\n"
         "old starlingd on it, export, then import into the new one.\n"
         "With --db N only that database is exported.\n"
@@ -539,11 +548,11 @@ class CommandLine {
     add_moment(*to_file, "--at", export_.at, "Export the keys as they were then");
     auto* const from_file = command(
         "import", import_, "Load keys from an exported file or from a running Redis",
-        "  starling import redis://10.0.0.9:6379      also the keys that change meanwhile\n"
-        "  starling import redis://10.0.0.9 --follow  and later changes, until Ctrl-C\n"
-        "  starling import keys.resp\n"
-        "  starling import keys.resp --overwrite      also the keys that differ\n"
-        "  ssh edge-a starling export - | starling import -\n"
+        "  starling kv import redis://10.0.0.9:6379      also the keys that change meanwhile\n"
+        "  starling kv import redis://10.0.0.9 --follow  and later changes, until Ctrl-C\n"
+        "  starling kv import keys.resp\n"
+        "  starling kv import keys.resp --overwrite      also the keys that differ\n"
+        "  ssh edge-a starling kv export - | starling kv import -\n"
         "A damaged file is refused before the first write. From a pipe, only whole keys that\n"
         "match their checksum are written.\n"
         "Keys that exist keep their values, so an import that was interrupted can be repeated.\n"
@@ -586,8 +595,8 @@ class CommandLine {
         ->type_name("TIME");
     auto* const upgrade = command(
         "upgrade", upgrade_, "Check whether a host may be upgraded now; exit 1 if not",
-        "  starling upgrade --check                   before the first host\n"
-        "  starling upgrade --check --to 0.5.0        before each further one\n"
+        "  starling cluster upgrade --check                   before the first host\n"
+        "  starling cluster upgrade --check --to 0.5.0        before each further one\n"
         "All members must be alive and equal, and the previous upgrade must be complete. A "
         "release\n"
         "works with the one before it, so upgrade one host after another, and skip no release.\n");
@@ -659,7 +668,8 @@ class CommandLine {
         diff->get_footer() +
         "This node can also be compared with data outside of its cluster:\n"
         "  starling diff redis://10.0.0.9:6379   Redis, Valkey or a node of another cluster\n"
-        "  starling diff ./keys.resp             a file of starling export; - is standard input\n"
+        "  starling diff ./keys.resp             a file of starling kv export; - is standard "
+        "input\n"
         "  starling diff /var/backups/monday     a directory of starling backup\n"
         "That reads all keys of both sides, and those that differ once more a second later.\n"
         "The password of a server is taken from REDISCLI_AUTH. rediss:// uses TLS.\n");
@@ -710,17 +720,18 @@ class CommandLine {
         ->type_name("N");
     auto* const precedents = command(
         "precedents", precedents_, "Set rules that resolve concurrent writes, by key prefix",
-        "  starling precedents list                   the rules, their history, and suggestions\n"
-        "  starling precedents test union --prefix cart:     what it would have changed\n"
-        "  starling precedents add union --prefix cart:      from now on, on all members\n"
-        "  starling precedents add prefer --prefer edge-a --prefix price: --until 2027-03-01\n"
-        "  starling precedents revoke 3f2a91c0\n"
+        "  starling conflicts rules list                   the rules, their history, and "
+        "suggestions\n"
+        "  starling conflicts rules test union --prefix cart:     what it would have changed\n"
+        "  starling conflicts rules add union --prefix cart:      from now on, on all members\n"
+        "  starling conflicts rules add prefer --prefer edge-a --prefix price: --until 2027-03-01\n"
+        "  starling conflicts rules revoke 3f2a91c0\n"
         "Rules: latest; max, min (of numbers and versions); union (of lines, or of JSON arrays);\n"
         "merge-json (field by field); prefer (members in this order). Under all but latest, both\n"
         "writes are kept until a later write has seen them.\n"
         "Rules are for strings only. The other types merge element by element, and\n"
         "increments add up, under any prefix.\n");
-    precedents->usage("Usage: starling precedents [OPTIONS] list|add|test|revoke [RULE|ID]");
+    precedents->usage("Usage: starling conflicts rules [OPTIONS] list|add|test|revoke [RULE|ID]");
     precedents->add_option("ACTION", precedents_action_, "list, add, test or revoke")
         ->required()
         ->check(one_of({"list", "add", "test", "revoke"}));
@@ -782,10 +793,12 @@ class CommandLine {
   void add_pairs() {
     auto* const pairs = command(
         "pairs", pairs_, "Show the second host that holds each member's writes",
-        "  starling pairs                             partner, coherence and times alone, for 24 "
+        "  starling cluster pairs                             partner, coherence and times alone, "
+        "for 24 "
         "h\n"
-        "  starling pairs plan                        who lacks a partner, and what helps\n"
-        "  starling pairs plan --count 500            exit 1 if fewer than 1,000 have a partner\n"
+        "  starling cluster pairs plan                        who lacks a partner, and what helps\n"
+        "  starling cluster pairs plan --count 500            exit 1 if fewer than 1,000 have a "
+        "partner\n"
         "Members choose their partners themselves; this command changes nothing. Coherence is the\n"
         "share of writes that a second host has held in time. Replies wait for that host only "
         "with\n"
@@ -799,10 +812,11 @@ class CommandLine {
   void add_points() {
     auto* const points = command(
         "points", points_, "Name a moment, so that you can go back to it",
-        "  starling points add before-release         returns when the moment has passed\n"
-        "  starling points                            the points, and whether this node has them\n"
-        "  starling undo --all --since before-release --dry-run\n"
-        "  starling points remove before-release\n"
+        "  starling history points add before-release         returns when the moment has passed\n"
+        "  starling history points                            the points, and whether this node "
+        "has them\n"
+        "  starling history undo --all --since before-release --dry-run\n"
+        "  starling history points remove before-release\n"
         "A restore point lies five seconds ahead, and every member keeps it even under load.\n"
         "There are at most 16. Exit 1: the point is added, but some member may lack it.\n");
     points->add_option("ACTION", points_.action, "list, add or remove")
@@ -816,11 +830,11 @@ class CommandLine {
   void add_anchors() {
     auto* const anchors = command(
         "anchors", anchors_, "Let witnesses sign some keys each hour, and list the signed hours",
-        "  starling anchors start --prefix figures:   chooses three witnesses\n"
-        "  starling anchors start --witness edge-a --witness edge-c     changes only these\n"
-        "  starling anchors                           the hours, and the hashes to keep\n"
+        "  starling audit anchors start --prefix figures:   chooses three witnesses\n"
+        "  starling audit anchors start --witness edge-a --witness edge-c     changes only these\n"
+        "  starling audit anchors                           the hours, and the hashes to keep\n"
         "An hour is confirmed when two witnesses have signed equal data. Values with a TTL are\n"
-        "left out. start applies a specification; starling spec remove ends the anchors.\n"
+        "left out. start applies a specification; starling policy spec remove ends the anchors.\n"
         "Exit 1: anchors are off, or the last hour that can be judged is not in order.\n");
     auto* const start =
         anchors
@@ -861,13 +875,15 @@ class CommandLine {
   void add_evidence() {
     auto* const evidence = command(
         "evidence", evidence_, "Write a proof of what some keys held at an anchor, or verify one",
-        "  starling evidence --prefix figures:12 --at 'yesterday 18:00' > FILE     on a witness\n"
-        "  starling evidence verify FILE --anchor HASH       on any machine, without a daemon\n"
+        "  starling audit evidence --prefix figures:12 --at 'yesterday 18:00' > FILE     on a "
+        "witness\n"
+        "  starling audit evidence verify FILE --anchor HASH       on any machine, without a "
+        "daemon\n"
         "The file has the items as lines of JSON, and reveals the names of the two items next to\n"
         "them. Items that were changed since are named on standard error.\n"
         "Anybody can sign data: only --anchor or --key ties a file to your witnesses.\n"
         "verify exits with 1 if the file proves nothing, and says why.\n");
-    evidence->usage("Usage: starling evidence [OPTIONS] [verify FILE]");
+    evidence->usage("Usage: starling audit evidence [OPTIONS] [verify FILE]");
     auto* const verify = evidence->add_option("ACTION", "verify")->check(one_of({"verify"}));
     verify->needs(evidence->add_option("FILE", evidence_.file, "Evidence; - is standard input"));
     // As in add_moment(), an empty word counts.
@@ -900,13 +916,15 @@ class CommandLine {
   void add_votes() {
     auto* const voters = command(
         "voters", voters_, "Let several persons decide about the rules of the fleet",
-        "  starling voters                            the decision in force, and open proposals\n"
-        "  starling voters plan                       voters and weights, from the last week\n"
-        "  starling voters propose                    proposes that plan\n"
-        "  starling voters propose edge-a=1 edge-b=1 edge-c=1 edge-d=1\n"
-        "  starling voters trust HASH                 once on every member\n"
-        "  starling voters propose --guard forget,invite\n"
-        "  starling voters propose --permit 'forget edge-e' --on edge-b\n"
+        "  starling policy voters                            the decision in force, and open "
+        "proposals\n"
+        "  starling policy voters plan                       voters and weights, from the last "
+        "week\n"
+        "  starling policy voters propose                    proposes that plan\n"
+        "  starling policy voters propose edge-a=1 edge-b=1 edge-c=1 edge-d=1\n"
+        "  starling policy voters trust HASH                 once on every member\n"
+        "  starling policy voters propose --guard forget,invite\n"
+        "  starling policy voters propose --permit 'forget edge-e' --on edge-b\n"
         "With voters, spec, precedents, max-ttl and history erase only propose their changes, and\n"
         "exit with 1. Exit 1 here: this node trusts no decision, or a plan lacks members.\n");
     voters->add_option("ACTION", voters_.action, "list, plan, propose or trust")
@@ -932,7 +950,7 @@ class CommandLine {
 
     auto* const approve = command(
         "approve", approve_, "Sign a proposal by hand, on a voter",
-        "  starling approve c41f09aa                  shows what changes, and asks\n"
+        "  starling policy approve c41f09aa                  shows what changes, and asks\n"
         "When two persons with a third of the weight have signed, the other voters sign by\n"
         "themselves. Exit 1: enough persons have signed, but too few of the other voters.\n");
     approve->add_option("HASH", approve_.hash, "At least 8 digits; with --yes, 32")->required();
@@ -945,9 +963,9 @@ class CommandLine {
     auto* const undo = command(
         "undo", undo_, "Bring deleted keys back, and take other changes back",
         "  starling history                           finds the mistake, and prints its undo\n"
-        "  starling undo --prefix cart: --since 15m --by edge-b --dry-run\n"
-        "  starling undo user:17 --since 15:02 --until 15:03\n"
-        "  starling undo --all --since before-release --yes\n"
+        "  starling history undo --prefix cart: --since 15m --by edge-b --dry-run\n"
+        "  starling history undo user:17 --since 15:02 --until 15:03\n"
+        "  starling history undo --all --since before-release --yes\n"
         "Each key gets what it would hold without the selected changes, on all members. So keys\n"
         "that these changes have created are deleted. Later changes that are not selected stay.\n"
         "Without --yes, undo shows what it would do, and asks. It is safe to repeat, and prints\n"
@@ -982,12 +1000,16 @@ class CommandLine {
   void add_recovery() {
     auto* const rescue = command(
         "rescue", rescue_, "List, apply or discard records that this node has set aside",
-        "  starling rescue list                       unsent records, and what is held now\n"
-        "  starling rescue list --all                 also those that were probably deleted\n"
-        "  starling rescue list --json | jq -r .key\n"
-        "  starling rescue apply cart:8123            write the record again, for all members\n"
-        "  starling rescue apply --all --dry-run      show what would be written\n"
-        "  starling rescue discard --all --yes        delete permanently; scripts need --yes\n"
+        "  starling conflicts rescue list                       unsent records, and what is held "
+        "now\n"
+        "  starling conflicts rescue list --all                 also those that were probably "
+        "deleted\n"
+        "  starling conflicts rescue list --json | jq -r .key\n"
+        "  starling conflicts rescue apply cart:8123            write the record again, for all "
+        "members\n"
+        "  starling conflicts rescue apply --all --dry-run      show what would be written\n"
+        "  starling conflicts rescue discard --all --yes        delete permanently; scripts need "
+        "--yes\n"
         "A node that returns after more than keep_deletes may hold old records that the members\n"
         "lack. Nothing proves whether they were deleted, so it moves them to the rescue list,\n"
         "where applications do not see them. It marks a record as unsent if the members have\n"
@@ -996,7 +1018,7 @@ class CommandLine {
         "that one stays, and the old one remains on the list. Exit 1: not all were applied.\n"
         "A key stands for all its fields, members and increments on the list. These are added to\n"
         "what the key holds now.\n");
-    rescue->usage("Usage: starling rescue [OPTIONS] list|apply|discard [KEY...]");
+    rescue->usage("Usage: starling conflicts rescue [OPTIONS] list|apply|discard [KEY...]");
     rescue->add_option("ACTION", rescue_action_, "list, apply or discard")
         ->required()
         ->check(one_of({"list", "apply", "discard"}));
@@ -1013,8 +1035,8 @@ class CommandLine {
     command(
         "adopt", adopt_, "Declare this node's data complete, when no complete member is left",
         "  starling status                            shows whether it is behind or current\n"
-        "  starling adopt                             explains the consequences, and asks\n"
-        "  starling adopt --yes                       for scripts\n"
+        "  starling node adopt                             explains the consequences, and asks\n"
+        "  starling node adopt --yes                       for scripts\n"
         "A node is behind if it missed deletes whose tombstones other members have purged. It\n"
         "then receives records, but sends none of its old ones. If all current members are lost\n"
         "permanently, adopt declares that this node holds all the data that is left. On a node "
@@ -1027,13 +1049,13 @@ class CommandLine {
   void add_clock() {
     auto* const clock = command(
         "clock", follow_clock_, "Adopt the time of a member whose clock is far from this node's",
-        "  starling clock follow edge-a --yes         run it on the node whose time is wrong\n"
+        "  starling node clock follow edge-a --yes         run it on the node whose time is wrong\n"
         "Nodes that stay more than 10 minutes apart do not replicate. Correct the hosts' dates\n"
         "first, which is usually enough. This command never changes the date of a host.\n"
         "If the member is ahead, this node's time jumps forward, and keys expire accordingly.\n"
         "If it is behind, this node takes a new id and sets aside the writes that it stamped in\n"
-        "the future: see starling rescue list.\n");
-    clock->usage("Usage: starling clock [OPTIONS] follow MEMBER");
+        "the future: see starling conflicts rescue list.\n");
+    clock->usage("Usage: starling node clock [OPTIONS] follow MEMBER");
     clock->add_option("ACTION", "follow")->required()->check(one_of({"follow"}));
     clock->add_option("MEMBER", follow_clock_.member, "Name or id of a member with the right time")
         ->required();
@@ -1043,10 +1065,10 @@ class CommandLine {
   void add_max_ttl() {
     auto* const max_ttl = command(
         "max-ttl", max_ttl_, "Set, raise or lift the maximum TTL of a database",
-        "  starling max-ttl                           the databases that have one\n"
-        "  starling max-ttl 7d --db 1 --yes           values of database 1 live for at most 7 "
+        "  starling kv max-ttl                           the databases that have one\n"
+        "  starling kv max-ttl 7d --db 1 --yes           values of database 1 live for at most 7 "
         "days\n"
-        "  starling max-ttl none --db 1 --yes         lifts the limit\n"
+        "  starling kv max-ttl none --db 1 --yes         lifts the limit\n"
         "Deleted and expired keys of such a database leave the disks after this time, even while\n"
         "a member is away. SET without a TTL gets the maximum. EXPIRE and PERSIST cannot go\n"
         "beyond it: it counts from the last write of the value. FLUSHDB is allowed there.\n"
@@ -1064,9 +1086,9 @@ class CommandLine {
   void add_verify() {
     auto* const verify = command(
         "verify", verify_, "Check all data stored on this node; exit 1 if something is wrong",
-        "  starling verify\n"
-        "  starling verify --prefix cfg: --json\n"
-        "  starling verify --repair                   also correct wrong leaves and counts\n"
+        "  starling node verify\n"
+        "  starling node verify --prefix cfg: --json\n"
+        "  starling node verify --repair                   also correct wrong leaves and counts\n"
         "Checks each value against its hash, and each leaf of the Merkle tree against its\n"
         "records. A corrupt record counts as missing until a peer sends it again. Also counts\n"
         "the elements of each hash, set and sorted set.\n");
@@ -1078,21 +1100,23 @@ class CommandLine {
   void add_membership() {
     auto* const leave = command(
         "leave", leave_, "Hand over this node's data, and remove it from the cluster",
-        "  starling leave --yes\n"
-        "  starling leave --yes --timeout 10m    for a large backlog on a slow link\n"
+        "  starling cluster leave --yes\n"
+        "  starling cluster leave --yes --timeout 10m    for a large backlog on a slow link\n"
         "The node refuses writes, waits until a member that stays holds all its data, and is then\n"
         "removed. After exit 0 you can stop it and delete its data directory.\n"
         "Exit 1: it has not left, and accepts writes again. Ctrl-C does not cancel the attempt.\n"
-        "For a host that no longer runs, use starling forget on another member.\n");
+        "For a host that no longer runs, use starling cluster forget on another member.\n");
     leave->add_option("--timeout", leave_timeout_, "How long to wait for a member to take the data")
         ->capture_default_str()
         ->type_name("TIME");
     leave->add_flag("--yes", leave_.is_sure, "Do not ask for confirmation");
     auto* const forget = command(
         "forget", forget_, "Remove a member permanently, so that no member waits for it",
-        "  starling forget edge-d --yes\n"
-        "  starling forget 0f3a5b7c9d1e2f40 --yes    by id, if two members have the same name\n"
-        "  starling forget edge-x --expel --yes      although it is alive: a stolen host, a copy\n"
+        "  starling cluster forget edge-d --yes\n"
+        "  starling cluster forget 0f3a5b7c9d1e2f40 --yes    by id, if two members have the same "
+        "name\n"
+        "  starling cluster forget edge-x --expel --yes      although it is alive: a stolen host, "
+        "a copy\n"
         "Its links are closed. To let it return, type starling invite here, and on that host:\n"
         "  starling join --keep-data INVITATION\n"
         "It keeps what it wrote meanwhile.\n");
@@ -1134,7 +1158,7 @@ class CommandLine {
     join->add_option("INVITATION", join_.invitation, "The line that starling invite has printed")
         ->required();
     join->add_option("--voters", join_.decision,
-                     "Join only if this node will follow this decision: see starling voters")
+                     "Join only if this node will follow this decision: see starling policy voters")
         ->type_name("HASH");
     join->add_flag("--keep-data", join_.keeps_data,
                    "Bring this node's keys and deletes into the cluster. Without this, the node "
@@ -1144,10 +1168,11 @@ class CommandLine {
                    "Join although hosts that this node has forgotten or expelled can come back");
     auto* const token = command(
         "token", token_, "Manage join tokens, with which hosts join by themselves",
-        "  (umask 077; starling token create > token)  a new token; needs no running node\n"
-        "  starling token add token                    makes it valid in this cluster\n"
-        "  starling token list                         ids, states, and the hosts that used them\n"
-        "  starling token revoke 5d0c7e21a9b34f68      ends one; its hosts stay members\n"
+        "  (umask 077; starling cluster token create > token)  a new token; needs no running node\n"
+        "  starling cluster token add token                    makes it valid in this cluster\n"
+        "  starling cluster token list                         ids, states, and the hosts that "
+        "used them\n"
+        "  starling cluster token revoke 5d0c7e21a9b34f68      ends one; its hosts stay members\n"
         "A host with [peers] token_file and seeds joins through any member. Anyone who has a "
         "valid\n"
         "token can join and read all data: keep it secret. To rotate, add a new token, give it to\n"
@@ -1157,12 +1182,12 @@ class CommandLine {
     token->add_option("ARGUMENT", token_.argument,
                       "For add: a file, or - for standard input. For revoke: an id");
     command("rotate-key", RotateKey{}, "Change the key with which this node proves its id",
-            "  starling rotate-key\n"
+            "  starling node rotate-key\n"
             "The id, the links and the data stay, and clients notice nothing. Invitations of this\n"
             "node that were not used yet become invalid.\n");
     auto* const meet =
         command("meet", meet_, "Connect to a member whose address this node does not know",
-                "  starling meet 10.0.0.4:7381\n"
+                "  starling cluster meet 10.0.0.4:7381\n"
                 "If members have got new addresses and do not find each other, run this on each\n"
                 "host, with the present address of one member. Nothing else changes.\n");
     meet->add_option("ADDRESS", meet_.address, "Peer address of the other node: HOST:PORT")
@@ -1170,9 +1195,9 @@ class CommandLine {
     meet->add_flag("--yes")->group("");  // Scripts for older releases pass it.
     command("backup", backup_,
             "Copy the store of the running node into a new directory or a tar archive",
-            "  starling backup /var/backups/starling/monday\n"
-            "  starling backup - > monday.tar\n"
-            "  kubectl exec POD -- starling backup - > monday.tar\n"
+            "  starling backup create /var/backups/starling/monday\n"
+            "  starling backup create - > monday.tar\n"
+            "  kubectl exec POD -- starling backup create - > monday.tar\n"
             "With -, a tar archive goes to standard output. That needs the node's unix socket.\n")
         ->add_option(
             "DIR", backup_.folder,
@@ -1181,8 +1206,8 @@ class CommandLine {
     auto* const restore = command(
         "restore", restore_,
         "Fill an empty data directory from a backup, while the daemon is stopped",
-        "  starling restore /var/backups/starling/monday --data-dir /var/lib/starling\n"
-        "  starling restore - --data-dir /var/lib/starling < monday.tar\n"
+        "  starling backup restore /var/backups/starling/monday --data-dir /var/lib/starling\n"
+        "  starling backup restore - --data-dir /var/lib/starling < monday.tar\n"
         "A truncated or damaged backup is refused. If a restore is interrupted, run it again.\n"
         "The restored node gets a new id, because the node that was backed up may still run.\n");
     restore
@@ -1256,11 +1281,12 @@ class CommandLine {
       return failure(
           "max-ttl " + escaped(max_ttl.typed) +
               ": not a time; write a number and one of the units s, m, h and d, up to 3650d",
-          "starling max-ttl 7d --db 1");
+          "starling kv max-ttl 7d --db 1");
     }
     if (ttl) max_ttl.ttl = *ttl;
     if (invocation_.access.database) return read_time("--within", within_, max_ttl.within);
-    return failure("max-ttl: name the database", "starling max-ttl " + max_ttl.typed + " --db 1");
+    return failure("max-ttl: name the database",
+                   "starling kv max-ttl " + max_ttl.typed + " --db 1");
   }
 
   Outcome<void> finish(Redis& redis) {
@@ -1285,10 +1311,10 @@ class CommandLine {
 
   Outcome<void> finish(Import& import) {
     if (import.follows && !is_redis_url(import.file))
-      return failure("import: only a server can be followed", "starling import FILE");
+      return failure("import: only a server can be followed", "starling kv import FILE");
     if (!invocation_.access.database) return {};
     return failure("import: takes no --db; the file says to which database each key belongs",
-                   "starling import FILE");
+                   "starling kv import FILE");
   }
 
   Outcome<void> finish(Set& set) {
@@ -1315,10 +1341,10 @@ class CommandLine {
     if (needs_name != spec.name.empty()) return {};
     const bool needs_file = spec.action == Action::test || spec.action == Action::apply;
     return failure("spec " + spec_action_ + (needs_name ? ": no name given" : ": takes no name"),
-                   "starling spec " + spec_action_ +
+                   "starling policy spec " + spec_action_ +
                        (!needs_name  ? ""
                         : needs_file ? " FILE"
-                                     : " ID, as starling spec list shows it"));
+                                     : " ID, as starling policy spec list shows it"));
   }
 
   Outcome<void> finish(Report& report) {
@@ -1331,7 +1357,7 @@ class CommandLine {
     const auto period = parse_duration(period_, std::chrono::days{30});
     if (!period)
       return failure("report --period " + escaped(period_) + ": not a time of up to 30 days",
-                     "starling report --period 30d");
+                     "starling audit report --period 30d");
     report.period = *period;
     return {};
   }
@@ -1369,11 +1395,11 @@ class CommandLine {
     const bool has_rule = precedents.action == Action::add || precedents.action == Action::test;
     if (has_rule && (precedents.word.empty() || !precedents.prefix)) {
       return failure("precedents " + precedents_action_ + ": name a rule and a prefix",
-                     "starling precedents " + precedents_action_ + " union --prefix P");
+                     "starling conflicts rules " + precedents_action_ + " union --prefix P");
     }
     if (precedents.action == Action::revoke && precedents.word.empty()) {
       return failure("precedents revoke: name the precedent",
-                     "starling precedents list, then starling precedents revoke ID");
+                     "starling conflicts rules list, then starling conflicts rules revoke ID");
     }
     if (until_.empty()) return {};
     std::chrono::sys_days day;
@@ -1389,21 +1415,21 @@ class CommandLine {
   Outcome<void> finish(Voters& voters) {
     const bool trusts = voters.action == "trust";
     if (voters.is_forced && !trusts)
-      return failure("voters: --force is for trust", "starling voters --help");
+      return failure("voters: --force is for trust", "starling policy voters --help");
     if (voters.action == "propose") return {};
     if (!voters.guarded.empty() || !voters.permit.empty() || voters.is_anew)
       return failure("voters: --guard, --permit and --anew are for propose",
-                     "starling voters --help");
+                     "starling policy voters --help");
     if (voters.words.size() == (trusts ? 1 : 0)) return {};
     return failure("voters: trust takes one hash, and list and plan take nothing",
-                   "starling voters --help");
+                   "starling policy voters --help");
   }
 
   Outcome<void> finish(Points& points) {
     const bool needs_name = points.action == "add" || points.action == "remove";
     if (needs_name == points.name.empty())
       return failure("points: add and remove take a name, and list takes none",
-                     "starling points add before-release");
+                     "starling history points add before-release");
     points.lasts = parse_duration(point_lasts_, std::chrono::days{30}).value_or(Milliseconds{});
     if (points.lasts >= std::chrono::seconds{1}) return {};
     return failure("--for " + escaped(point_lasts_) + ": not a time from 1s to 30d", "--for 7d");
@@ -1452,7 +1478,8 @@ class CommandLine {
     if (rescue.action != Action::list && rescue.keys.empty() && !rescue.is_all) {
       return failure(
           "rescue " + rescue_action_ + ": name the keys to " + rescue_action_ + ", or pass --all",
-          "starling rescue list, then starling rescue " + rescue_action_ + " KEY… or --all");
+          "starling conflicts rescue list, then starling conflicts rescue " + rescue_action_ +
+              " KEY… or --all");
     }
     return {};
   }

@@ -305,7 +305,7 @@ function keys_that_differ(member) {
 }
 
 function why_not_repaired(member) {
-  if (member.frozen === true) return "It is frozen, so nothing is repaired until someone types starling thaw there.";
+  if (member.frozen === true) return "It is frozen, so nothing is repaired until someone types starling node thaw there.";
   if (member.distant === true) return "It is no neighbour of this node. Its own neighbours repair it.";
   if (member.linked === false) return "There is no link to it, so nothing can be repaired.";
   return "";
@@ -367,14 +367,14 @@ function of_this_node(monitor, here) {
     text(node.refuses_writes) && {level: bad, kind: "refuses writes",
       title: `${here} refuses writes: ${escaped(node.refuses_writes)}`, commands: [["starling status"]]},
     node.frozen === true && {level: warning, kind: "frozen",
-      title: `${here} is frozen: it neither sends nor takes repairs`, commands: [["starling thaw", "ends this"]]},
+      title: `${here} is frozen: it neither sends nor takes repairs`, commands: [["starling node thaw", "ends this"]]},
     node.current === false && {level: warning, kind: "behind",
       title: `${here} is behind: it missed deletes while it was away`,
       more: "It receives records, but sends none of its old ones until it has caught up.",
       commands: [["starling status"]]},
     rescued > 0 && {level: warning, kind: "rescue",
       title: `${plural(rescued, "record needs", "records need")} your decision`,
-      commands: [["starling rescue list"]]},
+      commands: [["starling conflicts rescue list"]]},
   ];
 }
 

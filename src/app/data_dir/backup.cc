@@ -380,8 +380,8 @@ core::Result<Manifest> parse_manifest(const std::string& text) {
     return core::fail(core::Errc::format_unknown,
                       "its format is " + words["format"] + ", this program knows " + format +
                           ". Restore it with starlingd " + words["version"] +
-                          ", which wrote it, and run `starling export FILE` there; then run "
-                          "`starling import FILE` here");
+                          ", which wrote it, and run `starling kv export FILE` there; then run "
+                          "`starling kv import FILE` here");
   }
   const auto cluster = core::from_hex(words["cluster"]);
   const auto node = core::from_hex(words["node"]);
@@ -503,7 +503,7 @@ core::Result<void> check_whole(const std::string& data_dir) {
   }
   if (!is_half_restored) return {};
   return core::fail(core::Errc::bad_setting,
-                    data_dir + " is half restored: run starling restore again");
+                    data_dir + " is half restored: run starling backup restore again");
 }
 
 }

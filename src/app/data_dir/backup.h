@@ -6,8 +6,8 @@
 //                     version
 //   DIR/store/        a checkpoint of RocksDB; immutable files may be hard links
 //
-// The daemon may write to its own directories only. So `starling backup` lets it make the backup
-// inside the data directory, and copies it to its place with the rights of its user.
+// The daemon may write to its own directories only. So `starling backup create` lets it make the
+// backup inside the data directory, and copies it to its place with the rights of its user.
 //
 // A restored store gets a new node id, because the original node may have written more under the
 // old one. An incomplete copy never runs: a backup gets its manifest last, and a data directory

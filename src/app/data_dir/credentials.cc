@@ -130,7 +130,8 @@ core::Result<void> take_new_id(ports::Store& store, const fs::path& folder,
   return finish_change(folder, fresh->hash());
 }
 
-// `starling adopt` forgets the members of the backup, and then removes the mark of the restore.
+// `starling node adopt` forgets the members of the backup, and then removes the mark of the
+// restore.
 core::Result<void> finish_adoption(const ports::Store& store, const std::string& data_dir) {
   const auto roster = read_roster(store);
   if (!roster || roster->size() != 1) return {};

@@ -511,7 +511,8 @@ void FleetPolicy::approve(const std::string& text, core::Now now, Answered answe
 void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered) {
   const auto known = documents_.precedents.find(id);
   if (known == documents_.precedents.end() || known->second.revoked_ms != 0) {
-    return answered({false, "there is no precedent " + id + " in force: see starling precedents"});
+    return answered(
+        {false, "there is no precedent " + id + " in force: see starling conflicts rules"});
   }
   auto precedent = known->second;
   precedent.revoked_ms = static_cast<std::uint64_t>(now.wall.ms);
@@ -542,10 +543,10 @@ void FleetPolicy::specify(policy::Action action, const std::string& text, core::
                                  " was applied before; nothing has changed"});
     }
     if (parsed->version <= newest) {
-      const auto remedy =
-          newest < policy::version_max
-              ? "write version = " + std::to_string(newest + 1)
-              : "type starling spec remove " + parsed->id + ", then apply it with version = 1";
+      const auto remedy = newest < policy::version_max
+                              ? "write version = " + std::to_string(newest + 1)
+                              : "type starling policy spec remove " + parsed->id +
+                                    ", then apply it with version = 1";
       return answered(
           {false, parsed->id + " has version " + std::to_string(newest) + " already: " + remedy});
     }
@@ -553,10 +554,8 @@ void FleetPolicy::specify(policy::Action action, const std::string& text, core::
   if (action == Action::apply) {
     const auto named = parsed->id + " version " + std::to_string(parsed->version);
     if (parsed->needs_vote && !votes_.followed()) {
-      return answered(
-          {false,
-           named +
-               " needs a vote, but this node trusts no decision: begin with starling voters plan"});
+      return answered({false, named + " needs a vote, but this node trusts no decision: begin with "
+                                      "starling policy voters plan"});
     }
     return change(
         {{policy::key_of_document(parsed->id, parsed->version), policy::GovernedDocument{text}}},
@@ -577,7 +576,7 @@ void FleetPolicy::specify(policy::Action action, const std::string& text, core::
 void FleetPolicy::erase(const std::string& id, Answered answered) {
   const auto known = documents_.specifications.find(id);
   if (known == documents_.specifications.end()) {
-    return answered({false, "there is no specification " + id + ": see starling spec list"});
+    return answered({false, "there is no specification " + id + ": see starling policy spec list"});
   }
   policy::DocumentChanges changes;
   for (const auto& [version, document] : known->second)
@@ -594,14 +593,16 @@ void FleetPolicy::add_point(const std::string& text, Answered answered) {
   const auto& name = point->name;
   if (std::ranges::contains(documents_.points, name, &policy::RestorePoint::name)) {
     return answered(
-        {false, "the restore point " + name +
-                    " exists already: choose another name, or type starling points remove " +
-                    name});
+        {false,
+         "the restore point " + name +
+             " exists already: choose another name, or type starling history points remove " +
+             name});
   }
   if (documents_.points.size() >= policy::points_max) {
     return answered(
-        {false, "there are " + std::to_string(policy::points_max) +
-                    " restore points, which is the limit: type starling points remove NAME"});
+        {false,
+         "there are " + std::to_string(policy::points_max) +
+             " restore points, which is the limit: type starling history points remove NAME"});
   }
   put(policy::key_of_point(name), text, point->ends_ms,
       on_success("the restore point " + name + " is added", std::move(answered)));
@@ -609,7 +610,7 @@ void FleetPolicy::add_point(const std::string& text, Answered answered) {
 
 void FleetPolicy::remove_point(const std::string& name, Answered answered) {
   if (!std::ranges::contains(documents_.points, name, &policy::RestorePoint::name)) {
-    return answered({false, "there is no restore point " + name + ": see starling points"});
+    return answered({false, "there is no restore point " + name + ": see starling history points"});
   }
   write({{policy::key_of_point(name), std::nullopt}},
         on_success("the restore point " + name + " is removed", std::move(answered)));

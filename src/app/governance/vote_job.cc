@@ -253,7 +253,7 @@ core::Result<policy::Decision> VoteJob::draft_for(const policy::VoteOrder& order
     draft = *voting_.followed();
   } else {
     if (!order.documents.empty())
-      return order_refused("this node trusts no decision: see starling voters");
+      return order_refused("this node trusts no decision: see starling policy voters");
     auto documents = read_governed(store_, now_ms());
     if (!documents) return std::unexpected(documents.error());
     draft.documents = *std::move(documents);
@@ -277,7 +277,7 @@ core::Result<policy::Decision> VoteJob::draft_for(const policy::VoteOrder& order
   if (order.permit.empty()) return draft;
   if (draft.allows(order.permit, {}, now_ms()))
     return order_refused(order.permit +
-                         " is not guarded, and needs no permit: see starling voters");
+                         " is not guarded, and needs no permit: see starling policy voters");
   const auto holder =
       member_called(status, order.permit_on.empty() ? core::to_text(status.id) : order.permit_on);
   if (!holder) return std::unexpected(holder.error());
@@ -319,11 +319,12 @@ core::Result<void> VoteJob::check_trust(const policy::SignedDecision& next, bool
       return order_refused(
           next.title() +
           " has a maximum TTL that was raised or lifted since, so values would expire: trust a "
-          "newer decision, or type starling voters propose --anew");
+          "newer decision, or type starling policy voters propose --anew");
     }
     if (!is_forced && read(key) == replica::value_of(stability::TtlMark::retiring)) {
       return order_refused(
-          "that decision has a maximum TTL that was raised or lifted since: type starling voters "
+          "that decision has a maximum TTL that was raised or lifted since: type starling policy "
+          "voters "
           "propose again, or pass --force to bring the limit back");
     }
   }

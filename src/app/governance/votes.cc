@@ -88,7 +88,7 @@ void Votes::carry_out(policy::VoteOrder order, Answered answered) {
 }
 
 void Votes::start_run() {
-  // `starling adopt` on a restored node begins a new cluster.
+  // `starling node adopt` on a restored node begins a new cluster.
   if (const auto cluster = callbacks_.cluster(); cluster != voting_.cluster())
     voting_ = policy::Voting{cluster};
   auto around = callbacks_.circumstances();
@@ -165,7 +165,7 @@ std::optional<std::string> Votes::refusal_of(const std::string& command, core::N
     return std::nullopt;
   return followed_->title() +
          " guards this command, and this node has no permit (if no quorum can give one, see "
-         "\"Guard commands\" in the manual); type on a voter: starling voters "
+         "\"Guard commands\" in the manual); type on a voter: starling policy voters "
          "propose --permit '" +
          command + "' --on " + core::to_text(self);
 }

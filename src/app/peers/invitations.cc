@@ -91,8 +91,9 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
                is_listed = is_listed_in(roster_)](Passes& passes) mutable -> Outcome {
     passes.remove_expired(now, is_listed);
     if (passes.entries().size() >= invitations_max) {
-      return core::fail(core::Errc::over_limit,
-                        "this node has too many invitations; starling rotate-key ends them all");
+      return core::fail(
+          core::Errc::over_limit,
+          "this node has too many invitations; starling node rotate-key ends them all");
     }
     invitation.pass = passes.make(uses, {now.ms + std::chrono::milliseconds{valid_for}.count()});
     return identity::to_line(invitation);

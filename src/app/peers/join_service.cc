@@ -171,10 +171,11 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
   if (ours.tokens().is(parts_.peers.token()->id(), membership::TokenState::revoked))
     return core::fail(core::Errc::refused, "its token is revoked");
   if (!parts_.peers.recognises_inviter(joined)) {
-    return core::fail(core::Errc::refused,
-                      "it does not know the node at " + joined.address +
-                          ", which does not have the same token in its settings, or that token has "
-                          "not been added here since the last expulsion (see starling token add)");
+    return core::fail(
+        core::Errc::refused,
+        "it does not know the node at " + joined.address +
+            ", which does not have the same token in its settings, or that token has "
+            "not been added here since the last expulsion (see starling cluster token add)");
   }
   const auto theirs = membership::Roster::decode(joined.welcome.roster);
   if (!theirs) return std::unexpected(theirs.error());
@@ -200,7 +201,7 @@ core::Result<void> JoinService::check_invited(const wire::Welcome& welcome) cons
                         (is_return() && parts_.votes.followed()
                              ? ", which it has kept: join without --voters, then type starling "
                                "voters trust HASH"
-                             : ": compare starling voters on a member that you trust"));
+                             : ": compare starling policy voters on a member that you trust"));
 }
 
 void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {

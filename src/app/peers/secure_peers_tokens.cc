@@ -82,7 +82,7 @@ core::Result<void> SecurePeers::check_not_revoked(std::uint64_t token) const {
   return core::fail(
       core::Errc::refused,
       "the token " + core::to_hex(token) +
-          " is revoked: give this host a valid one (see starling token list on a member)");
+          " is revoked: give this host a valid one (see starling cluster token list on a member)");
 }
 
 core::Result<void> SecurePeers::check_in_cluster() const {
@@ -111,7 +111,7 @@ std::string SecurePeers::refusal_of(const transport::TokenClaim& claim, std::uin
   if (auto fine = check_key_stays(); !fine && !claim.is_probe) return fine.error().detail;
   if (roster.tokens().is(token, membership::TokenState::valid)) return "";
   return "the token " + core::to_hex(token) +
-         " has not been added to the cluster: run starling token add on a member";
+         " has not been added to the cluster: run starling cluster token add on a member";
 }
 
 // A member remembers nothing about a host that it admits: the host enters the roster with its first

@@ -1,6 +1,6 @@
 #pragma once
 // Manages join tokens: follows the token of the settings, adds it to the roster, carries out
-// `starling token`, and records every change. secure_peers.h uses tokens towards peers.
+// `starling cluster token`, and records every change. secure_peers.h uses tokens towards peers.
 
 #include <functional>
 #include <optional>

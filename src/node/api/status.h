@@ -191,7 +191,7 @@ enum class Readiness : std::uint8_t {
   stopping,
 };
 
-// The progress of `starling leave`: see node/replication/handover.h.
+// The progress of `starling cluster leave`: see node/replication/handover.h.
 enum class LeaveState : std::uint8_t { none, handing_over, failed, awaiting_removal, removed };
 struct LeaveStatus {
   LeaveState state = LeaveState::none;

@@ -154,7 +154,7 @@ AdminResult ClockGuard::follow_by_command(const std::string& member) {
   go_back_to(theirs);
   return {true, "this node moves its time " + distance + " back, to that of " + member +
                     ", and restarts under a new id; for the writes that it stamped ahead, see "
-                    "starling rescue list"};
+                    "starling conflicts rescue list"};
 }
 
 void ClockGuard::poll() {

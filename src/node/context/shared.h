@@ -58,7 +58,7 @@ struct Shared {
     if (std::exchange(is_frozen_, frozen) == frozen) return;
     replica.storage.records.write_meta(ports::Meta::frozen, core::Bytes(1, frozen ? '\1' : '\0'));
     out.notice(core::Severity::info, "freeze",
-               frozen ? "frozen: no repair and no rumours until `starling thaw`" : "thawed");
+               frozen ? "frozen: no repair and no rumours until `starling node thaw`" : "thawed");
   }
 
   // Answers a call of a client with the reason why it is refused.

@@ -45,7 +45,7 @@ class HorizonTracker {
   void raise_horizon(core::Hlc horizon);
   // Resets completeness, because this node is a joiner from this turn's batch on.
   void start_from_nothing();
-  // Performs `starling adopt`. False, and nothing happens, if this node is current already.
+  // Performs `starling node adopt`. False, and nothing happens, if this node is current already.
   bool adopt();
   // Declares that this node holds all that any member holds up to this reading. Records that are
   // known to be corrupt may be missing.

@@ -48,14 +48,15 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
                         "--keep-data on that one";
     case LinkRefusal::other_key:
       // Which of the two is behind cannot always be proved.
-      return is_by_peer ? "it knows another key of this node, because an old disk was put back "
-                          "here, or a copy of this node has changed the key; type starling forget "
-                          "--expel and starling invite there, and starling join here, with "
-                          "--keep-data"
-                        : "its key is not the one that this node knows for its id: it is a copy, "
-                          "or one of the two hosts has an old disk; if both are yours, type "
-                          "starling invite on the one that other members accept, and starling "
-                          "join on the other, with --keep-data";
+      return is_by_peer
+                 ? "it knows another key of this node, because an old disk was put back "
+                   "here, or a copy of this node has changed the key; type starling cluster forget "
+                   "--expel and starling invite there, and starling join here, with "
+                   "--keep-data"
+                 : "its key is not the one that this node knows for its id: it is a copy, "
+                   "or one of the two hosts has an old disk; if both are yours, type "
+                   "starling invite on the one that other members accept, and starling "
+                   "join on the other, with --keep-data";
     case LinkRefusal::forgotten:
       return is_by_peer ? "it says that this node was forgotten; to let this node return, type "
                           "starling invite there, and starling join here, with --keep-data"

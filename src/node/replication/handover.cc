@@ -240,13 +240,14 @@ std::string Handover::objection() const {
     return "it is starting or restarting; try again";
   if (roster.size() <= 1)
     return "it is the only member, so no other host can take over its data; to keep the data, run "
-           "starling backup";
+           "starling backup create";
   if (parts_.readiness.is_forgotten())
     return "it was forgotten, so no member accepts its data; starling doctor shows how it returns";
-  if (shared_.is_frozen()) return "it is frozen; run starling thaw";
+  if (shared_.is_frozen()) return "it is frozen; run starling node thaw";
   if (parts_.calls.has_split_call()) return "a large command is still running; try again";
   if (storage_.records.rescued().total() > 0)
-    return "no other host has the records on its rescue list; run starling rescue list, and apply "
+    return "no other host has the records on its rescue list; run starling conflicts rescue list, "
+           "and apply "
            "or discard them";
   if (roster.forgotten_count() >= membership::forgotten_max_for(stability::RemovalReason::left))
     return "the cluster has no room for another removed id; see starling doctor";

@@ -1,7 +1,7 @@
 #pragma once
-// Hands this node's data over to a member that stays, for `starling leave` and before a shutdown.
-// Also answers the members that do the same. Rumours and repairs move the records as always: this
-// class only stops the writes, and asks for proof. See "Handover" in ../README.md.
+// Hands this node's data over to a member that stays, for `starling cluster leave` and before a
+// shutdown. Also answers the members that do the same. Rumours and repairs move the records as
+// always: this class only stops the writes, and asks for proof. See "Handover" in ../README.md.
 //
 //   serving ──leave──▶ leaving ──confirmed──▶ awaiting_removal ──a member has done it──▶ removed
 //     │ ▲────timeout────┘ │                   (survives a restart)

@@ -435,9 +435,9 @@ void Joining::log_vouched_for(const membership::Roster& next) {
     out_.notice(is_present ? core::Severity::info : core::Severity::warning, "roster",
                 membership::called(member) +
                     " has joined with a key of this node, as an invited host or as a copy; if it "
-                    "is neither of yours, type starling forget " +
+                    "is neither of yours, type starling cluster forget " +
                     core::to_text(id) + " --expel" +
-                    (is_present ? ", and then starling rotate-key here" : ""));
+                    (is_present ? ", and then starling node rotate-key here" : ""));
   }
 }
 

@@ -52,7 +52,7 @@ void Joining::renew(const std::string& why) {
   std::string text =
       options_.name + " rejoins under a new id because " + why + "; it keeps its data";
   if (!rosters_.newest().membership_history().is_forgotten(old)) {
-    text += "; when no other host runs under " + core::to_text(old) + ": starling forget " +
+    text += "; when no other host runs under " + core::to_text(old) + ": starling cluster forget " +
             core::to_text(old);
   }
   out_.after_synced(RestartProcess{std::move(text)});
@@ -189,11 +189,12 @@ void Joining::on_forget(const LocalForget& request) {
   const auto contact = *rosters_.newest().find(id);
   const auto whom = membership::called(contact);
   if (!request.is_expulsion && may_be_alive(id)) {
-    return refuse(whom +
-                  " is alive. If it is forgotten, its links end at once, and what is written there "
-                  "reaches no other host until it joins again. If it was switched off just now, "
-                  "try again in a minute; if it must be thrown out, type: starling forget " +
-                  core::to_text(id) + " --expel");
+    return refuse(
+        whom +
+        " is alive. If it is forgotten, its links end at once, and what is written there "
+        "reaches no other host until it joins again. If it was switched off just now, "
+        "try again in a minute; if it must be thrown out, type: starling cluster forget " +
+        core::to_text(id) + " --expel");
   }
   const auto revoked = revoked_tokens_text(rosters_.newest());
   const auto reason = request.is_expulsion ? RemovalReason::expelled : RemovalReason::forgotten;
@@ -233,7 +234,7 @@ void Joining::on_invitation_revoked(InvitationRevoked&& event) {
   for (const auto id : hosts) history.forget(id, {}, RemovalReason::forgotten);
   if (roster.forgotten_count() + hosts.size() > membership::forgotten_max ||
       !roster.follow(std::move(history)))
-    return refuse("the list of forgotten ids is full: run starling rotate-key");
+    return refuse("the list of forgotten ids is full: run starling node rotate-key");
 
   // Every check has passed. From here on nothing can fail.
   for (const auto id : hosts) {
@@ -298,7 +299,8 @@ void Joining::on_welcomed(Welcomed&& event) {
       doubts += (doubts.empty() ? "; this node had forgotten " : ", ") + membership::called(member);
     }
     if (!doubts.empty()) {
-      doubts += ", which counts there: if it must stay out, type starling forget --expel again";
+      doubts +=
+          ", which counts there: if it must stay out, type starling cluster forget --expel again";
       out_.notice(core::Severity::warning, "roster", doubts.substr(2));
     }
   }
@@ -320,7 +322,7 @@ core::Result<void> Joining::may_rotate_key() const {
   if (us->key != rosters_.own_key()) {
     return core::fail(core::Errc::refused,
                       "the other members know a newer key of this node, so another host has a copy "
-                      "of its old key; type starling forget " +
+                      "of its old key; type starling cluster forget " +
                           core::to_text(options_.id) +
                           " --expel and starling invite on a member, and starling join --keep-data "
                           "INVITATION here");
@@ -329,7 +331,7 @@ core::Result<void> Joining::may_rotate_key() const {
   return core::fail(
       core::Errc::refused,
       "this node has changed its key " + std::to_string(core::limits::key_changes_max) +
-          " times, which is the limit; to get a new key and id, type starling forget " +
+          " times, which is the limit; to get a new key and id, type starling cluster forget " +
           core::to_text(options_.id) +
           " --expel and starling invite on a member, and starling join --keep-data "
           "INVITATION here");

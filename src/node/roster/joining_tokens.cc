@@ -18,7 +18,7 @@ core::Result<membership::TokenTable> tokens_after(LocalToken request,
     return core::fail(core::Errc::refused,
                       "this cluster has expelled a host or began from a backup, so a former member "
                       "may know the token " +
-                          core::to_hex(id) + ". If none can, run starling token add FILE");
+                          core::to_hex(id) + ". If none can, run starling cluster token add FILE");
   }
   if (request.act == LocalToken::Act::offer) request.token.answer_key.clear();
   const auto done =

@@ -77,8 +77,9 @@ std::string revoked_tokens_text(const membership::Roster& before) {
   for (const auto id : before.tokens().valid()) ids += (ids.empty() ? "" : ", ") + core::to_hex(id);
   if (ids.empty()) return {};
   return ". All join tokens are revoked, because an expelled host could know them: " + ids +
-         ". Members that have used them stay: check them in starling token list. For new hosts, "
-         "run starling token create > FILE and starling token add FILE";
+         ". Members that have used them stay: check them in starling cluster token list. For new "
+         "hosts, "
+         "run starling cluster token create > FILE and starling cluster token add FILE";
 }
 
 }

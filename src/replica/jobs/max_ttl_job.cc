@@ -255,7 +255,7 @@ void MaxTtlJob::end_walk() {
                   std::to_string(std::exchange(set_aside_, 0)) +
                       " records were in a database that got a maximum TTL. They are older than "
                       "that, or elements whose writers did not know of it. Copies are kept: "
-                      "starling rescue list");
+                      "starling conflicts rescue list");
 }
 
 // ---- records that have aged ---------------------------------------------------------------------

@@ -1,6 +1,6 @@
 #pragma once
-// For `starling verify`: counts the elements of keys from their stored records, and compares the
-// result with the key metadata. It finds entries with a wrong count, and keys that lack their
+// For `starling node verify`: counts the elements of keys from their stored records, and compares
+// the result with the key metadata. It finds entries with a wrong count, and keys that lack their
 // entry.
 //
 //   list some entries ─▶ list and count their elements ─▶ list the entries again ─▶ report

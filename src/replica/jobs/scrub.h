@@ -1,8 +1,8 @@
 #pragma once
 // Reads the whole store leaf by leaf and checks each value against its hash and each leaf of the
 // tree against its records. This runs slowly in the background, once per period, and at once for a
-// range that an operator names (`starling verify`). A wrong leaf is counted again. An unreadable
-// record counts as missing from then on.
+// range that an operator names (`starling node verify`). A wrong leaf is counted again. An
+// unreadable record counts as missing from then on.
 
 #include <cstdint>
 #include <functional>

@@ -51,7 +51,7 @@ std::uint64_t work_to_find(core::BytesView key) {
   storage.notice(core::Severity::alarm, "miscount",
                  "the stored element count of key " + core::decode_key(base).value_or("") +
                      " was too low, so the key is counted again; to check the other keys, run: "
-                     "starling verify");
+                     "starling node verify");
 }
 
 core::Hlc made_of(const ports::ReadResult& stored) {

@@ -14,7 +14,7 @@ namespace starling::resp {
 
 inline constexpr std::string_view no_jobs_before_rescue =
     "ERR this host delivers no jobs while its rescue list has removals from queues: finished jobs "
-    "would run again. Apply or discard them; see starling rescue list";
+    "would run again. Apply or discard them; see starling conflicts rescue list";
 
 struct PopOptions {
   std::size_t first_key = 1;  // Indexes of arguments.

@@ -68,7 +68,7 @@ bool check_owner(DataCall& call, const Stream& stream, const ConsumerGroup& grou
   const auto [id, name] = group.owner();
   const auto advice =
       name == call.service.settings.node_name
-          ? ", but with another id; if that was this host, type starling forget " +
+          ? ", but with another id; if that was this host, type starling cluster forget " +
                 core::to_text(id)
           : "; to move it, stop its consumers, then run XGROUP DESTROY and XGROUP CREATE here";
   call.reply.error("ERR group '" + group.name() + "' belongs to " + std::string{name} + advice);

@@ -42,7 +42,8 @@ constexpr Alternative alternatives[] = {
     {" acl|deluser acl|save acl|setuser ",
      "users are read from the file that [resp] acl_file names; edit it, and send ACL LOAD"},
     {" dump migrate restore ",
-     "copy keys with starling export and starling import, or the whole store with STARLING BACKUP "
+     "copy keys with starling kv export and starling kv import, or the whole store with STARLING "
+     "BACKUP "
      "DIRECTORY"},
     {" swapdb ", "databases cannot change places on all nodes at once; use MOVE for each key"},
 };

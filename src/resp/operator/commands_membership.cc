@@ -196,9 +196,10 @@ std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply&
   options.is_forced = takes("force");
   if (takes("voters")) {
     if (known == words.size() || !is_decision_hash(words[known], policy::safe_hash_digits))
-      return refuse(reply,
-                    "ERR --voters takes at least 32 digits of the hash that starling voters shows "
-                    "on a member");
+      return refuse(
+          reply,
+          "ERR --voters takes at least 32 digits of the hash that starling policy voters shows "
+          "on a member");
     options.decision = words[known++];
   }
   auto invitation = identity::parse_invitation(words[2]);

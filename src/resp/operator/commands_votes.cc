@@ -23,7 +23,7 @@ constexpr std::size_t proposal_words_max = 128;
 constexpr std::size_t proposal_word_bytes_max = 512;
 constexpr auto unsafe_hash =
     "ERR give at least 32 hexadecimal digits of the decision's hash, because fewer can be forged: "
-    "see starling voters";
+    "see starling policy voters";
 
 std::unique_ptr<Operation> starling_voters(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
@@ -32,9 +32,9 @@ std::unique_ptr<Operation> starling_voters(Caller caller, Request& request, Repl
   if (core::equals_ignoring_case(words[2], "plan"))
     return make_vote_operation(caller, {VoteOrder::Act::plan});
   if (!is_decision_hash(words[2], policy::short_hash_digits)) {
-    return refuse(
-        reply,
-        "ERR give at least 8 hexadecimal digits of the decision's hash: see starling voters");
+    return refuse(reply,
+                  "ERR give at least 8 hexadecimal digits of the decision's hash: see starling "
+                  "policy voters");
   }
   return make_vote_operation(caller, {VoteOrder::Act::show, words[2]});
 }

@@ -111,12 +111,12 @@ TEST_CASE("members that are frozen, silent, or have rescued another version are 
   auto key_report = key_report_of({row("edge-a", "wins"), frozen, silent("edge-c")}, false, "hlc");
   CHECK(all_of(verdict_lines(key_report)) ==
         "rule: the later write wins.\n"
-        "edge-b is frozen and gets no records until `starling thaw`.\n"
+        "edge-b is frozen and gets no records until `starling node thaw`.\n"
         "edge-c is not known to agree: no answer in time.\n");
   key_report.holders[0].is_rescued = true;
   CHECK(all_of(verdict_lines(key_report))
             .ends_with("Another version is on the rescue list of edge-a.\n"));
-  CHECK(next_step(key_report) == "starling rescue list");
+  CHECK(next_step(key_report) == "starling conflicts rescue list");
   const auto unlinked = key_report_of({row("edge-a", "wins"), silent("edge-c")}, false, "only");
   CHECK(next_step(unlinked) == "starling members");
 }

@@ -72,7 +72,7 @@ TEST_CASE("keys open details") {
   view.panel = Panel::health;
   CHECK(has(plain_frame(view, 100, false), "largest offset 14 ms"));
   view.panel = Panel::help;
-  CHECK(has(plain_frame(view, 100, false), "starling metrics"));
+  CHECK(has(plain_frame(view, 100, false), "starling node metrics"));
 }
 
 TEST_CASE("a terminal without UTF-8 gets ASCII only") {

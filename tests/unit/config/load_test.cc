@@ -168,7 +168,7 @@ TEST_CASE("serving clients beyond loopback needs password and TLS, or insecure_c
   const auto exposed = named + "[resp]\nlisten = [\"127.0.0.1:1\", \"10.0.0.1:7379\"]\n";
   CHECK(error_of(exposed) ==
         "starling.toml:3: [resp] listen: 10.0.0.1:7379 is not loopback: set password_file "
-        "and tls = true, or insecure_clients = true; starling expose does all that is needed");
+        "and tls = true, or insecure_clients = true; starling node expose does all that is needed");
   CHECK(warns_of(load_with(exposed + "insecure_clients = true\n"), "10.0.0.1:7379"));
 
   const TemporaryFile password{"open sesame\n"};

@@ -145,12 +145,12 @@ TEST_CASE_FIXTURE(Members, "leave: the receiver is responsible for the writes th
 
 TEST_CASE_FIXTURE(Members, "leave: refused for the only member, and with a rescue list") {
   Persisted persisted;
-  std::string advice = "starling backup";
+  std::string advice = "starling backup create";
   SUBCASE("alone") {}
   SUBCASE("rescue list") {
     persisted = persisted_by(a);
     persisted.rescued_records.unmarked = 1;
-    advice = "starling rescue list";
+    advice = "starling conflicts rescue list";
   }
   FakeHost host{FakeHost::options_of(1), persisted};
   host.start();

@@ -88,7 +88,7 @@ TEST_CASE("a member that is alive is only forgotten if the operator says that th
   CHECK(pair.a.node.status(pair.a.now).roster_members == 2);
 
   SUBCASE("with the words of the refusal") {
-    constexpr std::string_view command = "type: starling forget ";
+    constexpr std::string_view command = "type: starling cluster forget ";
     const auto advice = refusal.substr(refusal.find(command) + command.size());
     REQUIRE(advice == "0000000000000002 --expel");
     CHECK(said(pair.a, "0000000000000002", true).contains("is forgotten"));
@@ -394,7 +394,7 @@ TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of thi
   SUBCASE("from a member") {
     const auto theirs = introduction(2, roster, moved);
     hear(host, theirs);
-    CHECK(host.has_noticed("type starling forget 0000000000000005"));
+    CHECK(host.has_noticed("type starling cluster forget 0000000000000005"));
     host.notices.clear();
     hear(host, theirs);
     CHECK_FALSE(host.has_noticed("forget 0000000000000005"));
@@ -408,7 +408,7 @@ TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of thi
                           .address = "host-2:1",
                           .is_return = true,
                           .is_forced = true});
-    CHECK(host.has_noticed("type starling forget 0000000000000005"));
+    CHECK(host.has_noticed("type starling cluster forget 0000000000000005"));
   }
   CHECK_FALSE(host.has_noticed("forget 0000000000000006"));
 }

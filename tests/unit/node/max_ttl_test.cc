@@ -262,7 +262,7 @@ TEST_CASE_FIXTURE(Fleet, "what a host wrote without knowing the limit is brought
   }
   CHECK(c.store.rescued.size() == 2);  // With the field.
   CHECK(c.store.rescued.begin()->second.value == "precious");
-  CHECK(c.has_noticed("starling rescue list"));
+  CHECK(c.has_noticed("starling conflicts rescue list"));
 }
 
 TEST_CASE_FIXTURE(Fleet, "peers accept the increment of a string that max_ttl has shortened") {

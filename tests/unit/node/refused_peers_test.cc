@@ -50,7 +50,7 @@ TEST_CASE("each reason has a text that names the remedy, for both sides") {
   CHECK(text(LinkRefusal::stranger, false).contains("type starling invite here"));
   CHECK(text(LinkRefusal::stranger, true).contains("reaches no member at all"));
   CHECK(text(LinkRefusal::other_key, false).contains("type starling invite on the one"));
-  CHECK(text(LinkRefusal::other_key, true).contains("type starling forget"));
+  CHECK(text(LinkRefusal::other_key, true).contains("type starling cluster forget"));
   CHECK(text(LinkRefusal::forgotten, false).contains("type starling invite here"));
   CHECK(text(LinkRefusal::forgotten, true).contains("type starling invite there"));
 }

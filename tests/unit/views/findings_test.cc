@@ -121,7 +121,7 @@ TEST_CASE("a command names a member by its id if its name cannot be pasted into 
 
 bool is_told_to_forget(const Measurements& from) {
   return std::ranges::any_of(findings_of(from, {}, now), [](const HealthFinding& finding) {
-    return finding.fix.contains("starling forget edge-c");
+    return finding.fix.contains("starling cluster forget edge-c");
   });
 }
 
@@ -200,7 +200,8 @@ TEST_CASE("each cause that holds the purge back has its own remedy") {
   };
   using M = Measurements;
   CHECK(advice([](M& m) { m.node.held_by->held_for = 9min; }).empty());
-  CHECK(advice([](M& m) { m.node.members[2].is_frozen = true; }) == "on edge-c: starling thaw");
+  CHECK(advice([](M& m) { m.node.members[2].is_frozen = true; }) ==
+        "on edge-c: starling node thaw");
   CHECK(advice([](M& m) { m.node.members[2].state = MemberState::dead; }).contains("switch"));
   CHECK(advice([](M& m) { m.node.members[2].is_tcp_blocked = true; }).contains("TCP"));
   CHECK(advice([](M& m) { m.node.members[2].differs = true; }).contains("starling diff edge-c"));
@@ -211,7 +212,7 @@ TEST_CASE("each cause that holds the purge back has its own remedy") {
       m.node.is_disk_tight = is_tight;
     });
   };
-  CHECK(own(true, true) == "starling thaw");
+  CHECK(own(true, true) == "starling node thaw");
   CHECK(own(false, true).contains("disk"));
   CHECK_FALSE(own(false, false).contains("thaw"));
 }

@@ -98,7 +98,7 @@ Exit list_anchors(const Anchors& command, const Asked& asked, Output& output) {
     output.line(asked.text);
   } else if (!is_true(anchors, "on")) {
     output.note("anchors are off: this node follows no specification with [anchors]");
-    output.next("starling anchors start --prefix P");
+    output.next("starling audit anchors start --prefix P");
   } else {
     show_anchored_hours(anchors, command.rows_max, output);
     if (const auto problem = text_field(anchors, "problem"); !problem.empty()) {
@@ -155,9 +155,10 @@ Outcome<std::map<std::string, std::string>> witnesses_for(const Anchors& command
   }
   for (const auto* one : chosen) {
     if (one->state == "alive") continue;
-    output.note("the witness " + escaped(one->name) +
-                " is not alive. If its host is gone or has a new id, type starling forget " +
-                escaped(one->id) + ", and then this command again");
+    output.note(
+        "the witness " + escaped(one->name) +
+        " is not alive. If its host is gone or has a new id, type starling cluster forget " +
+        escaped(one->id) + ", and then this command again");
   }
   const auto reply = asked.client.ask({"STARLING", "ANCHORS", "KEYS"});
   if (!reply) return std::unexpected(reply.error());
@@ -169,8 +170,9 @@ Outcome<std::map<std::string, std::string>> witnesses_for(const Anchors& command
   }
   if (witnesses.size() >= 2 && witnesses.size() <= 5) return witnesses;
   return failure("anchors need 2 to 5 witnesses, not " + std::to_string(witnesses.size()),
-                 roster.members.size() < 2 ? "starling invite"
-                                           : "starling anchors start --witness A --witness B");
+                 roster.members.size() < 2
+                     ? "starling invite"
+                     : "starling audit anchors start --witness A --witness B");
 }
 
 // Sets the version, and leaves out the section [anchors].
@@ -200,7 +202,7 @@ Outcome<std::string> document_to_extend(const std::string& id, const Access& acc
       return next_version_of(text_field(versions.back(), "text"), number_field(one, "newest") + 1);
   }
   if (const auto sample = sample_specification(id)) return next_version_of(*sample, 1);
-  return failure("there is no specification or sample " + escaped(id), "starling spec list");
+  return failure("there is no specification or sample " + escaped(id), "starling policy spec list");
 }
 
 struct AnchorTerms {
@@ -249,7 +251,7 @@ Outcome<AnchorTerms> terms_for(const Anchors& command, Asked& asked, Output& out
 }
 
 std::string start_as_typed(const Anchors& command) {
-  std::string text = "starling anchors start";
+  std::string text = "starling audit anchors start";
   for (const auto& prefix : command.prefixes) text += " --prefix " + shell_word(prefix);
   for (const auto& witness : command.witnesses) text += " --witness " + shell_word(witness);
   if (!command.verification.empty()) text += " --verification " + command.verification;
@@ -279,7 +281,7 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
   if (!terms) return std::unexpected(terms.error());
   if (terms->is_followed(asked.object) && !command.is_dry_run)
     return show_done(context, "anchors run like this already; nothing has changed", "apply", id,
-                     "starling anchors");
+                     "starling audit anchors");
   auto text = document_to_extend(id, context.access);
   if (!text) return std::unexpected(text.error());
   if (!text->contains("[check.anchors]")) *text += "\n[check.anchors]\n";
@@ -296,7 +298,7 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
   for (const auto& [key, name] : terms->witnesses)
     names += (names.empty() ? "" : ", ") + escaped(name);
   context.output.note("witnesses: " + names + "; they are to sign " + moment_word(since * 1000) +
-                      " and each full hour after it: see starling anchors");
+                      " and each full hour after it: see starling audit anchors");
   Spec apply;
   apply.action = Spec::Action::apply;
   apply.is_sure = command.has_yes;

@@ -17,7 +17,7 @@ constexpr std::size_t evidence_bytes_max = 512 * 1024 * 1024;
 std::unexpected<Failure> evidence_refused(Failure why, const Json& anchors) {
   if (!why.remedy.empty()) return std::unexpected(why);
   if (!is_true(anchors, "on"))
-    return failure(why.what + "\nanchors are off", "starling anchors start --prefix P");
+    return failure(why.what + "\nanchors are off", "starling audit anchors start --prefix P");
   why.what += "\nwitnesses:";
   for (const auto& one : part(anchors, "witnesses"))
     why.what += " " + escaped(text_field(one, one.contains("name") ? "name" : "key"));
@@ -25,7 +25,7 @@ std::unexpected<Failure> evidence_refused(Failure why, const Json& anchors) {
   if (const auto& hours = part(anchors, "hours"); !hours.empty())
     why.what += "\nhours: " + moment_word(number_field(hours.back(), "hour_ms")) + " to " +
                 moment_word(number_field(hours.front(), "hour_ms"));
-  return failure(why.what, "starling anchors   # shows which witness has signed which hour");
+  return failure(why.what, "starling audit anchors   # shows which witness has signed which hour");
 }
 
 void show_evidence_summary(const Json& summary, Output& output) {
@@ -55,7 +55,8 @@ void show_evidence_summary(const Json& summary, Output& output) {
 
 Outcome<Exit> write_evidence(const Evidence& command, Context context) {
   if (!command.prefix)
-    return failure("evidence: name the keys; '' means all", "starling evidence --prefix P > FILE");
+    return failure("evidence: name the keys; '' means all",
+                   "starling audit evidence --prefix P > FILE");
   auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
   if (!asked) return std::unexpected(asked.error());
   std::vector<std::string> words{"STARLING", "EVIDENCE", *command.prefix, "NEWEST"};
@@ -63,7 +64,7 @@ Outcome<Exit> write_evidence(const Evidence& command, Context context) {
     const auto ms = parse_moment(*command.at, number_field(asked->object, "now_ms"));
     if (!ms)
       return failure("--at " + shell_word(*command.at) + ": not a time",
-                     "--at 'yesterday 18:00' (UTC), or an hour from starling anchors");
+                     "--at 'yesterday 18:00' (UTC), or an hour from starling audit anchors");
     words.back() = std::to_string(*ms);
   }
   if (command.is_without_values) words.emplace_back("NOVALUES");
@@ -82,7 +83,7 @@ Outcome<Exit> write_evidence(const Evidence& command, Context context) {
   context.output.flush();
   show_evidence_summary(parse_json(lines.substr(0, summary_bytes)), context.output);
   if (proven->keys.size() < 2 && !context.output.is_json())
-    context.output.note("no second witness confirms these data: see starling anchors");
+    context.output.note("no second witness confirms these data: see starling audit anchors");
   return Exit::yes;
 }
 
@@ -140,7 +141,8 @@ Outcome<Exit> verify_evidence_file(const Evidence& command, Output& output) {
   if (command.anchor) hashes.push_back(*command.anchor);
   for (const auto& hash : hashes) {
     if (hash.size() != 64 || hash.find_first_not_of("0123456789abcdef") != hash.npos)
-      return failure(shell_word(hash) + " is not a hash: pass all 64 digits", "starling anchors");
+      return failure(shell_word(hash) + " is not a hash: pass all 64 digits",
+                     "starling audit anchors");
   }
   const auto file = read_whole(command.file, evidence_bytes_max);
   if (!file) return std::unexpected(file.error());

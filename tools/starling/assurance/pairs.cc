@@ -29,7 +29,7 @@ std::string pairing_problem(const Json& answer, const Member& member) {
   if (metrics.is_null()) return "has not answered: see starling members";
   if (!part(metrics, "partner").is_string()) {
     return member.is_frozen
-               ? "no partner: it is frozen; there, type starling thaw"
+               ? "no partner: it is frozen; there, type starling node thaw"
                : "no partner: no linked member can take its writes; there, type starling doctor";
   }
   if (member.site.empty() || is_true(metrics, "other_site")) return "";
@@ -159,7 +159,7 @@ Outcome<Exit> run(const Pairs& command, Context context) {
   const bool is_plan = command.action == "plan";
   if (command.count && !is_plan) {
     return failure("pairs: only plan takes --count",
-                   "starling pairs plan --count " + std::to_string(*command.count));
+                   "starling cluster pairs plan --count " + std::to_string(*command.count));
   }
   const auto members = survey_pairs(context.access);
   if (!members) return std::unexpected(members.error());

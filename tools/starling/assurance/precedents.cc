@@ -150,7 +150,7 @@ Outcome<Exit> adopt_precedent(const Precedents& command, Context context) {
                       " now follow the rule " + command.word + " on all members");
   context.output.note(
       "the rule is for strings only; hashes, sets and sorted sets merge by element");
-  context.output.next("starling precedents revoke " + reply->text);
+  context.output.next("starling conflicts rules revoke " + reply->text);
   return Exit::yes;
 }
 

@@ -97,7 +97,7 @@ Outcome<Exit> list_specifications(Context context) {
   }
   context.output.table({"SPECIFICATION", "NEWEST", "FOLLOWED HERE", "SCORE", "MEMBERS THAT COMPLY"},
                        rows);
-  context.output.next("starling spec show " + rows.front().front());
+  context.output.next("starling policy spec show " + rows.front().front());
   return Exit::yes;
 }
 
@@ -212,14 +212,14 @@ bool show_trial(const Json& trial, Output& output) {
 Outcome<Exit> apply(const Spec& command, Context context) {
   const auto text = read_document(command.name);
   if (!text) return std::unexpected(text.error());
-  return apply_specification(command, *text, "starling spec apply " + shell_word(command.name),
-                             context);
+  return apply_specification(command, *text,
+                             "starling policy spec apply " + shell_word(command.name), context);
 }
 
 Outcome<Exit> remove(const Spec& command, Context context) {
   const auto is_agreed =
       agreed(command.is_sure, "This removes all versions of " + escaped(command.name) + ".",
-             "starling spec remove " + shell_word(command.name));
+             "starling policy spec remove " + shell_word(command.name));
   if (!is_agreed) return std::unexpected(is_agreed.error());
   if (!*is_agreed) return Exit::no;
   const auto reply = ask(context.access, {"STARLING", "SPECIFY", "REMOVE", command.name});
@@ -288,7 +288,7 @@ Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
   const auto trial = ask_for_object(context.access, {"STARLING", "SPECIFY", "TEST", text});
   if (!trial) {
     auto why = trial.error();
-    if (why.remedy.empty()) why.remedy = "starling spec checks";
+    if (why.remedy.empty()) why.remedy = "starling policy spec checks";
     return std::unexpected(std::move(why));
   }
   const bool is_test = command.action == Spec::Action::test;
@@ -352,7 +352,7 @@ Outcome<Exit> health_by_rules(const Health& command, Context context) {
   if (!rules) return std::unexpected(rules.error());
   if (find_specification(rules->object, wanted) == nullptr) {
     return failure("there is no specification" + (wanted.empty() ? "" : " " + escaped(wanted)),
-                   "starling spec list");
+                   "starling policy spec list");
   }
   Json forecast;
   if (command.is_ahead) {

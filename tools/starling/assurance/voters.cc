@@ -38,7 +38,7 @@ Exit show_voter_plan(const Json& plan, Output& output) {
     return Exit::no;
   }
   output.note(weights_text(part(plan, "weights")));
-  output.next("starling voters propose");
+  output.next("starling policy voters propose");
   return Exit::yes;
 }
 
@@ -74,7 +74,7 @@ Exit show_voters(const Json& voters, Output& output) {
     for (const auto& proposal : part(voters, "proposals"))
       output.line(escaped(text_field(proposal, "text")));
     if (!decision.is_object() && part(voters, "proposals").empty())
-      output.next("starling voters plan");
+      output.next("starling policy voters plan");
   }
   return decision.is_object() ? Exit::yes : Exit::no;
 }
@@ -110,7 +110,7 @@ Outcome<Exit> await_quorum(const std::string& hash, Context context) {
       text +=
           "\n" + escaped(text_field(one, "name") + " has not signed: " + text_field(one, "why"));
     context.output.line(context.output.is_json() ? asked->text : text);
-    if (is_waiting) context.output.next("starling voters");
+    if (is_waiting) context.output.next("starling policy voters");
     return is_waiting ? Exit::no : Exit::yes;
   }
 }
@@ -145,7 +145,7 @@ Outcome<Exit> run(const Voters& command, Context context) {
   if (command.action == "trust") {
     std::vector<std::string> words{"STARLING", "TRUST", command.words.front()};
     if (command.is_forced) words.emplace_back("FORCE");
-    return carry_out(context, words, "trust", "starling voters", command.words.front());
+    return carry_out(context, words, "trust", "starling policy voters", command.words.front());
   }
   const bool plans = command.action == "plan";
   std::vector<std::string> words{"STARLING", "VOTERS"};
@@ -168,7 +168,7 @@ Outcome<Exit> run(const Approve& command, Context context) {
       agreed(command.has_yes,
              "This signs decision " + grouped(number_field(asked->object, "number")) +
                  ". A signature cannot be taken back.",
-             "starling approve " + escaped(hash) + (command.is_forced ? " --force" : ""));
+             "starling policy approve " + escaped(hash) + (command.is_forced ? " --force" : ""));
   if (!is_meant) return std::unexpected(is_meant.error());
   if (!*is_meant) return Exit::no;
   // With --yes nobody has read the changes, so the typed digits alone must name the decision.

@@ -141,7 +141,7 @@ Outcome<std::uint64_t> Past::time_of(const std::string& flag, const std::string&
   if (!ms) {
     return failure(option + ": neither a time nor a restore point" + did_you_mean(typed, names),
                    flag + " 10m (ago), " + flag + " 15:00 (UTC), " + flag + " " +
-                       moment_word(now_ms_) + ", or a name from starling points");
+                       moment_word(now_ms_) + ", or a name from starling history points");
   }
   if (*ms <= now_ms_ + near_future_ms) return *ms;
   return failure(option + " lies in the future: it is " + time_text(now_ms_) +

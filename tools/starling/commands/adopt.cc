@@ -23,8 +23,8 @@ std::string warning_of(const Json& status) {
            "deleted\n"
            "since are back. If any member is left, type starling invite there, and\n"
            "starling join --keep-data INVITATION here.\n"
-           "All join tokens of the backup are revoked: see starling token create.\n"
-           "The new cluster has no voters: see starling voters plan.";
+           "All join tokens of the backup are revoked: see starling cluster token create.\n"
+           "The new cluster has no voters: see starling policy voters plan.";
   }
   if (is_true(status, "in_first_sync")) {
     return name +
@@ -56,7 +56,7 @@ Outcome<Exit> run(const Adopt& command, Context context) {
   if (!is_true(status, "current") || status.contains("restored") ||
       is_true(status, "in_first_sync")) {
     output.note(warning_of(status));
-    const auto meant = agreed(command.has_yes, "That cannot be undone.", "starling adopt");
+    const auto meant = agreed(command.has_yes, "That cannot be undone.", "starling node adopt");
     if (!meant) return std::unexpected(meant.error());
     if (!*meant) return Exit::no;
     const auto adopted = asked->client.ask({"STARLING", "ADOPT", "YES"});

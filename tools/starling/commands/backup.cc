@@ -38,7 +38,7 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
   const bool has_socket = lstat(access.address.socket.c_str(), &daemon) == 0;
   if (geteuid() != 0 && has_socket && !S_ISLNK(daemon.st_mode) && daemon.st_uid != geteuid()) {
     return failure("only root and the user that runs starlingd may read its data",
-                   "sudo starling backup " + shell_word(command.folder));
+                   "sudo starling backup create " + shell_word(command.folder));
   }
   // The node removes the backup when this connection ends, even if this program is killed.
   auto client = Client::connect(access);
@@ -59,7 +59,7 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
 Outcome<Exit> stream_backup(const Backup& command, const Access& access, const Output& output) {
   if (isatty(STDOUT_FILENO) != 0) {
     return failure("backup does not write an archive to a terminal",
-                   "starling backup - > FILE.tar   (ssh, docker and kubectl: without -t)");
+                   "starling backup create - > FILE.tar   (ssh, docker and kubectl: without -t)");
   }
   if (access.address.socket.empty()) {
     return failure("a backup to standard output needs the node's unix socket",
@@ -82,7 +82,7 @@ Outcome<Exit> run(const Backup& command, Context context) {
   auto access = context.access;
   access.timeout = std::max(access.timeout, backup_timeout);
   if (command.folder == "-") return stream_backup(command, access, context.output);
-  const auto next = "starling restore DIR --data-dir D   (on the host that needs the data)";
+  const auto next = "starling backup restore DIR --data-dir D   (on the host that needs the data)";
   std::error_code error;
   const auto folder = fs::absolute(command.folder, error).lexically_normal();
   if (error) return failure(escaped(command.folder) + ": " + error.message());
@@ -101,24 +101,24 @@ Outcome<Exit> run(const Backup& command, Context context) {
 // Only `starlingd` can open a store, so it does the work.
 Outcome<Exit> run(const Restore& command, Context context) {
   if (command.folder.contains("://")) {
-    return failure("restore takes a directory, no URL", "starling import redis://HOST:PORT");
+    return failure("restore takes a directory, no URL", "starling kv import redis://HOST:PORT");
   }
   const bool is_archive = command.folder == "-";
   if (std::error_code error;
       !is_archive && std::filesystem::is_regular_file(command.folder, error)) {
     return failure("restore reads an archive from standard input",
-                   "starling restore - --data-dir D < " + shell_word(command.folder));
+                   "starling backup restore - --data-dir D < " + shell_word(command.folder));
   }
   std::vector<std::string> words{daemon_program(), "restore", command.folder};
   if (!command.data_dir.empty()) words.insert(words.end(), {"--data-dir", command.data_dir});
   if (!command.config.empty()) words.insert(words.end(), {"--config", command.config});
   context.output.flush();
   if (exit_code_of(words) != 0) {
-    return failure("nothing was restored", is_archive
-                                               ? "starling restore - --data-dir D < FILE.tar   "
-                                                 "(docker and kubectl: with -i, without -t)"
-                                               : "starling restore DIR --data-dir D, with a whole "
-                                                 "backup DIR and an empty directory D");
+    return failure("nothing was restored",
+                   is_archive ? "starling backup restore - --data-dir D < FILE.tar   "
+                                "(docker and kubectl: with -i, without -t)"
+                              : "starling backup restore DIR --data-dir D, with a whole "
+                                "backup DIR and an empty directory D");
   }
   return Exit::yes;
 }

@@ -178,20 +178,21 @@ std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& 
         std::ranges::contains(obstacles, member.name, &Verdict::Doubt::name))
       continue;
     if (member.is_frozen)
-      obstacles.push_back({member.name, "it is frozen", "starling thaw, on that host"});
+      obstacles.push_back({member.name, "it is frozen", "starling node thaw, on that host"});
   }
   auto others = releases_of(checked);
   others.erase("");
   others.erase(command.to);
   if (others.size() > 1) {
-    obstacles.push_back({"the cluster", "an earlier upgrade is not finished",
-                         "starling upgrade --check --to RELEASE, with the newest one above, and "
-                         "finish that upgrade"});
+    obstacles.push_back(
+        {"the cluster", "an earlier upgrade is not finished",
+         "starling cluster upgrade --check --to RELEASE, with the newest one above, and "
+         "finish that upgrade"});
   } else if (!others.empty() && !command.to.empty() &&
              skips_a_release(others.begin()->first, command.to)) {
     obstacles.push_back(
         {"the cluster", "it would skip a release",
-         "starling upgrade --check --to RELEASE, with the next one in CHANGELOG.md"});
+         "starling cluster upgrade --check --to RELEASE, with the next one in CHANGELOG.md"});
   }
   return obstacles;
 }
@@ -212,7 +213,8 @@ Outcome<Exit> run(const Check& command, Context context) {
 Outcome<Exit> run(const Upgrade& command, Context context) {
   if (unsigned last = 0;
       !command.to.empty() && std::sscanf(command.to.c_str(), "%*u.%*u.%u", &last) != 1) {
-    return failure(escaped(command.to) + " is no release", "starling upgrade --check --to 0.5.0");
+    return failure(escaped(command.to) + " is no release",
+                   "starling cluster upgrade --check --to 0.5.0");
   }
   const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
   if (!checked) return std::unexpected(checked.error());

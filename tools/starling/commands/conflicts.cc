@@ -139,7 +139,7 @@ Outcome<Exit> keep_decision(const Conflicts& command, const std::vector<std::str
     return failure(
         "the value is written, but no rule gives it: it is neither of the two writes, nor what "
         "both make together",
-        "starling precedents add --help");
+        "starling conflicts rules add --help");
   }
   const auto& rule = rules.front();
   Precedents precedent{.action = Precedents::Action::add,

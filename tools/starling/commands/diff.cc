@@ -99,7 +99,7 @@ DiffEnd reported_end(const Json& summary, const Pair& pair) {
   for (const auto* const member : {&pair.a, &pair.b}) {
     if (!is_true(summary, member == &pair.a ? "a_frozen" : "b_frozen")) continue;
     end.notes.push_back(escaped(member->name) +
-                        " is frozen and exchanges no records until `starling thaw` on it.");
+                        " is frozen and exchanges no records until `starling node thaw` on it.");
   }
   if (const auto why = text_field(summary, "failure"); !why.empty()) {
     end.failure = {escaped(pair.a.name + " … " + pair.b.name + " could not be compared: " + why),

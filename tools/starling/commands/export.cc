@@ -99,11 +99,11 @@ class NewFile {
 
   std::unexpected<Failure> exists() const {
     return failure(path_ + " exists, and export never overwrites files",
-                   "starling export ANOTHER_FILE");
+                   "starling kv export ANOTHER_FILE");
   }
   std::unexpected<Failure> failed(const std::string& what) const {
     return failure("cannot " + what + " " + path_ + ": " + std::strerror(errno),
-                   "starling export ANOTHER_FILE, in a directory with enough space");
+                   "starling kv export ANOTHER_FILE, in a directory with enough space");
   }
 
   std::string path_;
@@ -292,7 +292,7 @@ Outcome<Exit> run(const Export& command, Context context) {
   auto& output = context.output;
   const bool is_to_stdout = command.file == "-";
   if (is_to_stdout && isatty(STDOUT_FILENO) != 0) {
-    return failure("export does not write to a terminal", "starling export FILE");
+    return failure("export does not write to a terminal", "starling kv export FILE");
   }
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());

@@ -102,7 +102,7 @@ Outcome<void> make_password(const fs::path& path, const std::string& data_dir) {
       chown(path.c_str(), data.st_uid, data.st_gid) == 0)
     return {};
   return failure("cannot give " + path.string() + " to the owner of " + data_dir,
-                 "sudo starling expose");
+                 "sudo starling node expose");
 }
 
 // Changes nothing unless the daemon accepts the text.
@@ -119,10 +119,11 @@ Outcome<void> replace_config(const std::string& config, const std::string& text)
     return {};
   }
   fs::remove(draft, error);
-  if (checked.exit_code == 0) return failure("cannot replace " + config, "sudo starling expose");
+  if (checked.exit_code == 0)
+    return failure("cannot replace " + config, "sudo starling node expose");
   return failure(
       config + " was not changed: " + checked.output.substr(0, checked.output.find('\n')),
-      "starling expose --help");
+      "starling node expose --help");
 }
 
 // Returns whether the node runs with the new settings.
@@ -146,8 +147,9 @@ Outcome<bool> put_in_force(const Expose& command, const Json& settings) {
 
 Outcome<Exit> run(const Expose& command, Context context) {
   if (const auto fault = fault_of_address(command.address); !fault.empty()) {
-    return failure("cannot expose " + escaped(command.address) + ": " + fault,
-                   "starling expose 0.0.0.0:7379, or name one address of this host with a port");
+    return failure(
+        "cannot expose " + escaped(command.address) + ": " + fault,
+        "starling node expose 0.0.0.0:7379, or name one address of this host with a port");
   }
   auto present = settings_in(command.config);
   if (!present.contains("name")) {
@@ -168,7 +170,7 @@ Outcome<Exit> run(const Expose& command, Context context) {
     const auto is_agreed = agreed(command.has_yes,
                                   "The node restarts. Then all clients that use TCP need its "
                                   "password, also those of this host.",
-                                  "starling expose " + shell_word(command.address));
+                                  "starling node expose " + shell_word(command.address));
     if (!is_agreed) return std::unexpected(is_agreed.error());
     if (!*is_agreed) return Exit::no;
     if (access(password.c_str(), F_OK) != 0) {

@@ -26,7 +26,7 @@ Outcome<Exit> run(const Freeze& command, Context context) {
     context.output.line(name +
                         " is frozen, also after a restart: no repair, no rumours; reads, "
                         "writes and diff still work");
-    context.output.next("starling thaw");
+    context.output.next("starling node thaw");
   } else {
     context.output.line(name + " takes part in replication again");
     context.output.next("starling check --all --within 30s");

@@ -59,7 +59,8 @@ std::string first_sync_progress(const Json& status, const Access& access) {
       followed_decision(access).empty())
     return progress;
   return progress +
-         ". If starling voters on a member shows a newer decision, type here: starling voters "
+         ". If starling policy voters on a member shows a newer decision, type here: starling "
+         "policy voters "
          "trust HASH";
 }
 
@@ -223,13 +224,14 @@ Outcome<Exit> run(const Join& command, Context context) {
   if (was_member && !command.decision.empty() &&
       !followed_decision(context.access).starts_with(command.decision)) {
     return failure("this node is a member already, but does not follow that decision",
-                   "starling voters");
+                   "starling policy voters");
   }
   if (was_member && !context.output.is_json()) {
     if (auto synced = await_first_sync(context); !synced) return std::unexpected(synced.error());
     context.output.line(escaped(reply->text) + "; nothing has changed");
     context.output.note(
-        "if you have run starling forget on a member that the inviting one cannot reach, create "
+        "if you have run starling cluster forget on a member that the inviting one cannot reach, "
+        "create "
         "the invitation there");
     context.output.next("starling status");
     return Exit::yes;
@@ -275,19 +277,21 @@ Outcome<Exit> run(const Join& command, Context context) {
     context.output.line("it follows the voters' decision " + escaped(decision));
   if (!warning.empty()) context.output.line(escaped(warning));
   if (rescued > 0) {
-    context.output.line(plural(rescued, "key", "keys") +
-                        " of this node were set aside, because the other members may have deleted "
-                        "them; to take them into the cluster: starling rescue apply --all");
+    context.output.line(
+        plural(rescued, "key", "keys") +
+        " of this node were set aside, because the other members may have deleted "
+        "them; to take them into the cluster: starling conflicts rescue apply --all");
   }
   if (unmarked > 0) {
-    context.output.line("the rescue list has " + plural(unmarked, "old record", "old records") +
-                        " that the members have probably deleted: starling rescue list --all");
+    context.output.line(
+        "the rescue list has " + plural(unmarked, "old record", "old records") +
+        " that the members have probably deleted: starling conflicts rescue list --all");
   }
   if (lost > 0) {
     context.output.line(plural(lost, "write or delete has", "writes or deletes have") +
                         " lost to the other side: starling conflicts list");
   }
-  context.output.next(rescued > 0 ? "starling rescue list"
+  context.output.next(rescued > 0 ? "starling conflicts rescue list"
                       : has_data  ? "starling members"
                                   : "starling check --within 10m");
   return Exit::yes;

@@ -34,7 +34,7 @@ void show_limits(const Json& limits, Output& output) {
     output.line(Json{{"type", "life_max"}, {"databases", limits}}.dump());
   } else if (rows.empty()) {
     output.note("no database has a maximum TTL");
-    output.next("starling max-ttl --help");
+    output.next("starling kv max-ttl --help");
   } else {
     output.table({"DATABASE", "MAX TTL"}, rows);
   }
@@ -43,7 +43,7 @@ void show_limits(const Json& limits, Output& output) {
     if (names.empty()) continue;
     output.note("database " + std::to_string(number_field(limit, "database")) +
                 " keeps its limit until these members have confirmed the change: " + names);
-    output.note("start them, or remove those that are gone for good with starling forget");
+    output.note("start them, or remove those that are gone for good with starling cluster forget");
   }
 }
 
@@ -55,7 +55,7 @@ Outcome<bool> set_limit(const MaxTtl& command, Context context) {
             : "Every value in database " + database + " will expire at most " +
                   age_text(command.ttl) + " after it was written, on all members.";
   const auto meant = agreed(command.has_yes, effect,
-                            "starling max-ttl " + command.typed + " --db " + database +
+                            "starling kv max-ttl " + command.typed + " --db " + database +
                                 (command.allows_database_0 ? " --allow-db-0" : ""));
   if (!meant || !*meant) return meant;
   auto asked = ask_for_object(context.access, {"STARLING", "STATUS"});

@@ -80,7 +80,8 @@ Outcome<Exit> carry_out(Context context, const std::vector<std::string>& words, 
 }
 
 Outcome<Exit> run(const Leave& command, Context context) {
-  if (auto sure = ask_first(command.is_sure, "leaving the cluster", "starling leave"); !sure) {
+  if (auto sure = ask_first(command.is_sure, "leaving the cluster", "starling cluster leave");
+      !sure) {
     return std::unexpected(sure.error());
   }
   const auto report = await_leave(command, context);
@@ -91,8 +92,8 @@ Outcome<Exit> run(const Leave& command, Context context) {
   if (output.is_json()) output.line(report->dump(-1, ' ', false, Json::error_handler_t::replace));
   if (state == "awaiting_removal") {
     return failure(text,
-                   "starling leave --yes waits again; or stop this node, and run on a "
-                   "member: starling forget " +
+                   "starling cluster leave --yes waits again; or stop this node, and run on a "
+                   "member: starling cluster forget " +
                        escaped(text_field(*report, "id")));
   }
   if (!output.is_json()) output.line(text);
@@ -108,8 +109,8 @@ Outcome<Exit> run(const Leave& command, Context context) {
 }
 
 Outcome<Exit> run(const Forget& command, Context context) {
-  const auto again =
-      "starling forget " + escaped(command.member) + (command.is_expulsion ? " --expel" : "");
+  const auto again = "starling cluster forget " + escaped(command.member) +
+                     (command.is_expulsion ? " --expel" : "");
   if (auto sure = ask_first(command.is_sure, "forgetting a member", again); !sure) {
     return std::unexpected(sure.error());
   }
@@ -127,7 +128,7 @@ Outcome<Exit> run(const Meet& command, Context context) {
 }
 
 Outcome<Exit> run(const FollowClock& command, Context context) {
-  const auto again = "starling clock follow " + shell_word(command.member);
+  const auto again = "starling node clock follow " + shell_word(command.member);
   const auto* const what = "changing this node's time can expire keys or set writes aside, and";
   if (auto sure = ask_first(command.is_sure, what, again); !sure) {
     return std::unexpected(sure.error());

@@ -107,7 +107,7 @@ Outcome<Exit> list_points(Context context) {
     context.output.line(asked->text);
   } else if (rows.empty()) {
     context.output.note("there is no restore point");
-    context.output.next("starling points add NAME");
+    context.output.next("starling history points add NAME");
   } else {
     context.output.table({"NAME", "AT", "ENDS", "HERE"}, rows);
   }
@@ -129,7 +129,7 @@ Outcome<PendingPoint> look_at_point(Client& client, const std::string& name) {
     return PendingPoint{
         point, Milliseconds{passed_ms - std::min(passed_ms, number_field(list, "now_ms"))}};
   }
-  return failure("the restore point " + name + " was removed meanwhile", "starling points");
+  return failure("the restore point " + name + " was removed meanwhile", "starling history points");
 }
 
 Outcome<Exit> add_point(const Points& command, Context context) {
@@ -160,7 +160,7 @@ Outcome<Exit> add_point(const Points& command, Context context) {
       context.output);
   if (here == "exact") return exit;
   context.output.note("it is not exact on this node: " + escaped(here));
-  context.output.next("starling points");
+  context.output.next("starling history points");
   return Exit::no;
 }
 
@@ -184,7 +184,7 @@ Outcome<Exit> run(const Points& command, Context context) {
   if (command.action == "add") return add_point(command, context);
   if (command.action != "remove") return list_points(context);
   return carry_out(context, {"STARLING", "POINT", "REMOVE", command.name}, "point_removed",
-                   "starling points");
+                   "starling history points");
 }
 
 Outcome<Exit> erase_history(const History& command, Context context) {
@@ -204,7 +204,7 @@ Outcome<Exit> erase_history(const History& command, Context context) {
     if (*is_alive) {
       output.note(
           "some of these keys exist, and keep their values. Delete them first, or erase again "
-          "afterwards: starling scan " +
+          "afterwards: starling kv scan " +
           options);
     }
   }

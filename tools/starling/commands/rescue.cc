@@ -128,8 +128,8 @@ class Round {
 };
 
 std::string command_of(const Rescue& command) {
-  std::string text =
-      command.action == Rescue::Action::apply ? "starling rescue apply" : "starling rescue discard";
+  std::string text = command.action == Rescue::Action::apply ? "starling conflicts rescue apply"
+                                                             : "starling conflicts rescue discard";
   if (command.is_all) return text + " --all";
   for (const auto& key : command.keys) text += " " + escaped(key);
   return text;
@@ -151,18 +151,18 @@ void say_next(const Rescue& command, const RescueTotals& totals, Output& output)
   if (totals.left_unmarked > 0) {
     output.line("the list has " +
                 plural(totals.left_unmarked, "unmarked record", "unmarked records") +
-                ", which the members have probably deleted: starling rescue list --all");
+                ", which the members have probably deleted: starling conflicts rescue list --all");
   }
   if (totals.left == 0) return;
   if (command.action == Rescue::Action::list || command.is_dry_run) {
     output.next(
-        "starling why KEY        starling rescue apply KEY… (or --all)        "
-        "starling rescue discard KEY…");
+        "starling why KEY        starling conflicts rescue apply KEY… (or --all)        "
+        "starling conflicts rescue discard KEY…");
   } else if (totals.newer_here > 0) {
     output.line("apply never overrides newer data: repeat the writes that you still need by hand");
-    output.next("starling rescue list        starling rescue discard KEY…");
+    output.next("starling conflicts rescue list        starling conflicts rescue discard KEY…");
   } else {
-    output.next("starling rescue list");
+    output.next("starling conflicts rescue list");
   }
 }
 

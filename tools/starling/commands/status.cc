@@ -51,7 +51,7 @@ std::string horizon_text(const Json& status, const Output& output) {
   if (is_true(status, "rejoining")) {
     return shown +
            ", and cannot move before this node has found its cluster   fix: start another member; "
-           "if it has a new address: starling meet ADDRESS";
+           "if it has a new address: starling cluster meet ADDRESS";
   }
   if (ms != 0) shown += ", " + age_of(number_field(status, "horizon_age_ms")) + " old";
   return shown;
@@ -79,7 +79,7 @@ std::string currency_text(const Json& status, const Output& output) {
   return output.painted(Paint::bad, "behind") + ", complete up to " +
          (ms == 0 ? std::string{"no point yet"} : clock_text(ms, false)) +
          ": it receives records, but sends none from below the horizon until it has caught up with "
-         "all members   fix, only if no current member is left: starling adopt";
+         "all members   fix, only if no current member is left: starling node adopt";
 }
 
 // "reaches back 6 h 2 min to the second, 1 d 3 h to the hour, 21 d to the day; 212 MiB"
@@ -108,13 +108,14 @@ void add_exceptions(std::vector<std::vector<std::string>>& rows, const Json& sta
     rows.push_back({"clock", lead_text(lead)});
   }
   if (const auto rescued = number_field(status, "rescued_records"); rescued > 0) {
-    rows.push_back({"rescued", output.painted(Paint::bad, plural(rescued, "record", "records")) +
-                                   " set aside until you decide   fix: starling rescue list"});
+    rows.push_back(
+        {"rescued", output.painted(Paint::bad, plural(rescued, "record", "records")) +
+                        " set aside until you decide   fix: starling conflicts rescue list"});
   }
   if (const auto former = text(status, "former_id"); !former.empty()) {
     rows.push_back({"former", "this store had the id " + former +
                                   ", which is still a member   fix, if no other host runs under "
-                                  "that id: starling forget " +
+                                  "that id: starling cluster forget " +
                                   former});
   }
   if (const auto lost = number_field(part(status, "counters"), "lost_below_horizon"); lost > 0) {
@@ -174,7 +175,7 @@ Outcome<Exit> run(const Status&, Context context) {
     context.output.line(row[0] + std::string(10 - row[0].size(), ' ') + row[1]);
   }
   const bool refuses_writes = !text(asked->object, "refuses_writes").empty();
-  context.output.next(is_true(asked->object, "frozen") ? "starling thaw"
+  context.output.next(is_true(asked->object, "frozen") ? "starling node thaw"
                       : refuses_writes                 ? "starling doctor"
                                                        : "starling members");
   return Exit::yes;

@@ -30,10 +30,10 @@ Outcome<Exit> add_token(const std::string& file, Context context) {
   // The error must not quote the argument, which may be the token itself.
   if (!token) {
     return failure("token add: the argument must be a readable file that holds one token",
-                   "starling token add FILE, or - for standard input");
+                   "starling cluster token add FILE, or - for standard input");
   }
   return carry_out(context, {"STARLING", "TOKEN", "ADD", *token}, "token-add",
-                   "starling token list", file);
+                   "starling cluster token list", file);
 }
 
 Outcome<Exit> list_tokens(Context context) {
@@ -51,7 +51,7 @@ Outcome<Exit> list_tokens(Context context) {
   if (context.output.is_json()) {
     context.output.line(asked->text);
   } else if (rows.empty()) {
-    context.output.note("this cluster has no token: see starling token --help");
+    context.output.note("this cluster has no token: see starling cluster token --help");
   } else {
     context.output.table({"ID", "STATE", "CONFIGURED HERE", "USED BY"}, rows);
   }
@@ -67,10 +67,10 @@ Outcome<Exit> run(const Token& command, Context context) {
   if (action == "add" && argument) return add_token(*argument, context);
   if (action == "revoke" && argument) {
     return carry_out(context, {"STARLING", "TOKEN", "REVOKE", *argument}, "token-revoke",
-                     "starling token list");
+                     "starling cluster token list");
   }
   return failure("token " + action + (argument ? " takes no argument" : " needs an argument"),
-                 "starling token create | list | add FILE | revoke ID");
+                 "starling cluster token create | list | add FILE | revoke ID");
 }
 
 }

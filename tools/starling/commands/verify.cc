@@ -69,7 +69,7 @@ void report(const Findings& all, const Verify& command, Milliseconds took, Outpu
   }
   if (all.corrupt > 0) output.next("starling check --within 30s");
   if (all.leaves_wrong + all.counts_wrong > 0 && !command.repairs)
-    output.next("starling verify --repair");
+    output.next("starling node verify --repair");
 }
 
 }
@@ -81,7 +81,7 @@ Outcome<bool> is_store_sound(Client& client, Output& output) {
       verify(Verify{}, client, number_field(parse_json(status->text), "leaves"), output);
   if (!all) return std::unexpected(all.error());
   output.note("verified " + plural(all->records, "record", "records") +
-              (all->is_sound() ? ": sound" : ": not sound; see starling verify"));
+              (all->is_sound() ? ": sound" : ": not sound; see starling node verify"));
   return all->is_sound();
 }
 

@@ -442,7 +442,7 @@ class Watcher {
       output_.line(escaped(key) + (output_.is_plain() ? "\t" : "  ") + shown);
     }
     if (watched_.has_more()) {
-      output_.note("more than 1 MiB has changed at once: starling scan --prefix " +
+      output_.note("more than 1 MiB has changed at once: starling kv scan --prefix " +
                    shell_word(command_.prefix) + " lists the keys");
     }
     output_.flush();

@@ -29,7 +29,7 @@ constexpr unsigned reader_timeout_seconds = 10 * 60;
 std::unexpected<Failure> archive_failure(const std::string& action) {
   const int error = errno;
   return failure("cannot " + escaped(action) + ": " + std::strerror(error),
-                 error == EMFILE ? "raise ulimit -Hn, or use starling backup DIR" : "");
+                 error == EMFILE ? "raise ulimit -Hn, or use starling backup create DIR" : "");
 }
 
 // <tar.h> lists the offsets of the fields. The owner is root.
@@ -98,7 +98,8 @@ Outcome<void> BackupArchive::add(int directory, const std::filesystem::path& nam
   const auto bytes = static_cast<std::uint64_t>(status.st_size);
   if (!S_ISREG(status.st_mode) || bytes > tar_file_bytes_max ||
       name.native().size() > tar_name_bytes_max) {
-    return failure(escaped(name.string()) + " does not fit into an archive", "starling backup DIR");
+    return failure(escaped(name.string()) + " does not fit into an archive",
+                   "starling backup create DIR");
   }
   files_.push_back({name, file, bytes, static_cast<std::uint64_t>(status.st_mtime)});
   return {};

@@ -24,7 +24,7 @@ constexpr std::size_t length_digits_max = 20;
 // Until its first checksum, a damaged export cannot be told from an AOF.
 std::string remedy_for_file(std::uint64_t checked_bytes) {
   if (checked_bytes > 0) return "export or copy it again";
-  return "if starling export has written this file, export or copy it again. If it is an RDB or "
+  return "if starling kv export has written this file, export or copy it again. If it is an RDB or "
          "AOF file, load it into a redis-server, and name that: redis://HOST:PORT";
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// The file that `starling export` writes: Redis commands that write its keys again. `redis-cli
+// The file that `starling kv export` writes: Redis commands that write its keys again. `redis-cli
 // --pipe` can load it, too. Pure.
 //
 //   SELECT 0

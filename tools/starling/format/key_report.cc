@@ -236,8 +236,8 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
         " " + s_of(takers, " gets it in its next session.", " get it in their next sessions.");
   }
   if (has_winner && !frozen.empty()) {
-    lines.push_back(s_of(frozen, " is frozen and gets no records until `starling thaw`.",
-                         " are frozen and get no records until `starling thaw`."));
+    lines.push_back(s_of(frozen, " is frozen and gets no records until `starling node thaw`.",
+                         " are frozen and get no records until `starling node thaw`."));
   }
   if (key_report.has_elements) {
     lines.push_back(
@@ -261,7 +261,8 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
 }
 
 std::string next_step(const KeyReport& key_report) {
-  if (std::ranges::any_of(key_report.holders, &Holder::is_rescued)) return "starling rescue list";
+  if (std::ranges::any_of(key_report.holders, &Holder::is_rescued))
+    return "starling conflicts rescue list";
   const auto* differs = [&]() -> const Holder* {
     for (const auto& holder : key_report.holders) {
       if (!holder.is_self && holder.verdict != "wins" && holder.verdict != "agrees") return &holder;

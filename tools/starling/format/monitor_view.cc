@@ -323,7 +323,7 @@ Element help() {
        ftxui::text("  p          pause                   q   quit"),
        ftxui::text("  a          specifications, voters, pairs and anchors"), heading("Metrics"),
        ftxui::text(
-           "  starling metrics explains each metric. Those of the same name are in /metrics."),
+           "  starling node metrics explains each metric. Those of the same name are in /metrics."),
        ftxui::text(
            "  Record lag: from the acceptance of a write on another member until it arrived"),
        ftxui::text(

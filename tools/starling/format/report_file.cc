@@ -302,7 +302,7 @@ Outcome<SignedReport> find_report(std::string_view text) {
     }
     return report;
   }
-  return failure("there is no report of a node in it", "starling report > report.txt");
+  return failure("there is no report of a node in it", "starling audit report > report.txt");
 }
 
 std::string report_file(const SignedReport& report, ReportFormat format) {
@@ -313,7 +313,7 @@ std::string report_file(const SignedReport& report, ReportFormat format) {
     return as_html(sheet) + "<script type=\"application/json\">\n" + lines + "</script>\n";
   }
   return as_text(sheet) +
-         "\nThe rest is what the node has signed. To check this file: starling report verify "
+         "\nThe rest is what the node has signed. To check this file: starling audit report verify "
          "FILE\n" +
          lines;
 }
@@ -330,7 +330,7 @@ Outcome<std::string> verify_report(std::string_view file) {
   return failure(
       "the text around the signed data is not what the data says: it was changed, or another "
       "version of starling wrote it",
-      "starling report show FILE   (makes the text again, from the signed data)");
+      "starling audit report show FILE   (makes the text again, from the signed data)");
 }
 
 }

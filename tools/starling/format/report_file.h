@@ -1,7 +1,7 @@
 #pragma once
-// The file of `starling report`: a text or a page for people, followed by the lines that the node
-// has signed. The text is made from these lines alone, so a reader can make it again and detect any
-// change. For that reason, new wording makes older reports fail verification. Pure.
+// The file of `starling audit report`: a text or a page for people, followed by the lines that the
+// node has signed. The text is made from these lines alone, so a reader can make it again and
+// detect any change. For that reason, new wording makes older reports fail verification. Pure.
 
 #include <cstdint>
 #include <string>

@@ -40,7 +40,7 @@ groups:
             To see which member, and the reason if it refuses the connection, type: starling members
             Each host must reach another one on TCP port 7381. Which of the two connects does not matter.
             All nodes go on serving applications. Worry if the member stays away for days: deletes are kept until then.
-            Only if that host is gone for good, type: starling forget NODE
+            Only if that host is gone for good, type: starling cluster forget NODE
 
       - alert: NotConverging
         expr: starling_members_equal < ignoring (state) (starling_members{state="alive"} - 1)
@@ -53,7 +53,7 @@ groups:
             Repair normally makes reachable nodes equal within seconds. After a long outage it may take longer.
             To see the peer and the cause, type: starling doctor
             To see the keys, and whether their number falls, type: starling diff NODE
-            Check for a frozen node (starling thaw ends that) and for a full disk.
+            Check for a frozen node (starling node thaw ends that) and for a full disk.
             Worry if the number of keys does not fall.
 
       - alert: NodeFrozen
@@ -62,10 +62,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has been frozen for an hour"
-          description: Replication on this node was stopped by "starling freeze" and has not been resumed.
+          description: Replication on this node was stopped by "starling node freeze" and has not been resumed.
           runbook: |
             The node neither sends nor receives writes, also after a restart.
-            When the reason for that is over, type: starling thaw
+            When the reason for that is over, type: starling node thaw
 
       - alert: ClockSkew
         expr: starling_clock_offset_max_seconds > 0.25
@@ -90,7 +90,7 @@ groups:
           runbook: |
             To see which member it is, type: starling doctor
             Check both hosts, and correct the wrong date: timedatectl status
-            If the nodes stay apart, see: starling clock --help
+            If the nodes stay apart, see: starling node clock --help
 
       - alert: DuplicateId
         expr: >-
@@ -145,9 +145,9 @@ groups:
           description: "{{ $value }} records were set aside, and are not replicated."
           runbook: |
             The other members may have deleted these records, or a clock that was far ahead has stamped them.
-            To see them, type: starling rescue list
-            To write them again, type: starling rescue apply KEY, or apply --all
-            To give them up, type: starling rescue discard KEY, or discard --all
+            To see them, type: starling conflicts rescue list
+            To write them again, type: starling conflicts rescue apply KEY, or apply --all
+            To give them up, type: starling conflicts rescue discard KEY, or discard --all
             There is no hurry: they are kept until you decide.
 
       # ---- data
@@ -161,7 +161,7 @@ groups:
           runbook: |
             The node does not serve damaged records, and fetches good copies from its peers.
             The cause is usually a failing disk or failing memory. Type: journalctl -k | grep -i error
-            To check all records now, type: starling verify
+            To check all records now, type: starling node verify
             Worry if it happens again: replace the disk.
             After that, delete the folder "quarantine" in the data directory and restart the daemon to end this alert.
 
@@ -196,7 +196,7 @@ groups:
           runbook: |
             One of the two nodes has lost data that it had stored. The records are back on this node.
             Look for the cause on both hosts: a failing disk, or files that were deleted or copied in the data directory.
-            To check all records, type on both: starling verify
+            To check all records, type on both: starling node verify
             Worry if you find no cause.
 
       - alert: ConflictsMany

@@ -23,7 +23,7 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{ if lookup "v1" "ConfigMap" .Release.Namespace "" }}true{{ end }}
 {{- end }}
 
-{{/* The limit also covers the page cache, and commands such as `starling backup` under `kubectl exec`. */}}
+{{/* The limit also covers the page cache, and commands such as `starling backup create` under `kubectl exec`. */}}
 {{- define "starling.resources" -}}
 {{- $mib := mul (regexFind "[0-9]+" .Values.memory) (hasSuffix "GiB" .Values.memory | ternary 1024 1) }}
 {{- $requests := dict "cpu" "50m" "memory" (printf "%dMi" (add $mib 32)) }}

@@ -22,7 +22,7 @@ become an empty cluster. After the restore these containers hold nothing up, so 
     - |
       [ "$POD_NAME" = {{ .Release.Name }}-0 ] || exit 0
       trap 'exit 1' TERM
-      echo "waiting for: starling restore - --data-dir /var/lib/starling/data"
+      echo "waiting for: starling backup restore - --data-dir /var/lib/starling/data"
       cd /var/lib/starling
       # A restore that fails removes CURRENT, and then RESTORING.
       until [ -e data/CURRENT ] && [ ! -e data/RESTORING ] && [ -e data/CURRENT ]; do sleep 1; done

@@ -36,7 +36,7 @@
 
 # Members do not add it by themselves after an expulsion, or if they were started without a token.
 - name: Add a new token to the cluster
-  ansible.builtin.command: starling token add /etc/starling/token
+  ansible.builtin.command: starling cluster token add /etc/starling/token
   when: starling_token_file is changed and starling_is_member | bool
 
 - name: Configure the token and the seeds

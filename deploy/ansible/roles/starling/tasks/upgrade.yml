@@ -5,7 +5,7 @@
   when: starling_installed.stdout != 'installed ' ~ starling_version
   block:
     - name: Check that a host may be upgraded now
-      ansible.builtin.command: starling upgrade --check --to {{ starling_version }} --within {{ starling_equal_within }}
+      ansible.builtin.command: starling cluster upgrade --check --to {{ starling_version }} --within {{ starling_equal_within }}
       changed_when: false
 
     - ansible.builtin.import_tasks: package.yml
