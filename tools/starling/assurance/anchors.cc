@@ -56,7 +56,7 @@ std::string newest_anchor_of(const Json& anchors, const std::string& key) {
   for (const auto& hour : part(anchors, "hours")) {
     for (const auto& one : part(hour, "anchors")) {
       if (text_field(one, "key") == key)
-        return escaped(text_field(one, "hash")) + " of " +
+        return escaped(text_field(one, "hash")) + " for " +
                moment_word(number_field(hour, "hour_ms"));
     }
   }
@@ -80,10 +80,11 @@ void show_anchored_hours(const Json& anchors, std::size_t rows_max, Output& outp
   if (output.is_plain()) return;
   const auto judged = number_field(anchors, "judged");
   if (judged == 0)
-    return output.line("no hour is confirmed yet; the first anchor is that of " +
+    return output.line("no hour has been confirmed yet; the first anchor is for " +
                        moment_word(number_field(anchors, "since_ms")));
   output.line(grouped(number_field(anchors, "confirmed")) + " of " +
-              plural(judged, "hour", "hours") + " confirmed. Keep this outside the cluster:");
+              plural(judged, "hour", "hours") +
+              " confirmed. Store the following outside the cluster:");
   for (const auto& witness : part(anchors, "witnesses")) {
     const auto key = text_field(witness, "key");
     output.line(witness_name(anchors, key));
@@ -97,7 +98,8 @@ Exit list_anchors(const Anchors& command, const Asked& asked, Output& output) {
   if (output.is_json()) {
     output.line(asked.text);
   } else if (!is_true(anchors, "on")) {
-    output.note("anchors are off: this node follows no specification with [anchors]");
+    output.note(
+        "anchors are off, because none of this node's specifications has an [anchors] section");
     output.next("starling audit anchors start --prefix P");
   } else {
     show_anchored_hours(anchors, command.rows_max, output);
@@ -155,10 +157,9 @@ Outcome<std::map<std::string, std::string>> witnesses_for(const Anchors& command
   }
   for (const auto* one : chosen) {
     if (one->state == "alive") continue;
-    output.note(
-        "the witness " + escaped(one->name) +
-        " is not alive. If its host is gone or has a new id, type starling cluster forget " +
-        escaped(one->id) + ", and then this command again");
+    output.note("the witness " + escaped(one->name) +
+                " is not alive. If its host is gone or has a new id, run starling cluster forget " +
+                escaped(one->id) + ", then repeat this command");
   }
   const auto reply = asked.client.ask({"STARLING", "ANCHORS", "KEYS"});
   if (!reply) return std::unexpected(reply.error());
@@ -202,7 +203,8 @@ Outcome<std::string> document_to_extend(const std::string& id, const Access& acc
       return next_version_of(text_field(versions.back(), "text"), number_field(one, "newest") + 1);
   }
   if (const auto sample = sample_specification(id)) return next_version_of(*sample, 1);
-  return failure("there is no specification or sample " + escaped(id), "starling policy spec list");
+  return failure("there is no specification or sample named " + escaped(id),
+                 "starling policy spec list");
 }
 
 struct AnchorTerms {
@@ -235,7 +237,7 @@ struct AnchorTerms {
 
 Outcome<AnchorTerms> terms_for(const Anchors& command, Asked& asked, Output& output) {
   if (!std::ranges::all_of(command.prefixes, is_utf8))
-    return failure("--prefix: a specification can only hold UTF-8", "a shorter prefix");
+    return failure("--prefix: prefixes in a specification must be valid UTF-8", "a shorter prefix");
   const auto roster = ask_roster(asked.client);
   if (!roster) return std::unexpected(roster.error());
   const auto witnesses = witnesses_for(command, *roster, asked, output);
@@ -275,13 +277,14 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
                   : !present.empty()             ? present
                                                  : anchors_sample;
   if (!present.empty() && id != present)
-    return failure("only one specification can have [anchors], and " + escaped(present) + " has",
-                   "the same command without --spec");
+    return failure(
+        "only one specification can have [anchors], and " + escaped(present) + " already does",
+        "the same command without --spec");
   const auto terms = terms_for(command, asked, context.output);
   if (!terms) return std::unexpected(terms.error());
   if (terms->is_followed(asked.object) && !command.is_dry_run)
-    return show_done(context, "anchors run like this already; nothing has changed", "apply", id,
-                     "starling audit anchors");
+    return show_done(context, "anchors are already configured this way; nothing was changed",
+                     "apply", id, "starling audit anchors");
   auto text = document_to_extend(id, context.access);
   if (!text) return std::unexpected(text.error());
   if (!text->contains("[check.anchors]")) *text += "\n[check.anchors]\n";
@@ -297,8 +300,9 @@ Outcome<Exit> start_anchors(const Anchors& command, Asked& asked, Context contex
   std::string names;
   for (const auto& [key, name] : terms->witnesses)
     names += (names.empty() ? "" : ", ") + escaped(name);
-  context.output.note("witnesses: " + names + "; they are to sign " + moment_word(since * 1000) +
-                      " and each full hour after it: see starling audit anchors");
+  context.output.note("witnesses: " + names + "; they will sign the data as of " +
+                      moment_word(since * 1000) +
+                      " and then on every hour; see starling audit anchors");
   Spec apply;
   apply.action = Spec::Action::apply;
   apply.is_sure = command.has_yes;

@@ -25,7 +25,7 @@ std::unexpected<Failure> evidence_refused(Failure why, const Json& anchors) {
   if (const auto& hours = part(anchors, "hours"); !hours.empty())
     why.what += "\nhours: " + moment_word(number_field(hours.back(), "hour_ms")) + " to " +
                 moment_word(number_field(hours.front(), "hour_ms"));
-  return failure(why.what, "starling audit anchors   # shows which witness has signed which hour");
+  return failure(why.what, "starling audit anchors   # shows which witness signed which hour");
 }
 
 void show_evidence_summary(const Json& summary, Output& output) {
@@ -55,7 +55,7 @@ void show_evidence_summary(const Json& summary, Output& output) {
 
 Outcome<Exit> write_evidence(const Evidence& command, Context context) {
   if (!command.prefix)
-    return failure("evidence: name the keys; '' means all",
+    return failure("audit evidence: specify a key prefix, or '' for all keys",
                    "starling audit evidence --prefix P > FILE");
   auto asked = ask_for_object(context.access, {"STARLING", "ANCHORS", "HOURS"});
   if (!asked) return std::unexpected(asked.error());
@@ -63,7 +63,7 @@ Outcome<Exit> write_evidence(const Evidence& command, Context context) {
   if (command.at) {
     const auto ms = parse_moment(*command.at, number_field(asked->object, "now_ms"));
     if (!ms)
-      return failure("--at " + shell_word(*command.at) + ": not a time",
+      return failure("--at " + shell_word(*command.at) + ": not a valid time",
                      "--at 'yesterday 18:00' (UTC), or an hour from starling audit anchors");
     words.back() = std::to_string(*ms);
   }
@@ -77,13 +77,13 @@ Outcome<Exit> write_evidence(const Evidence& command, Context context) {
   file += end_of_evidence(file);
   const auto proven = verify_evidence(file);
   if (!proven)
-    return failure("the evidence of this node is not valid: " + proven.error().what,
+    return failure("the evidence from this node is not valid: " + proven.error().what,
                    "the same command on another witness");
   context.output.bytes(file);
   context.output.flush();
   show_evidence_summary(parse_json(lines.substr(0, summary_bytes)), context.output);
   if (proven->keys.size() < 2 && !context.output.is_json())
-    context.output.note("no second witness confirms these data: see starling audit anchors");
+    context.output.note("no second witness has confirmed this data; see starling audit anchors");
   return Exit::yes;
 }
 
@@ -91,12 +91,11 @@ Outcome<Proven> verify_with_demands(std::string_view file, const Evidence& comma
   auto proven = verify_evidence(file);
   if (!proven) return proven;
   if (command.anchor && !proven->anchors.contains(*command.anchor))
-    return failure("it does not lead to the anchor " + *command.anchor +
-                   ". It has those of one witness, from " + moment_word(proven->hour_ms) + " to " +
-                   moment_word(proven->last_hour_ms));
+    return failure("the chain does not lead to the anchor " + *command.anchor +
+                   ". The file contains one witness's anchors from " +
+                   moment_word(proven->hour_ms) + " to " + moment_word(proven->last_hour_ms));
   for (const auto& key : command.keys) {
-    if (!proven->keys.contains(key))
-      return failure("the key " + key + " has not signed these data");
+    if (!proven->keys.contains(key)) return failure("the key " + key + " did not sign this data");
   }
   return proven;
 }
@@ -124,16 +123,17 @@ void show_proven(const Proven& proven, const Evidence& command, Output& output) 
               plural(proven.with_value, "value", "values"));
   const auto signed_by = [&](const std::string& key) {
     return "signed by the key " + key +
-           (std::ranges::contains(command.keys, key) ? ""
-                                                     : " (may be anybody's: no --key names it)");
+           (std::ranges::contains(command.keys, key) ? "" : " (unverified: not given with --key)");
   };
   for (const auto& key : proven.keys) output.line(signed_by(key));
   if (proven.keys.size() < 2) output.line("not confirmed by a second witness");
-  output.line("it leads to the anchor " + proven.last_anchor + " of " +
+  output.line("the chain leads to the anchor " + proven.last_anchor + " for " +
               moment_word(proven.last_hour_ms) +
               (command.anchor == proven.last_anchor ? "" : ", " + signed_by(proven.last_key)));
   if (!command.anchor && command.keys.empty())
-    output.note("anybody can sign data: pass --anchor or --key with a hash that you have noted");
+    output.note(
+        "anyone can sign data; to verify the signer, pass --anchor or --key with a hash that you "
+        "recorded earlier");
 }
 
 Outcome<Exit> verify_evidence_file(const Evidence& command, Output& output) {

@@ -170,14 +170,15 @@ class EvidenceReader {
   }
   bool is_at(std::string_view type) const { return text_field(line_, "type") == type; }
   std::unexpected<Failure> wrong(const std::string& what) const {
-    return failure("line " + std::to_string(number_) + ": " +
-                   (line_.is_null() ? "it is missing, damaged, or has wrong fields" : what));
+    return failure(
+        "line " + std::to_string(number_) + ": " +
+        (line_.is_null() ? "the line is missing or damaged, or has invalid fields" : what));
   }
 
   Outcome<void> read_head() {
     const auto prefix = bytes_field(line_, "prefix");
     if (!is_at("evidence") || number_field(line_, "format") != 1 || !prefix)
-      return wrong("this is no evidence in a format that this program knows");
+      return wrong("not an evidence file, or its format is not supported");
     proven_.database = number_field(line_, "database");
     proven_.prefix = *prefix;
     first_ = number_field(line_, "first");
@@ -192,8 +193,9 @@ class EvidenceReader {
     const auto signature = from_base64(text_field(line_, "signature")).value_or("");
     if (needs_signature && (hash_text(key) != anchor.word("witness") ||
                             !is_signed_by(key, anchor.text, anchor_use, signature)))
-      return wrong("the signature is not that of its witness under this anchor");
-    if (anchor.word("cluster") != proven_.cluster) return wrong("the anchor is of another cluster");
+      return wrong("the signature does not match the anchor and its witness");
+    if (anchor.word("cluster") != proven_.cluster)
+      return wrong("the anchor belongs to another cluster");
     proven_.anchors.insert(hash_text(anchor.text));
     return {};
   }
@@ -201,14 +203,14 @@ class EvidenceReader {
   // An anchor that vouches for the items themselves.
   Outcome<void> take_signer(const AnchorText& anchor) {
     if (auto fine = check_anchor(anchor, true); !fine) return fine;
-    if (anchor.word("hour") != anchor_.word("hour")) return wrong("the anchor is of another hour");
+    if (anchor.word("hour") != anchor_.word("hour")) return wrong("the anchor is for another hour");
     if (anchor.word("root") != anchor_.word("root") ||
         anchor.word("items") != anchor_.word("items"))
-      return wrong("this witness has signed other data");
+      return wrong("this witness signed different data");
     if (!anchor.covers(proven_.database, proven_.prefix))
       return wrong("the anchor does not cover the keys under " + shell_word(proven_.prefix));
     if (!proven_.keys.insert(anchor.word("witness")).second)
-      return wrong("this witness is there twice");
+      return wrong("this witness appears twice");
     advance();
     return {};
   }
@@ -229,7 +231,7 @@ class EvidenceReader {
       last = next;
     }
     if (!is_signed) return wrong("the last anchor has no signature");
-    if (last.number("hour") > std::uint64_t{1} << 34) return wrong("the hour is no time");
+    if (last.number("hour") > std::uint64_t{1} << 34) return wrong("the hour is not a valid time");
     proven_.hour_ms = anchor_.number("hour") * 1000;
     proven_.last_hour_ms = last.number("hour") * 1000;
     proven_.last_anchor = hash_text(last.text);
@@ -268,11 +270,11 @@ class EvidenceReader {
     const auto count = anchor_.number("items");
     PartialTree tree;
     if (first_ > count || !tree.skip_to(first_, path_))
-      return failure("the hashes in line 1 do not fit the items");
+      return failure("the hashes in line 1 do not match the items");
     std::vector<Place> places;
     for (; is_at("item"); advance()) {
       const auto leaf = leaf_of_line();
-      if (!leaf) return wrong("the item has wrong fields");
+      if (!leaf) return wrong("the item has invalid fields");
       if (tree.size() == count)
         return wrong("an item was added: the anchor has only " + grouped(count));
       tree.add(*leaf);
@@ -280,14 +282,16 @@ class EvidenceReader {
       ++proven_.items;
       proven_.with_value += line_.contains("mask");
     }
-    if (!is_at("end")) return wrong("it does not belong here");
+    if (!is_at("end")) return wrong("unexpected line");
     const bool has_begin = first_ == 0 || (!places.empty() && places.front() == Place::before);
     const bool has_end = tree.size() == count || (!places.empty() && places.back() == Place::after);
     if (!tree.skip_to(count, path_) || !path_.empty())
-      return failure("an item is missing or was added: the hashes in line 1 do not fit the items");
+      return failure(
+          "an item is missing or was added: the hashes in line 1 do not match the items");
     if (tree.root() != bytes_of_hex(anchor_.word("root")))
       return failure(
-          "the items do not give the signed root: an item or a hash was changed, added or removed");
+          "the items do not match the signed root: an item or a hash was changed, added or "
+          "removed");
     if (has_begin && has_end && std::ranges::is_sorted(places)) return {};
     return failure("items may be missing: the file does not show where the keys under " +
                    shell_word(proven_.prefix) + " begin and end");

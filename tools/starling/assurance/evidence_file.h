@@ -1,6 +1,6 @@
 #pragma once
-// Verifies a file of evidence. It shares no code with the daemon that makes the file, and trusts no
-// byte of it. Pure.
+// Verifies an evidence file. The verifier shares no code with the daemon that creates the file, and
+// treats all of its contents as untrusted. Does no I/O.
 
 #include <cstdint>
 #include <set>
@@ -16,19 +16,20 @@ struct Proven {
   std::uint64_t hour_ms = 0;
   std::uint64_t database = 0;
   std::string prefix;
-  std::uint64_t items = 0;  // All that there were under the prefix.
+  std::uint64_t items = 0;  // Total number of items under the prefix.
   std::uint64_t with_value = 0;
-  std::set<std::string> keys;     // These have signed the hour.
+  std::set<std::string> keys;     // Witness keys that signed the hour.
   std::set<std::string> anchors;  // Each of these hashes depends on the items.
   std::uint64_t last_hour_ms = 0;
   std::string last_anchor;
-  std::string last_key;  // Its signer. Keys change, so anybody can add to a chain.
+  std::string last_key;  // Signer of `last_anchor`. Keys rotate, so anyone can extend a chain.
 };
 
-// The line that ends a file with these lines. It finds changes that alter no statement.
+// Returns the checksum line that follows `lines`. It detects edits that leave the signed data
+// intact.
 std::string end_of_evidence(std::string_view lines);
 
-// The error names the first thing that is wrong.
+// On failure, reports the first problem found.
 Outcome<Proven> verify_evidence(std::string_view file);
 
 }

@@ -67,7 +67,7 @@ Outcome<Exit> run(const Forecast&, Context context) {
             trend};
   };
   context.output.table(
-      {"FIGURE", "NOW", "IN AN HOUR", "SCORE OF THAT", "TREND"},
+      {"METRIC", "NOW", "IN AN HOUR", "ACCURACY", "TREND"},
       {row_of("disk", share_of_disk, disk_trend(disk)), row_of("keys", grouped, "–"),
        row_of("deletes", size_text, deletes_trend(part(asked->object, "deletes")))});
   if (!part(asked->object, "specifications").empty())
@@ -88,7 +88,7 @@ Outcome<Exit> run(const Tuning&, Context context) {
     for (const auto* name : {"name", "value", "least", "most", "cause", "setting"})
       cells.push_back(tuned_text(one, name));
   }
-  context.output.table({"WHAT", "NOW", "LEAST", "MOST", "BECAUSE OF", "FIXED BY"}, rows);
+  context.output.table({"PARAMETER", "NOW", "MIN", "MAX", "REASON", "OVERRIDE WITH"}, rows);
   return Exit::yes;
 }
 

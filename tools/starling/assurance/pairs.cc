@@ -26,14 +26,15 @@ struct PairedMember {
 // Empty: the member has the best kind of partner that it can have.
 std::string pairing_problem(const Json& answer, const Member& member) {
   const auto& metrics = part(answer, "pairs");
-  if (metrics.is_null()) return "has not answered: see starling members";
+  if (metrics.is_null()) return "did not respond; see starling members";
   if (!part(metrics, "partner").is_string()) {
     return member.is_frozen
-               ? "no partner: it is frozen; there, type starling node thaw"
-               : "no partner: no linked member can take its writes; there, type starling doctor";
+               ? "no partner: it is frozen; run starling node thaw on it"
+               : "no partner: no connected member can accept its writes; run starling doctor on it";
   }
   if (member.site.empty() || is_true(metrics, "other_site")) return "";
-  return "same site only: let it reach the peer port of a host whose site is not " + member.site;
+  return "same site only: allow it to reach the peer port of a host outside the site " +
+         member.site;
 }
 
 Outcome<std::vector<PairedMember>> survey_pairs(const Access& access) {
@@ -94,7 +95,8 @@ std::vector<std::string> pair_problems(const std::vector<PairedMember>& members)
   }
   if (const auto all = lines.size(); all > pair_problems_shown_max) {
     lines.resize(pair_problems_shown_max);
-    lines.push_back("and " + grouped(all - pair_problems_shown_max) + " more: --json lists all");
+    lines.push_back("and " + grouped(all - pair_problems_shown_max) +
+                    " more (use --json to list all)");
   }
   return lines;
 }
@@ -105,7 +107,7 @@ Exit list_pairs(const std::vector<PairedMember>& members, Output& output) {
   } else {
     std::vector<std::vector<std::string>> rows;
     for (const auto& member : members) rows.push_back(pair_row(member, output.is_plain()));
-    output.table({"MEMBER", "PARTNER", "COHERENCE", "ALONE, 24 H", "ANSWERED ALONE"}, rows);
+    output.table({"MEMBER", "PARTNER", "COHERENCE", "ALONE, 24 H", "ACKED ALONE"}, rows);
     for (const auto& line : pair_problems(members)) output.note(line);
   }
   return std::ranges::all_of(members, &PairedMember::has_partner) ? Exit::yes : Exit::no;
@@ -120,7 +122,7 @@ std::string busiest_partner(const std::vector<PairedMember>& members) {
   if (served.empty()) return "";
   const auto most =
       std::ranges::max_element(served, {}, [](const auto& one) { return one.second; });
-  return "; " + escaped(most->first) + " serves the most, " + grouped(most->second);
+  return "; " + escaped(most->first) + " is the busiest partner, serving " + grouped(most->second);
 }
 
 Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::size_t> count,
@@ -142,7 +144,7 @@ Exit plan_pairs(const std::vector<PairedMember>& members, std::optional<std::siz
     auto text = grouped(paired) + " of " + plural(members.size(), "member has", "members have") +
                 " a partner, " + grouped(remote) + " at another site" + busiest_partner(members);
     if (count) {
-      text += (is_enough ? ". That is enough for " : ". That is too few for ") +
+      text += (is_enough ? ". That is enough for " : ". That is not enough for ") +
               plural(*count, "pair", "pairs");
       if (!is_enough) text += ": " + grouped(needed) + " members need a partner";
     }

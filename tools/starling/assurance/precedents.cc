@@ -43,7 +43,7 @@ std::string command_for(const Json& advice) {
   if (rule.starts_with("prefer ")) options = " --prefer " + rule.substr(7);
   const auto database = number_field(advice, "database");
   return "starling " + (database == 0 ? "" : "--db " + std::to_string(database) + " ") +
-         "precedents add " + rule.substr(0, rule.find(' ')) + " --prefix " +
+         "conflicts rules add " + rule.substr(0, rule.find(' ')) + " --prefix " +
          shell_word(bytes_field(advice, "prefix").value_or("")) + options;
 }
 
@@ -62,15 +62,16 @@ Outcome<Exit> list(Context context) {
                     escaped(bytes_field(one, "after").value_or(""))});
   }
   if (rows.empty()) {
-    context.output.note("there are no precedents: of concurrent writes the latest wins");
+    context.output.note("there are no conflict rules, so the latest of any concurrent writes wins");
   } else {
-    context.output.table({"PRECEDENT", "PREFIX", "RULE", "STATE", "APPROVED", "AFTER"}, rows);
+    context.output.table({"ID", "PREFIX", "RULE", "STATE", "APPROVED", "AFTER"}, rows);
   }
   for (const auto& one : part(reply->object, "advice")) {
     context.output.note("in " + std::to_string(number_field(one, "hits")) + " of " +
                         std::to_string(number_field(one, "decisions")) + " conflicts under " +
-                        place_text(one) + " you chose what \"" + text_field(one, "rule") +
-                        "\" gives. To make it the rule: " + command_for(one));
+                        place_text(one) + " you chose the same value as \"" +
+                        text_field(one, "rule") +
+                        "\". To make that the rule, run: " + command_for(one));
   }
   return Exit::yes;
 }
@@ -128,8 +129,10 @@ Outcome<Exit> test(const Precedents& command, Context context) {
   if (!rows.empty()) context.output.table({"KEY", "LATER WRITE", "EARLIER WRITE"}, rows);
   context.output.note(
       plural(rows.size(), "conflict", "conflicts") + " of " + std::to_string(tested) +
-      " in this node's journal would read differently" +
-      (unknown == 0 ? "" : "; of " + std::to_string(unknown) + " more, a value is not kept"));
+      " in this node's journal would be resolved differently" +
+      (unknown == 0 ? ""
+                    : "; " + std::to_string(unknown) +
+                          " more could not be tested because a value was not kept"));
   return Exit::yes;
 }
 
@@ -143,13 +146,14 @@ Outcome<Exit> adopt_precedent(const Precedents& command, Context context) {
     context.output.line(Json{{"type", "precedent"}, {"id", reply->text}}.dump());
     return Exit::yes;
   }
-  context.output.line("precedent " + escaped(reply->text) + ": concurrent writes of " +
+  context.output.line("conflict rule " + escaped(reply->text) + ": concurrent writes to " +
                       (command.prefix.value_or("").empty()
                            ? std::string{"all keys"}
                            : "keys that begin with " + escaped(*command.prefix)) +
                       " now follow the rule " + command.word + " on all members");
   context.output.note(
-      "the rule is for strings only; hashes, sets and sorted sets merge by element");
+      "the rule applies to strings only; hashes, sets and sorted sets are merged element by "
+      "element");
   context.output.next("starling conflicts rules revoke " + reply->text);
   return Exit::yes;
 }

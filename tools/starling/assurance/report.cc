@@ -19,10 +19,10 @@ Outcome<Exit> verify(const std::string& file, Output& output) {
     json["reason"] = signer ? "" : signer.error().what;
     output.line(json.dump());
   } else if (signer) {
-    output.line("the report is whole; its signer's key has the SHA-256 " + *signer);
+    output.line("the report is intact; the SHA-256 of the signing key is " + *signer);
     output.note(
-        "anybody can sign a report: compare this key with that of a report which you have made on "
-        "the node");
+        "anyone can sign a report, so compare this key with the one in a report that you created "
+        "on the node yourself");
   } else {
     output.line("do not trust this report: " + signer.error().what);
     if (!signer.error().remedy.empty()) output.next(signer.error().remedy);

@@ -1,5 +1,5 @@
 #pragma once
-// The sample specifications of deploy/specs. The build compiles them into the program.
+// The sample specifications from deploy/specs, embedded in the program at build time.
 
 #include <algorithm>
 #include <optional>

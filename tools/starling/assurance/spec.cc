@@ -19,7 +19,7 @@ Outcome<std::string> read_document(const std::string& name) {
   if (const auto sample = sample_specification(name)) return std::string{*sample};
   auto text = read_whole(name, document_bytes_max);
   if (text || name.find_first_of("./") != std::string::npos) return text;
-  std::string remedy = "name a file, or one of the samples:";
+  std::string remedy = "a file name, or one of the samples:";
   for (const auto& sample : samples()) remedy.append(" ").append(sample.id);
   return failure(text.error().what, remedy);
 }
@@ -95,7 +95,7 @@ Outcome<Exit> list_specifications(Context context) {
         "there are no specifications; samples are in /usr/share/doc/starling/specs");
     return Exit::yes;
   }
-  context.output.table({"SPECIFICATION", "NEWEST", "FOLLOWED HERE", "SCORE", "MEMBERS THAT COMPLY"},
+  context.output.table({"SPECIFICATION", "NEWEST", "ACTIVE HERE", "SCORE", "COMPLIANT MEMBERS"},
                        rows);
   context.output.next("starling policy spec show " + rows.front().front());
   return Exit::yes;
@@ -114,7 +114,7 @@ Outcome<Exit> checks(Context context) {
                     text_field(check, "bound") + " = " + text_field(check, "standard"),
                     text_field(check, "meaning")});
   }
-  context.output.table({"CHECK", "IF THE DOCUMENT SAYS NOTHING", "MEANING"}, rows);
+  context.output.table({"CHECK", "DEFAULT", "MEANING"}, rows);
   if (!context.output.is_plain()) {
     context.output.line("correct = one of: " + list_of(part(reply->object, "corrections")));
   }
@@ -126,7 +126,7 @@ Outcome<Exit> show(const Spec& command, Context context) {
   if (!rules) return std::unexpected(rules.error());
   const auto* const found = find_specification(rules->object, command.name);
   if (found == nullptr) {
-    context.output.note("there is no specification " + escaped(command.name));
+    context.output.note("there is no specification named " + escaped(command.name));
     return Exit::no;
   }
   if (context.output.is_json()) {
@@ -234,7 +234,7 @@ Outcome<Exit> remove(const Spec& command, Context context) {
 void show_standing(const Json& here, Output& output) {
   const auto minutes = number_field(here, "hour_covers_ms") / 60'000 + 1;
   output.line(escaped(text_field(here, "id")) + " version " + number_text(part(here, "version")) +
-              ": score " + score_text(here) + ", at least " + share_text(part(here, "threshold")) +
+              ": score " + score_text(here) + ", minimum " + share_text(part(here, "threshold")) +
               "; last " + (minutes >= 60 ? "hour " : grouped(minutes) + " min ") +
               share_text(part(here, "hour")));
   show_checks(part(here, "checks"), output);
@@ -271,12 +271,11 @@ void show_kept_out(const Json& specification, Output& output) {
   if (output.is_json())
     return output.line(Json{{"id", id}, {"result", "unknown"}, {"refused", refused}}.dump());
   if (!refused.is_object()) {
-    return output.line(escaped(id) + ": this node has not finished the trial of version " +
-                       number_text(part(specification, "newest")) +
-                       " yet; ask again in some seconds");
+    return output.line(escaped(id) + ": this node is still testing version " +
+                       number_text(part(specification, "newest")) + "; try again in a few seconds");
   }
   output.line(escaped(id) + ": this node does not follow version " +
-              number_text(part(specification, "newest")) + "; score of its trial " +
+              number_text(part(specification, "newest")) + "; its trial score was " +
               score_text(refused));
   show_checks(part(refused, "checks"), output);
 }
@@ -302,11 +301,10 @@ Outcome<Exit> apply_specification(const Spec& command, const std::string& text,
           : show_trial(trial->object, context.output);
   if (is_test) return do_all_comply ? Exit::yes : Exit::no;
   if (!do_all_comply) {
-    const auto is_agreed =
-        agreed(command.is_sure,
-               "Not every member would follow this document; the others go on as "
-               "before.",
-               typed);
+    const auto is_agreed = agreed(
+        command.is_sure,
+        "Some members would not follow this specification and would keep their current rules.",
+        typed);
     if (!is_agreed) return std::unexpected(is_agreed.error());
     if (!*is_agreed) return Exit::no;
   }

@@ -18,9 +18,9 @@ std::string weights_text(const Json& weights) {
   const auto total = number_field(weights, "total");
   const auto quorum = number_field(weights, "quorum");
   const auto persons = number_field(weights, "persons");
-  return "of weight " + grouped(total) + ": persons need " + grouped(persons) + ", a decision " +
-         grouped(quorum) + "; up to " + grouped(total - quorum) + " may be off, and up to " +
-         grouped(persons - 1) + " may lie";
+  return "total weight " + grouped(total) + ": approval by people needs " + grouped(persons) +
+         ", a decision needs " + grouped(quorum) + "; up to " + grouped(total - quorum) +
+         " may be offline and up to " + grouped(persons - 1) + " may be dishonest";
 }
 
 Exit show_voter_plan(const Json& plan, Output& output) {
@@ -31,9 +31,9 @@ Exit show_voter_plan(const Json& plan, Output& output) {
                     grouped(number_field(voter, "weight"))});
   }
   if (!output.is_json())
-    output.table({"VOTER", "SITE", "IN ORDER, 7 DAYS", "MINUTES SEEN", "WEIGHT"}, rows);
+    output.table({"VOTER", "SITE", "HEALTHY, 7 DAYS", "MINUTES SEEN", "WEIGHT"}, rows);
   if (rows.size() < 3) {
-    output.note("votes need at least 3 members that are alive");
+    output.note("voting requires at least 3 live members");
     output.next("starling members");
     return Exit::no;
   }
@@ -70,7 +70,7 @@ Exit show_voters(const Json& voters, Output& output) {
   if (!output.is_json()) {
     decision.is_object()
         ? show_decision(decision, output)
-        : output.line("this node trusts no decision: any member can change its rules");
+        : output.line("this node does not trust any decision, so any member can change its rules");
     for (const auto& proposal : part(voters, "proposals"))
       output.line(escaped(text_field(proposal, "text")));
     if (!decision.is_object() && part(voters, "proposals").empty())
@@ -86,8 +86,8 @@ void show_proposed_changes(const Json& proposal, Output& output) {
   };
   if (is_true(proposal, "first"))
     print(
-        "this is a first decision: no earlier voters need to agree, and each member must trust it "
-        "by hand");
+        "this is a first decision: no earlier voters need to agree, and it must be trusted "
+        "manually on each member");
   for (const auto& change : part(proposal, "changes")) {
     print(escaped(text_field(change, "topic")) + ":");
     for (const auto& [side, sign] : {std::pair{"before", "- "}, std::pair{"after", "+ "}}) {
@@ -167,7 +167,7 @@ Outcome<Exit> run(const Approve& command, Context context) {
   const auto is_meant =
       agreed(command.has_yes,
              "This signs decision " + grouped(number_field(asked->object, "number")) +
-                 ". A signature cannot be taken back.",
+                 ". A signature cannot be withdrawn.",
              "starling policy approve " + escaped(hash) + (command.is_forced ? " --force" : ""));
   if (!is_meant) return std::unexpected(is_meant.error());
   if (!*is_meant) return Exit::no;

@@ -25,20 +25,21 @@ Outcome<Address> parse_address(std::string_view text) {
   // The error must not repeat a password.
   if ((text.contains("://") && !text.starts_with("unix:")) ||
       (text.contains('@') && !text.contains('/'))) {
-    return failure("--addr takes no URL and no password", "--addr HOST:PORT --password-file FILE");
+    return failure("--addr does not accept a URL or a password",
+                   "--addr HOST:PORT --password-file FILE");
   }
   const bool is_marked = text.starts_with("unix:");
   if (is_marked || text.contains('/')) {
     const auto path = is_marked ? text.substr(5) : text;
     if (path.empty()) return not_an_address(text, "the path is empty");
     if (path.size() > socket_path_bytes_max) {
-      return not_an_address(text, "a socket's path has at most 107 bytes");
+      return not_an_address(text, "a socket path can be at most 107 bytes long");
     }
     return Address{.socket = std::string{path}, .host = {}};
   }
   const auto colon = text.rfind(':');
   if (colon == std::string_view::npos) {
-    return not_an_address(text, "neither a path (with a slash in it) nor HOST:PORT");
+    return not_an_address(text, "expected a socket path (containing a slash) or HOST:PORT");
   }
   auto host = text.substr(0, colon);
   const auto digits = text.substr(colon + 1);
@@ -52,7 +53,7 @@ Outcome<Address> parse_address(std::string_view text) {
   std::uint16_t port = 0;
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
   if (error != std::errc{} || end != digits.data() + digits.size() || port == 0) {
-    return not_an_address(text, "a port is a number from 1 to 65535");
+    return not_an_address(text, "the port must be a number from 1 to 65535");
   }
   return Address{.socket = {}, .host = std::string{host}, .port = port};
 }

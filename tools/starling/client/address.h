@@ -20,8 +20,8 @@ struct Address {
 
 inline constexpr std::string_view standard_address = "/run/starling/resp.sock";
 
-// A text that contains a slash or begins with "unix:" is the path of a socket. An IPv6 host must be
-// in brackets.
+// Treats `text` as a socket path if it contains a slash or starts with "unix:". An IPv6 host must
+// be in brackets.
 Outcome<Address> parse_address(std::string_view text);
 
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Asks a node for a JSON object. Include this in sources only: nlohmann's header is slow to
-// compile.
+// Requests a JSON object from a node. Include this only from source files, because the JSON library
+// is slow to compile.
 
 #include <string>
 #include <vector>

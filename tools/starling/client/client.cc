@@ -84,8 +84,9 @@ std::string remedy_of_connect(const Address& address, int error) {
   if (is_standard && is_unconfigured()) {
     return "as root, starling init on the first host, or starling join INVITATION on any other";
   }
-  return std::string{"check that starlingd runs there (to start it: systemctl start starlingd)"} +
-         (is_standard ? ", or name another node: --addr PATH or --addr HOST:PORT" : "");
+  return std::string{
+             "check that starlingd is running there (to start it: systemctl start starlingd)"} +
+         (is_standard ? ", or specify another node: --addr PATH or --addr HOST:PORT" : "");
 }
 
 Outcome<std::string> read_password(const std::string& path) {
@@ -96,7 +97,7 @@ Outcome<std::string> read_password(const std::string& path) {
   }
   if (line.ends_with('\r')) line.pop_back();
   if (line.empty() || line.size() > password_bytes_max) {
-    return failure(path + ": the first line is not a password of 1 to 1024 bytes");
+    return failure(path + ": the first line must be a password of 1 to 1024 bytes");
   }
   return line;
 }
@@ -122,9 +123,10 @@ Outcome<void> secure(redisContext* context, const Access& access) {
   }
   const auto verdict = SSL_get_verify_result(tls.get());
   return failure(
-      "no encrypted connection to " + access.address.to_text() + ": " +
+      "could not establish a TLS connection to " + access.address.to_text() + ": " +
           (verdict == X509_V_OK ? context->errstr : X509_verify_cert_error_string(verdict)),
-      "check that --cacert names the node's clients.crt, and that it has [resp] tls");
+      "check that --cacert points to the node's clients.crt, and that [resp] tls is enabled on the "
+      "node");
 }
 
 }
@@ -150,7 +152,7 @@ Outcome<Client> Client::connect(const Access& access) {
   if (context == nullptr) return failure("out of memory while connecting");
   Client client{context, access};
   if (context->err != 0) {
-    return failure("no node answers at " + address.to_text() + ": " + context->errstr,
+    return failure("could not connect to " + address.to_text() + ": " + context->errstr,
                    remedy_of_connect(address, error));
   }
   limit_depth(*context->reader);
@@ -226,8 +228,8 @@ Outcome<Reply> Client::receive(const std::function<void()>& while_waiting) {
   if (!reply) return std::unexpected(reply.error());
   if (*reply) return **std::move(reply);
   return failure(
-      "no answer from " + access_.address.to_text() + " within " + took_text(access_.timeout),
-      "wait longer: --timeout 60s");
+      "no response from " + access_.address.to_text() + " within " + took_text(access_.timeout),
+      "a longer timeout: --timeout 60s");
 }
 
 Outcome<std::optional<Reply>> Client::receive_within(Milliseconds timeout,
@@ -256,9 +258,9 @@ Outcome<std::optional<Reply>> Client::receive_within(Milliseconds timeout,
 std::unexpected<Failure> Client::broken() const {
   const bool may_want_tls = access_.address.socket.empty() && access_.certificate_file.empty();
   return failure("the connection to " + access_.address.to_text() +
-                     " broke: " + opened(context_.get())->errstr,
-                 may_want_tls ? "--cacert FILE, if that address wants TLS"
-                              : "starling status   (shows whether the node still runs)");
+                     " was lost: " + opened(context_.get())->errstr,
+                 may_want_tls ? "--cacert FILE, if that address requires TLS"
+                              : "starling status   (shows whether the node is still running)");
 }
 
 Outcome<Reply> ask(const Access& access, const std::vector<std::string>& words) {
@@ -279,16 +281,16 @@ Failure failure_of_error(const std::string& error) {
             "--password-file FILE, or connect to its unix socket: --addr PATH"};
   }
   if (starts("WRONGPASS"))
-    return {"the node refused the password", "check the file given by --password-file, and --user"};
+    return {"the node rejected the password", "check --user and the contents of --password-file"};
   if (starts("NOPERM User "))
-    return {"the node answered: " + text, "another --user, or the unix socket: --addr PATH"};
+    return {"the node replied: " + text, "another --user, or the unix socket: --addr PATH"};
   if (starts("LOADING ")) return {"not ready: " + text.substr(8), "starling status"};
   if (starts("ERR unknown command 'STARLING'") || starts("ERR unknown command 'starling'")) {
     return {"the server at this address is not starlingd", "check --addr"};
   }
   // The arguments of an unknown command may include a password.
   const auto said = text.substr(0, text.find(", with args beginning with"));
-  return {"the node answered: " + (starts("ERR ") ? said.substr(4) : said), ""};
+  return {"the node replied: " + (starts("ERR ") ? said.substr(4) : said), ""};
 }
 
 }

@@ -1,5 +1,5 @@
 #pragma once
-// A connection to a node's Redis port. It waits for one reply at a time, up to a timeout.
+// A blocking connection to a node's Redis port. Each wait for a reply is subject to a timeout.
 
 #include <cstdint>
 #include <functional>
@@ -43,8 +43,8 @@ class Client {
 
   // Queues a command. The next receive() sends all queued commands.
   Outcome<void> send(const std::vector<std::string>& words);
-  // Returns the next reply, also when it is an error reply. Calls `while_waiting` several times a
-  // second until then.
+  // Returns the next reply, even if it is an error reply. Calls `while_waiting` several times a
+  // second while it waits.
   Outcome<Reply> receive(const std::function<void()>& while_waiting = [] {});
   // Like receive(), but returns none if no reply arrives within `timeout`.
   Outcome<std::optional<Reply>> receive_within(

@@ -10,7 +10,7 @@ namespace starling::cli {
 Outcome<bool> agreed(bool has_yes, const std::string& question, const std::string& command) {
   if (has_yes) return true;
   if (isatty(STDIN_FILENO) == 0 || isatty(STDERR_FILENO) == 0) {
-    return failure("this needs confirmation and there is no terminal to ask on: pass --yes",
+    return failure("this needs confirmation, but there is no terminal to prompt on; pass --yes",
                    command + " --yes");
   }
   std::fflush(stdout);

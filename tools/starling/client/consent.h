@@ -1,5 +1,5 @@
 #pragma once
-// Confirmation of commands that destroy data: a question on a terminal, --yes in scripts.
+// Asks for confirmation before a destructive command: a prompt on a terminal, or --yes in scripts.
 
 #include <string>
 
@@ -7,8 +7,8 @@
 
 namespace starling::cli {
 
-// Returns true at once if `has_yes`. On a terminal, asks on stderr and returns whether the answer
-// was "yes". Without a terminal, fails with a message that shows `command` with --yes.
+// Returns true immediately if `has_yes`. On a terminal, asks on stderr and returns whether the
+// answer was "yes". Without a terminal, fails with a message that shows `command` with --yes.
 Outcome<bool> agreed(bool has_yes, const std::string& question, const std::string& command);
 
 }

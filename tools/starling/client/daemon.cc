@@ -93,11 +93,11 @@ Outcome<std::string> BackupDaemon::start(const std::string& folder) {
   std::string line;  // The path, or an error.
   for (char byte = 0; read(ends[0], &byte, 1) == 1 && byte != '\n';) line += byte;
   close(ends[0]);
-  if (!process_) return failure("only starlingd can read a backup, and it is not on the PATH");
+  if (!process_) return failure("reading a backup requires starlingd, which is not on the PATH");
   if (line.starts_with('/')) return line;
   return failure(
       "cannot read the backup " + escaped(folder) + ": " + escaped(line.substr(line.find(' ') + 1)),
-      "a directory that starling backup has made, as a user who may read it");
+      "a directory written by starling backup create, as a user with permission to read it");
 }
 
 // "listen = ["127.0.0.1:7379"]   # starling.toml:9" under [resp]

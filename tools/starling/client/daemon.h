@@ -1,5 +1,5 @@
 #pragma once
-// The daemon of this host: its program, its configuration, and the service of the package.
+// Finds and runs the local starlingd, and reads its configuration.
 
 #include <map>
 #include <optional>
@@ -24,8 +24,8 @@ Ran run_program(const std::vector<std::string>& words);
 // 127: there is no such program. None: it could not start, or was killed.
 std::optional<int> exit_code_of(const std::vector<std::string>& words);
 
-// A daemon of its own that serves the keys of a backup on a unix socket, for as long as this object
-// lives. It has no network, and does not change the backup.
+// A private daemon that serves a backup on a unix socket for the lifetime of this object. It does
+// not use the network or modify the backup.
 class BackupDaemon {
  public:
   BackupDaemon() = default;
@@ -42,7 +42,7 @@ class BackupDaemon {
 
 // "data_dir", "resp.listen" and so on, as starlingd --print-config shows them.
 using Settings = std::map<std::string, std::string>;
-// The result lacks "name" if the configuration is not valid.
+// The result has no "name" entry if the configuration is invalid.
 Settings settings_in(const std::string& config);
 // "[\"127.0.0.1:7379\", \"10.0.0.1:7379\"]" → its addresses
 std::vector<std::string> addresses_in(const std::string& list);

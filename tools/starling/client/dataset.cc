@@ -20,8 +20,8 @@ constexpr std::size_t collections_at_once = 16;
 
 std::unexpected<Failure> unknown_database(std::uint64_t number) {
   return failure("it has keys in database " + std::to_string(number) +
-                     ", and Starling has the databases 0 to 15",
-                 "the same command with --db N, for each of these");
+                     ", but Starling supports only databases 0 to 15",
+                 "the same command with --db N, once for each supported database");
 }
 
 std::unexpected<Failure> unreadable_key(const std::string& key, const std::string& error) {

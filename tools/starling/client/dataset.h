@@ -1,6 +1,5 @@
 #pragma once
-// Keys that `diff` reads as a client does: those of a server or of an export file. It writes
-// nothing.
+// Read-only access to the keys of a server or an export file, for `starling diff`.
 
 #include <functional>
 #include <memory>
@@ -19,7 +18,7 @@ inline constexpr unsigned node_databases = 16;
 struct ListedKey {
   unsigned database = 0;
   std::string name;
-  // Where a file has the key; a later place is the larger string. Empty: the key is in no file.
+  // The key's position in a file, encoded to sort in file order. Empty if it is not from a file.
   std::string place{};
 };
 
@@ -29,17 +28,15 @@ class Dataset {
 
   virtual ~Dataset() = default;
 
-  // Passes on each key that the filter admits, at least once. Call it once, before read(). Returns
-  // remarks for the user.
+  // Calls `take` at least once for each key that matches the filter. Call it once, before read().
+  // Returns notes to show to the user.
   virtual Outcome<std::vector<std::string>> list(const KeyFilter& filter, const Take& take) = 0;
-  // Reads keys of one database, which are sorted by name and need not exist. Their names have at
-  // most some 16 KiB together, so that the requests fit into the buffers of a socket.
-  // Several threads may call it at once.
+  // Reads keys from one database. They must be sorted by name, but need not exist. Their names may
+  // total about 16 KiB, so that the requests fit in the socket buffers. Safe to call concurrently.
   virtual Outcome<void> read(std::span<const ListedKey> keys, KeyBatch& batch) = 0;
 };
 
-// With relative TTLs, the clock of the server does not matter.
-// It makes one connection for each call that runs at the same time.
+// Opens one connection per concurrent call. With relative TTLs, the server's clock does not matter.
 using Connect = std::function<Outcome<Client>()>;
 std::unique_ptr<Dataset> make_server_dataset(Connect connect, TtlForm ttl_form);
 // A pipe is copied into a temporary file.

@@ -1,7 +1,7 @@
 #pragma once
-// Reads keys with elements in parts, from a node or a Redis server. Small keys share
-// their round trips. An element that exists throughout the scan is returned at least once.
-// Only a list is read by index, so a change meanwhile can hide or repeat its items.
+// Reads collections in parts from a node or a Redis server, pipelining the requests for small keys.
+// An element that exists throughout the scan is returned at least once. Lists are the exception:
+// they are read by index, so a concurrent change can skip or repeat items.
 
 #include <cstdint>
 #include <functional>
@@ -19,15 +19,15 @@ namespace starling::cli {
 
 // The clock of this host, in the unit of absolute TTLs.
 std::uint64_t unix_time_ms();
-// The TTL in a reply to PTTL, PEXPIRETIME and the like; none if it names no time.
+// Extracts the TTL from a reply to PTTL, PEXPIRETIME or a similar command, if there is one.
 std::optional<std::uint64_t> ttl_in(const Reply& reply);
-// Moves the elements out of a list of items, of entries, or of names with any values.
+// Moves the elements out of a reply: list items, stream entries, or names with optional values.
 std::vector<Element> elements_in(std::vector<Reply>& words, const CollectionType& type);
-// Moves the elements out of `page`, in parts within the limits.
+// Moves the elements out of `page` and passes them to `take`, split to fit the limits of a part.
 Outcome<void> hand_over(KeyPart& page, const std::function<Outcome<void>(KeyPart)>& take);
 
-// The consumer groups of a stream that is being read. A group goes before the first entry that it
-// has not acknowledged, so that it skips none in a copy.
+// Positions the consumer groups of a stream while it is read. Each group is placed before its first
+// unacknowledged entry, so that it does not skip any entries in the copy.
 class GroupPlacer {
  public:
   // `group`: a part of the reply to XINFO GROUPS. `pending`: the reply to XPENDING for it.
@@ -86,7 +86,7 @@ class ElementReader {
   const TtlForm ttl_form_;
 };
 
-// Passes on the keys of the selected database that have this prefix, some at a time. Redis may list
+// Passes the keys with this prefix in the selected database to `take`, in batches. Redis may return
 // a key twice.
 Outcome<void> scan_keys(Client& client, const std::string& prefix,
                         const std::function<Outcome<void>(std::vector<std::string>)>& take,

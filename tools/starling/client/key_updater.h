@@ -1,6 +1,7 @@
 #pragma once
-// Compares keys with those of a node, and writes only the elements and TTLs that differ. The keys
-// share their round trips. A small patch is one transaction, but the comparison is not part of it.
+// Compares keys with a node's copies and writes only the elements and TTLs that differ. Requests
+// are pipelined across keys. A small patch is one transaction, which does not include the
+// comparison.
 
 #include <cstdint>
 #include <deque>
@@ -14,8 +15,8 @@
 namespace starling::cli {
 
 struct KeyUpdate {
-  // `needs_rewrite`: the node lacks the key, has nothing of it that is worth keeping, or has not
-  // accepted the patch. The caller must write the whole key.
+  // `needs_rewrite`: the key is missing on the node, none of it can be reused, or the node rejected
+  // the patch. The caller must write the whole key.
   enum class State : std::uint8_t { needs_rewrite, unchanged, patched };
 
   WholeKey wanted;

@@ -97,8 +97,8 @@ Outcome<void> Past::read_clock() {
   if (!reply) return std::unexpected(reply.error());
   const auto page = parse_json(reply->elements.empty() ? "" : reply->elements.back().text);
   if (text_field(part(page, "obstacle"), "kind") == "history_off") {
-    return failure("this node keeps no history: its configuration has history = \"0\"",
-                   "the same command on another member; to keep a history from now on, remove that "
+    return failure("history is disabled on this node (its configuration has history = \"0\")",
+                   "the same command on another member; to record history from now on, remove that "
                    "setting and restart starlingd");
   }
   now_ms_ = number_field(page, "now_ms");
@@ -117,7 +117,7 @@ Outcome<void> Past::wait_for(std::uint64_t ms) {
       std::chrono::steady_clock::now() + access_.timeout + Milliseconds{near_future_ms};
   while (now_ms_ <= ms) {
     if (std::chrono::steady_clock::now() > deadline)
-      return failure("the node's clock does not reach " + time_text(ms) + " UTC",
+      return failure("timed out waiting for the node's clock to reach " + time_text(ms) + " UTC",
                      "starling doctor");
     std::this_thread::sleep_for(Milliseconds{std::clamp<std::uint64_t>(ms + 1 - now_ms_, 5, 250)});
     if (auto read = read_clock(); !read) return read;
@@ -144,7 +144,7 @@ Outcome<std::uint64_t> Past::time_of(const std::string& flag, const std::string&
                        moment_word(now_ms_) + ", or a name from starling history points");
   }
   if (*ms <= now_ms_ + near_future_ms) return *ms;
-  return failure(option + " lies in the future: it is " + time_text(now_ms_) +
+  return failure(option + " is in the future: it is now " + time_text(now_ms_) +
                      " UTC on this node\n" + reach_text(),
                  flag + " " + moment_word(now_ms_) + ", or earlier");
 }
@@ -166,7 +166,7 @@ Outcome<std::string> Past::id_of(const std::string& typed) const {
     return typed;
   return failure(
       "--by " + shell_word(typed) + ": no such member" + did_you_mean(typed, names),
-      program({}) + " history   # shows who has written, and a forgotten member by its id");
+      program({}) + " history   # shows which members wrote; forgotten members appear by id");
 }
 
 Outcome<Selection> Past::select(KeyScope scope, const std::optional<std::string>& since,
@@ -264,42 +264,42 @@ Failure Past::obstacle_failure() const {
   if (kind == "excluded") {
     return {"database " + std::to_string(number_field(obstacle_, "database")) +
                 " has no history, because it has a maximum TTL",
-            program({}) + " max-ttl"};
+            program({}) + " kv max-ttl"};
   }
   if (kind == "frozen")
-    return {"this node is frozen, so it may lack later writes of others",
-            program({}) + " thaw   # or " + elsewhere};
+    return {"this node is frozen, so it may be missing later writes from other members",
+            program({}) + " node thaw   # or " + elsewhere};
   if (kind == "was_offline")
     return {
-        "this node was offline or did not reach most members during a part of that period, "
-        "so it may restore outdated values. If the mistake was made at another time, select only "
-        "that: starling history shows it",
+        "this node was offline or could not reach most members for part of that period, so it "
+        "might restore outdated values. If the mistake happened at another time, select only that "
+        "time; starling history shows when it was",
         elsewhere};
   if (kind == "behind")
-    return {"this node is behind, so it may lack later writes of others", elsewhere};
+    return {"this node is behind, so it may be missing later writes from other members", elsewhere};
   const auto writer = escaped(name_of(text_field(obstacle_, "origin_id")));
-  auto text = time_text(number_field(obstacle_, "at_ms")) + " UTC is not kept: ";
+  auto text = time_text(number_field(obstacle_, "at_ms")) + " UTC is not in the history: ";
   if (kind == "gap") {
-    text += "this node did not receive every write of " +
-            (writer.empty() ? "the other members" : writer) + " then. " +
-            (writer.empty() ? "Another member" : writer) + " may know more";
+    text += "this node did not receive every write from " +
+            (writer.empty() ? "the other members" : writer) + " at that time. " +
+            (writer.empty() ? "Another member" : writer) + " may have a more complete history";
   } else {
-    text += kind == "future"        ? "it lies in the future"
-            : kind == "downsampled" ? "this node was busy, and kept fewer moments"
-                                    : "the history of this node does not reach back that far";
+    text += kind == "future"        ? "it is in the future"
+            : kind == "downsampled" ? "this node was busy and downsampled its history"
+                                    : "this node's history does not go back that far";
   }
   std::string nearest;
   for (const auto* name : {"earlier_ms", "later_ms"}) {
     if (obstacle_.contains(name))
       nearest += (nearest.empty() ? "" : " and ") + time_text(number_field(obstacle_, name));
   }
-  if (!nearest.empty()) text += "\nnearest kept: " + nearest + " UTC";
+  if (!nearest.empty()) text += "\nnearest available: " + nearest + " UTC";
   return {text + "\n" + reach_text(), elsewhere};
 }
 
 std::string Past::reach_text() const {
   auto first = number_field(reach_, "seconds_ms");
-  if (first == 0) return "history: none is kept now; see starling doctor";
+  if (first == 0) return "history: currently unavailable; see starling doctor";
   auto text = "history: to the second since " + time_text(first);
   const auto add = [&](const std::string& unit, std::uint64_t step_ms) {
     const auto ms =
@@ -334,7 +334,7 @@ std::string Past::program(std::optional<unsigned> database) const {
 std::string Past::undo_command(const Selection& selection) const {
   const auto& [database, key, prefixes] = selection.scope;
   const bool is_all = !key && prefixes.empty();
-  auto text = program(is_all || database != 0u ? database : access_.database) + " undo";
+  auto text = program(is_all || database != 0u ? database : access_.database) + " history undo";
   if (is_all) text += " --all";
   if (key) text += (key->starts_with('-') ? " --key=" : " ") + shell_word(*key);
   for (const auto& prefix : prefixes) text += " --prefix " + shell_word(prefix);

@@ -1,6 +1,6 @@
 #pragma once
-// Reads the history of a node page by page, and turns its obstacles into advice. Times are
-// milliseconds of the node's common clock. Include this in sources only, like fields.h.
+// Reads a node's history page by page, and explains what to do when a period is unavailable. Times
+// are in milliseconds of node time. Like fields.h, include this only from source files.
 
 #include <functional>
 #include <optional>
@@ -62,11 +62,12 @@ class Past {
   // `subcommand`: PAST or UNDO.
   Outcome<void> read(const char* subcommand, const KeyScope& scope,
                      const std::vector<std::string>& options, const Take& take);
-  // `command`: what the user has typed between "starling" and "--at", for advice.
+  // `command` is the text between "starling" and "--at", used to suggest a corrected command.
   Outcome<void> read_at(const std::string& at, const KeyScope& scope, const std::string& command,
                         const std::function<Outcome<void>(PastPart, unsigned database)>& take);
 
-  // The last obstacle that read() has met; null: none. Only a partial undo goes on after one.
+  // The last reason why read() found history unavailable, or null. Only a partial undo continues
+  // past one.
   const Json& obstacle() const { return obstacle_; }
   Failure obstacle_failure() const;
   const Json& reach() const { return reach_; }
@@ -75,7 +76,7 @@ class Past {
   std::string time_text(std::uint64_t ms) const;
   // The member's name, or its id if the name is unknown or ambiguous. Not escaped.
   std::string name_of(const std::string& id) const;
-  // "starling", with the options that lead to the same node and to this database.
+  // Returns "starling" followed by the options that select the same node and this database.
   std::string program(std::optional<unsigned> database) const;
   std::string undo_command(const Selection& selection) const;
 

@@ -37,16 +37,17 @@ std::string percent_decoded(std::string_view text) {
 }
 
 std::unexpected<Failure> server_is_lost(const Failure& why) {
-  return failure(why.what, "check the Redis server, then the same command with --overwrite");
+  return failure(why.what, "check the Redis server, then run the same command with --overwrite");
 }
 std::unexpected<Failure> server_is_odd() {
-  return failure("the server does not answer as Redis does");
+  return failure("the server sent a reply that is not compatible with Redis");
 }
 
 std::string remedy_for_refusal(const std::string& command, const std::string& error) {
   if (error.starts_with("NOAUTH") || command == "AUTH")
-    return "the same command behind REDISCLI_AUTH=PASSWORD; with a user: redis://USER@HOST";
-  if (error.starts_with("OOM")) return "raise maxmemory on the server, then the same command again";
+    return "the same command with REDISCLI_AUTH=PASSWORD set; to specify a user: redis://USER@HOST";
+  if (error.starts_with("OOM"))
+    return "raise maxmemory on the server, then run the same command again";
   if (error.starts_with("LOADING")) return "the same command when the server has loaded its data";
   return "check that it is Redis 6 or newer, and that this user may read all keys and use INFO, "
          "PING, MULTI, SUBSCRIBE and CLIENT; or load its RDB file into another redis-server";
@@ -56,7 +57,7 @@ std::unexpected<Failure> refusal_of(const std::string& command, const std::strin
   // A server may repeat the arguments of a command that it refuses.
   const bool may_repeat = command == "AUTH" && !error.starts_with("WRONGPASS");
   return failure(
-      "the Redis server has refused " + command + (may_repeat ? "" : ": " + shortened(error, 200)),
+      "the Redis server refused " + command + (may_repeat ? "" : ": " + shortened(error, 200)),
       remedy_for_refusal(command, error));
 }
 
@@ -99,7 +100,7 @@ bool is_redis_url(std::string_view text) {
 
 Outcome<RedisUrl> parse_redis_url(std::string_view text) {
   const auto wrong =
-      failure("this is no address of a Redis server", "redis://[USER@]HOST[:PORT][/DATABASE]");
+      failure("invalid Redis server address", "redis://[USER@]HOST[:PORT][/DATABASE]");
   RedisUrl url{.has_tls = text.starts_with("rediss")};
   text.remove_prefix(text.find("//") + 2);
   if (const auto at = text.rfind('@'); at != text.npos) {
@@ -129,8 +130,9 @@ Outcome<Client> log_in(const RedisUrl& url, const std::string& certificate_file,
   auto client =
       Client::connect({url.address, "", url.has_tls ? certificate_file : "", {}, timeout});
   if (!client)
-    return failure(client.error().what,
-                   "check the address of the Redis server; with rediss://, also --source-cacert");
+    return failure(
+        client.error().what,
+        "check the address of the Redis server; with rediss://, also check --source-cacert");
   const char* const variable = std::getenv("REDISCLI_AUTH");
   const std::string password =
       url.password.empty() && variable != nullptr ? variable : url.password;
@@ -145,13 +147,14 @@ Outcome<void> check_has_all_keys(Client& server) {
   const auto info = ask_server(server, {{"INFO"}});
   if (!info) return std::unexpected(info.error());
   if (info->text.contains("cluster_enabled:1") && !info->text.contains("server_name:starling")) {
-    return failure("this server is a part of a Redis Cluster, and holds only some of the keys",
-                   "start a redis-server without cluster on the RDB file of each part, and import "
-                   "these with --overwrite");
+    return failure("this server is part of a Redis Cluster and holds only some of the keys",
+                   "load each shard's RDB file into a standalone redis-server, and import each one "
+                   "with --overwrite");
   }
   if (info->text.contains("master_link_status:down")) {
-    return failure("this server is a replica without a link to its master, so it may lack keys",
-                   "name the master; if that is gone, send REPLICAOF NO ONE to this one first");
+    return failure(
+        "this server is a replica that is disconnected from its master, so it may be missing keys",
+        "the master's address; if the master is gone, send REPLICAOF NO ONE to this replica first");
   }
   return {};
 }
@@ -214,9 +217,9 @@ Outcome<void> RedisSource::hear_changes() {
       const auto has_key = has_key_from_before_flush(database);
       if (!has_key) return std::unexpected(has_key.error());
       if (*has_key) continue;
-      return failure(
-          "database " + std::to_string(database) + " of the Redis server was emptied meanwhile",
-          "delete the imported keys, and import again");
+      return failure("database " + std::to_string(database) +
+                         " on the Redis server was emptied during the import",
+                     "delete the imported keys, and import again");
     }
     if (flushes == flushes_) since_flush_.reset();
   }
@@ -336,7 +339,7 @@ Outcome<void> RedisSource::read_collections(unsigned database, std::vector<KeyPa
       return {};
     }
     return failure(
-        "the Redis server has refused to read " + escaped(key) + ": " + shortened(error, 200),
+        "the Redis server refused to read " + escaped(key) + ": " + shortened(error, 200),
         "check that this user may read all keys");
   };
   return ElementReader{reader_, TtlForm::relative}.read(std::move(keys), {on_part, on_miss});

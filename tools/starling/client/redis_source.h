@@ -1,7 +1,7 @@
 #pragma once
-// Reads the keys of a Redis or Valkey server that is in use: first all keys, then the keys that
-// have changed meanwhile. The server reports the changes (CLIENT TRACKING with BCAST, since Redis
-// 6), so its settings and keys stay untouched.
+// Reads a live Redis or Valkey server: first all keys, then the keys that changed in the meantime.
+// The server reports changes through CLIENT TRACKING with BCAST (Redis 6 or later), so neither its
+// settings nor its keys are modified.
 
 #include <cstdint>
 #include <functional>
@@ -33,11 +33,11 @@ bool is_redis_url(std::string_view text);
 // The error does not repeat the text, which may contain a password.
 Outcome<RedisUrl> parse_redis_url(std::string_view text);
 
-// Without a password in `url`, it uses that in REDISCLI_AUTH. `certificate_file`: the certificates
-// to trust with TLS.
+// Uses REDISCLI_AUTH if `url` has no password. `certificate_file` holds the certificates to trust
+// for TLS.
 Outcome<Client> log_in(const RedisUrl& url, const std::string& certificate_file,
                        Milliseconds timeout);
-// Fails for a part of a Redis Cluster, and for a replica without its master.
+// Fails for a Redis Cluster shard, and for a replica that is disconnected from its master.
 Outcome<void> check_has_all_keys(Client& server);
 Outcome<std::map<unsigned, std::uint64_t>> count_keys_by_database(Client& server);
 
@@ -70,8 +70,8 @@ class RedisSource {
   // Reads all keys that have changed since they were read, up to this call, and returns how many.
   // The server does not say in which database a key has changed, so it is read in all of them.
   Outcome<std::size_t> read_changed(const Take& take);
-  // Receives the reports of changes. Call it during long work, also within `take`: a server
-  // disconnects a listener that leaves too much unread.
+  // Receives change notifications. Call it regularly during long operations, including from `take`,
+  // because the server disconnects a listener that falls too far behind.
   Outcome<void> hear_messages();
 
  private:

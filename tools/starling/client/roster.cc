@@ -66,15 +66,15 @@ std::string why_not_equal(const Member& member, std::uint64_t cut) {
   if (is_proven && (member.state == "alive" || member.state == "suspect")) return "";
   if (member.state != "alive") {
     const auto heard = member.heard_ago_ms
-                           ? "last heard " + age_text(Milliseconds{*member.heard_ago_ms}) + " ago"
-                           : std::string{"not heard since this node started"};
+                           ? "last seen " + age_text(Milliseconds{*member.heard_ago_ms}) + " ago"
+                           : std::string{"not seen since this node started"};
     return (member.state == "left" ? "it is stopped" : member.state) + ": " + heard;
   }
   if (!member.equal_at) {
-    return (member.differs ? "differs, never seen equal" : "not compared yet") +
+    return (member.differs ? "differs, never seen in sync" : "not compared yet") +
            std::string{frozen};
   }
-  return (member.differs ? "differs, last equal at cut " : "not compared since cut ") +
+  return (member.differs ? "differs, last in sync at " : "not compared since ") +
          clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false) + frozen;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// The members of the cluster as a node lists them, and whether they hold the same data.
+// The cluster's members as reported by a node, and whether they are in sync with it.
 
 #include <cstdint>
 #include <optional>
@@ -55,8 +55,8 @@ struct Roster {
   const Member* find(std::string_view text) const;
 };
 
-// The command that lists the keys in which the member differs. Two nodes must be linked to be
-// compared, so a third one may have to do it.
+// Returns the command that lists the keys that differ on this member, or `starling doctor` if the
+// link to it is down.
 std::string diff_command(const Member& member);
 
 Outcome<Roster> parse_roster(const std::string& json);

@@ -100,10 +100,10 @@ Outcome<void> SnapshotReader::finish() {
     if (postponed_.size() < before) deadline = std::chrono::steady_clock::now() + retry_timeout;
   }
   for (const auto& key : std::exchange(postponed_, {})) {
-    takers_.left_out(key.name,
-                     key.version.empty()
-                         ? too_busy
-                         : "its replacement may have arrived in part; export on its writer");
+    takers_.left_out(key.name, key.version.empty()
+                                   ? too_busy
+                                   : "a write that replaces it may have only partly arrived; "
+                                     "export from the node that wrote it");
   }
   return {};
 }
@@ -144,7 +144,7 @@ auto SnapshotReader::read_strings(std::vector<Key> keys) -> Outcome<std::vector<
     auto reply = receive_transaction(client_, 2);
     if (!reply) return std::unexpected(reply.error());
     if (reply->text.starts_with("ERR unknown command")) {
-      return failure("the server does not know PEXPIRETIME: it is older than Redis 7.0",
+      return failure("the server does not support PEXPIRETIME; Redis 7.0 or later is required",
                      "check --addr");
     }
     if (reply->text.starts_with("WRONGTYPE")) {
@@ -248,7 +248,7 @@ Outcome<void> SnapshotReader::read_in_parts(Key key) {
   if (type_name == "none" || miss == "") return {};
   if (miss && !miss->starts_with("WRONGTYPE")) return leave_out(failure_of_error(*miss).what);
   if (type == nullptr && type_name != "string") {
-    return leave_out("Starling has no keys of the type " + escaped(type_name));
+    return leave_out("Starling does not support the type " + escaped(type_name));
   }
   if (may_be_mixed) return postpone(std::move(key));
   if (type != nullptr && !miss && !exists.empty() && exists.front().integer == 1)

@@ -1,13 +1,13 @@
 #pragma once
-// Reads each key as it was at one moment, from a node or from Redis since 7.0.
+// Reads a consistent snapshot of each key from a node, or from Redis 7.0 or later.
 //
 //   a string             in one transaction
 //   a small collection   in one script
-//   a large one          in parts under WATCH. If it has changed meanwhile: in one script if that
-//                        is possible, else in parts again
+//   a large collection   in parts under WATCH. If it changes during the read, it is retried in
+//                        one script if possible, and otherwise in parts
 //
-// A node shows two versions of a collection together while a peer's replacement is arriving. Such a
-// key is read again later, too.
+// While a peer's replacement of a collection is still arriving, a node shows a mix of both
+// versions. Such keys are also retried later.
 
 #include <chrono>
 #include <functional>
@@ -48,7 +48,7 @@ class SnapshotReader {
   };
 
   Outcome<void> read_once(std::vector<Key> keys);
-  // These two return the keys that need the next way of reading.
+  // Both return the keys that must be read with the next method.
   Outcome<std::vector<Key>> read_strings(std::vector<Key> keys);
   Outcome<std::vector<Key>> read_by_script(std::vector<Key> keys);
   Outcome<void> take_whole(const std::string& name, std::vector<Reply>& reply);

@@ -18,31 +18,31 @@ std::string warning_of(const Json& status) {
   const auto name = escaped(text_field(status, "name"));
   if (status.contains("restored")) {
     return name +
-           " was restored from a backup. adopt declares that all other members are lost,\n"
-           "and begins a new cluster. Changes since the backup are lost, and keys that were "
-           "deleted\n"
-           "since are back. If any member is left, type starling invite there, and\n"
-           "starling join --keep-data INVITATION here.\n"
-           "All join tokens of the backup are revoked: see starling cluster token create.\n"
-           "The new cluster has no voters: see starling policy voters plan.";
+           " was restored from a backup. Adopting it declares all other members lost\n"
+           "and starts a new cluster. Changes made since the backup are lost, and keys deleted "
+           "since\n"
+           "then come back. If any member still exists, run starling invite there and\n"
+           "starling join --keep-data INVITATION here instead.\n"
+           "All join tokens in the backup are revoked; see starling cluster token create.\n"
+           "The new cluster has no voters; see starling policy voters plan.";
   }
   if (is_true(status, "in_first_sync")) {
     return name +
-           " has not finished its first sync. adopt declares that the records it has\n"
-           "so far are all that is left. Applications will miss the other keys, also on hosts "
+           " has not finished its first sync. Adopting it declares that the records received\n"
+           "so far are all that is left. The other keys will be missing here and on every host "
            "that\n"
-           "copy from this one. Do this only if every member that was ready is lost for good.";
+           "syncs from this one. Do this only if every member that was ready is permanently lost.";
   }
   return name + " is behind (complete up to: " + instant_text(text_field(status, "completeness")) +
          "; horizon: " + instant_text(text_field(status, "horizon")) +
-         ").\n"
-         "adopt declares that this node holds all the data that is left. From then on it\n"
-         "sends its old records to the other members:\n"
-         "  - A key that others deleted while this node was away comes back on every member,\n"
-         "    if they have purged its tombstone and this node still holds the key.\n"
-         "  - Writes of other members that never reached this node are given up as lost.\n"
-         "Do this only if no current member is left and none will return. Otherwise wait:\n"
-         "once this node has caught up with all members, it becomes current by itself.";
+         ").\nAdopting it declares that it holds all the remaining data. It will then send its "
+         "old\n"
+         "records to the other members:\n"
+         "  - A key that was deleted while this node was offline comes back on every member,\n"
+         "    if its tombstone has been purged and this node still has the key.\n"
+         "  - Writes from other members that never reached this node are treated as lost.\n"
+         "Do this only if no up-to-date member is left and none will return. Otherwise, wait:\n"
+         "this node recovers automatically once it has caught up with all members.";
 }
 
 }
@@ -56,7 +56,7 @@ Outcome<Exit> run(const Adopt& command, Context context) {
   if (!is_true(status, "current") || status.contains("restored") ||
       is_true(status, "in_first_sync")) {
     output.note(warning_of(status));
-    const auto meant = agreed(command.has_yes, "That cannot be undone.", "starling node adopt");
+    const auto meant = agreed(command.has_yes, "This cannot be undone.", "starling node adopt");
     if (!meant) return std::unexpected(meant.error());
     if (!*meant) return Exit::no;
     const auto adopted = asked->client.ask({"STARLING", "ADOPT", "YES"});
@@ -68,10 +68,10 @@ Outcome<Exit> run(const Adopt& command, Context context) {
   if (output.is_json()) {
     output.line(Json{{"type", "adopt"}, {"name", name}, {"adopted", was_behind}}.dump());
   } else if (was_behind) {
-    output.line(escaped(name) + " is current from now on: its data counts as complete");
+    output.line(escaped(name) + " is now up to date: its data is treated as complete");
     output.next("starling check --all --within 30s");
   } else {
-    output.line("nothing to do: " + escaped(name) + " is current");
+    output.line("nothing to do: " + escaped(name) + " is up to date");
   }
   return Exit::yes;
 }

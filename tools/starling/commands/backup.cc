@@ -48,9 +48,9 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
   const auto taken = take(made->text);
   if (std::error_code error; !taken && !std::filesystem::exists(made->text + "/manifest", error)) {
     return failure(
-        "another backup or a restart of the node has ended this one, or its data "
+        "the backup was cancelled by another backup or a node restart, or the node's data "
         "directory is not mounted here",
-        "the same command again, where starlingd runs");
+        "the same command again, on the host where starlingd runs");
   }
   if (has_socket) remove_as(daemon, made->text);
   return taken;
@@ -58,12 +58,12 @@ Outcome<void> take_backup(const Backup& command, const Access& access,
 
 Outcome<Exit> stream_backup(const Backup& command, const Access& access, const Output& output) {
   if (isatty(STDOUT_FILENO) != 0) {
-    return failure("backup does not write an archive to a terminal",
+    return failure("refusing to write a backup archive to a terminal",
                    "starling backup create - > FILE.tar   (ssh, docker and kubectl: without -t)");
   }
   if (access.address.socket.empty()) {
     return failure("a backup to standard output needs the node's unix socket",
-                   "starling --addr SOCKET backup -   (where starlingd runs)");
+                   "starling --addr SOCKET backup create -   (on the host where starlingd runs)");
   }
   BackupArchive archive;
   const auto opened =
@@ -90,7 +90,7 @@ Outcome<Exit> run(const Backup& command, Context context) {
     return carry_out({access, context.output}, {"STARLING", "BACKUP", folder.string()}, "backup",
                      next);
   }
-  if (fs::exists(folder, error)) return failure(escaped(folder.string()) + " exists already");
+  if (fs::exists(folder, error)) return failure(escaped(folder.string()) + " already exists");
   const auto copied = take_backup(command, access, [&](const std::string& made) {
     return copy_directory(made, folder, "manifest");
   });
@@ -101,12 +101,13 @@ Outcome<Exit> run(const Backup& command, Context context) {
 // Only `starlingd` can open a store, so it does the work.
 Outcome<Exit> run(const Restore& command, Context context) {
   if (command.folder.contains("://")) {
-    return failure("restore takes a directory, no URL", "starling kv import redis://HOST:PORT");
+    return failure("a backup is restored from a directory, not from a URL",
+                   "starling kv import redis://HOST:PORT");
   }
   const bool is_archive = command.folder == "-";
   if (std::error_code error;
       !is_archive && std::filesystem::is_regular_file(command.folder, error)) {
-    return failure("restore reads an archive from standard input",
+    return failure("to restore an archive, pass it on standard input",
                    "starling backup restore - --data-dir D < " + shell_word(command.folder));
   }
   std::vector<std::string> words{daemon_program(), "restore", command.folder};
@@ -117,8 +118,8 @@ Outcome<Exit> run(const Restore& command, Context context) {
     return failure("nothing was restored",
                    is_archive ? "starling backup restore - --data-dir D < FILE.tar   "
                                 "(docker and kubectl: with -i, without -t)"
-                              : "starling backup restore DIR --data-dir D, with a whole "
-                                "backup DIR and an empty directory D");
+                              : "starling backup restore DIR --data-dir D, where DIR is a complete "
+                                "backup and D is an empty directory");
   }
   return Exit::yes;
 }

@@ -41,7 +41,7 @@ void report_json(const Verdict& verdict, Milliseconds took, Output& output) {
 
 void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, Output& output) {
   const auto more = [](std::size_t count) {
-    return "and " + grouped(count - doubts_shown_max) + " more: --json lists all";
+    return "and " + grouped(count - doubts_shown_max) + " more (use --json to list all)";
   };
   for (const auto& absent : verdict.ignored | std::views::take(doubts_shown_max)) {
     output.note(escaped(absent.name) + " was not checked: " + absent.why +
@@ -50,12 +50,12 @@ void report(const Verdict& verdict, std::uint64_t asked_cut, Milliseconds took, 
   if (verdict.ignored.size() > doubts_shown_max) output.note(more(verdict.ignored.size()));
   const auto of_all = " of " + plural(verdict.members, "member", "members");
   if (verdict.is_equal()) {
-    output.line(output.painted(Paint::good, "equal") + ": " + grouped(verdict.equal) + of_all +
-                " at cut " + clock_text(verdict.cut.value_or(asked_cut) * 1000, false) +
-                ", after " + took_text(took));
+    output.line(output.painted(Paint::good, "in sync") + ": " + grouped(verdict.equal) + of_all +
+                " as of " + clock_text(verdict.cut.value_or(asked_cut) * 1000, false) + ", after " +
+                took_text(took));
     return;
   }
-  output.line(output.painted(Paint::bad, "not equal") + ": " + grouped(verdict.doubts.size()) +
+  output.line(output.painted(Paint::bad, "not in sync") + ": " + grouped(verdict.doubts.size()) +
               of_all + " did not match this node within " + took_text(took));
   for (const auto& doubt : verdict.doubts | std::views::take(doubts_shown_max)) {
     output.line(" !  " + escaped(doubt.name) + "   " + doubt.why);
@@ -120,8 +120,7 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
           {"the cluster", "this node has not finished its first sync", "starling status"});
     } else if (asked->object.contains("restored") || is_true(asked->object, "removed") ||
                (verdict.members == 1 && seeks_cluster(asked->object))) {
-      verdict.doubts.push_back(
-          {"the cluster", "this node has to join it again", "starling doctor"});
+      verdict.doubts.push_back({"the cluster", "this node must rejoin it", "starling doctor"});
       ++verdict.members;
     }
     if (verdict.is_equal() && verdict.members > 2 && !std::exchange(is_last_round, true)) {
@@ -137,7 +136,7 @@ Outcome<Checked> await_equality(const Check& command, Context context) {
       context.output.end_progress();
       return Checked{*roster, verdict, cut, took, text_field(asked->object, "version")};
     }
-    context.output.progress("equal with " + grouped(verdict.equal) + " of " +
+    context.output.progress("in sync with " + grouped(verdict.equal) + " of " +
                             plural(verdict.members, "member", "members") + ", " + took_text(took) +
                             "; waiting for " + escaped(verdict.doubts.front().name) + ": " +
                             verdict.doubts.front().why);
@@ -184,15 +183,14 @@ std::vector<Verdict::Doubt> obstacles_to(const Upgrade& command, const Checked& 
   others.erase("");
   others.erase(command.to);
   if (others.size() > 1) {
-    obstacles.push_back(
-        {"the cluster", "an earlier upgrade is not finished",
-         "starling cluster upgrade --check --to RELEASE, with the newest one above, and "
-         "finish that upgrade"});
+    obstacles.push_back({"the cluster", "an earlier upgrade has not finished",
+                         "starling cluster upgrade --check --to RELEASE, with the newest release "
+                         "listed above, and finish that upgrade"});
   } else if (!others.empty() && !command.to.empty() &&
              skips_a_release(others.begin()->first, command.to)) {
     obstacles.push_back(
-        {"the cluster", "it would skip a release",
-         "starling cluster upgrade --check --to RELEASE, with the next one in CHANGELOG.md"});
+        {"the cluster", "this upgrade would skip a release",
+         "starling cluster upgrade --check --to RELEASE, with the next release in CHANGELOG.md"});
   }
   return obstacles;
 }
@@ -213,7 +211,7 @@ Outcome<Exit> run(const Check& command, Context context) {
 Outcome<Exit> run(const Upgrade& command, Context context) {
   if (unsigned last = 0;
       !command.to.empty() && std::sscanf(command.to.c_str(), "%*u.%*u.%u", &last) != 1) {
-    return failure(escaped(command.to) + " is no release",
+    return failure(escaped(command.to) + " is not a valid release number",
                    "starling cluster upgrade --check --to 0.5.0");
   }
   const auto checked = await_equality({.is_whole_roster = true, .within = command.within}, context);
@@ -230,17 +228,18 @@ Outcome<Exit> run(const Upgrade& command, Context context) {
     return exit;
   }
   for (const auto& [release, members] : releases_of(*checked)) {
-    output.line((release.empty() ? "release not known, for lack of a link"
-                                 : "release " + escaped(release)) +
-                ": " + plural(members, "member", "members"));
+    output.line(
+        (release.empty() ? "release unknown (not connected)" : "release " + escaped(release)) +
+        ": " + plural(members, "member", "members"));
   }
-  output.line(obstacles.empty() ? output.painted(Paint::good, "a host may be upgraded now") +
-                                      ": all members are alive and equal"
+  output.line(obstacles.empty() ? output.painted(Paint::good, "you can upgrade a host now") +
+                                      ": all members are alive and in sync"
                                 : output.painted(Paint::bad, "do not upgrade now"));
   for (const auto& obstacle : obstacles)
     output.line(" !  " + escaped(obstacle.name) + "   " + obstacle.why);
-  output.next(obstacles.empty() ? "apt install ./starling_*.deb on one host, then this check again"
-                                : obstacles.front().next);
+  output.next(obstacles.empty()
+                  ? "apt install ./starling_*.deb on one host, then run this check again"
+                  : obstacles.front().next);
   return exit;
 }
 

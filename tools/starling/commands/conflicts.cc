@@ -91,7 +91,8 @@ void show_value(const Conflict& conflict, Output& output) {
   output.line(conflict.element.behind(escaped(conflict.key)) + "   lost: " + row_of(conflict)[2] +
               "   won: " + row_of(conflict)[3]);
   if (conflict.lost.is_tombstone) return output.line("  a delete");
-  if (!conflict.value) return output.line("  the value could not be read when it was lost");
+  if (!conflict.value)
+    return output.line("  the value was unreadable when the conflict was recorded");
   if (conflict.element.type == set_type.name) return output.line("  it was added to the set");
   output.line("  " + escaped(*conflict.value));
 }
@@ -108,17 +109,17 @@ void show_conflicts(const Conflicts& command, const std::vector<Conflict>& confl
   auto& output = context.output;
   const bool is_list = command.action == Conflicts::Action::list;
   if (conflicts.empty()) {
-    return output.line(is_list ? "no conflicts: this node knows of no write that was lost"
+    return output.line(is_list ? "no conflicts: this node has not recorded any lost writes"
                                : escaped(command.key) + " is not in this node's conflict journal");
   }
   if (command.action == Conflicts::Action::restore) {
     const auto& element = conflicts.front().element;
     return output.line(element.behind(escaped(command.key)) +
-                       (command.value                         ? " has this value now"
-                        : !element.share_of.empty()           ? " is added again"
-                        : conflicts.front().lost.is_tombstone ? " is deleted again"
-                                                              : " has its lost value again") +
-                       "; the other members get this like any write");
+                       (command.value                         ? " now has this value"
+                        : !element.share_of.empty()           ? " was added again"
+                        : conflicts.front().lost.is_tombstone ? " was deleted again"
+                                                              : " was restored to its lost value") +
+                       "; the change replicates like any other write");
   }
   if (is_list) {
     std::vector<std::vector<std::string>> rows;
@@ -127,7 +128,7 @@ void show_conflicts(const Conflicts& command, const std::vector<Conflict>& confl
   } else {
     for (const auto& conflict : conflicts) show_value(conflict, output);
   }
-  if (totals.has_more) output.line("there are more; --limit N shows N of them");
+  if (totals.has_more) output.line("there are more conflicts; use --limit N to show them");
   output.next(is_list ? "starling conflicts show KEY        starling conflicts restore KEY"
                       : command_for("restore", command, context.access));
 }
@@ -137,8 +138,8 @@ Outcome<Exit> keep_decision(const Conflicts& command, const std::vector<std::str
                             Context context) {
   if (rules.empty()) {
     return failure(
-        "the value is written, but no rule gives it: it is neither of the two writes, nor what "
-        "both make together",
+        "the value was written, but no rule was added because none would produce it: it is neither "
+        "one of the two writes nor their combination",
         "starling conflicts rules add --help");
   }
   const auto& rule = rules.front();
@@ -177,8 +178,8 @@ Outcome<Exit> run(const Conflicts& command, Context context) {
   if (command.is_for_all && totals->is_restored) {
     if (is_element) {
       return failure(
-          "the write is restored, but no rule was added: conflict rules are for strings only, not "
-          "for hashes, sets, sorted sets or increments",
+          "the write was restored, but no rule was added: conflict rules apply to strings only, "
+          "not to hashes, sets, sorted sets or increments",
           "starling conflicts restore KEY, without --always");
     }
     return keep_decision(command, totals->rules, context);

@@ -34,10 +34,11 @@ Outcome<Pair> resolve(const Roster& roster, const std::vector<std::string>& side
   const auto b = member_called(roster, sides.back());
   if (!b) return std::unexpected(b.error());
   if (*a == *b) {
-    return failure(escaped(sides.back()) +
-                       (sides.size() == 1 ? " is the connected node itself" : " is named twice") +
-                       "; name two different members",
-                   "starling members, then starling diff NAME");
+    return failure(
+        escaped(sides.back()) +
+            (sides.size() == 1 ? " is the node you are connected to" : " was given twice") +
+            "; specify two different members",
+        "starling members, then starling diff NAME");
   }
   return Pair{**a, **b};
 }
@@ -98,14 +99,16 @@ DiffEnd reported_end(const Json& summary, const Pair& pair) {
   }
   for (const auto* const member : {&pair.a, &pair.b}) {
     if (!is_true(summary, member == &pair.a ? "a_frozen" : "b_frozen")) continue;
-    end.notes.push_back(escaped(member->name) +
-                        " is frozen and exchanges no records until `starling node thaw` on it.");
+    end.notes.push_back(
+        escaped(member->name) +
+        " is frozen and does not replicate until you run `starling node thaw` on it.");
   }
   if (const auto why = text_field(summary, "failure"); !why.empty()) {
-    end.failure = {escaped(pair.a.name + " … " + pair.b.name + " could not be compared: " + why),
-                   why.contains("no link")
-                       ? "starling members   (diff spans two links at most: compare hop by hop)"
-                       : "the same command again, then starling status"};
+    end.failure = {
+        escaped(pair.a.name + " … " + pair.b.name + " could not be compared: " + why),
+        why.contains("no link")
+            ? "starling members   (diff reaches at most two hops; compare one hop at a time)"
+            : "the same command again, then starling status"};
   }
   return end;
 }
@@ -188,8 +191,9 @@ Outcome<Exit> run(const Diff& command, Context context) {
   if (!roster) return std::unexpected(roster.error());
   if (has_outside_side(command, *roster)) return run_outside_diff(command, *roster, context);
   if (command.ttl_tolerance) {
-    return failure("--ttl-tolerance is for a server, file or backup: members are compared exactly",
-                   "the same command without it");
+    return failure(
+        "--ttl-tolerance applies only to a server, file or backup; members are compared exactly",
+        "the same command without it");
   }
   const auto pairs = pairs_of(command, *roster);
   if (!pairs) return std::unexpected(pairs.error());

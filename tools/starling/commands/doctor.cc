@@ -39,8 +39,8 @@ std::string first_line(const std::string& text) { return text.substr(0, text.fin
 
 Line configuration(const std::string& config, Settings& settings) {
   if (access(config.c_str(), F_OK) != 0) {
-    return {"warning", "config", "there is no " + config,
-            "starling init, or name the file: starling doctor --config FILE"};
+    return {"warning", "config", "cannot find " + config,
+            "starling init, or specify the file: starling doctor --config FILE"};
   }
   if (access(config.c_str(), R_OK) != 0) {
     return {"warning", "config", config + " cannot be read by this user", "sudo starling doctor"};
@@ -97,12 +97,12 @@ Lines ports(const Settings& settings) {
     for (const auto& address : addresses_in(listen->second)) {
       if (!is_taken(address)) continue;
       const auto port = address.substr(address.rfind(':') + 1);
-      taken.push_back({"failure", "port", address + " is used by another program",
+      taken.push_back({"failure", "port", address + " is in use by another program",
                        "ss -ltnp 'sport = :" + port +
-                           "' names it; or change the address in the configuration"});
+                           "' shows which one; or change the address in the configuration"});
     }
   }
-  if (taken.empty()) taken.push_back({"ok", "port", "the ports of the configuration are free"});
+  if (taken.empty()) taken.push_back({"ok", "port", "the configured ports are free"});
   return taken;
 }
 
@@ -119,7 +119,7 @@ Line data_directory(const Settings& settings) {
   const auto* const service = getpwnam("starling");
   const bool is_service_folder = service != nullptr && folder.starts_with("/var/lib/");
   if (is_service_folder && status.st_uid != service->pw_uid) {
-    return {"failure", "data", folder + " does not belong to the user starling",
+    return {"failure", "data", folder + " is not owned by the user starling",
             "chown -R starling: " + shell_word(folder)};
   }
   if (access(folder.c_str(), W_OK) != 0) {
@@ -131,10 +131,10 @@ Line data_directory(const Settings& settings) {
   constexpr std::uint64_t free_bytes_least = 16 * 1024 * 1024;
   if (statvfs(folder.c_str(), &disk) == 0 && disk.f_blocks > 0 &&
       disk.f_bavail * disk.f_frsize < free_bytes_least) {
-    return {"failure", "disk", "less than 16 MiB of the disk of " + folder + " are free",
-            "free space: df -h " + shell_word(folder)};
+    return {"failure", "disk", "the disk that holds " + folder + " has less than 16 MiB free",
+            "free up disk space: df -h " + shell_word(folder)};
   }
-  return {"ok", "data", folder + " can be used"};
+  return {"ok", "data", folder + " is usable"};
 }
 
 // A board without a battery for its clock boots in 1970, or when its image was made.
@@ -144,10 +144,10 @@ Line host_clock(const Settings& settings) {
   const auto written = found == settings.end() ? fs::file_time_type::min()
                                                : fs::last_write_time(found->second, error);
   if (!error && written > fs::file_time_type::clock::now() + std::chrono::minutes{1}) {
-    return {"warning", "clock", "the clock is behind the last write of the node",
-            "set it: timedatectl status, chronyc tracking"};
+    return {"warning", "clock", "the system time is earlier than the node's last write",
+            "correct the clock: timedatectl status, chronyc tracking"};
   }
-  return {"ok", "clock", "the clock is after the last write of the node"};
+  return {"ok", "clock", "the system time is later than the node's last write"};
 }
 
 Lines from_node(Outcome<Client> client) {
@@ -162,7 +162,7 @@ Lines from_node(Outcome<Client> client) {
   const auto findings = monitor.is_object() ? monitor.find("findings") : monitor.end();
   if (!reply || findings == monitor.end() || !findings->is_array()) {
     lines.push_back({"failure", "node",
-                     reply ? "the node's reply cannot be read" : reply.error().what,
+                     reply ? "cannot parse the node's reply" : reply.error().what,
                      reply ? "starling version; starlingd --version" : reply.error().remedy});
     return lines;
   }
@@ -210,7 +210,7 @@ Outcome<Exit> show_findings(const Lines& lines, Output& output) {
     return exit;
   }
   output.line(failures + warnings == 0
-                  ? "no problem found"
+                  ? "no problems found"
                   : plural(static_cast<std::uint64_t>(failures), "failure", "failures") + ", " +
                         plural(static_cast<std::uint64_t>(warnings), "warning", "warnings"));
   return exit;
@@ -229,13 +229,14 @@ Outcome<Exit> run(const Doctor& command, Context context) {
   }
   const auto& socket = access_to_node.address.socket;
   if (!socket.empty() && access(socket.c_str(), W_OK) != 0 && errno == EACCES) {
-    lines.push_back({"failure", "node", "this user may not use " + socket, "sudo starling doctor"});
+    lines.push_back({"failure", "node", "this user does not have permission to use " + socket,
+                     "sudo starling doctor"});
     return show_findings(lines, context.output);
   }
   auto client = Client::connect(access_to_node);
   const bool is_down = !client;
   if (!is_down && runs_without(command.config)) {
-    lines.front() = {"ok", "config", "the node runs without " + command.config};
+    lines.front() = {"ok", "config", "the node is running without " + command.config};
   }
   std::ranges::move(from_node(std::move(client)), std::back_inserter(lines));
   if (is_down && !settings.empty()) {

@@ -98,12 +98,12 @@ class NewFile {
   }
 
   std::unexpected<Failure> exists() const {
-    return failure(path_ + " exists, and export never overwrites files",
+    return failure(path_ + " already exists, and export never overwrites files",
                    "starling kv export ANOTHER_FILE");
   }
   std::unexpected<Failure> failed(const std::string& what) const {
     return failure("cannot " + what + " " + path_ + ": " + std::strerror(errno),
-                   "starling kv export ANOTHER_FILE, in a directory with enough space");
+                   "starling kv export ANOTHER_FILE, in a directory with enough free space");
   }
 
   std::string path_;
@@ -149,7 +149,7 @@ class Exporter {
   Outcome<Totals> run_past(const Access& access) {
     auto past = Past::open(access, output_);
     if (!past) return std::unexpected(past.error());
-    auto typed = "export " + shell_word(command_.file);
+    auto typed = "kv export " + shell_word(command_.file);
     if (!command_.prefix.empty()) typed += " --prefix " + shell_word(command_.prefix);
     Spool commands;
     std::optional<unsigned> selected;
@@ -162,7 +162,7 @@ class Exporter {
                                       }
                                       const auto& key = one.content.key;
                                       if (one.not_kept > 0 && std::exchange(incomplete, key) != key)
-                                        note_left_out(key, "a value of that time is not kept");
+                                        note_left_out(key, "a value from that time was not kept");
                                       auto written = add_commands(one.content, commands);
                                       if (!written || !one.is_last) return written;
                                       if (incomplete != key && commands.size() > 0)
@@ -261,8 +261,8 @@ void warn_of_lead(Client& client, const Output& output) {
   const auto* const self = roster ? roster->self() : nullptr;
   if (self == nullptr || self->clock_lead_ms <= ignored_lead_ms_max) return;
   output.note(lead_text(self->clock_lead_ms) +
-              ". Expiry times in the file follow the host's clock: if it is wrong, correct it and "
-              "export again");
+              ". Expiry times in the file are based on the host's clock. If that clock is wrong, "
+              "correct it and export again");
 }
 
 std::string json_of(const Export& command, const Exporter::Totals& totals) {
@@ -292,7 +292,7 @@ Outcome<Exit> run(const Export& command, Context context) {
   auto& output = context.output;
   const bool is_to_stdout = command.file == "-";
   if (is_to_stdout && isatty(STDOUT_FILENO) != 0) {
-    return failure("export does not write to a terminal", "starling kv export FILE");
+    return failure("refusing to write an export to a terminal", "starling kv export FILE");
   }
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
@@ -321,7 +321,7 @@ Outcome<Exit> run(const Export& command, Context context) {
   } else {
     if (auto completed = file.complete(); !completed) return std::unexpected(completed.error());
     output.line(summary);
-    output.next("starling --addr ADDRESS import " + escaped(command.file));
+    output.next("starling --addr ADDRESS kv import " + escaped(command.file));
   }
   return totals->left_out == 0 ? Exit::yes : Exit::no;
 }

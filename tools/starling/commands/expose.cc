@@ -24,7 +24,7 @@ constexpr std::size_t config_bytes_max = 1024 * 1024;
 // Why other hosts could never connect to this address; empty: they may.
 std::string fault_of_address(const std::string& text) {
   const auto address = parse_address(text);
-  if (!address || !address->socket.empty()) return "this is no IP address with a port";
+  if (!address || !address->socket.empty()) return "expected an IP address and a port";
   in_addr four{};
   in6_addr six{};
   bool is_loopback = false;
@@ -41,7 +41,7 @@ std::string fault_of_address(const std::string& text) {
     return "the host must be an IP address";
   }
   if (is_loopback) return "other hosts cannot reach a loopback address";
-  if (is_of_no_host) return "no single host has this address";
+  if (is_of_no_host) return "this is not a unicast address";
   return address->to_text() == text ? "" : "write it as " + address->to_text();
 }
 
@@ -92,7 +92,7 @@ Outcome<void> make_password(const fs::path& path, const std::string& data_dir) {
   std::string secret(24, '\0');
   if (RAND_bytes(reinterpret_cast<unsigned char*>(secret.data()),
                  static_cast<int>(secret.size())) != 1) {
-    return failure("this host gives no random numbers");
+    return failure("could not generate a random password");
   }
   auto password = to_base64(secret);
   std::erase_if(password, [](char byte) { return byte == '+' || byte == '/'; });  // For URLs.
@@ -101,7 +101,7 @@ Outcome<void> make_password(const fs::path& path, const std::string& data_dir) {
   if (stat(data_dir.c_str(), &data) != 0 || data.st_uid == geteuid() ||
       chown(path.c_str(), data.st_uid, data.st_gid) == 0)
     return {};
-  return failure("cannot give " + path.string() + " to the owner of " + data_dir,
+  return failure("cannot change the owner of " + path.string() + " to match " + data_dir,
                  "sudo starling node expose");
 }
 
@@ -138,8 +138,9 @@ Outcome<bool> put_in_force(const Expose& command, const Json& settings) {
   if (command.config != standard_config || !service("is-active")) return false;
   if (service("restart")) return true;
   const bool is_back = replace_config(command.config, *before) && service("restart");
-  return failure("the node does not start with " + command.address +
-                     (is_back ? ", so it runs as before" : ", nor as before"),
+  return failure("the node failed to start with " + command.address +
+                     (is_back ? ", so it was restarted with its previous configuration"
+                              : ", and could not be restarted with its previous configuration"),
                  "journalctl -u starlingd -n 20");
 }
 
@@ -149,12 +150,12 @@ Outcome<Exit> run(const Expose& command, Context context) {
   if (const auto fault = fault_of_address(command.address); !fault.empty()) {
     return failure(
         "cannot expose " + escaped(command.address) + ": " + fault,
-        "starling node expose 0.0.0.0:7379, or name one address of this host with a port");
+        "starling node expose 0.0.0.0:7379, or specify one of this host's addresses and a port");
   }
   auto present = settings_in(command.config);
   if (!present.contains("name")) {
     return failure(escaped(command.config) +
-                       " is missing, not valid, or names files that this user cannot read",
+                       " is missing or invalid, or refers to files that this user cannot read",
                    "sudo starling doctor --config " + shell_word(command.config));
   }
   if (!is_utf8(command.config)) return failure("the path must be UTF-8");
@@ -168,8 +169,8 @@ Outcome<Exit> run(const Expose& command, Context context) {
   bool needs_restart = false;
   if (changes) {
     const auto is_agreed = agreed(command.has_yes,
-                                  "The node restarts. Then all clients that use TCP need its "
-                                  "password, also those of this host.",
+                                  "The node will restart. All TCP clients, including those on this "
+                                  "host, will then need its password.",
                                   "starling node expose " + shell_word(command.address));
     if (!is_agreed) return std::unexpected(is_agreed.error());
     if (!*is_agreed) return Exit::no;
@@ -194,12 +195,12 @@ Outcome<Exit> run(const Expose& command, Context context) {
                     .dump());
     return Exit::yes;
   }
-  output.line(std::string{!changes        ? "nothing has changed: "
-                          : needs_restart ? "after a restart of starlingd, "
+  output.line(std::string{!changes        ? "nothing was changed: "
+                          : needs_restart ? "after you restart starlingd, "
                                           : ""} +
               "other hosts can connect to " + command.address +
-              " with TLS; programs of this host need no TLS");
-  output.line("give them the certificate " + certificate + " and the password in " +
+              " with TLS; local clients do not need TLS");
+  output.line("give remote clients the certificate " + certificate + " and the password in " +
               password.string());
   output.next("REDISCLI_AUTH=PASSWORD redis-cli --tls --cacert clients.crt -h HOST -p " +
               command.address.substr(command.address.rfind(':') + 1) + " ping");

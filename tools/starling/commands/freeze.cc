@@ -24,11 +24,11 @@ Outcome<Exit> run(const Freeze& command, Context context) {
          command.is_on}}.dump());
   } else if (command.is_on) {
     context.output.line(name +
-                        " is frozen, also after a restart: no repair, no rumours; reads, "
-                        "writes and diff still work");
+                        " is frozen: replication and repair are paused, even across restarts; "
+                        "reads, writes and diff still work");
     context.output.next("starling node thaw");
   } else {
-    context.output.line(name + " takes part in replication again");
+    context.output.line(name + " has resumed replication");
     context.output.next("starling check --all --within 30s");
   }
   return Exit::yes;

@@ -89,10 +89,10 @@ Outcome<Exit> get_past(const Get& command, Context context) {
     show_collection(whole, context.output);
   }
   if (missing > 0) {
-    return failure(escaped(command.key) + ": " +
-                       plural(missing, "value of that time is", "values of that time are") +
-                       " not kept",
-                   past->program(context.access.database) + " history " + shell_word(command.key));
+    return failure(
+        escaped(command.key) + ": " +
+            plural(missing, "value from that time was", "values from that time were") + " not kept",
+        past->program(context.access.database) + " history list " + shell_word(command.key));
   }
   if (has_elements) return Exit::yes;
   return show_string(command.key, whole.elements.empty() ? nullptr : &whole.elements[0].value,

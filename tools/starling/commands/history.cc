@@ -93,7 +93,8 @@ class HistoryView {
     }
     has_more_ = newest.has_more;
     finish({"WHEN (UTC)", "BY", "ELEMENT", "CHANGE"});
-    if (newest.has_earlier) output_.note("earlier changes are kept, too: pass --until TIME");
+    if (newest.has_earlier)
+      output_.note("there are also earlier changes; use --until TIME to see them");
     if (newest.changes.empty()) return Exit::no;
     const auto& last = newest.changes.begin()->second;
     const auto ms = number_field(last, "until_ms");
@@ -138,12 +139,12 @@ class HistoryView {
     if (!done) return std::unexpected(done.error());
     const auto bursts = finder.bursts(selection_.until_ms, number_field(past_.reach(), "days_ms"));
     for (const auto& burst : bursts) add_burst(burst);
-    finish({"FROM (UTC)", "TO", "BY", "PATTERN", "WRITTEN", "DELETED", "TTL CUT", "KEYS"});
+    finish({"FROM (UTC)", "TO", "BY", "PATTERN", "WRITTEN", "DELETED", "TTL REDUCED", "KEYS"});
     if (bursts.empty() || bursts.front().is_steady) {
       if (output_.shape() == Shape::people)
         output_.line(
-            "not counted: new keys and elements, and a member's first increment of a number; "
-            "--keys lists them");
+            "not counted: new keys and elements, and a member's first increment of a number; use "
+            "--keys to list them");
       auto further = past_.program(selection_.scope.database) + " history --since 30d";
       for (const auto& prefix : selection_.scope.prefixes)
         further += " --prefix " + shell_word(prefix);
@@ -167,7 +168,7 @@ class HistoryView {
                             : row == 0 || (row < rows_max_ && !burst.is_steady && removes(burst));
       if (!is_candidate || suggested.contains(burst.database)) continue;
       if (is_undone(burst)) {
-        output_.line("row " + std::to_string(row + 1) + " is undone already");
+        output_.line("row " + std::to_string(row + 1) + " has already been undone");
         continue;
       }
       if (chosen == nullptr) chosen = &burst;
@@ -189,7 +190,7 @@ class HistoryView {
         if (number_field(counts, work) > 0) return failure("it is not undone");
       }
       unchanged += number_field(counts, "unchanged");
-      output_.progress(plural(unchanged, "key is", "keys are") + " as before");
+      output_.progress(plural(unchanged, "key is", "keys are") + " already restored");
       return {};
     };
     return past_.read("UNDO", narrow.scope, words, take) && unchanged > 0;
@@ -310,7 +311,7 @@ class HistoryView {
     }
     if (output_.shape() != Shape::people) return;
     if (!rows_.empty()) output_.table(header, rows_);
-    if (has_more_) output_.line("… and more: pass --limit N, or --plain for all");
+    if (has_more_) output_.line("… and more; use --limit N, or --plain to list all");
     if (found_ == 0) {
       output_.line(
           "no changes found" +

@@ -269,7 +269,7 @@ class Importer {
   void note_if_hyperloglog(const std::string& key, std::string_view value) {
     if (!is_hyperloglog(value)) return;
     name_key({"hyperloglog", "HyperLogLog", totals_.hyperloglogs}, database_, key,
-             "it is copied as a string, but Starling refuses PFADD and PFCOUNT");
+             "copied as a string, but Starling does not support PFADD or PFCOUNT");
   }
 
   enum class Counts : std::uint8_t { key, bytes, deletion };
@@ -364,8 +364,8 @@ class Importer {
     };
     if (part.type == &stream_type && std::erase_if(part.elements, is_surplus) > 0) {
       leave_out(database_, part.key,
-                "it has all entries, but only " + std::to_string(stream_groups_max) +
-                    " of its groups, which is the limit");
+                "all entries were imported, but only " + std::to_string(stream_groups_max) +
+                    " of its groups (the maximum)");
     }
   }
 
@@ -390,8 +390,8 @@ class Importer {
     if (!size) return send_next_part(part, false);
     if (size->kind == Reply::Kind::integer && std::cmp_less(size->integer, large_key_.elements)) {
       leave_out(database_, part.key,
-                "it exists with fewer elements than in the file. If an interrupted import has left "
-                "it so, delete it and import again");
+                "the key already exists with fewer elements than in the file. If an interrupted "
+                "import left it incomplete, delete it and import again");
     }
     return {};
   }
@@ -421,10 +421,10 @@ class Importer {
       was_last_written_ = reply->kind != Reply::Kind::error && reply->kind != Reply::Kind::nothing;
       if (reply->kind == Reply::Kind::error) {
         if (concerns_this_key(reply->text)) {
-          leave_out(database_, sent.key,
-                    failure_of_error(reply->text).what +
-                        (sent.counts == Counts::bytes ? "; the node has only a part of this key now"
-                                                      : ""));
+          leave_out(
+              database_, sent.key,
+              failure_of_error(reply->text).what +
+                  (sent.counts == Counts::bytes ? "; the node now has only part of this key" : ""));
         } else if (!refusal_) {
           refusal_ = refusal_of(sent.key, reply->text);
         }
@@ -454,8 +454,8 @@ class Importer {
 
   static Failure refusal_of(const std::string& key, const std::string& error) {
     return {"cannot write " + escaped(key) + ": " + failure_of_error(error).what,
-            "starling status, then the same command again: it can be repeated safely (from a "
-            "server: with --overwrite)"};
+            "starling status, then repeat the command, which is safe (add --overwrite when "
+            "importing from a server)"};
   }
 
   const bool overwrites_;
@@ -494,8 +494,8 @@ class Mirror {
     if (!keys) return std::unexpected(keys.error());
     if (keys->integer == 0 || overwrites_) return {};
     return failure(
-        "database " + std::to_string(database) + " of this node has keys already",
-        "the same command with --overwrite: keys of the server replace those with the same name");
+        "database " + std::to_string(database) + " on this node already contains keys",
+        "the same command with --overwrite, which replaces existing keys that have the same name");
   }
 
   Outcome<void> take(SourceKey found) {
@@ -503,8 +503,8 @@ class Mirror {
     const bool is_known = found.type == "string" || found.part;
     if (found.type != "none" && (!is_known || !has_place)) {
       importer_.leave_out(found.database, found.key,
-                          has_place ? "Starling has no keys of the type " + escaped(found.type)
-                                    : "Starling has the databases 0 to 15");
+                          has_place ? "Starling does not support the type " + escaped(found.type)
+                                    : "Starling supports only databases 0 to 15");
     }
     if (!has_place) return {};
     if (auto done = enter(found.database); !done) return done;
@@ -544,7 +544,8 @@ Outcome<void> follow(RedisSource& source, const RedisSource::Take& take, Importe
                      Output& output) {
   output.end_progress();
   output.note(
-      "all keys are read, and changes follow: stop the writers of the server, then press Ctrl-C");
+      "all keys copied; now following changes. To finish, stop all writes to the server, then "
+      "press Ctrl-C");
   while (is_told_to_end == 0) {
     if (auto changed = source.read_changed(take); !changed) return std::unexpected(changed.error());
     if (auto flushed = importer.flush(); !flushed) return flushed;
@@ -580,7 +581,8 @@ Outcome<void> copy_server(const Import& command, Importer& importer, Context con
   if (auto flushed = importer.flush(); !flushed) return flushed;
   context.output.end_progress();
   if (!command.follows)
-    context.output.note("what the server gets from now on is not imported; --follow would go on");
+    context.output.note(
+        "later writes to the server are not imported; use --follow to keep importing them");
   return {};
 }
 
@@ -628,17 +630,17 @@ std::string text_of(const Importer::Totals& totals) {
       plural(totals.written, "key", "keys") + " written durably, " + size_text(totals.bytes);
   if (totals.unchanged > 0) text += "; " + grouped(totals.unchanged) + " unchanged";
   if (totals.kept > 0) {
-    text += "; " + plural(totals.kept, "key exists", "keys exist") + " and kept their values";
+    text += "; " + plural(totals.kept, "existing key", "existing keys") + " not overwritten";
   }
   if (totals.deleted > 0)
-    text += "; " + grouped(totals.deleted) + " deleted again, as on the server";
-  if (totals.expired > 0) text += "; " + grouped(totals.expired) + " skipped, as they have expired";
-  if (totals.left_out > 0) text += "; " + grouped(totals.left_out) + " left out, see above";
+    text += "; " + grouped(totals.deleted) + " deleted again to match the server";
+  if (totals.expired > 0) text += "; " + grouped(totals.expired) + " skipped (expired)";
+  if (totals.left_out > 0) text += "; " + grouped(totals.left_out) + " left out (see above)";
   if (totals.hyperloglogs > 0)
     text += "; " + plural(totals.hyperloglogs, "HyperLogLog", "HyperLogLogs") +
-            " that no command can use, see above";
+            " that Starling cannot use (see above)";
   if (std::max(totals.left_out, totals.hyperloglogs) > left_out_shown_max)
-    text += " (--plain and --json name all)";
+    text += " (use --plain or --json to list all)";
   return text;
 }
 
@@ -668,11 +670,12 @@ Outcome<Exit> run(const Import& command, Context context) {
         "node has not received yet; --rewrite writes everything");
   if (importer.totals().has_lists)
     output.note(
-        "lists that are job queues need [resp] allow_pops on the one host that has the workers");
+        "if you use lists as job queues, set [resp] allow_pops on the one host that runs the "
+        "workers");
   if (importer.totals().has_streams)
     output.note(
-        "the entries of streams have new ids. Their groups belong to this host, and go on at their "
-        "oldest pending entry");
+        "stream entries were given new ids. Consumer groups now belong to this host and resume at "
+        "their oldest pending entry");
   if (!done) {
     const auto name = is_server             ? "the server's keys"
                       : command.file == "-" ? "standard input"

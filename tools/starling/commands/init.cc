@@ -32,8 +32,8 @@ struct Places {
 // Where the service of the Debian package expects everything.
 Outcome<Places> places_of_service() {
   if (getpwnam("starling") == nullptr) {
-    return failure("there is no user starling, so the package is not installed on this host",
-                   "starling init DIR --name NAME, for a node that needs no installation");
+    return failure("the Starling package is not installed on this host (there is no user starling)",
+                   "starling init DIR --name NAME, to run a node without installing the package");
   }
   return Places{.folder = "/etc/starling",
                 .data = "/var/lib/starling",
@@ -61,15 +61,15 @@ std::string configuration(const Init& command, const Places& places) {
          "[resp]                                # for applications\n"
          "socket = " +
          quoted(places.socket) +
+         "\nlisten = [\"127.0.0.1:7379\"]\n"
          "\n"
-         "listen = [\"127.0.0.1:7379\"]\n\n"
          "[admin]\n"
-         "listen = \"127.0.0.1:7380\"             # HTTP, read-only\n\n"
+         "listen = \"127.0.0.1:7380\"             # HTTP, read-only\n"
+         "\n"
          "[peers]                               # encrypted; only members are accepted\n"
          "# listen = \"10.0.0.1:7381\"           # UDP and TCP; default: port 7381 of all IPv4 "
          "addresses\n"
-         "# advertise = \"edge-a.example:7381\"  # where peers reach this node, if they cannot "
-         "tell\n" +
+         "# advertise = \"edge-a.example:7381\"  # address for peers, if they cannot detect it\n" +
          (command.awaits_join
               ? "await_join = true                     # never serve an empty data directory\n"
               : "");
@@ -87,9 +87,9 @@ Outcome<void> write_all(const Init& command, const Places& places) {
 
 Outcome<Places> places_of(const Init& command) {
   if (!is_name(command.name)) {
-    return failure(
-        "--name " + escaped(command.name) + ": a name has 1 to 64 bytes, without spaces and quotes",
-        "starling init " + escaped(command.folder) + " --name edge-a");
+    return failure("--name " + escaped(command.name) +
+                       ": a name must be 1 to 64 bytes long, with no spaces or quotes",
+                   "starling init " + escaped(command.folder) + " --name edge-a");
   }
   std::error_code error;
   if (command.folder.empty()) return places_of_service();
@@ -100,9 +100,8 @@ Outcome<Places> places_of(const Init& command) {
   }
   const Places places{.folder = folder};
   if (const auto address = parse_address(places.socket.native()); !address) {
-    return failure(
-        folder.string() + " is too long: the path of the socket in it would exceed 107 bytes",
-        "a shorter path");
+    return failure(folder.string() + " is too long: the socket path would exceed 107 bytes",
+                   "a shorter path");
   }
   return places;
 }
@@ -114,7 +113,7 @@ Outcome<bool> create(const Init& command, const Places& places) {
   if (has_config && settings_in(places.config)["name"] == command.name) return false;
   if (has_config || (!places.is_service && fs::exists(fs::symlink_status(places.data, error)))) {
     return failure((has_config ? places.config : places.data).string() +
-                       " exists, and init never overwrites files",
+                       " already exists, and init never overwrites files",
                    "starling init ANOTHER_DIR --name " + command.name);
   }
   if (auto written = write_all(command, places); !written) return std::unexpected(written.error());
@@ -141,8 +140,8 @@ Outcome<Exit> run(const Init& command, Context context) {
     return Exit::yes;
   }
   if (!*is_new) {
-    context.output.line(places->config.string() + " is the configuration of " + command.name +
-                        " already; nothing has changed");
+    context.output.line(places->config.string() + " already configures " + command.name +
+                        "; nothing was changed");
     return Exit::yes;
   }
   context.output.line("created " + places->config.string() +

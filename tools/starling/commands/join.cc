@@ -42,7 +42,7 @@ Outcome<Json> await_status(const Access& access, Milliseconds timeout, const cha
     }
     std::this_thread::sleep_for(try_again_after);
   }
-  return failure(otherwise, "starling status, and the log of starlingd");
+  return failure(otherwise, "starling status, and check the starlingd log");
 }
 
 // Its hash; empty: none, or the daemon knows no votes.
@@ -53,15 +53,14 @@ std::string followed_decision(const Access& access) {
 
 // A node that has missed a change of the voters keeps the maximum TTLs of its last decision.
 std::string first_sync_progress(const Json& status, const Access& access) {
-  if (status.is_null()) return "the node does not answer";
+  if (status.is_null()) return "the node is not responding";
   const auto progress = escaped(text_field(part(status, "first_sync"), "progress"));
   if (part(status, "life_max").empty() || !progress.contains("maximum TTL") ||
       followed_decision(access).empty())
     return progress;
   return progress +
-         ". If starling policy voters on a member shows a newer decision, type here: starling "
-         "policy voters "
-         "trust HASH";
+         ". If starling policy voters on a member shows a newer decision, run this here: starling "
+         "policy voters trust HASH";
 }
 
 // Shows the progress of the first sync until it ends, or the node is ready without it.
@@ -80,7 +79,7 @@ Outcome<void> await_first_sync(Context context) {
         status.is_null() ? received : number_field(part(status, "counters"), "exchanged_in");
     if (std::exchange(received, count) != count) received_at = now;
     if (now >= received_at + stalled_after) {
-      return failure("this node has joined, but its first sync makes no progress: " + progress,
+      return failure("this node joined, but its first sync has stalled: " + progress,
                      "starling doctor; the node keeps trying");
     }
     context.output.note("first sync: " + progress);
@@ -99,7 +98,8 @@ bool has_equal_member(const Access& access, std::uint64_t cut) {
 
 Outcome<void> start_service(Context context) {
   std::array<char, 65> host{};
-  if (gethostname(host.data(), host.size() - 1) != 0) return failure("this host has no name");
+  if (gethostname(host.data(), host.size() - 1) != 0)
+    return failure("could not determine the host name");
   Output quiet{{.is_quiet = true}};
   const Init init{.folder = "", .name = host.data(), .awaits_join = true};
   if (auto made = run(init, {context.access, quiet}); !made) {
@@ -107,10 +107,10 @@ Outcome<void> start_service(Context context) {
   }
   // For systemd, the start ends only with the first sync.
   if (exit_code_of({"systemctl", "enable", "--now", "--no-block", "starlingd"}) != 0) {
-    return failure("the service starlingd does not start", "journalctl -u starlingd");
+    return failure("the starlingd service failed to start", "journalctl -u starlingd");
   }
   auto running =
-      await_status(context.access, member_timeout, "the new node has not started after 30 s",
+      await_status(context.access, member_timeout, "the new node did not start within 30 s",
                    [](const Json& status) { return number_field(status, "roster_members") > 0; });
   if (!running) return std::unexpected(running.error());
   return {};
@@ -127,8 +127,8 @@ Outcome<Reply> ask_to_join(Context context, const std::vector<std::string>& word
   if (!early) return std::unexpected(early.error());
   if (!*early) {
     context.output.note(
-        "the inviting member has not answered yet; this node waits up to 45 s for that member to "
-        "dial it, which it does if a member had this address");
+        "the inviting member has not responded yet; waiting up to 45 s for it to connect to this "
+        "node, which it will do if this address belonged to a member before");
   }
   auto reply = *early ? Outcome<Reply>{**early} : client->receive();
   if (!reply || reply->kind != Reply::Kind::error) return reply;
@@ -142,11 +142,11 @@ Outcome<bool> may_bring_deletes(const Join& command, Context context) {
   const auto deletes = number_field(asked->object, "tombstones");
   const auto expired = number_field(asked->object, "expired_records");
   if (deletes + expired == 0) return true;
-  context.output.note("This node brings " + plural(deletes, "delete", "deletes") + " and " +
+  context.output.note("This node will bring " + plural(deletes, "delete", "deletes") + " and " +
                       plural(expired, "expired record", "expired records") +
-                      ", including those that the cluster has already.\n"
-                      "If you have emptied this node on purpose, join without --keep-data.");
-  return agreed(command.has_yes, "They delete older values of their keys on every member.",
+                      " into the cluster, including any that the cluster already has.\n"
+                      "If you emptied this node on purpose, join without --keep-data.");
+  return agreed(command.has_yes, "They will delete older values of the same keys on every member.",
                 "starling join --keep-data INVITATION");
 }
 
@@ -167,7 +167,7 @@ Outcome<Exit> list_invitations(Context context) {
   if (context.output.is_json()) {
     context.output.line(asked->text);
   } else if (rows.empty()) {
-    context.output.note("this node has no invitation that has not expired");
+    context.output.note("this node has no unexpired invitations");
   } else {
     context.output.table({"ID", "STATE", "EXPIRES (UTC)", "USES LEFT", "USED BY"}, rows);
   }
@@ -195,7 +195,7 @@ Outcome<Exit> run(const Invite& command, Context context) {
   if (reply->text.contains("@127.")) {
     context.output.note("other hosts cannot reach that address: set [peers] advertise");
   }
-  context.output.note("type on the new host: starling join " + escaped(reply->text));
+  context.output.note("run this on the new host: starling join " + escaped(reply->text));
   return Exit::yes;
 }
 
@@ -204,7 +204,7 @@ Outcome<Exit> run(const Join& command, Context context) {
     const auto checked = run_program(
         {daemon_program(), "check-config", "--name=new", "--peers-join=" + command.invitation});
     if (checked.exit_code != 0 || command.invitation.empty()) {
-      return failure("this is no complete invitation; nothing has changed",
+      return failure("the invitation is incomplete or invalid; nothing was changed",
                      "starling invite on a member, and copy the whole line");
     }
     if (auto started = start_service(context); !started) return std::unexpected(started.error());
@@ -223,21 +223,20 @@ Outcome<Exit> run(const Join& command, Context context) {
   const bool was_member = reply->text.ends_with("already");
   if (was_member && !command.decision.empty() &&
       !followed_decision(context.access).starts_with(command.decision)) {
-    return failure("this node is a member already, but does not follow that decision",
+    return failure("this node is already a member, but does not follow that decision",
                    "starling policy voters");
   }
   if (was_member && !context.output.is_json()) {
     if (auto synced = await_first_sync(context); !synced) return std::unexpected(synced.error());
-    context.output.line(escaped(reply->text) + "; nothing has changed");
+    context.output.line(escaped(reply->text) + "; nothing was changed");
     context.output.note(
-        "if you have run starling cluster forget on a member that the inviting one cannot reach, "
-        "create "
-        "the invitation there");
+        "if you ran starling cluster forget on a member that the inviting member cannot reach, "
+        "create the invitation on that member instead");
     context.output.next("starling status");
     return Exit::yes;
   }
   const auto status =
-      await_status(context.access, member_timeout, "this node has not become a member within 30 s",
+      await_status(context.access, member_timeout, "this node did not become a member within 30 s",
                    [](const Json& now) {
                      return (is_true(now, "ready") || is_true(now, "in_first_sync")) &&
                             number_field(now, "roster_members") > 1 && !is_true(now, "rejoining");
@@ -270,26 +269,26 @@ Outcome<Exit> run(const Join& command, Context context) {
     context.output.line(result.dump());
     return Exit::yes;
   }
-  context.output.line(escaped(text_field(*status, "name")) + " is a member, with " +
+  context.output.line(escaped(text_field(*status, "name")) + " is now in a cluster with " +
                       plural(others, "other node", "other nodes") +
-                      (has_data ? ", and holds the same data" : "; their data is on its way"));
+                      (has_data ? " and is in sync" : "; data is still syncing"));
   if (!decision.empty())
     context.output.line("it follows the voters' decision " + escaped(decision));
   if (!warning.empty()) context.output.line(escaped(warning));
   if (rescued > 0) {
     context.output.line(
         plural(rescued, "key", "keys") +
-        " of this node were set aside, because the other members may have deleted "
-        "them; to take them into the cluster: starling conflicts rescue apply --all");
+        " from this node went to the rescue list, because the other members may have deleted them. "
+        "To write them to the cluster, run: starling conflicts rescue apply --all");
   }
   if (unmarked > 0) {
     context.output.line(
         "the rescue list has " + plural(unmarked, "old record", "old records") +
-        " that the members have probably deleted: starling conflicts rescue list --all");
+        " that the other members probably deleted; see starling conflicts rescue list --all");
   }
   if (lost > 0) {
-    context.output.line(plural(lost, "write or delete has", "writes or deletes have") +
-                        " lost to the other side: starling conflicts list");
+    context.output.line(plural(lost, "write or delete", "writes or deletes") +
+                        " lost a conflict during the join; see starling conflicts list");
   }
   context.output.next(rescued > 0 ? "starling conflicts rescue list"
                       : has_data  ? "starling members"

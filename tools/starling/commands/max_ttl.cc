@@ -43,7 +43,9 @@ void show_limits(const Json& limits, Output& output) {
     if (names.empty()) continue;
     output.note("database " + std::to_string(number_field(limit, "database")) +
                 " keeps its limit until these members have confirmed the change: " + names);
-    output.note("start them, or remove those that are gone for good with starling cluster forget");
+    output.note(
+        "start those members, or remove any that are permanently gone with starling cluster "
+        "forget");
   }
 }
 
@@ -90,7 +92,7 @@ Outcome<Exit> await_limit(const MaxTtl& command, Context context) {
       context.output.end_progress();
       show_limits(limits, context.output);
       if (!is_done && awaited.empty()) {
-        context.output.note("another member has set a different limit meanwhile; try again");
+        context.output.note("another member set a different limit in the meantime; try again");
       }
       return is_done ? Exit::yes : Exit::no;
     }

@@ -58,7 +58,7 @@ std::string link_of(const Member& member) {
            (member.is_udp_blocked ? ", UDP blocked" : "");
   }
   if (member.is_tcp_blocked) return "down, TCP blocked";
-  if (member.is_distant && member.state == "alive") return "no neighbour";
+  if (member.is_distant && member.state == "alive") return "indirect";
   return "down";
 }
 
@@ -89,8 +89,8 @@ std::vector<std::string> row_of(const Member& member, const Roster& roster) {
       : member.differs     ? "differs"
       : member.is_outdated ? "not compared"
       : member.equal_at
-          ? "equal at " + clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false)
-      : member.is_distant && member.state == "alive" ? "as its neighbours"
+          ? "in sync at " + clock_text(*member.equal_at * 1000 - member.clock_lead_ms, false)
+      : member.is_distant && member.state == "alive" ? "via neighbours"
                                                      : "?",
       shown(member.offset_ms, clock_offset_text),
       shown(member.bytes_in, size_text),
@@ -131,7 +131,7 @@ std::string summary_of(const Roster& roster) {
       count([](const Member& member) { return urgency_of(&member) == Urgency::differs; });
   return plural(roster.members.size(), "member", "members") + ": " + states + "; " +
          (different > 0 ? plural(different, "differs", "differ") + "; " : "") +
-         plural(count(&Member::is_linked), "is", "are") + " linked with this node";
+         plural(count(&Member::is_linked), "is", "are") + " connected to this node";
 }
 
 void print_table(const std::vector<const Member*>& members, const Roster& roster, Output& output) {
@@ -145,7 +145,7 @@ void print_table(const std::vector<const Member*>& members, const Roster& roster
       rows.back().front() += "  " + escaped(member->id);
   }
   if (rows.empty()) return;
-  output.table({"NAME", "STATE", "PEER ADDRESS", "LINK", "HEARD", "ROOT", "CLOCK", "IN", "OUT",
+  output.table({"NAME", "STATE", "PEER ADDRESS", "LINK", "LAST SEEN", "DATA", "CLOCK", "IN", "OUT",
                 "PER MONTH", "PROTECTION", "INVITED BY"},
                rows);
 }
@@ -157,10 +157,10 @@ void print_problems(std::vector<const Member*> members, const Roster& roster, Ou
   const auto all = members.size();
   members.resize(std::min(all, members_listed_max));
   print_table(members, roster, output);
-  output.line((all == 0               ? "No member has a problem"
-               : all > members.size() ? grouped(all - members.size()) + " more have a problem"
-                                      : "The others have no problem") +
-              ". To list them: --all, --state, --site, --name");
+  output.line((all == 0               ? "No members have problems"
+               : all > members.size() ? grouped(all - members.size()) + " more with problems"
+                                      : "The other members have no problems") +
+              ". To list them, use --all, --state, --site or --name");
 }
 
 }
@@ -193,7 +193,7 @@ Outcome<Exit> run(const Members& command, Context context) {
       command.lists_all || has_filter || output.is_plain() || members.size() <= members_listed_max;
   lists_all ? print_table(members, *roster, output) : print_problems(members, *roster, output);
   if (exit == Exit::no)
-    output.note("none of " + plural(roster->members.size(), "member", "members") + " matches");
+    output.note("no match among " + plural(roster->members.size(), "member", "members"));
   for (const auto& peer : refused_peers(asked->object)) output.note("no link to " + peer);
   const auto different = std::ranges::find_if(members, &Member::differs);
   if (different != members.end()) output.next(diff_command(**different));

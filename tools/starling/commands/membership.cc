@@ -92,18 +92,18 @@ Outcome<Exit> run(const Leave& command, Context context) {
   if (output.is_json()) output.line(report->dump(-1, ' ', false, Json::error_handler_t::replace));
   if (state == "awaiting_removal") {
     return failure(text,
-                   "starling cluster leave --yes waits again; or stop this node, and run on a "
-                   "member: starling cluster forget " +
+                   "starling cluster leave --yes to keep waiting; or stop this node and run this "
+                   "on another member: starling cluster forget " +
                        escaped(text_field(*report, "id")));
   }
   if (!output.is_json()) output.line(text);
   if (state == "removed") {
     output.next(
-        "stop starlingd; you can delete its data directory, but keep that of the host that took "
-        "over, which may have the only copy");
+        "stop starlingd. You can delete its data directory, but keep the one on the host that took "
+        "over, which may hold the only copy");
     return Exit::yes;
   }
-  if (is_true(*report, "accepts_writes")) output.note("the node accepts writes");
+  if (is_true(*report, "accepts_writes")) output.note("the node is accepting writes");
   output.next("starling doctor");
   return Exit::no;
 }
@@ -129,7 +129,8 @@ Outcome<Exit> run(const Meet& command, Context context) {
 
 Outcome<Exit> run(const FollowClock& command, Context context) {
   const auto again = "starling node clock follow " + shell_word(command.member);
-  const auto* const what = "changing this node's time can expire keys or set writes aside, and";
+  const auto* const what =
+      "changing this node's time can expire keys or move writes to the rescue list, and";
   if (auto sure = ask_first(command.is_sure, what, again); !sure) {
     return std::unexpected(sure.error());
   }

@@ -55,9 +55,8 @@ class OutsideComparison {
     }
     if (!done) end_.failure = done.error();
     if (changing_ > 0) {
-      end_.notes.push_back(grouped(changing_) +
-                           " of these kept changing, and differed at each of " +
-                           std::to_string(looks_max) + " looks");
+      end_.notes.push_back(grouped(changing_) + " of these kept changing and differed in all " +
+                           std::to_string(looks_max) + " passes");
     }
     end_.figures = {{"keys_compared", compared_}, {"keys_changing", changing_}};
     end_.cost = plural(compared_, "key", "keys") + " compared";
@@ -70,7 +69,7 @@ class OutsideComparison {
     const auto notes = side.keys->list(filter, [&](const ListedKey& key) {
       const std::lock_guard lock{listing_};
       if (++listed % 10'000 == 0)
-        printer_.progress(grouped(listed) + " keys of " + escaped(side.name) + " listed");
+        printer_.progress(grouped(listed) + " keys listed on " + escaped(side.name));
       add_pending(key, 0);
       return pending_->status();
     });
@@ -123,7 +122,7 @@ class OutsideComparison {
         take(keys[at], (*verdicts)[at], fingerprints[at]);
       seen += keys.size();
       compared_ = std::max(compared_, seen);
-      printer_.progress(grouped(seen) + (look_ > 1 ? " keys that differed read again"
+      printer_.progress(grouped(seen) + (look_ > 1 ? " differing keys rechecked"
                                                    : " of about " + grouped(expected_) + " keys"));
     }
   }
@@ -180,7 +179,7 @@ Outcome<NamedDataset> open_redis_side(const Diff& command, KeyFilter& filter,
   if (!url) return std::unexpected(url.error());
   if (const auto database = url->database) {
     if (*database >= node_databases || filter.database.value_or(*database) != *database) {
-      return failure("diff compares databases with the same number, from 0 to 15",
+      return failure("diff can only compare databases that have the same number, from 0 to 15",
                      "starling diff redis://HOST:PORT --db N");
     }
     filter.database = database;
@@ -227,8 +226,10 @@ bool has_outside_side(const Diff& command, const Roster& roster) {
 Outcome<Exit> run_outside_diff(const Diff& command, const Roster& roster, Context context) {
   if (roster.self() == nullptr) return failure("the node is not ready yet", "starling status");
   if (command.sides.size() > 1) {
-    return failure("a server, file or backup is compared with the connected node, so name it alone",
-                   "starling --addr NODE diff URL_OR_PATH");
+    return failure(
+        "a server, file or backup can only be compared with the connected node, so it must be the "
+        "only argument",
+        "starling --addr NODE diff URL_OR_PATH");
   }
   const auto& side = command.sides.back();
   const bool is_server = is_redis_url(side);

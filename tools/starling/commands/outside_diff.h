@@ -1,10 +1,11 @@
 #pragma once
-// diff with a side that is no member: a Redis server, another cluster, an export file or a backup.
-// These share no stamps with the node, so this program reads both sides as a client does.
+// Compares the node with something outside the cluster: a Redis server, another cluster, an export
+// file or a backup. These share no stamps with the node, so both sides are read as a client would
+// read them.
 //
 //   list the keys of both sides ─▶ sort ─▶ read and compare in batches ─▶ equal
 //                                            ▲       │ differs
-//                                            └─ 1 s ─┴─▶ reported if it differed alike before
+//                                            └─ 1 s ─┴─▶ reported once the difference repeats
 
 #include <string>
 
@@ -13,11 +14,11 @@
 
 namespace starling::cli {
 
-// Whether the command names a URL or a path. The name of a member goes before that of a file.
+// Returns true if either side is a URL or a path. Member names take precedence over file names.
 bool has_outside_side(const Diff& command, const Roster& roster);
 Outcome<Exit> run_outside_diff(const Diff& command, const Roster& roster, Context context);
 
-// The command that compares the node with this URL or path, for advice. It has no password.
+// Returns the diff command to suggest for this URL or path. It never includes the password.
 std::string outside_diff_command(const std::string& side, const std::string& certificate_file);
 
 }

@@ -36,8 +36,8 @@ struct Followers {
 // Empty: the member follows the document.
 std::string why_unreached(const Member& member, bool holds) {
   if (member.is_self || holds) return "";
-  if (member.state != "alive") return "is away";
-  return member.is_frozen ? "is frozen" : "has not confirmed it in time";
+  if (member.state != "alive") return "is unreachable";
+  return member.is_frozen ? "is frozen" : "did not confirm in time";
 }
 
 // `question` is answered like STARLING WHY. Answers that come after `within` do not count.
@@ -87,7 +87,7 @@ Exit show_followers(const Followers& followers, Json json, const std::string& he
     for (std::size_t at = 0; at < named; ++at)
       output.line(escaped(unreached[at].first) + " " + unreached[at].second);
     if (named < unreached.size())
-      output.line("and " + grouped(unreached.size() - named) + " more, which --json lists");
+      output.line("and " + grouped(unreached.size() - named) + " more (use --json to list all)");
   }
   return unreached.empty() ? Exit::yes : Exit::no;
 }
@@ -106,7 +106,7 @@ Outcome<Exit> list_points(Context context) {
   if (context.output.is_json()) {
     context.output.line(asked->text);
   } else if (rows.empty()) {
-    context.output.note("there is no restore point");
+    context.output.note("there are no restore points");
     context.output.next("starling history points add NAME");
   } else {
     context.output.table({"NAME", "AT", "ENDS", "HERE"}, rows);
@@ -129,7 +129,8 @@ Outcome<PendingPoint> look_at_point(Client& client, const std::string& name) {
     return PendingPoint{
         point, Milliseconds{passed_ms - std::min(passed_ms, number_field(list, "now_ms"))}};
   }
-  return failure("the restore point " + name + " was removed meanwhile", "starling history points");
+  return failure("the restore point " + name + " was removed in the meantime",
+                 "starling history points");
 }
 
 Outcome<Exit> add_point(const Points& command, Context context) {
@@ -154,12 +155,12 @@ Outcome<Exit> add_point(const Points& command, Context context) {
   Json json{{"type", "point"}};
   json.update(found->point);
   const auto here = text_field(found->point, "here");
-  const auto exit = show_followers(
-      *followers, std::move(json),
-      command.name + " is " + at + " " + followers->text() + ", for " + age_text(command.lasts),
-      context.output);
+  const auto exit = show_followers(*followers, std::move(json),
+                                   command.name + " marks " + at + " " + followers->text() +
+                                       ", kept for " + age_text(command.lasts),
+                                   context.output);
   if (here == "exact") return exit;
-  context.output.note("it is not exact on this node: " + escaped(here));
+  context.output.note("the restore point is not exact on this node: " + escaped(here));
   context.output.next("starling history points");
   return Exit::no;
 }
@@ -203,14 +204,14 @@ Outcome<Exit> erase_history(const History& command, Context context) {
     if (!is_alive) return std::unexpected(is_alive.error());
     if (*is_alive) {
       output.note(
-          "some of these keys exist, and keep their values. Delete them first, or erase again "
-          "afterwards: starling kv scan " +
+          "some of these keys still exist and will keep their current values. Delete them first, "
+          "or erase again later. To list them, run: starling kv scan " +
           options);
     }
   }
   const auto meant = agreed(command.has_yes,
                             "The past values, lost writes and rescued records of " + keys +
-                                " will be erased on all members. No undo can bring them back.",
+                                " will be erased on all members. This cannot be undone.",
                             "starling history erase " + options);
   if (!meant) return std::unexpected(meant.error());
   if (!*meant) return Exit::no;
@@ -223,11 +224,14 @@ Outcome<Exit> erase_history(const History& command, Context context) {
   if (followers->count() > 1) std::this_thread::sleep_for(document_delay);
   const auto exit =
       show_followers(*followers, {{"type", "erase"}, {"id", id->text}},
-                     "the past of " + keys + " is hidden " + followers->text(), output);
+                     "the history of " + keys + " is hidden " + followers->text(), output);
   if (exit != Exit::yes)
-    output.note("the other members follow if they return, or are upgraded, within 30 days");
-  output.note(command.prefix ? "the hidden bytes stay on the disks until their files are dropped"
-                             : "each of them drops the files of its history and conflict journal");
+    output.note(
+        "the other members will apply the erasure if they reconnect or are upgraded within 30 "
+        "days");
+  output.note(command.prefix
+                  ? "the hidden data stays on disk until the files that contain it are deleted"
+                  : "each of these members deletes its history and conflict journal files");
   output.note("not erased: backups, exports, and older copies in the store's other files");
   return exit;
 }

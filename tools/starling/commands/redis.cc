@@ -92,8 +92,9 @@ Outcome<Exit> run(const Redis& command, Context context) {
   }
   const auto name = upper_case(words.front());
   if (name == "WAIT") {  // It would succeed at once, and so confirm copies that may not exist.
-    return failure("WAIT covers only the writes of its own connection, and each call has a new one",
-                   "starling check --all --within 30s");
+    return failure(
+        "WAIT only covers writes made on the same connection, and each call opens a new one",
+        "starling check --all --within 30s");
   }
   auto client = Client::connect(context.access);
   if (!client) return std::unexpected(client.error());
@@ -103,7 +104,8 @@ Outcome<Exit> run(const Redis& command, Context context) {
                         (name == "SELECT" ? "--db N" : "EVAL for an atomic change"));
   }
   if (name == "STARLING" && words.size() > 1 && upper_case(words[1]) == "ACK") {
-    context.output.note("STARLING ACK does not apply to later calls: each has its own connection");
+    context.output.note(
+        "STARLING ACK does not apply to later calls, because each call opens a new connection");
   }
   for (;;) {
     const auto reply = command.has_timeout ? client->receive() : receive_without_timeout(*client);

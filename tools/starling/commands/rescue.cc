@@ -86,9 +86,10 @@ class Round {
 
   void show_kept() {
     if (kept_.empty()) return;
-    context_.output.table({"KEY", "WRITTEN", "BY", "BYTES", "HELD NOW", "MARK"}, kept_);
+    context_.output.table({"KEY", "WRITTEN", "BY", "BYTES", "CURRENT", "MARK"}, kept_);
     if (seen_ > shown_ && command_.action == Rescue::Action::list)
-      context_.output.line("only the first " + grouped(shown_) + " are shown; for more: --limit N");
+      context_.output.line("only the first " + grouped(shown_) +
+                           " are shown; use --limit N to show more");
   }
   std::uint64_t seen() const { return seen_; }
 
@@ -141,17 +142,17 @@ std::string question_of(const Rescue& command, std::uint64_t waiting) {
       command.is_all ? plural(count, "record", "records")
                      : "All listed records of " + plural(count, "key", "keys") + ", unsent or not,";
   if (command.action == Rescue::Action::apply) {
-    return records + " will be written again, here and then on every member, except where this " +
-           "node holds a newer record. Keys that were deleted and purged meanwhile come back.";
+    return records + " will be written again and replicated to every member, except where this " +
+           "node has a newer record. Keys that have since been deleted and purged will come back.";
   }
-  return records + " will be deleted for good. No other member may have them.";
+  return records + " will be permanently deleted. This node may have the only copy.";
 }
 
 void say_next(const Rescue& command, const RescueTotals& totals, Output& output) {
   if (totals.left_unmarked > 0) {
-    output.line("the list has " +
-                plural(totals.left_unmarked, "unmarked record", "unmarked records") +
-                ", which the members have probably deleted: starling conflicts rescue list --all");
+    output.line(
+        "the list has " + plural(totals.left_unmarked, "unmarked record", "unmarked records") +
+        ", which the other members probably deleted; see starling conflicts rescue list --all");
   }
   if (totals.left == 0) return;
   if (command.action == Rescue::Action::list || command.is_dry_run) {
@@ -159,7 +160,8 @@ void say_next(const Rescue& command, const RescueTotals& totals, Output& output)
         "starling why KEY        starling conflicts rescue apply KEY… (or --all)        "
         "starling conflicts rescue discard KEY…");
   } else if (totals.newer_here > 0) {
-    output.line("apply never overrides newer data: repeat the writes that you still need by hand");
+    output.line(
+        "apply never overwrites newer data; manually repeat any writes that you still need");
     output.next("starling conflicts rescue list        starling conflicts rescue discard KEY…");
   } else {
     output.next("starling conflicts rescue list");
@@ -203,7 +205,7 @@ Outcome<Exit> run(const Rescue& command, Context context) {
     if (is_list) {
       context.output.line(totals->left + totals->left_unmarked == 0
                               ? "the rescue list is empty"
-                              : plural(totals->left, "record waits", "records wait") +
+                              : plural(totals->left, "record is waiting", "records are waiting") +
                                     " for your decision");
     } else {
       context.output.line(totals_text(*totals));
@@ -212,7 +214,7 @@ Outcome<Exit> run(const Rescue& command, Context context) {
   }
   if (!totals->failure.empty()) {
     context.output.flush();
-    return failure("stopped before the end: " + totals->failure, "the same command again");
+    return failure("stopped before finishing: " + totals->failure, "the same command again");
   }
   if (totals->not_listed > 0) return Exit::no;
   return is_list || totals->newer_here + totals->kept == 0 ? Exit::yes : Exit::no;

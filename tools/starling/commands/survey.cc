@@ -21,10 +21,10 @@ struct Surveyed {
 constexpr Surveyed surveyed[] = {
     {"keys", "keys", true, grouped},
     {"tombstones", "tombstones", false, grouped},
-    {"conflicts_last_hour", "conflicts in an hour", false, grouped},
+    {"conflicts_last_hour", "conflicts, last hour", false, grouped},
     {"disk_used_percent", "disk used", false,
      [](std::uint64_t used) { return grouped(used) + " %"; }},
-    {"record_lag_p99_ms", "lag of writes, 99 %", false,
+    {"record_lag_p99_ms", "replication lag, p99", false,
      [](std::uint64_t ms) { return took_text(Milliseconds{ms}); }},
     {"uptime_ms", "uptime", true, [](std::uint64_t ms) { return age_text(Milliseconds{ms}); }},
 };
@@ -88,13 +88,13 @@ Outcome<Exit> run(const Survey&, Context context) {
     print_for_scripts(answered, output);
   } else {
     output.line(grouped(answered.size()) + " of " +
-                plural(answered.size() + silent.size(), "member", "members") + " answered");
+                plural(answered.size() + silent.size(), "member", "members") + " responded");
     std::vector<std::vector<std::string>> rows;
     for (const auto& metric : surveyed) rows.push_back(range_of(metric, answered));
-    output.table({"METRIC", "LEAST", "MEDIAN", "MOST", "WORST FIRST"}, rows);
+    output.table({"METRIC", "MIN", "MEDIAN", "MAX", "WORST FIRST"}, rows);
   }
   if (silent.empty()) return Exit::yes;
-  output.note("no answer from " + some_names(silent));
+  output.note("no response from " + some_names(silent));
   output.next("starling members");
   return Exit::no;
 }

@@ -16,7 +16,7 @@ namespace {
 Outcome<Exit> create_token(Context context) {
   std::array<unsigned char, 32> random{};
   if (RAND_bytes(random.data(), random.size()) != 1)
-    return failure("the system provides no random numbers");
+    return failure("could not generate a random token");
   constexpr std::string_view digits = "0123456789abcdef";
   std::string token;
   for (const unsigned byte : random) token += {digits[byte / 16], digits[byte % 16]};
@@ -29,8 +29,9 @@ Outcome<Exit> add_token(const std::string& file, Context context) {
   const auto token = read_whole(file, 4096);
   // The error must not quote the argument, which may be the token itself.
   if (!token) {
-    return failure("token add: the argument must be a readable file that holds one token",
-                   "starling cluster token add FILE, or - for standard input");
+    return failure(
+        "cluster token add: the argument must be a readable file that contains one token",
+        "starling cluster token add FILE, or - for standard input");
   }
   return carry_out(context, {"STARLING", "TOKEN", "ADD", *token}, "token-add",
                    "starling cluster token list", file);
@@ -51,7 +52,7 @@ Outcome<Exit> list_tokens(Context context) {
   if (context.output.is_json()) {
     context.output.line(asked->text);
   } else if (rows.empty()) {
-    context.output.note("this cluster has no token: see starling cluster token --help");
+    context.output.note("this cluster has no join tokens; see starling cluster token --help");
   } else {
     context.output.table({"ID", "STATE", "CONFIGURED HERE", "USED BY"}, rows);
   }

@@ -103,7 +103,7 @@ class Refresher {
       const auto to = number_field(part(after, "counters"), name);
       return to < from || passed_ms == 0 ? "?" : size_text((to - from) * 1000 / passed_ms) + "/s";
     };
-    return {"Peers, in / out\t" + rate("peer_bytes_in") + " / " + rate("peer_bytes_out")};
+    return {"Peer traffic in / out\t" + rate("peer_bytes_in") + " / " + rate("peer_bytes_out")};
   }
 
   const Access& access_;

@@ -28,22 +28,22 @@ struct UndoRow {
   const char* done;  // Null: such keys stay.
 };
 constexpr UndoRow undo_rows[] = {
-    {"deleted", "deleted", "would come back", "came back"},
-    {"recreated", "deleted and created again", "would get the earlier values",
-     "got the earlier values"},
-    {"overwritten", "overwritten", "would get the earlier values", "got the earlier values"},
-    {"counted", "counted", "would change by", "changed by"},
-    {"ttl_changed", "TTL changed", "would get the earlier TTL", "got the earlier TTL"},
-    {"created", "created", "would be DELETED; --keep-created spares them", "deleted"},
+    {"deleted", "deleted", "would be restored", "restored"},
+    {"recreated", "deleted and recreated", "would be reverted", "reverted"},
+    {"overwritten", "overwritten", "would be reverted", "reverted"},
+    {"counted", "incremented", "would change by", "changed by"},
+    {"ttl_changed", "TTL changed", "TTL would be reverted", "TTL reverted"},
+    {"created", "created", "would be DELETED; use --keep-created to keep them", "deleted"},
     {"changed_since", "changed again since",
      "left alone; --even-changed would DISCARD the later writes", nullptr},
-    {"expired", "earlier TTL has passed", "left alone; get --at shows the earlier values", nullptr},
-    {"popped_elsewhere", "queues of another member",
+    {"expired", "earlier TTL has expired", "left alone; get --at shows the earlier values",
+     nullptr},
+    {"popped_elsewhere", "another member's queues",
      "NOT restored; run this command on the member with allow_pops", nullptr},
-    {"spared", "got new elements", "these stay, because of --keep-created", nullptr},
-    {"popped", "items popped or removed", "left alone; --popped brings them back", nullptr},
-    {"unchanged", "as before", "nothing to do", nullptr},
-    {"not_kept", "not kept", "only known values can come back", nullptr}};
+    {"spared", "elements added", "kept because of --keep-created", nullptr},
+    {"popped", "items popped or removed", "left alone; use --popped to restore them", nullptr},
+    {"unchanged", "already restored", "nothing to do", nullptr},
+    {"not_kept", "not kept", "only known values can be restored", nullptr}};
 
 struct UndoTotals {
   std::array<std::uint64_t, std::size(undo_rows)> by_row{};
@@ -129,7 +129,7 @@ class UndoRun {
     auto stopped = advice(done.error());
     if (past_.obstacle().is_null() || (command_.is_partial && past_.obstacle().contains("at_ms"))) {
       stopped = {"the undo is not complete: " + stopped.what,
-                 command_for(selection_) + " --yes   # goes on"};
+                 command_for(selection_) + " --yes   # resumes the undo"};
     } else if (totals_.written_until_ms != 0) {
       stopped.what = "the undo is not complete: " + stopped.what;
     }
@@ -218,8 +218,8 @@ class UndoRun {
       return;
     if (lost_writes_++ == 0)
       output_.note(
-          "other members wrote these keys during the undo, and have lost. To get such a write "
-          "back: starling conflicts restore KEY" +
+          "the undo overwrote concurrent writes that other members made to these keys. To recover "
+          "one, run: starling conflicts restore KEY" +
           (number == "0" ? "" : " --db " + shell_word(number)));
     output_.note("lost write: " +
                  conflict.element.behind((conflict.space.empty() ? "" : conflict.space + " ") +
@@ -260,13 +260,14 @@ class UndoRun {
     auto other = selection_;
     if (at == other.since_ms) other.since_ms = earlier != 0 ? earlier : later;
     if (at == other.until_ms) other.until_ms = later != 0 ? later : earlier;
-    refused.remedy = command_for(selection_) +
-                     " --partial --dry-run   # restores what is kept, and deletes nothing";
+    refused.remedy =
+        command_for(selection_) +
+        " --partial --dry-run   # restores what the history still has, and deletes nothing";
     if (text_field(obstacle, "kind") == "gap") {
       // A period that includes the whole gap would also undo the right writes in it.
       const std::string elsewhere =
-          "the same command on another member; on the one that made the mistake, with --by and its "
-          "name";
+          "the same command on another member; on the member where the mistake was made, add --by "
+          "with its name";
       const bool is_near =
           at == selection_.since_ms && earlier != 0 && at - earlier <= undo_near_ms;
       refused.remedy = (is_near ? command_for(other) + " --dry-run   # or " : "") + elsewhere +
@@ -283,7 +284,7 @@ class UndoRun {
         other.by.clear();
         if (at == selection_.until_ms || other.until_ms < number_field(past_.reach(), "seconds_ms"))
           other.until_ms = past_.next_second().value_or(other.until_ms);
-        caveat = "   # also takes back the RIGHT changes of these keys in that period";
+        caveat = "   # also undoes VALID changes to these keys in that period";
       }
       refused.remedy = command_for(other) + " --dry-run" + caveat + "\n or: " + refused.remedy;
     }
@@ -297,15 +298,15 @@ class UndoRun {
       away_.push_back(member.name);
       if (away_.size() > undo_names_max) continue;
       const auto state = member.state == "alive" ? " is frozen"
-                         : member.heard_ago_ms
-                             ? " has been away for " + age_text(Milliseconds{*member.heard_ago_ms})
-                             : " is away";
+                         : member.heard_ago_ms   ? " has been unreachable for " +
+                                                     age_text(Milliseconds{*member.heard_ago_ms})
+                                               : " is unreachable";
       output_.note(escaped(member.name) + state +
-                   ". If it has written the same keys meanwhile, its writes will lose, and go into "
-                   "the conflict journal.");
+                   ". Any writes it made to the same keys in the meantime will be overwritten and "
+                   "recorded in the conflict journal.");
     }
     if (away_.size() > undo_names_max)
-      output_.note(grouped(away_.size()) + " members are away in all.");
+      output_.note(grouped(away_.size()) + " members in total are unreachable or frozen.");
   }
 
   void report(bool is_dry, bool is_finished) {
@@ -324,31 +325,31 @@ class UndoRun {
       if (!take_back.empty()) output_.line("take_back\t" + take_back);
     } else {
       report_counts(is_dry);
-      if (!take_back.empty()) output_.line("to take this back: " + take_back);
+      if (!take_back.empty()) output_.line("to reverse this undo: " + take_back);
     }
     for (const auto& key : totals_.not_kept) output_.note("not kept: " + key);
     if (totals_.by_row.back() > totals_.not_kept.size())
-      output_.note("… --json lists all keys that are not kept");
+      output_.note("… use --json to list all keys that were not kept");
     if (!totals_.not_kept.empty() && selection_.by.size() == 1 &&
         selection_.by[0] != past_.roster().self()->id)
-      output_.note("the history of " + escaped(past_.name_of(selection_.by[0])) +
-                   " may have more: run the same command there");
+      output_.note("the history on " + escaped(past_.name_of(selection_.by[0])) +
+                   " may be more complete; run the same command there");
     if (!totals_.not_kept.empty() && !command_.is_partial)
       output_.note(
-          "choose --since just before the mistake; starling history KEY shows when that was. "
-          "Under load, busy keys are kept only at full minutes or hours: try these for --since and "
-          "--until");
+          "set --since to just before the mistake; starling history list KEY shows when that was. "
+          "Under load, frequently written keys are kept only at whole minutes or hours, so try "
+          "those for --since and --until");
     if (totals_.popped_items > 0)
-      output_.note(plural(totals_.popped_items, "list item stays", "list items stay") +
-                   " removed: a pop, LREM or LTRIM may have finished a job. To restore such items, "
-                   "add --popped");
+      output_.note(plural(totals_.popped_items, "list item was", "list items were") +
+                   " skipped, because a pop, LREM or LTRIM may mark a finished job. To restore "
+                   "such items, add --popped");
     if (command_.keeps_created)
       output_.note(
-          "keys, fields and members that were created in this period stay. If they are wrong, too, "
-          "leave out --keep-created");
+          "keys, fields and members created in this period are kept. To remove them as well, omit "
+          "--keep-created");
     if (totals_.keys == 0 &&
         std::ranges::any_of(command_.prefixes, [](auto& one) { return one.ends_with('*'); }))
-      output_.note("a prefix is no pattern: leave out the *");
+      output_.note("--prefix does not take a pattern; omit the *");
     if (is_finished && !past_.obstacle().is_null())
       output_.note("the result may be incomplete. " + past_.obstacle_failure().what);
   }
@@ -367,7 +368,7 @@ class UndoRun {
       rows.push_back({grouped(totals_.by_row[at]), row.change,
                       is_dry || row.done == nullptr ? row.planned : row.done});
       if (row.field == std::string_view{"counted"})
-        rows.back().back() += " " + totals_.correction() + " in all";
+        rows.back().back() += " " + totals_.correction() + " in total";
     }
     if (!rows.empty()) output_.table({"KEYS", "CHANGE", "UNDO"}, rows);
     if (totals_.elements > 0)

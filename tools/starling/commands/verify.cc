@@ -43,7 +43,7 @@ Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t le
     all.counts_wrong += number_field(piece, "counts_wrong");
     cursor = text_field(piece, "cursor");
     const auto of_all = command.prefix.empty() ? " of " + grouped(leaves) : std::string{};
-    output.progress(grouped(all.leaves) + of_all + " leaves, " + size_text(all.bytes));
+    output.progress(grouped(all.leaves) + of_all + " key ranges, " + size_text(all.bytes));
   } while (!cursor.empty() && cursor != "0");
   output.end_progress();
   return all;
@@ -51,21 +51,22 @@ Outcome<Findings> verify(const Verify& command, Client& client, std::uint64_t le
 
 void report(const Findings& all, const Verify& command, Milliseconds took, Output& output) {
   output.line(output.painted(all.is_sound() ? Paint::good : Paint::bad,
-                             all.is_sound() ? "sound" : "not sound") +
+                             all.is_sound() ? "intact" : "damaged") +
               ": " + plural(all.records, "record", "records") + " in " +
-              plural(all.leaves, "leaf", "leaves") + ", " + size_text(all.bytes) + ", " +
+              plural(all.leaves, "key range", "key ranges") + ", " + size_text(all.bytes) + ", " +
               took_text(took));
   if (all.corrupt > 0) {
     output.line(" !  " + plural(all.corrupt, "record", "records") +
-                " corrupt, missing until a peer sends a correct copy");
+                " corrupt, and treated as missing until a peer sends a good copy");
   }
   if (all.leaves_wrong > 0) {
-    output.line(" !  " + plural(all.leaves_wrong, "leaf", "leaves") + " did not match the records" +
+    output.line(" !  " + plural(all.leaves_wrong, "key range", "key ranges") +
+                " had a hash that did not match the records" +
                 (command.repairs ? "; recomputed" : ""));
   }
   if (all.counts_wrong > 0) {
     output.line(" !  " + plural(all.counts_wrong, "key", "keys") +
-                " had a wrong number of elements" + (command.repairs ? "; counted again" : ""));
+                " had an incorrect element count" + (command.repairs ? "; recounted" : ""));
   }
   if (all.corrupt > 0) output.next("starling check --within 30s");
   if (all.leaves_wrong + all.counts_wrong > 0 && !command.repairs)
@@ -81,7 +82,7 @@ Outcome<bool> is_store_sound(Client& client, Output& output) {
       verify(Verify{}, client, number_field(parse_json(status->text), "leaves"), output);
   if (!all) return std::unexpected(all.error());
   output.note("verified " + plural(all->records, "record", "records") +
-              (all->is_sound() ? ": sound" : ": not sound; see starling node verify"));
+              (all->is_sound() ? ": intact" : ": damaged; see starling node verify"));
   return all->is_sound();
 }
 

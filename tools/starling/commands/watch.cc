@@ -142,7 +142,7 @@ class Watcher {
       // A wrong address or password is reported at once.
       if (!has_begun_) return std::unexpected(broken);
       // The node may be away for long.
-      if (!is_away_) output_.note(broken.what + "; trying again until the node is back");
+      if (!is_away_) output_.note(broken.what + "; retrying until the node is back");
       is_away_ = true;
       // What is known to be complete needs no node.
       const bool may_run = !waits() || complete_version_ == watched_.version();
@@ -196,7 +196,7 @@ class Watcher {
       return std::unexpected(sent.error());
     const auto reply = data.receive_within(wait_.timeout + access_.timeout);
     if (!reply) return std::unexpected(reply.error());
-    if (!*reply) return failure("the node does not answer");
+    if (!*reply) return failure("the node is not responding");
     if ((*reply)->kind == Reply::Kind::error) {
       note_wait((*reply)->text);
       wait_.timeout = std::min(2 * wait_.timeout, await_most);
@@ -205,7 +205,7 @@ class Watcher {
     }
     // The command should get the newest values, but steady writes must not keep it from running.
     if (Clock::now() > begin + quiet && !std::exchange(wait_.has_read_again, true)) return false;
-    if (!wait_.reason.empty()) output_.note("the wait is over; running the command");
+    if (!wait_.reason.empty()) output_.note("finished waiting; running the command");
     wait_ = {};
     complete_version_ = watched_.version();
     return true;
@@ -302,8 +302,8 @@ class Watcher {
         if (is_alone(data)) return false;
         if (!std::exchange(is_told, true)) {
           output_.note(
-              "the node has got another id, and lacks keys that were here before: waiting until it "
-              "holds what another member holds");
+              "the node has a new id and is missing keys that it had before; waiting until it is "
+              "in sync with another member");
         }
       }
       std::this_thread::sleep_for(retry_least);
@@ -419,7 +419,7 @@ class Watcher {
       retry_after_ =
           std::clamp(2 * retry_after_, Milliseconds{retry_least}, Milliseconds{retry_most});
       retry_at_ = Clock::now() + retry_after_;
-      return output_.note("the command failed (" + ended_ + "); it runs again after " +
+      return output_.note("the command failed (" + ended_ + "); retrying in " +
                           took_text(retry_after_));
     }
     retry_after_ = {};
@@ -442,8 +442,8 @@ class Watcher {
       output_.line(escaped(key) + (output_.is_plain() ? "\t" : "  ") + shown);
     }
     if (watched_.has_more()) {
-      output_.note("more than 1 MiB has changed at once: starling kv scan --prefix " +
-                   shell_word(command_.prefix) + " lists the keys");
+      output_.note("more than 1 MiB changed in one burst; run starling kv scan --prefix " +
+                   shell_word(command_.prefix) + " to list the keys");
     }
     output_.flush();
   }
@@ -468,7 +468,7 @@ class Watcher {
     close(file);
     setenv("STARLING_CHANGES", path.c_str(), 1);
     const int status = written < changes.size() ? -1 : run_shell();
-    ended_ = status == -1          ? "cannot start it, or write " + path
+    ended_ = status == -1          ? "could not start it or write " + path
              : WIFSIGNALED(status) ? "signal " + std::to_string(WTERMSIG(status))
                                    : "exit code " + std::to_string(WEXITSTATUS(status));
     std::filesystem::remove(path, ignored);  // The command may have removed it.
@@ -485,8 +485,8 @@ class Watcher {
       std::unique_lock lock{mutex};
       std::condition_variable_any{}.wait_for(lock, has_ended, long_run, [] { return false; });
       if (has_ended.stop_requested()) return;
-      output_.note("the command has run for " + took_text(Milliseconds{long_run}) +
-                   "; later changes wait until it ends");
+      output_.note("the command has been running for " + took_text(Milliseconds{long_run}) +
+                   "; later changes are held until it exits");
     }};
     int status = -1;
     while (waitpid(child, &status, 0) < 0 && errno == EINTR) {
@@ -503,8 +503,8 @@ class Watcher {
     if (file < 0) return failure("cannot write " + path + ": " + std::strerror(errno));
     // Held until this process ends.
     if (flock(file, LOCK_EX | LOCK_NB) == 0) return {};
-    return failure("another starling watch uses " + command_.state_file,
-                   "give each of them a file of its own");
+    return failure("another starling watch is using " + command_.state_file,
+                   "a separate state file for each watcher");
   }
 
   Outcome<void> load() {
@@ -517,7 +517,7 @@ class Watcher {
     if (watched) {
       watched_ = *std::move(watched);
     } else {
-      output_.note(command_.state_file + " is damaged, so all keys count as changed");
+      output_.note(command_.state_file + " is damaged, so all keys are treated as changed");
       must_run_ = !command_.program.empty();
     }
     return {};
@@ -535,8 +535,9 @@ class Watcher {
     file.close();
     if (file) std::filesystem::rename(partial, command_.state_file, error);
     if (!file || error) {
-      output_.note("cannot write " + command_.state_file +
-                   ": after a restart, the command runs again for changes that it has seen");
+      output_.note(
+          "cannot write " + command_.state_file +
+          "; after a restart, the command will run again for changes that it already handled");
     } else {
       saved_ = state;
     }

@@ -54,7 +54,8 @@ std::string tar_header(const std::string& name, std::uint64_t bytes, std::uint64
 }
 
 void abandon_reader(int) {
-  constexpr std::string_view text = "starling: the backup was not read for 10 minutes\n";
+  constexpr std::string_view text =
+      "starling: backup aborted because its output was not read for 10 minutes\n";
   // stderr may be blocked by the same lost connection.
   if (pollfd errors{STDERR_FILENO, POLLOUT, 0}; poll(&errors, 1, 0) == 1) {
     [[maybe_unused]] const auto ignored = ::write(STDERR_FILENO, text.data(), text.size());
@@ -98,7 +99,7 @@ Outcome<void> BackupArchive::add(int directory, const std::filesystem::path& nam
   const auto bytes = static_cast<std::uint64_t>(status.st_size);
   if (!S_ISREG(status.st_mode) || bytes > tar_file_bytes_max ||
       name.native().size() > tar_name_bytes_max) {
-    return failure(escaped(name.string()) + " does not fit into an archive",
+    return failure(escaped(name.string()) + " cannot be stored in a tar archive",
                    "starling backup create DIR");
   }
   files_.push_back({name, file, bytes, static_cast<std::uint64_t>(status.st_mtime)});

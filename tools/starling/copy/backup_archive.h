@@ -12,8 +12,8 @@ namespace starling::cli {
 
 class BackupArchive {
  public:
-  // Opens all files, so the caller can remove `folder` at once. The kernel then frees their space,
-  // however this process ends. A file stays open until it is written.
+  // Opens all files, so the caller can remove `folder` immediately. The kernel then frees their
+  // space no matter how this process exits. Each file stays open until it has been written out.
   Outcome<void> open(const std::filesystem::path& folder);
   // Returns the size of the archive. Call it once.
   Outcome<std::uint64_t> write();

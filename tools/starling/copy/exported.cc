@@ -24,8 +24,8 @@ constexpr std::size_t length_digits_max = 20;
 // Until its first checksum, a damaged export cannot be told from an AOF.
 std::string remedy_for_file(std::uint64_t checked_bytes) {
   if (checked_bytes > 0) return "export or copy it again";
-  return "if starling kv export has written this file, export or copy it again. If it is an RDB or "
-         "AOF file, load it into a redis-server, and name that: redis://HOST:PORT";
+  return "if this file came from starling kv export, export or copy it again. If it is an RDB or "
+         "AOF file, load it into a redis-server and pass that server's URL: redis://HOST:PORT";
 }
 
 // 0: no export has this command.
@@ -199,14 +199,14 @@ Outcome<ExportedItem> ExportReader::item_of(std::span<std::string> words) {
 
 std::unexpected<Failure> ExportReader::refused(std::span<const std::string> words) const {
   return damaged("the command \"" + shortened(words.empty() ? "" : words[0], key_columns_max) +
-                 "\" with these arguments is refused here: an export has only SELECT, SET, "
-                 "transactions that write a key with elements, and its end mark");
+                 "\" with these arguments is not allowed here: an export contains only SELECT, "
+                 "SET, transactions that write a collection, and an end mark");
 }
 
 Outcome<ExportedItem> ExportReader::item_of_mark(std::string_view mark) {
   const auto expected = checksum_word + checksum_.text();
   if (!mark.ends_with(expected)) {
-    return failure("the file is damaged: the bytes " + std::to_string(checked_) + " to " +
+    return failure("the file is damaged: bytes " + std::to_string(checked_) + " to " +
                        std::to_string(position()) + " do not match their checksum",
                    "export or copy it again");
   }
@@ -219,7 +219,7 @@ Outcome<ExportedItem> ExportReader::item_of_mark(std::string_view mark) {
   begin_ = position();
   const auto has_more = fill();
   if (!has_more) return std::unexpected(has_more.error());
-  if (*has_more) return damaged("the file goes on after its end mark");
+  if (*has_more) return damaged("unexpected data after the end mark");
   return ExportEnd{};
 }
 
@@ -251,7 +251,7 @@ Outcome<void> ExportReader::expect(char expected) {
   const auto found = take();
   if (!found) return std::unexpected(found.error());
   if (*found == expected) return {};
-  return damaged("this is no command of an export: found \"" + escaped({&*found, 1}) +
+  return damaged("not a valid export command: found \"" + escaped({&*found, 1}) +
                  "\" instead of \"" + escaped({&expected, 1}) + "\" at byte " +
                  std::to_string(position() - 1));
 }
@@ -265,7 +265,7 @@ Outcome<std::uint64_t> ExportReader::take_number(char kind) {
     if (*byte == '\r') break;
     digits += *byte;
     if (digits.size() > length_digits_max || !number_of(digits))
-      return damaged("\"" + escaped(digits) + "\" is no length");
+      return damaged("\"" + escaped(digits) + "\" is not a valid length");
   }
   if (auto is_there = expect('\n'); !is_there) return std::unexpected(is_there.error());
   const auto number = number_of(digits);
@@ -278,7 +278,7 @@ Outcome<std::string> ExportReader::take_word() {
   if (!size) return std::unexpected(size.error());
   if (*size > word_bytes_max) {
     return damaged("an argument of " + std::to_string(*size) +
-                   " bytes is refused: nodes accept values of 16 MiB at most");
+                   " bytes is too large: nodes accept values of at most 16 MiB");
   }
   std::string word;
   while (word.size() < *size) {

@@ -1,19 +1,18 @@
 #pragma once
-// The file that `starling kv export` writes: Redis commands that write its keys again. `redis-cli
-// --pipe` can load it, too. Pure.
+// The file format of `starling kv export`: a series of Redis commands that recreate the keys. It
+// can also be loaded with `redis-cli --pipe`. Does no I/O.
 //
 //   SELECT 0
 //   SET key value
 //   SET key value PXAT milliseconds
-//   MULTI                            one part of a key with elements
+//   MULTI                            one part of a collection
 //     DEL key                        in its first part only
 //     HSET key field value …         or SADD, ZADD, RPUSH, or several XADD and XGROUP CREATE
 //     HPEXPIREAT key milliseconds FIELDS 1 field
 //     PEXPIREAT key milliseconds
 //   EXEC
-//   ECHO "sha256 …"                  between two keys, after each MiB: of all bytes before this
-//   command … ECHO "end of export: 2 keys, sha256 …"     without this end mark the file is
-//   incomplete
+//   ECHO "sha256 …"                  between keys, after each MiB; covers all preceding bytes
+//   ECHO "end of export: 2 keys, sha256 …"     a file without this end mark is incomplete
 
 #include <cstdint>
 #include <functional>
@@ -50,7 +49,7 @@ std::string end_mark(std::uint64_t keys, const Checksum& before);
 std::string check_mark(const Checksum& before);
 inline constexpr std::size_t check_interval_bytes = 1 << 20;
 
-// Reads such a file. It allocates memory for the bytes that it has read, never for a length that
+// Reads an export file. Memory is allocated for the bytes actually read, never for a length that
 // the file claims.
 class ExportReader {
  public:

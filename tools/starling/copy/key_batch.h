@@ -1,7 +1,7 @@
 #pragma once
-// What clients read of some keys on one side, and the comparison of two such batches. Long values
-// are kept as their beginning and a checksum, and elements go through a Sorter. So keys may have
-// any size.
+// A batch of keys as clients see them on one side of a diff, and the comparison of two batches.
+// Keys can be of any size, because long values are reduced to a prefix and a checksum, and elements
+// go through a Sorter.
 
 #include <cstdint>
 #include <optional>
@@ -30,10 +30,10 @@ struct KeyBatch {
 
 struct KeyVerdict {
   std::optional<KeyDifference> difference{};  // Without database and key.
-  // One side lacks the key or a field, which is about to expire on the other side.
+  // The key or a field is missing on one side and about to expire on the other.
   bool is_expiring = false;
   bool is_torn = false;           // Nothing is known.
-  std::uint64_t fingerprint = 0;  // Of what differs, apart from the times of expiry.
+  std::uint64_t fingerprint = 0;  // Hash of the difference, excluding expiry times.
 };
 
 struct ComparisonTerms {

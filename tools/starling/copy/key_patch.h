@@ -15,8 +15,8 @@
 
 namespace starling::cli {
 
-// A relative TTL ages while its key waits. So the TTLs of a WholeKey are deadlines: in Unix time if
-// they were absolute, and otherwise on the steady clock of this host.
+// A relative TTL goes stale while its key is queued, so a WholeKey stores deadlines instead: in
+// Unix time for absolute TTLs, and on this host's steady clock for relative ones.
 struct Deadlines {
   using Time = std::optional<std::uint64_t>;
   TtlForm form = TtlForm::absolute;

@@ -68,7 +68,7 @@ void Spool::clear() {
 void Spool::fail() {
   const std::string why = std::strerror(errno);
   status_ = failure("cannot use a temporary file in " + escaped(temporary_folder()) + ": " + why,
-                    "the same command after export TMPDIR=DIRECTORY, with enough space there");
+                    "the same command with TMPDIR set to a directory that has enough free space");
 }
 
 void Sorter::add(Row row) {

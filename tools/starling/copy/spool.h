@@ -1,7 +1,7 @@
 #pragma once
-// Keeps and sorts more bytes than fit into memory. Beyond a few MiB they go into a file in TMPDIR,
-// which has no name and so ends with this process. The first error stays, as with a FILE of C: ask
-// for status() before you rely on a result.
+// Buffers and sorts data that may not fit in memory. Anything beyond a few MiB spills to an
+// unlinked file in TMPDIR, which disappears when the process exits. Errors are sticky, as in C
+// stdio, so check status() before relying on a result.
 
 #include <cstdint>
 #include <span>
@@ -51,11 +51,11 @@ class Sorter {
 
   void add(Row row);
   void sort();
-  // The least name that is left; null at the end, and after an error.
+  // Returns the smallest remaining name, or null at the end or after an error.
   const std::string* front() const;
   // Removes all rows with that name, and returns the one with the largest value.
   Row pop();
-  // Removes only the least row.
+  // Removes only the smallest row.
   Row pop_one();
   const Outcome<void>& status() const { return spool_.status(); }
 
@@ -81,7 +81,7 @@ class Sorter {
   std::vector<Run*> heap_;  // The runs that have a row.
 };
 
-// A number as bytes that sort like it, and the number at the beginning of such bytes.
+// Encodes a number as bytes that sort in numeric order, and decodes it again.
 inline constexpr std::size_t packed_bytes = 8;
 std::string packed(std::uint64_t number);
 std::uint64_t unpacked(std::string_view bytes, std::size_t offset = 0);

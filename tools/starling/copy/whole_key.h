@@ -1,5 +1,5 @@
 #pragma once
-// A key with all of its elements. They are kept in a Spool, so the key may have any size.
+// A key with all of its elements. They are stored in a Spool, so the key can be of any size.
 
 #include <cstdint>
 #include <functional>
@@ -11,7 +11,7 @@
 
 namespace starling::cli {
 
-// After an error, at() returns empty elements. Ask for status() before you rely on them.
+// After an error, at() returns empty elements. Check status() before relying on them.
 class ElementSpool {
  public:
   void add(const Element& element);
@@ -19,7 +19,7 @@ class ElementSpool {
   std::int64_t size() const { return size_; }
   Outcome<void> status() const { return heads_.status() ? bytes_.status() : heads_.status(); }
 
-  // Passes on the elements in parts within the limits. `part` has no elements yet.
+  // Passes the elements to `take`, split to fit the limits of a part. `part` must have no elements.
   Outcome<void> split(KeyPart part, const std::function<Outcome<void>(KeyPart)>& take);
 
  private:

@@ -1,6 +1,6 @@
 #pragma once
-// Merges the changes of single seconds into bursts, so that a mistake stands out from the steady
-// traffic of applications. Pure.
+// Groups per-second change counts into bursts, so that a mistake stands out from steady application
+// traffic. Does no I/O.
 
 #include <cstdint>
 #include <map>
@@ -44,7 +44,8 @@ class BurstFinder {
     friend auto operator<=>(const Source&, const Source&) = default;
   };
 
-  // Keys such as UUIDs have a prefix each. Beyond this number, the quietest lose theirs.
+  // Keys such as UUIDs each have their own prefix. Above this limit, the least active prefixes are
+  // merged into the empty prefix.
   static constexpr std::size_t sources_max = 4096;
 
   // `until_ms`: the end of the second.

@@ -1,5 +1,5 @@
 #pragma once
-// SHA-256 of bytes that come in pieces.
+// Computes a SHA-256 incrementally.
 
 #include <memory>
 #include <string>
@@ -12,7 +12,7 @@ class Checksum {
   Checksum();
 
   void add(std::string_view bytes);
-  // Of all bytes so far, as sha256sum prints it. More may be added afterwards.
+  // Returns the hash of the bytes so far, in sha256sum format. More can be added afterwards.
   std::string text() const;
 
  private:

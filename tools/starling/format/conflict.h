@@ -1,6 +1,6 @@
 #pragma once
-// Writes that lost to a concurrent write: parsed from the reply to STARLING
-// CONFLICTS, and formatted. Pure.
+// Parses and formats the reply to STARLING CONFLICTS, which lists writes that lost to a concurrent
+// write. Does no I/O.
 
 #include <cstdint>
 #include <optional>

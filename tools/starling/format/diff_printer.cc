@@ -176,7 +176,7 @@ void DiffPrinter::show_rows(const DiffGroup& total) {
   for (const auto& line : lines_of(kept_, view_.names, view_.has_values)) output_.line(line);
   if (total.keys() <= rows_) return;
   output_.line("    … and " + plural(total.keys() - rows_, "more key", "more keys") +
-               ": --limit N shows N, --json all");
+               "; use --limit N to show more, or --json for all");
 }
 
 void DiffPrinter::advise(const DiffGroup& largest, const DiffGroup& total) {

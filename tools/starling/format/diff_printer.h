@@ -1,8 +1,8 @@
 #pragma once
-// Prints one comparison, wherever its rows come from. With --json and --plain each row leaves at
-// once. For people, the rows that will be shown are kept until the counts are known.
+// Prints the result of a comparison, whatever its source. With --json and --plain, each row is
+// printed immediately. Otherwise, the rows to show are buffered until the totals are known.
 //
-//   add() for each key that differs, progress() now and then ──▶ finish() ──▶ the exit code
+//   add() for each key that differs, progress() periodically ──▶ finish() ──▶ the exit code
 
 #include <chrono>
 #include <cstdint>
@@ -27,10 +27,10 @@ struct DiffView {
   std::optional<std::size_t> keys_max{};  // --limit
 };
 
-// How a comparison has ended.
+// How a comparison ended.
 struct DiffEnd {
-  std::optional<Failure> failure{};  // It has ended early, so its result is partial.
-  std::uint64_t in_flight = 0;       // Keys that differed at first, but not at a second look.
+  std::optional<Failure> failure{};  // Set if it ended early, with a partial result.
+  std::uint64_t in_flight = 0;       // Keys that differed at first, but not when rechecked.
   // The counts of all keys, if the source has counted and added only the rows to show.
   std::optional<std::vector<DiffGroup>> groups{};
   std::vector<std::pair<std::string, std::uint64_t>> figures{};  // For the summary of --json.
@@ -47,7 +47,7 @@ class DiffPrinter {
   std::size_t rows_max() const { return rows_max_; }
   // Takes each key once. The caller has applied the filter.
   void add(KeyDifference difference);
-  // Shows on a terminal for how long the comparison runs, followed by `detail`.
+  // Shows the elapsed time and `detail` on a terminal.
   void progress(const std::string& detail);
   // Prints the rest, and the failure on stderr. A partial result never gives Exit::yes.
   Exit finish(const DiffEnd& end);

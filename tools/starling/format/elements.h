@@ -1,6 +1,6 @@
 #pragma once
-// Keys with elements: their elements, the commands that write them, and how they are
-// shown. Pure.
+// The collection types: their elements, the commands that write them, and how they are displayed.
+// Does no I/O.
 
 #include <cstddef>
 #include <cstdint>

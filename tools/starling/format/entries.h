@@ -1,12 +1,12 @@
 #pragma once
-// A stream as a series of elements, in the order of the commands that write it. Pure.
+// A stream as a series of elements, in the order of the commands that write it. Does no I/O.
 //
 //            name           value
 //   entry    its id         its fields, as netstrings: "4:item,4:4711,"
 //   group    group:NAME     "$": it has read the entries before it; "0": none
 //   marker   stream         nothing. It is the only element of an empty stream
 //
-// Ids belong to a host, so the commands name none.
+// Entry ids are local to a host, so the commands do not include them.
 
 #include <cstddef>
 #include <optional>
@@ -37,7 +37,7 @@ std::vector<std::string> words_of_entry(const Element& entry);
 std::string fields_text(const Element& entry);
 
 std::vector<std::string> stream_command(const std::string& key, const Element& element);
-// The reverse. None: stream_command() gives no such words.
+// The inverse of stream_command(). Returns none if it could not have produced `words`.
 std::optional<Element> stream_element(const std::string& key, std::span<const std::string> words);
 
 }

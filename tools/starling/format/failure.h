@@ -1,5 +1,5 @@
 #pragma once
-// The error of a command: what failed, why, and what to type next.
+// An error from a command: what failed, why, and what to run next.
 
 #include <expected>
 #include <string>
@@ -9,7 +9,7 @@ namespace starling::cli {
 
 struct Failure {
   std::string what;    // Without a full stop; names the file, key, node or option.
-  std::string remedy;  // A command to type or something to look at; may be empty.
+  std::string remedy;  // A command to run or something to check; may be empty.
 };
 
 template <typename T>

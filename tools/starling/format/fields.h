@@ -1,6 +1,6 @@
 #pragma once
-// Reads fields of a node's JSON. A field that is missing or of another type counts as empty.
-// Include this in sources only: nlohmann's header is slow to compile.
+// Reads fields from a node's JSON replies. A field that is missing or has the wrong type reads as
+// empty. Include this only from source files, because the JSON library is slow to compile.
 
 #include <cstdint>
 #include <nlohmann/json.hpp>

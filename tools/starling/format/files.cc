@@ -61,7 +61,7 @@ std::error_code copy_entries(const fs::path& from, const fs::path& to, const std
 }
 
 Outcome<InputFile> InputFile::open(const std::string& path) {
-  if (path.contains("://")) return failure("this kind of URL is not known", "redis://HOST:PORT");
+  if (path.contains("://")) return failure("unsupported URL scheme", "redis://HOST:PORT");
   InputFile file;
   file.descriptor_ = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   struct stat status{};
@@ -86,7 +86,7 @@ Outcome<std::size_t> InputFile::read_at(std::uint64_t offset, std::span<char> bu
 
 Outcome<void> copy_directory(const fs::path& from, const fs::path& to, const std::string& last) {
   std::error_code error;
-  if (fs::exists(to, error)) return failure(escaped(to.string()) + " exists already");
+  if (fs::exists(to, error)) return failure(escaped(to.string()) + " already exists");
   error = copy_entries(from, to, last);
   if (!error) error = sync(to.parent_path());
   if (!error) return {};
@@ -114,7 +114,7 @@ Outcome<std::string> read_whole(const std::string& path, std::size_t bytes_max) 
     return failure("cannot read " + escaped(path), "ls -l " + shell_word(path));
   }
   if (text.size() <= bytes_max) return text;
-  return failure((path == "-" ? "standard input" : escaped(path)) + " has more than " +
+  return failure((path == "-" ? "standard input" : escaped(path)) + " is larger than " +
                  size_text(bytes_max));
 }
 

@@ -21,7 +21,7 @@ class InputFile {
   bool is_regular() const { return begin_.has_value(); }
   // Fills a part of the buffer and returns its size; 0 at the end. Fails if a signal interrupts it.
   Outcome<std::size_t> read(std::span<char> buffer) const;
-  // The same at any place of a regular file. Does not change where read() goes on.
+  // Like read(), but at any offset in a regular file. Does not move the read position.
   Outcome<std::size_t> read_at(std::uint64_t offset, std::span<char> buffer) const;
 
  private:

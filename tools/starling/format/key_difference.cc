@@ -63,9 +63,9 @@ std::string what_differs(const KeyDifference& difference, const SideNames& names
     case DiffKind::type:
       return escaped(a.type) + " on " + names.a + ", " + escaped(b.type) + " on " + names.b;
     case DiffKind::value:
-      return difference.elements_differ == 0 ? "other value" : escaped(a.type) + ", " + elements;
+      return difference.elements_differ == 0 ? "value differs" : escaped(a.type) + ", " + elements;
     case DiffKind::ttl:
-      return difference.elements_differ == 0 ? "only the TTL" : "only the TTL of " + elements;
+      return difference.elements_differ == 0 ? "TTL differs" : "TTL differs in " + elements;
     case DiffKind::invisible:
       break;
   }
@@ -75,7 +75,7 @@ std::string what_differs(const KeyDifference& difference, const SideNames& names
 std::string outcome_text(const KeyDifference& difference, const SideNames& names) {
   if (difference.winner == Winner::none) return "";
   auto text = difference.winner == Winner::merged
-                  ? "both are merged"
+                  ? "will be merged"
                   : (difference.winner == Winner::a ? names.a : names.b) + " wins";
   if (difference.age_ms) text += ", changed " + age_text(Milliseconds{*difference.age_ms}) + " ago";
   return text;

@@ -1,6 +1,6 @@
 #pragma once
-// One key that differs between two sides, in the terms of an application, and the counts of a whole
-// comparison. A side is a member, a Redis server or a file. Pure.
+// Describes a key that differs between two sides as an application would see it, and the totals of
+// a comparison. A side is a member, a Redis server or a file. Does no I/O.
 
 #include <array>
 #include <cstdint>
@@ -24,11 +24,11 @@ enum class DiffKind : std::uint8_t {
 inline constexpr std::array<std::string_view, 7> diff_kind_names{
     "only_a", "only_b", "deleted", "type", "value", "ttl", "invisible"};
 
-// The side whose key clients read after the repair. `none`: no repair joins the two sides.
+// The side whose version clients will read after repair. `none` if the sides do not replicate.
 enum class Winner : std::uint8_t { none, a, b, merged };
 inline constexpr std::array<std::string_view, 4> winner_names{"", "a", "b", "merged"};
 
-// Members also compare the documents of the cluster, such as its rules. They have this number.
+// The pseudo-database for cluster documents, such as rules, which members also compare.
 inline constexpr unsigned documents_database = 16;
 
 // A row has this much of each value, and this many of the elements that differ.
@@ -73,8 +73,8 @@ struct KeyFilter {
   std::vector<std::string> excluded{};  // Prefixes, too.
 
   bool admits(unsigned key_database, std::string_view key) const;
-  // The group of a key in the overview: the key up to the first of ":/.|" behind the prefix that
-  // admits it. Empty if there is no such character.
+  // Returns the key's group in the overview: the key up to the first of ":/.|" after the matching
+  // prefix. Empty if there is no such character.
   std::string_view group_of(std::string_view key) const;
   // The options that give this filter, each after a space.
   std::string options() const;
@@ -98,7 +98,7 @@ struct SideNames {
   std::string b;
 };
 
-// One line of JSON that stands by itself.
+// Returns one self-contained line of JSON.
 std::string to_json(const KeyDifference& difference, const SideNames& names);
 // Sign, key, kind, database, names of a and b, their types, winner, number of elements that differ,
 // age in milliseconds. With `has_values` also the two values of a string.
@@ -107,7 +107,7 @@ std::vector<std::string> plain_row(const KeyDifference& difference, const SideNa
 // For people: one line for each key, and below it its elements, or with `has_values` both sides.
 std::vector<std::string> lines_of(const std::vector<KeyDifference>& differences,
                                   const SideNames& names, bool has_values);
-// A key or prefix in full, behind its database unless that is 0. Escaped.
+// Returns the full key or prefix, escaped, and preceded by its database unless that is 0.
 std::string key_text(unsigned database, std::string_view key);
 
 }

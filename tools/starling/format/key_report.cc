@@ -36,8 +36,8 @@ Holder holder_of(const Json& row) {
 
 std::string why_unknown(const Holder& holder) {
   if (holder.answer == "unlinked") return "no link to it";
-  if (holder.answer == "silent") return "no answer in time";
-  if (holder.answer == "omitted") return "its version is not among the newest ones";
+  if (holder.answer == "silent") return "did not respond in time";
+  if (holder.answer == "omitted") return "its version is not among the newest";
   if (holder.answer == "loading") return "opening its store";
   return holder.answer == "busy" ? "it is overloaded" : holder.answer;
 }
@@ -55,16 +55,16 @@ std::string why_it_loses(const std::string& rule) {
 std::string kind_text(const std::string& kind) {
   if (kind == "missing") return "only on some members";
   if (kind == "deleted") return "deleted on some members";
-  if (kind == "ttl") return "only the TTL";
-  return kind == "invisible" ? "invisible to clients" : "other " + escaped(kind);
+  if (kind == "ttl") return "TTL differs";
+  return kind == "invisible" ? "invisible to clients" : "different " + escaped(kind);
 }
 
 std::string fate_of(const Holder& holder) {
   if (holder.verdict == "wins") return "wins";
   if (holder.verdict == "loses") return "loses (" + why_it_loses(holder.because) + ")";
-  if (holder.verdict == "lacks") return "has none";
-  if (holder.verdict == "agrees") return "has none, which is correct";
-  if (holder.verdict == "corrupt") return "corrupt: counts as missing";
+  if (holder.verdict == "lacks") return "missing";
+  if (holder.verdict == "agrees") return "absent, as expected";
+  if (holder.verdict == "corrupt") return "corrupt: treated as missing";
   return "?  " + why_unknown(holder);
 }
 
@@ -114,26 +114,25 @@ const Holder* winner_of(const KeyReport& key_report) {
 std::string headline(const KeyReport& key_report) {
   const auto* winner = winner_of(key_report);
   if (key_report.rule == "deleted") {
-    return "rule: the key was deleted or replaced later, which ends this element.";
+    return "rule: the key was deleted or replaced later, which removes this element.";
   }
   if (key_report.has_elements && (winner == nullptr || winner->is_tombstone)) {
-    return winner == nullptr
-               ? "rule: the key consists of its elements and increments."
-               : "rule: the latest delete wins, and ends all elements that are older.";
+    return winner == nullptr ? "rule: the key consists of its elements and increments."
+                             : "rule: the latest delete wins and removes all older elements.";
   }
   if (winner == nullptr) {
     const std::string what = key_report.is_element ? "a record of this element" : "this key";
     const auto& holders = key_report.holders;
     const auto silent = std::ranges::count(holders, "unknown", &Holder::verdict);
-    if (silent == std::ssize(holders)) return "unknown: no member has answered.";
+    if (silent == std::ssize(holders)) return "unknown: no member responded.";
     if (std::ranges::contains(holders, "corrupt", &Holder::verdict))
       return "unknown: the only copies that were found are corrupt.";
     return silent == 0 ? "rule: no member holds " + what + "."
-                       : "unknown: only members that have not answered may hold " + what + ".";
+                       : "unknown: only members that did not respond might hold " + what + ".";
   }
   if (key_report.rule == "value_hash" || key_report.rule == "flags") {
-    return "rule: different records have the same stamp: corruption. "
-           "The larger (hash, flags, expiry) wins.";
+    return "rule: different records have the same stamp, which indicates corruption. The larger "
+           "(hash, flags, expiry) wins.";
   }
   if (key_report.is_equal) {
     const auto what = winner->is_tombstone ? "deleted " : "written ";
@@ -141,9 +140,10 @@ std::string headline(const KeyReport& key_report) {
            escaped(winner->origin) + ".";
   }
   if (key_report.rule == "amended") {
-    return "rule: all hold the same value; the latest change of its TTL wins.";
+    return "rule: all hold the same value; the latest TTL change wins.";
   }
-  if (key_report.rule == "origin") return "rule: at the same time, the larger node id wins.";
+  if (key_report.rule == "origin")
+    return "rule: when writes have the same timestamp, the larger node id wins.";
   return "rule: the later write wins.";
 }
 
@@ -230,28 +230,29 @@ std::vector<std::string> verdict_lines(const KeyReport& key_report) {
   const bool has_winner = winner_of(key_report) != nullptr || key_report.rule == "deleted";
   if (is_stuck_below_horizon(key_report) && !key_report.is_equal) {
     lines.push_back(
-        "It is below the horizon, and all members that hold it are behind: they do not send it.");
+        "This record is not replicated, because it is older than the horizon and every member that "
+        "holds it is behind.");
   } else if (has_winner && !takers.empty()) {
-    lines.front() +=
-        " " + s_of(takers, " gets it in its next session.", " get it in their next sessions.");
+    lines.front() += " " + s_of(takers, " will receive it in the next repair.",
+                                " will receive it in the next repair.");
   }
   if (has_winner && !frozen.empty()) {
-    lines.push_back(s_of(frozen, " is frozen and gets no records until `starling node thaw`.",
-                         " are frozen and get no records until `starling node thaw`."));
+    lines.push_back(s_of(frozen,
+                         " is frozen and receives no records until you run `starling node thaw`.",
+                         " are frozen and receive no records until you run `starling node thaw`."));
   }
   if (key_report.has_elements) {
     lines.push_back(
         !key_report.are_elements_equal
             ? "The members hold different elements or increments. These are merged one by one."
         : key_report.are_elements_partial
-            ? "Only the first elements were compared. The key has more, which starling diff "
-              "compares."
-            : "All members that answered hold the same elements and increments.");
+            ? "Only the first elements were compared. Use starling diff to compare the rest."
+            : "All members that responded hold the same elements and increments.");
   }
   if (!key_report.kind.empty()) lines.push_back("difference: " + kind_text(key_report.kind) + ".");
   if (!unknown.empty()) {
     lines.push_back(
-        s_of(unknown, " is not known to agree: ", " are not known to agree; the first: ") +
+        s_of(unknown, " could not be checked: ", " could not be checked; first reason: ") +
         why_unknown(*unknown.front()) + ".");
   }
   if (!rescued.empty()) {

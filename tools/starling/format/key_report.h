@@ -1,5 +1,6 @@
 #pragma once
-// What every member holds for one key: parsed from the reply to STARLING WHY, and formatted. Pure.
+// Parses and formats the reply to STARLING WHY, which shows what each member holds for one key.
+// Does no I/O.
 
 #include <cstddef>
 #include <cstdint>
@@ -31,7 +32,7 @@ struct Holder {
   // The live elements and shares of the key.
   std::uint64_t elements = 0;
   std::string elements_hash{};
-  std::string type{};  // That clients read; empty: none.
+  std::string type{};  // The type that clients see; empty if there is none.
   std::string sum{};   // The number that they read, if it has increments.
 };
 
@@ -63,7 +64,7 @@ std::vector<std::string> plain_row(const Holder& holder);
 std::string elements_cell(const Holder& holder);
 // "rule: …": the rule that decided, and which members will take the winning record.
 std::vector<std::string> verdict_lines(const KeyReport& key_report);
-// The command to type next; empty if there is nothing to do.
+// The command to run next; empty if there is nothing to do.
 std::string next_step(const KeyReport& key_report);
 
 }

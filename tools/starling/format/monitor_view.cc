@@ -136,18 +136,17 @@ Element members_and_data(const Json& reply) {
   return ftxui::vbox(
       {heading("Members"),
        row("Alive", count(part(members, "alive")) + " / " + count(part(members, "total"))),
-       row("Equal in the last minute", count(part(members, "equal")) + " / " +
-                                           std::to_string(std::max<std::int64_t>(others, 0))),
-       row("Record lag p50 / p99", record_lag(metrics)), heading("Divergence"),
-       row("Keys that differ, most", count(part(part(reply, "difference"), "keys"))),
+       row("In sync, last minute", count(part(members, "equal")) + " / " +
+                                       std::to_string(std::max<std::int64_t>(others, 0))),
+       row("Replication lag p50/p99", record_lag(metrics)), heading("Divergence"),
+       row("Differing keys (max)", count(part(part(reply, "difference"), "keys"))),
        row("Oldest unacknowledged write", age(part(metrics, "oldest_unacknowledged_write_ms"))),
-       row("Repair sessions now", count(part(metrics, "sessions_open"))),
-       row("Lost unseen, last hour", count(part(metrics, "conflicts_last_hour"))),
-       heading("History"),
-       row("To the second / day", part(metrics, "history_on") == false
-                                      ? "off"
-                                      : age(part(metrics, "history_reach_ms")) + " / " +
-                                            age(part(metrics, "history_daily_reach_ms")))});
+       row("Active repairs", count(part(metrics, "sessions_open"))),
+       row("Conflicts, last hour", count(part(metrics, "conflicts_last_hour"))), heading("History"),
+       row("Per-second / daily", part(metrics, "history_on") == false
+                                     ? "off"
+                                     : age(part(metrics, "history_reach_ms")) + " / " +
+                                           age(part(metrics, "history_daily_reach_ms")))});
 }
 
 Element clock_and_store(const View& view) {
@@ -156,15 +155,15 @@ Element clock_and_store(const View& view) {
   const auto free = part(metrics, "disk_free_ratio");
   Elements rows{
       heading("Clocks and links"), row("Largest clock offset", largest_offset(view.reply)),
-      row("Stamped ahead, declined", count(part(part(view.reply, "counters"), "future_records"))),
+      row("Future records refused", count(part(part(view.reply, "counters"), "future_records"))),
       row("Links", links(view.reply))};
   for (const auto& rate : view.rates)
     rows.push_back(row(rate.substr(0, rate.find('\t')), rate.substr(rate.find('\t') + 1)));
   rows.push_back(heading("Store"));
-  rows.push_back(row("Keys / deletes kept",
+  rows.push_back(row("Keys / tombstones",
                      count(part(metrics, "keys")) + " / " + count(part(metrics, "tombstones"))));
   rows.push_back(row(
-      "Purge held back by",
+      "Purge blocked by",
       held.is_object() ? words_in(held, "name") + "  " + age(part(held, "held_ms")) : "nobody"));
   rows.push_back(
       row("Memory / free disk",
@@ -196,9 +195,10 @@ std::string strip(const Json& cells) {
 }
 
 Element key_space(const Json& reply) {
-  return ftxui::vbox({ftxui::hbox({heading("Key space, first to last key"), ftxui::filler(),
-                                   ftxui::text("· equal   ░ ▒ █ keys that differ ") | ftxui::dim}),
-                      ftxui::text("  " + strip(part(part(reply, "difference"), "cells")))});
+  return ftxui::vbox(
+      {ftxui::hbox({heading("Key space, first to last key"), ftxui::filler(),
+                    ftxui::text("· in sync   ░ ▒ █ keys that differ ") | ftxui::dim}),
+       ftxui::text("  " + strip(part(part(reply, "difference"), "cells")))});
 }
 
 std::string verdict_of(const Json& member) {
@@ -208,7 +208,7 @@ std::string verdict_of(const Json& member) {
     if (const auto keys = number_field(found, "keys"); keys > 0) return plural(keys, "key", "keys");
     return number_field(found, "invisible") > 0 ? "invisible" : "differs";
   }
-  return verdict == "equal" ? "equal" : "not compared";
+  return verdict == "equal" ? "in sync" : "not compared";
 }
 
 Element column(const std::string& text, int width) {
@@ -229,7 +229,7 @@ Element member_line(const Json& member) {
 Element members(const View& view) {
   Elements lines{
       ftxui::hbox({column(" MEMBER", 20), column("STATE", 9), column("RTT", 9),
-                   column("DIFFERS", 14), column("UNEQUAL FOR", 14), column("HEARD", 14)}) |
+                   column("DIFFERS", 14), column("OUT OF SYNC", 14), column("LAST SEEN", 14)}) |
       ftxui::bold};
   std::size_t at = 0;
   for (const auto& member : part(part(view.reply, "members"), "worst")) {
@@ -240,12 +240,13 @@ Element members(const View& view) {
     // A list that is longer than the terminal scrolls to the selected member.
     lines.push_back(at++ == view.selected ? line | ftxui::inverted | ftxui::focus : line);
   }
-  if (at == 0) lines.push_back(ftxui::text(" no other member yet: starling invite") | ftxui::dim);
+  if (at == 0)
+    lines.push_back(ftxui::text(" no other members yet; run starling invite") | ftxui::dim);
   const auto all =
       static_cast<std::size_t>(whole(part(part(view.reply, "members"), "total")).value_or(0));
   if (all > at + 1) {
     lines.push_back(ftxui::text(" and " + grouped(all - at - 1) +
-                                " members that need less attention: starling members") |
+                                " more that need less attention; see starling members") |
                     ftxui::dim);
   }
   return ftxui::vbox(std::move(lines));
@@ -261,7 +262,7 @@ Element chart(const std::vector<int>& differing) {
     }
     return drawn;
   };
-  return ftxui::vbox({ftxui::text(" Keys that differ, last refreshes; most " +
+  return ftxui::vbox({ftxui::text(" Differing keys over recent refreshes; peak " +
                                   grouped(static_cast<std::uint64_t>(most))) |
                           ftxui::dim,
                       ftxui::graph(heights) | ftxui::size(ftxui::HEIGHT, ftxui::EQUAL, 4)});
@@ -285,11 +286,11 @@ Element difference(const View& view) {
   const auto& member = worst[view.selected];
   const auto name = words_in(member, "name");
   const auto& found = part(member, "difference");
-  Elements lines{
-      heading(name + " at " + words_in(member, "address")),
-      ftxui::text("  " + verdict_of(member) + ", unequal for " + age(part(member, "unequal_ms")) +
-                  ", oldest difference " + age(part(found, "oldest_ms"))),
-      ftxui::text("  " + strip(part(found, "cells")))};
+  Elements lines{heading(name + " at " + words_in(member, "address")),
+                 ftxui::text("  " + verdict_of(member) + ", out of sync for " +
+                             age(part(member, "unequal_ms")) + ", oldest difference " +
+                             age(part(found, "oldest_ms"))),
+                 ftxui::text("  " + strip(part(found, "cells")))};
   for (const auto& key : part(found, "sample")) {
     lines.push_back(
         ftxui::text("  " + about_key("starling why", key) + "   # " + words_in(key, "what")));
@@ -299,7 +300,7 @@ Element difference(const View& view) {
 }
 
 Element conflicts(const Json& reply) {
-  Elements lines{heading("Writes that were lost to concurrent writes, the newest first")};
+  Elements lines{heading("Writes that lost to concurrent writes, newest first")};
   for (const auto& conflict : part(reply, "conflicts")) {
     lines.push_back(ftxui::text("  " + clock_text(number_field(conflict, "found_ms"), false) +
                                 "  " + words_in(conflict, "lost_origin") + " lost to " +
@@ -318,18 +319,16 @@ Element health(const Json& reply) {
 
 Element help() {
   return ftxui::vbox(
-      {heading("Keys"), ftxui::text("  up, down   choose a member          d   where it differs"),
-       ftxui::text("  c          lost writes             h   all findings of starling doctor"),
+      {heading("Keys"),
+       ftxui::text("  up, down   select a member         d   show its differences"),
+       ftxui::text("  c          conflicts               h   all starling doctor findings"),
        ftxui::text("  p          pause                   q   quit"),
        ftxui::text("  a          specifications, voters, pairs and anchors"), heading("Metrics"),
-       ftxui::text(
-           "  starling node metrics explains each metric. Those of the same name are in /metrics."),
-       ftxui::text(
-           "  Record lag: from the acceptance of a write on another member until it arrived"),
-       ftxui::text(
-           "  here, in the last minutes; the difference between both clocks is part of it."),
-       ftxui::text("  Unequal for: time since the data of both nodes were last equal."),
-       ftxui::text("  ?: not known, or not measured yet.")});
+       ftxui::text("  starling node metrics explains each metric. /metrics uses the same names."),
+       ftxui::text("  Replication lag: how long recent writes took to arrive here from the member"),
+       ftxui::text("  that accepted them. It includes the offset between the two clocks."),
+       ftxui::text("  Out of sync: time since the two nodes last had the same data."),
+       ftxui::text("  ?: unknown, or not measured yet.")});
 }
 
 Element panel_of(const View& view) {
@@ -419,7 +418,7 @@ ftxui::Element draw(const View& view, int columns, int rows) {
                ftxui::dim}),
       ftxui::separator()};
   if (!view.failure.empty()) {
-    parts.push_back(ftxui::text(" no newer metrics: " + view.failure) |
+    parts.push_back(ftxui::text(" could not refresh: " + view.failure) |
                     ftxui::color(ftxui::Color::RedLight));
   }
   parts.push_back(verdict(part(view.reply, "findings")));

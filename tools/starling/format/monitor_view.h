@@ -1,6 +1,6 @@
 #pragma once
-// The screen of `starling top`: draws the node's reply to STARLING MONITOR. Pure. FTXUI's headers
-// are slow to compile, so only sources include this.
+// Draws the `starling top` screen from the node's reply to STARLING MONITOR. Does no I/O. Include
+// this only from source files, because FTXUI's headers are slow to compile.
 
 #include <cstdint>
 #include <ftxui/dom/elements.hpp>

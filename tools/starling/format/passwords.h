@@ -1,6 +1,6 @@
 #pragma once
-// Keeps passwords out of messages that repeat an argument. Any argument may be a mistyped URL, so
-// this does not depend on the command. Pure.
+// Masks passwords in messages that echo an argument. It applies to every command, because any
+// argument could be a mistyped URL. Does no I/O.
 
 #include <string>
 #include <string_view>

@@ -46,7 +46,7 @@ Table specifications(const Json& report) {
       "Specifications",
       {"SPECIFICATION", "VERSION", "STATE HERE", "SCORE", "LAST HOUR", "SHA-256 OF THE DOCUMENT"},
       {},
-      "this fleet has none"};
+      "none"};
   for (const auto& one : part(report, "specifications")) {
     const auto& here = part(one, "here");
     const auto& refused = part(part(one, "refused"), "version");
@@ -55,7 +55,7 @@ Table specifications(const Json& report) {
       const bool is_followed = number.is_number() && number == part(here, "version");
       const bool is_refused = number.is_number() && number == refused;
       if (!is_followed && !is_refused) continue;
-      table.rows.push_back({words(one, "id"), number.dump(), is_followed ? "followed" : "kept out",
+      table.rows.push_back({words(one, "id"), number.dump(), is_followed ? "followed" : "rejected",
                             is_followed ? score_text(here) : "–",
                             is_followed ? share_text(part(here, "hour")) : "–",
                             hash_text(text_field(version, "text"))});
@@ -69,8 +69,8 @@ Table violations(const Json& report) {
   for (const auto& one : part(report, "violations")) {
     table.rows.push_back({when(one, "from_ms"),
                           part(one, "until_ms").is_number() ? when(one, "until_ms")
-                          : is_true(one, "interrupted")     ? "the daemon ended"
-                                                            : "still",
+                          : is_true(one, "interrupted")     ? "the daemon stopped"
+                                                            : "ongoing",
                           words(one, "specification"), words(one, "check"),
                           words(one, "evidence")});
   }
@@ -99,7 +99,7 @@ Table members(const Json& report) {
                           is_self                      ? "this node"
                           : is_true(member, "differs") ? "differs"
                           : part(member, "equal_at").is_number() && !is_true(member, "outdated")
-                              ? "equal"
+                              ? "in sync"
                               : "not compared",
                           version.empty() ? "?" : version,
                           is_self                      ? "–"
@@ -112,10 +112,11 @@ Table members(const Json& report) {
 // ---- the audit log ------------------------------------------------------------------------------
 
 Table logged_hours(const Json& report) {
-  Table table{"Hour by hour (UTC): the worst moment; lost writes and traffic in total",
-              {"FROM", "SCORE", "ALIVE", "EQUAL", "LAG P99", "CLOCK OFF", "LOST WRITES", "SENT"},
-              {},
-              "no figures"};
+  Table table{
+      "Hourly summary (UTC): worst values, with totals for lost writes and traffic",
+      {"FROM", "SCORE", "ALIVE", "IN SYNC", "LAG P99", "CLOCK OFFSET", "LOST WRITES", "SENT"},
+      {},
+      "no metrics"};
   const auto score = [](std::uint64_t value) {
     return share_text(static_cast<double>(value) / 1000);
   };
@@ -137,12 +138,13 @@ Table logged_hours(const Json& report) {
 
 Table logged_gaps(const Json& report) {
   constexpr std::uint64_t pause_ms_max = 5'000;
-  Table table{"Gaps", {"FROM", "UNTIL", "NOT KNOWN"}, {}, "none"};
+  Table table{"Gaps", {"FROM", "UNTIL", "MISSING"}, {}, "none"};
   auto known_ms = number_field(report, "begin_ms");
   const auto add_until = [&](std::uint64_t ms) {
     if (ms > known_ms + pause_ms_max)
-      table.rows.push_back({when(known_ms), when(ms),
-                            "figures: the daemon did not run, or crashed before it noted them"});
+      table.rows.push_back(
+          {when(known_ms), when(ms),
+           "metrics: the daemon was not running, or crashed before recording them"});
   };
   for (const auto& one : part(report, "hours")) {
     add_until(number_field(one, "from_ms"));
@@ -153,7 +155,7 @@ Table logged_gaps(const Json& report) {
     if (const auto omitted = number_field(part(report, "omitted"), list); omitted > 0)
       table.rows.push_back(
           {when(report, "begin_ms"), "–",
-           grouped(omitted) + " older " + list + ", for which a report has no room"});
+           grouped(omitted) + " older " + list + ", omitted to limit the size of the report"});
   }
   return table;
 }
@@ -167,10 +169,10 @@ Table logged_events(const Json& report) {
 
 Sheet sheet_of(const Json& report) {
   const auto& node = part(report, "node");
-  Sheet sheet{"Report of " + words(node, "name") + ", " + when(report, "begin_ms") + " to " +
+  Sheet sheet{"Report for " + words(node, "name") + ", " + when(report, "begin_ms") + " to " +
                   when(report, "end_ms") + " UTC",
-              {"Node " + words(node, "id") + " runs starling " + words(node, "version") +
-               " since " + when(node, "started_ms") + "."},
+              {"Node " + words(node, "id") + " has been running starling " +
+               words(node, "version") + " since " + when(node, "started_ms") + "."},
               {specifications(report), violations(report), corrections(report), members(report),
                logged_events(report), logged_hours(report), logged_gaps(report)}};
   for (const auto& line : part(report, "assurance"))
@@ -178,7 +180,7 @@ Sheet sheet_of(const Json& report) {
   if (const auto& verified = part(report, "verification"); verified.is_object()) {
     sheet.facts.push_back("Verified " +
                           plural(number_field(verified, "records"), "record", "records") +
-                          (is_true(verified, "sound") ? ": sound." : ": not sound."));
+                          (is_true(verified, "sound") ? ": intact." : ": damaged."));
   }
   return sheet;
 }
@@ -271,13 +273,13 @@ std::string line_at(std::string_view text, std::size_t at) {
 // The hash of the key that has signed the report.
 Outcome<std::string> signer_of(const SignedReport& report) {
   if (report.signature.empty()) {
-    return failure("its signature is missing: the end of the file was cut off");
+    return failure("its signature is missing because the file was truncated");
   }
   const auto signature = parse_json(report.signature);
   const auto public_key = from_base64(text_field(signature, "public_key"));
   const auto bytes = from_base64(text_field(signature, "signature"));
   if (!public_key || !bytes || !is_signed_by(*public_key, report.data, signed_for, *bytes)) {
-    return failure("its data or its signature was changed: they do not belong together");
+    return failure("its signature does not match its data, so one of them was changed");
   }
   // The line could say the same in other words.
   const Json again{{"type", "signature"},
@@ -285,7 +287,7 @@ Outcome<std::string> signer_of(const SignedReport& report) {
                    {"use", signed_for},
                    {"public_key", to_base64(*public_key)},
                    {"signature", to_base64(*bytes)}};
-  if (again.dump() != report.signature) return failure("the line with its signature was changed");
+  if (again.dump() != report.signature) return failure("its signature line was changed");
   return hash_text(*public_key);
 }
 
@@ -302,7 +304,7 @@ Outcome<SignedReport> find_report(std::string_view text) {
     }
     return report;
   }
-  return failure("there is no report of a node in it", "starling audit report > report.txt");
+  return failure("the file does not contain a report", "starling audit report > report.txt");
 }
 
 std::string report_file(const SignedReport& report, ReportFormat format) {
@@ -313,8 +315,8 @@ std::string report_file(const SignedReport& report, ReportFormat format) {
     return as_html(sheet) + "<script type=\"application/json\">\n" + lines + "</script>\n";
   }
   return as_text(sheet) +
-         "\nThe rest is what the node has signed. To check this file: starling audit report verify "
-         "FILE\n" +
+         "\nThe data signed by the node follows. To verify this file, run: starling audit report "
+         "verify FILE\n" +
          lines;
 }
 
@@ -328,9 +330,9 @@ Outcome<std::string> verify_report(std::string_view file) {
                                                    : ReportFormat::text;
   if (report_file(*report, format) == file) return signer;
   return failure(
-      "the text around the signed data is not what the data says: it was changed, or another "
-      "version of starling wrote it",
-      "starling audit report show FILE   (makes the text again, from the signed data)");
+      "the text does not match the signed data: it was changed, or was written by another version "
+      "of starling",
+      "starling audit report show FILE   (regenerates the text from the signed data)");
 }
 
 }

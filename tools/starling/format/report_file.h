@@ -1,7 +1,8 @@
 #pragma once
-// The file of `starling audit report`: a text or a page for people, followed by the lines that the
-// node has signed. The text is made from these lines alone, so a reader can make it again and
-// detect any change. For that reason, new wording makes older reports fail verification. Pure.
+// The file written by `starling audit report`: readable text or HTML, followed by the lines that
+// the node signed. The text is derived from those lines alone, so a verifier can regenerate it and
+// detect any change. As a result, changing the wording makes older reports fail verification. Does
+// no I/O.
 
 #include <cstdint>
 #include <string>

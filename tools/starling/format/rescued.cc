@@ -25,11 +25,11 @@ std::string present_text(const Rescued& one) {
   if (one.outcome == "corrupt") return "the rescued record is corrupt";
   if (one.outcome == "written") return "applied";
   if (one.outcome == "discarded") return "discarded";
-  if (one.outcome == "misfit") return "another type, or no number";
+  if (one.outcome == "misfit") return "wrong type, or not a number";
   if (!one.present) {
     if (one.outcome != "newer_here") return "nothing";
     const bool is_ttl = one.rescued && one.rescued->is_ttl_only;
-    return is_ttl ? "the data, without this TTL" : "a newer write of the key";
+    return is_ttl ? "the data, without this TTL" : "a newer write to the key";
   }
   const auto& there = *one.present;
   const std::string age = one.outcome == "waits"   ? "older: "

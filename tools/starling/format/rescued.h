@@ -1,5 +1,5 @@
 #pragma once
-// Records on the rescue list: parsed from the reply to STARLING RESCUE, and formatted. Pure.
+// Parses and formats the reply to STARLING RESCUE, which lists rescued records. Does no I/O.
 
 #include <cstdint>
 #include <optional>

@@ -1,5 +1,5 @@
 #pragma once
-// The key and one version of a record, as a node reports a conflict or a rescued record.
+// A key and one version of its record, as reported for a conflict or a rescued record.
 
 #include <cstdint>
 #include <string>

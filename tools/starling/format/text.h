@@ -1,5 +1,5 @@
 #pragma once
-// Formats bytes, sizes and times for people, and parses durations and stamps. Pure.
+// Formats bytes, sizes and times for display, and parses durations and stamps. Does no I/O.
 
 #include <chrono>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
-// What a watcher has seen of the keys under its prefix, and the changes that it has not handled
-// yet. Pure.
+// Tracks the keys that a watcher has seen under its prefix, and the changes that it has not handled
+// yet. Does no I/O.
 
 #include <cstddef>
 #include <cstdint>
