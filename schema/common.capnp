@@ -1,22 +1,22 @@
 @0xef429d3c1ff6b7ca;
 # Types and rules shared by all protocols.
 #
-# Every received message is checked by these rules, whoever sent it. A message has at most 8
-# segments, is nested at most 16 deep, and has no byte before or after it. Reading it may follow
-# pointers over no more words than it has, so no two pointers may share a target. Decoding allocates
-# at most three times its size, and a fixed amount for each record of a RecordList.
-# If a list exceeds its limit, a number is out of range or a key does not
-# parse, the whole message is dropped and counted; on a link, the link is closed too.
+# The following rules apply to every received message, regardless of its sender. A message has at
+# most 8 segments, a nesting depth of at most 16, and no leading or trailing bytes. Traversal is
+# limited to the number of words in the message, so two pointers must not share a target. Decoding
+# allocates at most three times the message size, plus a fixed amount per record in a RecordList. If
+# a list is too long, a number is out of range or a key does not parse, the whole message is dropped
+# and counted. If it arrived on a link, the link is closed.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema");
 
 const protocolVersion :UInt16 = 14;
 const oldestProtocolVersion :UInt16 = 14;
-# A node speaks these two versions and all between. After release 0.4, the oldest is that of the
-# previous release, so that hosts can be upgraded one at a time. Two nodes use the newest version
-# that both speak (see Hello), and every frame begins with it. The number changes when a node of a
-# published release would misread a message. Fields that it may ignore are added without a change.
+# The inclusive range of versions that a node supports. After release 0.4, the range includes the
+# previous release's version, to allow rolling upgrades. Two nodes use the newest version that both
+# support (see Hello), and every frame begins with it. Increment the version whenever a published
+# release would misread a message. Adding a field that is safe to ignore does not require this.
 
 # Numbers that mean the same everywhere:
 #   node id        the first 8 bytes of the hash of the node's first key; 0 means no node
@@ -48,8 +48,8 @@ using Record = Data;
 # asked for, and in a rumour whose receiver probably holds the value that it amends.
 
 using RecordList = Data;
-# At most 4096 records with their keys; no bytes for an empty list. As a List of structs, each record
-# would take about 45 bytes more. The heads stand together because that compresses better.
+# Up to 4096 records with their keys. An empty list takes no bytes. This encoding saves about 45
+# bytes per record over a List of structs. The heads are stored together to improve compression.
 #
 #   list    checksum (4 bytes), number of records, bytes of all heads, the heads, then key and value of
 #           each record
@@ -67,6 +67,7 @@ using RecordList = Data;
 #
 # Numbers with a size are little-endian. The others are varints (LEB128), signed ones in zigzag form.
 #
-# The receiver computes the value hashes. The sender states one only if the result would differ: for a
-# bare record, or for a corrupt one, which the receiver then drops. The checksum is the low half of c,
-# which starts at 0 and becomes mix(c xor value hash) for each record (src/core/prng.h).
+# The receiver computes value hashes itself. The sender includes a hash only if that would give a
+# different result: for a bare record, or for a corrupt one, which the receiver then drops. The
+# checksum is the low half of c, which starts at 0 and becomes mix(c xor value hash) for each record
+# (src/core/prng.h).

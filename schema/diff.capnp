@@ -1,7 +1,7 @@
 @0xe3b1a7c95d24f681;
-# Comparisons of two nodes, for `starling diff`. Node A asks, and node B answers from its newest
-# records, also while it is frozen. B remembers nothing, so a question may be repeated at any time.
-# A third node gets the result from A, page by page. Only members of the roster are answered.
+# Compares two nodes for `starling diff`. Node A sends requests, and node B replies from its newest
+# records, even while frozen. B keeps no state, so any request can be retried. A third node can
+# fetch the result from A one page at a time. Only members of the roster are served.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema::diff");
@@ -11,10 +11,10 @@ using Reconcile = import "reconcile.capnp";
 
 struct Message {
   number @0 :UInt64;
-  # Of the question. The answer repeats it; an answer that is not awaited is ignored.
+  # The request number, echoed in the reply. Unexpected replies are ignored.
   from @1 :UInt64;
   to @2 :UInt64;
-  # Node ids. A node relays a message for another node if it came from `from` itself.
+  # Node ids. A message for another node is relayed only if it came directly from `from`.
   horizon @3 :UInt64;
   frozen @4 :Bool;
   behind @5 :Bool;
@@ -34,8 +34,8 @@ struct Message {
 }
 
 struct Excerpt {
-  # A Common.Record. A long value that is no number is shortened: its beginning, "#", and for a field
-  # the hash of the whole value. Never merged.
+  # A Common.Record that is used only for comparison and is never merged. A long non-numeric value
+  # is replaced by its prefix, "#" and, for a field, the hash of the full value.
   key @0 :Data;
   record @1 :Data;
   bytes @2 :UInt32;
@@ -54,21 +54,23 @@ struct Divide {
   pieces @1 :List(Piece);
   # At most 32.
   bytesMax @2 :UInt32;
-  # The answer ends when it is this long, or has 128 KiB.
+  # The reply ends once it reaches this size or 128 KiB.
 }
 
 struct Divided {
   divisions @0 :List(Reconcile.Division);
-  # One for each of the first pieces, at least one. Without boundaries: the piece cannot be divided.
+  # One for each leading piece, and at least one. A division has no boundaries if its piece cannot
+  # be divided.
 }
 
 struct Match {
-  # Asks for the records of some ranges that differ from those of the sender. Answered by Matched.
+  # Requests the records in `ranges` that differ from the sender's. Answered by Matched.
   ranges @0 :List(Common.Range);
   # 1 to 128, in key order, without overlap.
   cells @1 :List(Reconcile.SketchCell);
-  # The first cells of a sketch of the sender's records there, at most 2048. The x of a record is the
-  # low half of its digest, shifted right by 4 bits, with the lowest bit set. None: send all records.
+  # The first cells (at most 2048) of a sketch of the sender's records in these ranges. A record's x
+  # is the low half of its digest, shifted right by 4 bits, with the lowest bit set. An empty list
+  # requests all records.
   tallies @2 :List(UInt8);
   bytesMax @3 :UInt32;
   # Limits an answer with all records, as in Divide.
@@ -78,19 +80,19 @@ struct Match {
 
 struct Matched {
   cellsNeeded @0 :UInt32;
-  # Not 0: ask again with this many cells, which are more than before. Nothing else is set.
+  # If non-zero, the sketch was too small: retry with this many cells. No other field is set.
   allUpTo @1 :Data;
-  # Not empty: `records` are all records of the ranges before this key.
+  # If set, `records` contains every record in the ranges before this key.
   records @2 :List(Excerpt);
-  # Otherwise those that differ. In key order, at most 4096.
+  # If `allUpTo` is empty, only the records that differ. In key order, at most 4096.
   lacking @3 :List(UInt64);
-  # Then also the k of each key that only the asking node has, ascending.
+  # If `allUpTo` is empty, the k of each key that only the requester has, in ascending order.
 }
 
 struct Key {
   key @0 :Data;
   writer @1 :UInt64;
-  # The node that made the awaited version; may be 0.
+  # The node that wrote the expected version. May be 0.
 }
 
 struct Look {
@@ -100,7 +102,7 @@ struct Look {
 
 struct Version {
   record @0 :Data;
-  # A Common.Record; only a share has its value. Empty: none.
+  # A Common.Record, or empty if there is none. The value is included only for shares.
   heard @1 :UInt64;
   # The sender has received all writes of `writer` up to this reading.
 }
@@ -121,12 +123,12 @@ struct Run {
   comparison @0 :UInt64;
   # Chosen by the sender.
   page @1 :UInt64;
-  # 0 begins the comparison. The same number again gets the same page.
+  # Page 0 starts the comparison. Repeating a number returns the same page.
   peer @2 :UInt64;
   database @3 :UInt8;
   # 0 to 15; 255: all.
   filters @4 :List(Filter);
-  # At most 64, with 8 KiB together.
+  # At most 64, totalling at most 8 KiB.
   entriesMax @5 :UInt64;
   # Further keys are only counted.
   hasValues @6 :Bool;
@@ -138,7 +140,7 @@ struct Cancel {
 }
 
 struct State {
-  # What clients read of a key or element on one node.
+  # A key or element as clients see it on one node.
   type @0 :Type;
   elements @1 :UInt64;
   expiryMs @2 :UInt64;
@@ -162,7 +164,7 @@ struct Entry {
   kind @1 :Kind;
   winner @2 :Winner;
   changed @3 :UInt64;
-  # The reading of the last change that one side lacks.
+  # The hlc of the latest change that one side is missing.
   a @4 :State;
   b @5 :State;
   elementsDiffer @6 :UInt64;
@@ -171,7 +173,7 @@ struct Entry {
 }
 
 struct Group {
-  # The number of keys of each kind under one prefix. An empty prefix: all keys of no other group.
+  # Counts the keys of each kind under one prefix. An empty prefix collects all remaining keys.
   database @0 :UInt8;
   prefix @1 :Data;
   onlyA @2 :UInt64;
@@ -186,7 +188,7 @@ struct Group {
 
 struct Summary {
   failure @0 :Text;
-  # Not empty: the comparison has ended early, for this reason. At most 256 bytes.
+  # If set, the reason why the comparison ended early. At most 256 bytes.
   aName @1 :Text;
   bName @2 :Text;
   groups @3 :List(Group);
@@ -206,11 +208,12 @@ struct Page {
   records @2 :UInt64;
   # Records that were compared one by one, so far.
   summary @3 :Summary;
-  # Null: more pages follow.
+  # Null if more pages follow.
 }
 
 struct Declined {
-  # May answer any question. `noLink` comes from a relay, in the name of the node that it cannot reach.
+  # A possible reply to any request. A relay sends `noLink` on behalf of a node that it cannot
+  # reach.
   reason @0 :Reason;
 }
 

@@ -10,7 +10,7 @@ struct Heartbeat {
   # Carries the root of a node's tree as of a cut. Sent at every cut: to all peers in a small
   # cluster (at most 8 peers), else to two neighbours in turn. A receiver whose root for the same cut
   # differs, under the same horizon, roster and digest version, may open a session
-  # (reconcile.capnp). No answer. 64 bytes; 152 with the head of its datagram.
+  # (reconcile.capnp). No answer. README.md lists its size.
   cut @0 :UInt64;
   root :group {
     # Summary of the records as of `cut`, all of them durable at the sender: their number, and the
@@ -28,11 +28,10 @@ struct Heartbeat {
   frozen @8 :Bool;
   # The sender takes no part in repair: no node opens a session with it or pushes rumours to it.
   catchingUp @9 :Bool;
-  # Rumours that a partition delayed are on their way to or from the sender, so a different root is
-  # no reason for a session yet. True for 5 seconds at most.
+  # Rumours delayed by a partition are in transit to or from the sender, so a different root should
+  # not start a session yet. Set for at most 5 seconds.
   keysHash @10 :UInt32;
-  # Covers the keys of all members, as the sender knows them. If the receiver knows others, the two
-  # exchange introductions.
+  # A hash of all members' public keys. If the receiver's differs, the two exchange introductions.
   unready @11 :Bool;
   # The sender has not finished its first sync, or knows that it was forgotten. Catching up with it
   # does not end the first sync of the receiver.
@@ -46,17 +45,17 @@ struct Level {
 }
 
 struct FullHeartbeat {
-  # A heartbeat over a link, with what the sender knows of the other members of the roster that the
-  # heartbeat names. Sent while an acknowledgement lags. Each list has at most 9 levels.
+  # A heartbeat sent over a link, together with the known progress of the other members of its
+  # roster. Sent while an acknowledgement is lagging. Each list has at most 9 levels.
   heartbeat @0 :Heartbeat;
   frontier @1 :List(Level);
-  # The sender holds, durably, all that these members held as of the cut, or newer versions.
+  # The sender durably holds every record that these members held at the cut, or a newer version.
   acknowledgements @2 :List(Level);
   # The acknowledgements of the members for this roster, as far as the sender has received them.
   wantsAnswer @3 :Bool;
   # Answer with a FullHeartbeat that has `wantsAnswer` unset.
   neededUntil @4 :UInt64;
-  # A cut. In a large cluster all members pass on what they know until then.
+  # In a large cluster, all members keep forwarding this information until this cut.
 }
 
 struct NewHorizon {
@@ -66,23 +65,27 @@ struct NewHorizon {
 }
 
 enum Route {
-  # How a message has come to its sender.
+  # How the message reached its sender.
   own @0;
   tree @1;
-  # Along the tree of its origin. The receiver forwards a new one, and takes the sender as its parent.
+  # Along its origin's tree. If the message is new, the receiver forwards it and adopts the sender
+  # as its parent.
   detour @2;
-  # Over a link that is about to leave that tree. The receiver forwards a new one, but keeps its parent.
+  # Over a link that is about to leave that tree. If the message is new, the receiver forwards it
+  # but keeps its parent.
   repair @3;
   # The sender had missed these records. The receiver forwards them if it had missed them too.
 }
 
 struct TreeUpdate {
-  # Which messages the receiver is to forward to the sender; at first all. At most 5120 origins each.
+  # Selects the origins whose messages the receiver should forward to the sender (initially all).
+  # Each list has at most 5120 origins.
   graft @0 :List(UInt64);
   # The sender has no parent in these trees. If it is the receiver's parent, the receiver has none either.
   prune @1 :List(UInt64);
   heard @2 :List(LastPublication);
-  # For those of `graft` from which the sender has got publications. The receiver sends the later ones.
+  # The last publication received from each origin in `graft`, if any. The receiver sends later
+  # ones.
 }
 
 struct LastPublication {
@@ -106,10 +109,10 @@ struct BoundsRequest {
 
 struct BoundsReply {
   bounds @0 :List(Stamp);
-  # At most 8,192. The records on which they rest are durable at the sender.
+  # At most 8,192. The records that they cover are durable at the sender.
   cut @1 :UInt64;
-  # Contains these records, and has not ended yet. The receiver takes the bounds over when its
-  # frontier for the sender has reached this cut.
+  # A cut that contains these records and has not ended yet. The receiver adopts the bounds once its
+  # frontier for the sender reaches this cut.
 }
 
 struct HeartbeatRequest {
@@ -117,63 +120,62 @@ struct HeartbeatRequest {
 }
 
 struct Rumours {
-  # Records recently accepted by the sender, pushed over every link at once. After a reconnect the
-  # sender first repeats the records that the receiver has not acknowledged, as far as it still has
-  # them. Answered by RumourAck. A sender has at most 1 MiB, or one record, unacknowledged on a
-  # link. The next heartbeats reveal what was lost on the way, so a full log drops rumours, never
-  # records.
+  # Records that the sender recently accepted, pushed immediately over every link. After
+  # reconnecting, the sender first resends any unacknowledged records that it still has. Answered by
+  # RumourAck. At most 1 MiB, or one record, may be unacknowledged on a link. A full log may drop
+  # rumours without losing data, because later heartbeats reveal the difference.
   firstSequence @0 :UInt64;
-  # The first record's number. Counts the records the sender has accepted since its start, from 1,
-  # below 2^63, without versions that were superseded before they could be sent. If a message does
-  # not begin one above the end of the previous one on this link, rumours were dropped between them.
+  # The first record's sequence number, from 1 and below 2^63. It counts the records accepted since
+  # the sender started, excluding versions superseded before they could be sent. A gap between
+  # consecutive messages on a link means that rumours were dropped.
   records @1 :Common.RecordList;
   # The base of the first stamp is (`follows`, `origin`).
 
   isAwaited @2 :Bool;
-  # A client waits until the receiver holds these records and all earlier rumours of this link
-  # durably: sync them at once. A message without records only says this.
+  # Asks the receiver to sync immediately, because a client is waiting for these records and all
+  # earlier rumours on this link to become durable. May be sent without records.
   route @3 :Route;
-  # Unless it is `own`, `firstSequence` numbers the messages that the sender forwards, on all its links
-  # together. They have a window of their own, and are not sent again.
+  # For routes other than `own`, `firstSequence` counts the messages that the sender has forwarded
+  # across all its links. Forwarded messages have a separate window and are never resent.
   origin @4 :UInt64;
-  # For `tree` and `detour`: the node that has made the message.
+  # For `tree` and `detour`, the node that created the message.
   follows @5 :UInt64;
-  # The newest clock reading of the message that the same node made before, or that of its start.
-  # The message has all that the node wrote after that, up to its newest record, or newer versions.
-  # A receiver takes the tombstone of a replaced collection only if it has taken all messages since
-  # the stamp of that tombstone, and never from `repair`.
+  # The newest hlc in the origin's previous message, or the origin's start time. This message
+  # contains everything that the origin wrote from then up to the newest record, or newer versions.
+  # A receiver accepts the tombstone of a replaced collection only if it has accepted every message
+  # since that tombstone's stamp, and never by the `repair` route.
   coalesced @6 :Coalesced;
-  # Null unless the link, or one before it, has fallen behind.
+  # Null unless this link or an upstream link has fallen behind.
   hasPredecessor @7 :Bool;
   # An earlier message was sent on this link. Set only until the link's first acknowledgement: before
   # that, the receiver cannot tell from the sequence that a full queue has dropped a message.
 }
 
 struct Coalesced {
-  # A link that has fallen behind leaves out versions that their writer has overwritten. The last
-  # version before a full hour is never left out. (Without this struct a version is left out only for
-  # one of the same second in the same message.)
+  # A link that has fallen behind skips versions that their writer has overwritten, except for the
+  # last version before each full hour. Without this struct, a version is skipped only if the same
+  # message contains a successor from the same second.
   newest @0 :UInt64;
-  # hlc: the message stands for all writes after `follows` up to here.
+  # The message covers all writes after `follows` up to this hlc.
   until @1 :UInt64;
-  # hlc: the successors of what this message and earlier ones leave out were made up to here. So
-  # the period from `follows` to `until` is coalesced. 0: nothing is left out.
+  # Every version skipped by this or an earlier message has a successor at or before this hlc, so
+  # the coalesced period runs from `follows` to `until`. 0 if nothing was skipped.
   skipped @2 :UInt64;
-  # The sequences that the message uses beside those of its records.
+  # How many sequence numbers the message consumes in addition to those of its records.
 }
 
 struct RumourEcho {
-  # Sent behind every few kB of rumours. The receiver sends it back at once, with `isAnswer`. From
-  # the delay the sender learns how many rumours the link carries.
+  # Sent after every few kB of rumours. The receiver echoes it immediately with `isAnswer` set, and
+  # the sender uses the delay to estimate the link's capacity.
   number @0 :UInt64;
   isAnswer @1 :Bool;
 }
 
 struct Covered {
-  # Ends a repair during which writes went on, so that roots may never be equal. The initiator says
-  # that all differences have moved, that it has refused nothing, and that it holds all durably. The
-  # responder answers if the last two are true for it. Then each holds all that the other held at
-  # `cut`, or successors.
+  # Completes a repair that overlapped with writes, in which case the roots may never match. The
+  # initiator confirms that all differences were transferred, that it refused nothing, and that
+  # everything is durable. The responder replies if it can confirm the last two as well. Each node
+  # then holds every record that the other held at `cut`, or a successor.
   session @0 :UInt64;
   cut @1 :UInt64;
   # The first cut of the repair.
@@ -182,20 +184,20 @@ struct Covered {
   frontier @3 :List(Level);
   # As in FullHeartbeat, at `cut`, when the repair began.
   isPartial @4 :Bool;
-  # A record was removed since that cut, or a merge has made a sibling. The repair counts
-  # when another one has ended whose first cut is `ended` or later.
+  # A record was removed after that cut, or a merge created a sibling. The repair counts only once
+  # another repair completes whose first cut is `ended` or later.
   isAnswer @5 :Bool;
 }
 
 struct RumourAck {
-  # All rumours of this link up to `through` survive power loss at the receiver, or newer versions
-  # of them do, except those counted as refused. `through` is the last sequence of a message. No
-  # answer.
+  # All rumours on this link up to `through`, or newer versions, are durable at the node that
+  # received them, except those counted in `refused`. `through` is the last sequence number of a
+  # message. There is no reply.
   through @0 :UInt64;
   refused @1 :UInt64;
-  # Rumours since the last acknowledgement on this link that were lost on the way or not accepted
-  # (at or below the horizon, origin outside the roster, no space, frozen). The acknowledgement does
-  # not say which: heartbeats will reveal all of them.
+  # How many rumours on this link were lost or rejected since the last acknowledgement (at or below
+  # the horizon, origin not in the roster, no disk space, or frozen). They are not listed, because
+  # heartbeats will reveal the difference.
   isOfForwarded @2 :Bool;
   # `through` is the number of a forwarded message. It has been merged or refused, and may not be durable.
 }

@@ -1,6 +1,6 @@
 @0xc64bdd9dafa1d325;
-# Membership: SWIM (Das, Gupta, Motivala 2002) with Lifeguard (Dadgar, Phillips, Currey 2018) by
-# datagrams; introductions, and the rosters that result from them, over links.
+# Membership. Failure detection uses SWIM (Das, Gupta, Motivala 2002) with Lifeguard (Dadgar,
+# Phillips, Currey 2018) over datagrams. Introductions and rosters are exchanged over links.
 #
 #   A ── Ping ──▶ B ── Ack ──▶ A    each period, one neighbour; repeated over the link
 #
@@ -19,12 +19,12 @@ enum MemberState {
 }
 
 enum Role {
-  # Found by `DialTest` (node.capnp), or configured.
+  # Detected by `DialTest` (node.capnp), or configured.
   unknown @0;
   hub @1;
-  # Spokes can dial it.
+  # Spokes can connect to this member.
   spoke @2;
-  # It can dial a member that cannot dial it.
+  # This member can connect to another member that cannot connect back.
 }
 
 struct MemberUpdate {
@@ -39,18 +39,18 @@ struct MemberUpdate {
   # "host:port" where the member can be reached, at most 256 printable ASCII characters; empty when
   # the sender does not know it.
   name @4 :Text;
-  # For people, at most 64 bytes without control characters.
+  # Display name, at most 64 bytes without control characters.
   accuser @5 :UInt64;
   # The node that claims suspect or dead on its own evidence; 0 for alive and left. Two claims with
   # the same accuser count as one witness.
   syncLater @6 :UInt16;
-  # Milliseconds, at most 1000: the member syncs its writes that much later than 10 ms after them, so
-  # they reach others later. All nodes apply a cut 1.5 s after its end, plus the largest such number
-  # of the members that are neither dead nor left.
+  # The member's sync delay beyond the usual 10 ms, in milliseconds (at most 1000). Its writes reach
+  # other nodes that much later. All nodes apply a cut 1.5 s after it ends, plus the largest such
+  # delay among members that are neither dead nor left.
   condition @7 :UInt8;
-  # Problems that a member of a large cluster reports about itself. 1: refuses writes, 2: disk tight,
-  # 4: disk full, 8: clock off, 16: frozen, 32: behind, 64: differs from most of its neighbours,
-  # 128: not compared with most of them.
+  # Problems that a member reports about itself. 1: refuses writes, 2: low on disk space, 4: disk
+  # full, 8: wrong clock, 16: frozen, 32: behind, 64: differs from most of its neighbours, 128: not
+  # compared with most of them.
   site @8 :Text;
   # Free text, at most 32 bytes. Members with the same one prefer each other as neighbours.
   release @9 :Text;
@@ -59,7 +59,7 @@ struct MemberUpdate {
 }
 
 struct Claims {
-  # Claims travel over links: each new one once over every link. No answer.
+  # Each new claim is sent once over every link. There is no reply.
   updates @0 :List(MemberUpdate);
   # At most 5121.
   parts @1 :List(UInt64);
@@ -68,7 +68,7 @@ struct Claims {
 }
 
 enum Question {
-  # What a datagram asks or answers (node.capnp). Its `sequence` is drawn by the node that asks first.
+  # The kind of probe in a datagram (node.capnp). The node that sends the ping chooses `sequence`.
   none @0;
   ping @1;
   # Answered by an ack with the same sequence.
@@ -79,7 +79,7 @@ struct RosterEntry {
   # A member. A dead node stays a member until an operator removes it ("forget").
   id @0 :UInt64;
   name @1 :Text;
-  # For people.
+  # Display name.
   address @2 :Text;
   # The last known address; empty when the sender does not know it.
   since @3 :UInt64;
@@ -95,10 +95,11 @@ struct RosterEntry {
   # From the member's first key to the present one, at most 64. A member's claim about its own key
   # is ignored: the link proves it.
   invitation @8 :UInt64;
-  # The id of the member's token, or of the invitation that its host has used last. 0: none, or not known.
+  # The id of the member's join token, or of the last invitation that its host used. 0 if there is
+  # none or it is unknown.
   steps @9 :UInt32;
-  # Its phase in roll calls, modulo 3. 0: a candidate; 1: a voter; 2: it has handed over at shutdown.
-  # This field and the next merge by their maximum, and the hash of the keys covers them.
+  # The member's roll call phase, modulo 3. 0: candidate; 1: voter; 2: handed over at shutdown. This
+  # field and the next are merged by taking the maximum, and are covered by `keysHash`.
   tenure @10 :Tenure;
   former @11 :UInt64;
   # The previous id of the member's store in this cluster. 0: none.
@@ -113,7 +114,7 @@ struct RosterEntry {
 }
 
 struct Removal {
-  # For the log: the node `id` was forgotten on the member `by`.
+  # Records, for logging, that node `id` was forgotten on member `by`.
   id @0 :UInt64;
   by @1 :UInt64;
 }
@@ -148,11 +149,11 @@ struct KeyChange {
   key @0 :UInt64;
   # The first eight bytes of the SHA-256 of the new key, little-endian.
   seen @1 :UInt64;
-  # hlc: when another member first learned of it. The largest number: none has yet.
+  # The hlc at which another member first learned of the key, or the maximum value if none has.
 }
 
 enum RemovalReason {
-  # If members have removed one id for different reasons, the later one in this list counts.
+  # If members removed the same id for different reasons, the highest value wins.
   absent @0;
   # By the setting forget_after.
   left @1;
@@ -177,9 +178,9 @@ struct MembershipInterval {
 }
 
 struct Introduction {
-  # The sender's position in the cluster. Both sides send it as soon as a link is up, and either
-  # side sends it when roster hashes differ. Both apply the same rule to the two introductions:
-  # src/stability/history_merge.h. All of it survives power loss at the sender.
+  # The sender's view of the cluster. Both sides send it as soon as a link is up, and either side
+  # sends it when roster hashes differ. Both then apply the rule in src/stability/history_merge.h to
+  # the two introductions. Everything in it is durable at the sender.
   self @0 :MemberUpdate;
   horizon @1 :UInt64;
   # hlc; 0 until it has moved.
@@ -197,9 +198,10 @@ struct Introduction {
   forgotten @7 :List(MembershipInterval);
   # In order of ids, at most 32768.
   parts @8 :List(UInt64);
-  # None or 64 hashes; part i covers the entries and keys of the ids that are i modulo 64. With them,
-  # `roster` and `forgotten` have only the parts that `partsSent` names. The receiver takes all others
-  # from its own roster. If one of them has another hash, it sends an introduction with these parts.
+  # Empty, or 64 hashes. Part i covers the entries and keys whose id is i modulo 64. If hashes are
+  # present, `roster` and `forgotten` contain only the parts in `partsSent`, and the receiver fills
+  # in the rest from its own roster. If any of those hashes differ, it replies with an introduction
+  # that contains the differing parts.
   partsSent @9 :UInt64;
   # Bit i: part i.
   removals @10 :List(Removal);

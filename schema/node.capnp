@@ -1,10 +1,10 @@
 @0xd20d8d4026317061;
-# All that a node sends: datagrams, and on every stream to a peer one Hello in each direction, then
-# frames. All three begin with the protocol version, and the first two also name the cluster. A
-# message of another cluster or version is dropped and counted, and its address is not learned.
+# The envelopes for all traffic between nodes: Datagram, Hello and Frame. A stream carries one Hello
+# in each direction, followed by frames. All three begin with the protocol version, and the first
+# two also identify the cluster. A message from another cluster or version is dropped and counted,
+# and its source address is not recorded.
 #
-# Also here: the requests that a node makes for an application, such as to report
-# what the receiver holds under a key.
+# This file also defines link management, handovers, publications and surveys.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("starling::schema");
@@ -33,8 +33,8 @@ struct Datagram {
   hlc @6 :UInt64;
   # The sender's clock reading.
   target @7 :UInt64;
-  # The id of the node that is probed; 0 in an ack. Another node that now has the address does not
-  # answer a ping. 0 in a sealed ping: the receiver.
+  # The id of the probed node, or 0 in an ack. A different node that has taken over the address
+  # ignores the ping. In a sealed ping, 0 means the receiver.
   updates @8 :List(Membership.MemberUpdate);
   # At most 2: an accusation of the receiver, and the claim of the sender.
   heartbeat @9 :Gossip.Heartbeat;
@@ -45,8 +45,8 @@ struct Datagram {
   hasKeptTime @14 :Bool;
   # All four as in Frame.
   isUnanswered @12 :Bool;
-  # The receiver has answered none of the sender's last questions by datagram. So it should send over
-  # the link, as the sender does.
+  # The sender's recent datagrams to the receiver went unanswered. The sender has switched to the
+  # link, and the receiver should do the same.
 }
 
 struct Frame {
@@ -71,8 +71,8 @@ struct Frame {
     publication @15 :Publication;
     publicationAck @16 :PublicationAck;
     hasSubscribers @17 :Bool;
-    # Applications of the sender want publications. Until it says so, they do not.
-    # In a large cluster every node wants them, since it forwards them.
+    # Whether the sender has subscribers and wants publications (initially false). In a large
+    # cluster every node wants them, because it forwards them.
     claims @18 :Membership.Claims;
     treeUpdate @19 :Gossip.TreeUpdate;
     newHorizon @20 :Gossip.NewHorizon;
@@ -100,11 +100,12 @@ struct Frame {
 }
 
 struct LinkUse {
-  # In a large cluster: what the sender needs this link for. Sent when that changes; at first all is 0.
+  # Tells a peer in a large cluster what the sender uses this link for. Sent on every change. All
+  # fields are initially 0.
   isWanted @0 :Bool;
   # A link that neither side wants is closed after a minute.
   hops @1 :UInt8;
-  # The number of links between the sender and the nearest hub; 0: it reaches none, or is one.
+  # The number of links to the nearest hub. 0 if the sender is a hub or cannot reach one.
   otherHub @2 :UInt64;
   # From a spoke to a hub: another hub to which the spoke has a link.
   wantsRelay @3 :Bool;
@@ -114,14 +115,15 @@ struct LinkUse {
 }
 
 struct DialTest {
-  # "Dial me, although we have a link." Answered when a handshake has shown the asker, or after 15 s.
+  # Tests reachability by asking a linked peer to connect back. The peer replies once a handshake
+  # has identified the requester, or after 15 s.
   isAnswer @0 :Bool;
   hasPassed @1 :Bool;
 }
 
 struct MeteringUpdate {
-  # The sender's opinion on whether this link is metered. Sent when that changes; at first it is `lan`.
-  # The larger opinion of the two ends applies. With `wan` or `always`, the link is metered.
+  # Whether the sender considers this link metered (initially `lan`). Sent on every change. The
+  # higher of the two ends' values applies, and `wan` or `always` makes the link metered.
   metering @0 :Metering;
 }
 
@@ -133,12 +135,12 @@ enum Metering {
 }
 
 struct HandoverRequest {
-  # From a node that accepts no more writes. Repeated until a reply confirms it.
+  # Sent by a node that has stopped accepting writes, and retried until a reply confirms it.
   purpose @0 :Purpose;
   number @1 :UInt64;
-  # The same in all repetitions. The sender never uses it again.
+  # Identifies this handover. It stays the same across retries and is never reused.
   cut @2 :UInt64;
-  # Contains all that the sender held when its writes ended.
+  # A cut that contains everything the sender held when it stopped accepting writes.
   records :group {
     # Summary of all records that the sender holds now, as in Gossip.Heartbeat.
     count @3 :UInt64;
@@ -168,50 +170,53 @@ struct HandoverReply {
 
   enum Availability {
     notReady @0;
-    # Also a node that is behind.
+    # Includes nodes that are behind.
     ready @1;
     blocked @2;
-    # It accepts no records: it is frozen, or its disk is tight.
+    # The node is not accepting records because it is frozen or low on disk space.
     stopping @3;
     leaving @4;
   }
 
   enum Result {
     lacksRecords @0;
-    # Also if it has not removed the requester.
+    # Also returned if the node has not removed the requester.
     holdsAll @1;
-    # Durably: it has the same roster, and the same records or a frontier that has reached `cut`.
+    # The node durably holds the same roster, and either the same records or a frontier that has
+    # reached `cut`.
     removed @2;
-    # Durably. The requester closes the link.
+    # The removal is durable. The requester closes the link.
   }
 }
 
 struct Publication {
-  # A message that an application has published. Not stored, not answered, and lost if the link ends.
-  # Its sender keeps at most 1 MiB of them waiting for `publicationAck`. One more may follow while less
-  # than 256 KiB wait: the receiver confirms them in such steps.
+  # A pub/sub message. It is not stored, has no reply, and is lost if the link ends. At most 1 MiB
+  # may be waiting for `publicationAck`. The receiver acknowledges in steps of 256 KiB, so one more
+  # message may always be sent while less than that is outstanding.
   channel @0 :Data;
-  # Both together at most 1 MiB.
+  # The channel and text total at most 1 MiB.
   text @1 :Data;
   sharded @2 :Bool;
-  # For subscribers of sharded channels, which are names of their own.
+  # Addressed to a sharded channel. These have a separate namespace.
   number @3 :UInt64;
-  # In a large cluster: larger in each publication of its origin; else 0.
+  # In a large cluster, increases with each publication from the origin. Otherwise 0.
   route @4 :Gossip.Route;
   origin @5 :UInt64;
   # Both as in Rumours. Publications travel along the same trees.
 }
 
 struct Survey {
-  # A question to all members. Each node passes it on once over all its links, and replies to the
-  # neighbour from which it came first. A node with another roster passes it on, but adds no answer.
+  # A question for all members. Each node forwards it once over all its links and replies to the
+  # neighbour that delivered it first. A node with a different roster forwards it without answering.
   requester @0 :UInt64;
   number @1 :UInt64;
-  # Larger in each survey of the requester. It ends the one before it of the same topic.
+  # Increases with each of the requester's surveys. A survey replaces the previous one with the same
+  # topic and slot.
   heartbeat @2 :Gossip.Heartbeat;
-  # The requester's heartbeat. For other topics than the root, only the hashes of the roster are set.
+  # The requester's heartbeat. For topics other than `root`, only the roster's hashes are set.
   dialler @3 :UInt64;
-  # Not 0: nothing is asked, but this member is to dial the requester, which cannot reach it.
+  # If non-zero, this is not a question. It asks that member to connect to the requester, which
+  # cannot reach it.
   topic @4 :Topic;
   key @5 :Data;
   # Null unless the topic is a key.
@@ -224,7 +229,7 @@ enum Topic {
   root @0;
   # Which members have the root of the heartbeat?
   key @1;
-  # What does each member hold of the key?
+  # Which version of the key does each member hold?
   metrics @2;
   rollCall @3;
   # Which members durably hold a roster with the heartbeat's hashes of the roster and of the keys?
@@ -232,22 +237,22 @@ enum Topic {
 }
 
 struct SurveyReply {
-  # The results so far of the sender and the nodes behind it. Sent again when they grow.
+  # The results so far from the sender and the nodes downstream of it. Resent as more arrive.
   requester @0 :UInt64;
   number @1 :UInt64;
   equal @2 :Data;
   # A set of members of the requester's roster, as in Gossip.Level.
   different @3 :Data;
   versions @4 :List(KeyVersion);
-  # The newest 16 at most. Members that hold a further one are in `different`.
+  # At most the newest 16. Members that hold any other version are listed in `different`.
   metrics @5 :List(MemberMetrics);
-  # Only those that were in no earlier reply.
+  # Only entries that were not in an earlier reply.
   frontiers @6 :List(MemberFrontier);
   # Likewise.
 }
 
 struct MemberFrontier {
-  # This member holds durably all that the requester held `age` cuts before that of the survey.
+  # This member durably holds everything that the requester held `age` cuts before the survey's cut.
   place @0 :UInt32;
   age @1 :UInt32;
 }
@@ -267,7 +272,7 @@ struct MemberMetrics {
   conflictsLastHour @3 :UInt32;
   diskUsedPercent @4 :UInt32;
   lagP99Ms @5 :UInt32;
-  # How long 99 % of the writes of others took to arrive; 0: none has arrived lately.
+  # The 99th percentile of incoming replication lag, or 0 if no writes arrived recently.
   uptimeSeconds @6 :UInt32;
   pairing @7 :Pairing;
   partnerPlace @8 :UInt32;
@@ -303,7 +308,7 @@ enum Holding {
 }
 
 struct KeyFinding {
-  # Shown to people only; no part of it is ever merged. What it reports survives power loss.
+  # One node's durable version of a key. It is used only for display and is never merged.
   holding @0 :Holding;
   head @1 :Data;
   # A Common.Record without its value. Null unless `holding` is found, or corrupt
@@ -325,20 +330,23 @@ struct KeyFinding {
   type @10 :Diff.Type;
   valuesHash @11 :UInt64;
   ttlsHash @12 :UInt64;
-  # What clients read of the key or element.
+  # These three describe the key or element as clients see it.
   sum @13 :Text;
-  # The number that they read, if it has increments. At most 64 bytes.
+  # The numeric value, if it has been incremented. At most 64 bytes.
 }
 
 struct Hello {
-  # The first frame in each direction on a stream; it identifies the sender. Nodes send
-  # it inside TLS 1.3, after both have proved their keys. The node that accepted the stream sends its
-  # Hello at once. The node that dialled waits for it, and closes the stream silently if it is linked
-  # to that node already. If it continues a silent link, it does not wait, since the key shows who is
-  # there. Then the accepting node confirms the link with an empty frame, and frames may follow. A
-  # Hello with the receiver's own node id ends the stream. So does one of another cluster or without a common
-  # version, but first the node that dialled answers with its own Hello: then both ends can tell their
-  # operators why there is no link. At most 24 KiB.
+  # The first frame in each direction on a stream, at most 24 KiB. It identifies the sender, and is
+  # sent inside TLS 1.3 after both nodes have proved their keys.
+  #
+  # The accepting node sends its Hello immediately. The connecting node waits for it, and closes the
+  # stream silently if the two are already linked. When resuming a silent link it does not wait,
+  # because the key already identifies the peer. The accepting node then confirms the link with an
+  # empty frame, after which other frames may follow.
+  #
+  # The stream is closed if a Hello carries the receiver's own node id, comes from another cluster,
+  # or offers no common version. In the last two cases the connecting node first sends its own
+  # Hello, so that both ends can report why the link failed.
   protocolVersion @0 :UInt16;
   # The oldest version that the sender speaks. The fields of a Hello mean the same in all versions.
   digestVersion @1 :UInt16;
@@ -348,62 +356,62 @@ struct Hello {
   nodeId @3 :UInt64;
   # Never 0.
   name @4 :Text;
-  # For people, at most 64 bytes without control characters.
+  # Display name, at most 64 bytes without control characters.
   address @5 :Text;
   # "host:port" where the sender says it can be reached, at most 256 characters.
   voucher @6 :Data;
-  # Sent if the receiver wants it: signatures under the sender's key (src/identity/invitation.h). The
-  # first is for its present key. After a change of key the former key has signed, and the next
-  # signature is for that one.
+  # Signatures of the sender's key (src/identity/invitation.h), sent on request. The first covers
+  # the current key. After a key rotation it is made with the previous key, which the next signature
+  # covers in turn.
   wantsVoucher @7 :Bool;
-  # The sender's roster does not contain the receiver's key. To the node that accepted the stream: it
-  # answers with another Hello, which contains its vouchers, before it confirms. The node that dialled
-  # answers these with an empty frame, or with a refusal.
+  # The receiver's key is not in the sender's roster. An accepting node responds with a second Hello
+  # containing its vouchers before it confirms the link. The connecting node replies to that with an
+  # empty frame or a refusal.
   refusal @8 :Text;
-  # Not empty: the sender refuses the link, and the stream ends. One of the words in
-  # src/node/api/greeting.cc: the receiver shows a text of its own, never one of the sender's.
+  # If set, the sender refuses the link and the stream ends. The value is one of the codes in
+  # src/node/api/greeting.cc. The receiver displays its own text for it, never the sender's.
   pass @9 :Data;
-  # Not empty: the sender has an invitation of the receiver and asks to become a member. Answered by
-  # a Welcome, which ends the stream.
+  # If set, the sender has an invitation from the receiver and is asking to join. Answered by a
+  # Welcome, which ends the stream.
   run @10 :UInt64;
-  # A random number of the sending process. If an earlier number of a node returns after a newer one,
-  # two processes use copies of one data directory.
+  # A random id for the sending process. If a node's earlier id reappears after a newer one, two
+  # processes are running on copies of the same data directory.
   link @11 :UInt64;
-  # From the node that dialled: a random number for the link that begins with this stream.
+  # A random id for the link that begins with this stream, chosen by the connecting node.
   continues @12 :UInt64;
-  # Not 0: the number of an earlier link between the same two processes, whose stream was lost. If the
-  # accepting node knows it too, it confirms with a frame `received`, and the link goes on.
+  # If non-zero, the id of an earlier link between the same two processes that lost its stream. If
+  # the accepting node still knows that link, it resumes it by sending a `received` frame.
   received @13 :UInt64;
   # The number of frames that the sender has received on that earlier link.
   newerVersions @14 :UInt16;
-  # How many versions after protocolVersion the sender speaks, too.
+  # The number of versions after protocolVersion that the sender also supports.
   release @15 :Text;
   # The version of the sender's program, such as "0.4.0". For display, like `name`.
   isTunnelled @16 :Bool;
-  # The sender has dialled through an HTTP proxy, so the stream's source address is not its own.
+  # The sender connected through an HTTP proxy, so the stream's source address is not its own.
   tokenProof @17 :Data;
-  # Not empty: the public key of a join token, and its signature of this TLS session
-  # (src/identity/join_token.h). Only from the node that dialled, which repeats the receiver's
+  # If set, a join token's public key and its signature of this TLS session
+  # (src/identity/join_token.h). Sent only by the connecting node, which echoes the receiver's
   # `cluster`. Answered by a Welcome, which ends the stream.
   isProbe @18 :Bool;
-  # With tokenProof: the sender asks for a report, and not to become a member.
+  # With tokenProof, requests a report instead of membership.
 }
 
 struct Welcome {
   # At most 9 MiB.
   refusal @0 :Text;
-  # Not empty: the invitation is not accepted, for this reason. Then the other fields are empty.
+  # If set, the reason why the invitation was refused. All other fields except tokenProof are empty.
   secret @1 :Data;
   # The cluster's secret, 32 bytes. It keys the hashes of the Merkle tree.
   roster @2 :Data;
   # The members whose keys the new node accepts, encoded as in a store (src/membership/roster.h).
   voucher @3 :Data;
-  # The sender's signature under the receiver's key.
+  # The sender's signature of the receiver's key.
   decision @4 :Data;
   # The decision of the voters that the sender follows, if any (src/policy/decision.h).
   tokenProof @5 :Data;
-  # If the sender knows the token that the receiver has proved: an HMAC of this TLS session, also
-  # beside a refusal. Without it, a receiver that has proved a token ignores all other fields.
+  # An HMAC of this TLS session, included whenever the sender knows the receiver's token, even in a
+  # refusal. A receiver that presented a token ignores all other fields if this one is missing.
   report @6 :Data;
   # The answer to a probe, instead of secret, roster and voucher: whether the sender is a member or
   # waits for a cluster. At most 24 KiB.

@@ -1,21 +1,22 @@
 @0xf1a51c56038cb29f;
-# Anti-entropy. A session finds the key ranges in which two nodes differ as of one cut, and moves
-# the differing records both ways. The initiator asks. Every request carries all that its answer
-# needs, so it may be lost, repeated or abandoned. Only a Seek may continue the one before.
+# Anti-entropy. A session finds the key ranges in which two nodes differ as of one cut, and
+# transfers the differing records in both directions. The initiator sends all requests. Each is
+# self-contained, so it can safely be lost, retried or abandoned. The exception is Seek, which may
+# continue the previous Seek.
 #
 #   Probe ──▶ ◀── ProbeReply        equal: done; else the responder's first cells or upper fingerprints
 #   MoreCells ──▶ ◀── CellsReply    after cells: until the initiator can decode them
 #   Seek ──▶ ◀── SeekReply          after cells: records of which the initiator knows only a hash
 #   Descend ──▶ ◀── DescendReply    alternating, each list one level deeper than the one it answers
-#   Pull ──▶ ◀── PullReply          records that the initiator lacks
-#   Push ──▶ ◀── PushReply          records that the responder lacks
+#   Pull ──▶ ◀── PullReply          records that the initiator is missing
+#   Push ──▶ ◀── PushReply          records that the responder is missing
 #   Offer ──▶ ◀── OfferReply        records that an initiator that is behind holds and may not push
 #   Probe ──▶ ◀── ProbeReply        the roots once more
 #
 # A node has at most 3 incoming and 3 outgoing sessions, one per peer. If two nodes open sessions
-# with each other at once, the session of the smaller node id stays. A session ends after twenty
-# seconds of silence, or ten minutes in which no record moves. At most 4 requests for records are
-# open at a time.
+# with each other concurrently, the one opened by the lower node id is kept. A session times out
+# after twenty seconds without a message, or ten minutes without a transferred record. At most 4
+# requests for records may be outstanding.
 #
 # A tree is divided at boundaries: keys whose keyed hash is small. Between equal records both nodes
 # have the same boundaries, so the pieces between common boundaries can be compared, and the
@@ -43,7 +44,7 @@ struct Probe {
   # ways. At or below it they move only from a node that is current, which means that it holds every
   # record there. If only one of the two is behind, that one opens the session.
   session @0 :UInt64;
-  # Drawn by the initiator at random; stands in every message of the session.
+  # Chosen at random by the initiator and included in every message of the session.
   cut @1 :UInt64;
   salt @2 :UInt64;
   # Salts every fingerprint of the session. Drawn at random, so that no one can prepare a collision.
@@ -64,7 +65,7 @@ struct Probe {
   sketchCells @11 :UInt32;
   # With tallies: the number of cells that the sender keeps.
   retry @12 :Bool;
-  # An obstacle of earlier sessions may have ended, so the responder should not answer `stalled`.
+  # Whatever blocked earlier sessions may have cleared, so the responder should not reply `stalled`.
 }
 
 enum Verdict {
@@ -84,10 +85,10 @@ enum Verdict {
   foreign @8;
   # The responder has another digest version, roster or horizon.
   behind @9;
-  # The initiator is current, and the responder is not or lacks very many records: the responder will
-  # open a session itself.
+  # The initiator is current, but the responder is behind or is missing a large number of records.
+  # The responder will open a session itself.
   stalled @10;
-  # The responder backs off, because it could not take the records of the last repairs.
+  # The responder is backing off because it could not accept the records from recent repairs.
 }
 
 struct Division {
@@ -123,9 +124,9 @@ struct SketchOpening {
   level @2 :UInt8;
   # The tree level of the pieces. Below 6.
   needsPieces @3 :Bool;
-  # The store is too large to be searched for so few keys: decode the pieces, too.
+  # The store is too large to scan for so few keys, so the pieces must be decoded as well.
   ofKeys @4 :List(SketchCell);
-  # The first cells of each sketch. Those of keys come only if a few are expected to be enough.
+  # The first cells of each sketch. Key cells are sent only if a few are expected to be enough.
   ofPieces @5 :List(SketchCell);
   # At most 4096.
 }
@@ -146,14 +147,15 @@ struct ProbeReply {
   rosterHash @7 :UInt64;
   current @8 :Bool;
   givesOnly @9 :Bool;
-  # The responder gives records, but asks not to be given any: another repair is bringing it many.
+  # The responder will send records but wants none, because it is receiving many from another
+  # repair.
   takesDeletesOnly @10 :Bool;
-  # The responder's disk is nearly full: give it tombstones, and other records only if they are few.
+  # The responder is low on disk space. Send it tombstones, and other records only if there are few.
   sketch @11 :SketchOpening;
-  # Instead of the opening division, if the probe has offered it. The responder is current, and sets
-  # neither givesOnly nor takesDeletesOnly.
+  # Replaces the opening division if the probe offered sketches. The responder must be current and
+  # set neither givesOnly nor takesDeletesOnly.
   differences @12 :UInt32;
-  # About this many keys differ, as the tallies show; 0: not estimated.
+  # The number of differing keys, estimated from the tallies. 0 if there is no estimate.
 }
 
 struct MoreCells {
@@ -175,8 +177,7 @@ struct MoreCells {
 }
 
 struct CellsReply {
-  # The next of the requested cells, at least one. Several replies follow each other until all
-  # cells are sent.
+  # The next batch of requested cells (at least one). Further replies follow until all are sent.
   session @0 :UInt64;
   request @1 :UInt32;
   gone @2 :Bool;
@@ -187,9 +188,9 @@ struct CellsReply {
 }
 
 struct Seek {
-  # With keys: begins a search of the responder's store, and asks for its first records. Without:
-  # asks for the next records. Answered by SeekReply. A session has one search at a time, with at
-  # most 4 open requests.
+  # If `keys` is set, starts a search of the responder's store and requests the first results.
+  # Otherwise, requests the next results. Answered by SeekReply. A session runs one search at a
+  # time, with at most 4 outstanding requests.
   session @0 :UInt64;
   request @1 :UInt32;
   keys @2 :List(UInt32);
@@ -207,7 +208,7 @@ struct SeekReply {
   session @0 :UInt64;
   request @1 :UInt32;
   isComplete @2 :Bool = true;
-  # False: the search goes on. It answers after a second even if it has found nothing.
+  # False if the search is still running. A reply is sent after a second even if nothing was found.
   records @3 :Common.RecordList;
   # In their newest version, about 256 KiB, at most 4096.
 }
@@ -225,9 +226,9 @@ struct ItemList {
 }
 
 struct Descend {
-  # "Compare these divisions with yours, and list those ranges." Answered by DescendReply with the
-  # same request number, which the initiator counts up. At most 1024 divisions and 1024 ranges, and
-  # at most 65,536 fingerprints in all.
+  # Asks the responder to compare `divisions` with its own tree and to list the ranges in `toList`.
+  # Answered by a DescendReply with the same request number, which the initiator increments. At most
+  # 1024 divisions, 1024 ranges and 65,536 fingerprints in total.
   session @0 :UInt64;
   cut @1 :UInt64;
   salt @2 :UInt64;
@@ -250,15 +251,16 @@ struct DescendReply {
   # Pieces that differ and are leaves at the responder, and the requested listings; about 64 KiB. At
   # most 1024 divisions and 1024 lists, at most 65,536 fingerprints and 65,536 items.
   outlines @5 :UInt16;
-  # This many of the first lists are outlines. Each is smaller than the range that it is a part of.
+  # The number of leading lists that are outlines. Each is smaller than the range that contains it.
 }
 
 struct Wanted {
   # The records of `range` whose key hash ends in one of `keys`.
   range @0 :Common.Range;
   keys @1 :List(UInt32);
-  # In key order. Empty: all records of the range, which lies in an outline of the responder. One Pull
-  # has ranges of only one kind. If the answer withholds, the initiator has these ranges listed.
+  # In key order. An empty list requests the whole range, which must lie within one of the
+  # responder's outlines. A Pull cannot mix the two forms. If the reply sets `withholds`, the
+  # initiator requests a listing of these ranges.
 }
 
 struct Pull {
@@ -267,13 +269,13 @@ struct Pull {
   request @1 :UInt32;
   wanted @2 :List(Wanted);
   deletesOnly @3 :Bool;
-  # Leave out all records but tombstones: the disk of the initiator is nearly full.
+  # Send only tombstones, because the initiator is low on disk space.
   bytesMax @4 :UInt32;
   # Limits the answer to the bytes that the link carries in a second, unless a single record is
   # larger. 0: 256 KiB.
   defersLarge @5 :Bool;
-  # Another open question may bring a record above 1.25 MiB. If this answer would, too, it is
-  # incomplete and empty instead.
+  # Another outstanding request may return a record larger than 1.25 MiB. If this one would too, the
+  # responder sends an empty, incomplete reply instead.
 }
 
 struct PullReply {
@@ -285,12 +287,13 @@ struct PullReply {
   records @3 :Common.RecordList;
   # In key order, about 256 KiB, at most 4096; at least one if any matches.
   withholds @4 :Bool;
-  # A wanted record may be stored, and will not be sent. Otherwise the missing ones have been removed.
+  # If true, a requested record may exist but will not be sent. If false, any missing records have
+  # been removed.
 }
 
 struct Push {
-  # Records that the responder lacks or holds in an older version, about 256 KiB, at most 4096.
-  # Answered by PushReply. They are merged, so a late or repeated push does no harm.
+  # Records that are missing or outdated on the responder: about 256 KiB, and at most 4096. Answered
+  # by PushReply. They are merged, so a late or duplicate push is harmless.
   session @0 :UInt64;
   request @1 :UInt32;
   records @2 :Common.RecordList;
@@ -320,19 +323,20 @@ struct Offer {
 }
 
 struct OfferReply {
-  # Which of the offered records the responder lacks or holds in an older version. They leave the
-  # initiator's tree for its rescue list.
+  # Identifies the offered records that are missing or outdated on the responder. The initiator
+  # moves them from its tree to its rescue list.
   session @0 :UInt64;
   request @1 :UInt32;
   leave @2 :List(UInt32);
   # Positions in the offer, counted from 0, ascending.
   unreadable @3 :List(UInt32);
-  # Likewise: records whose bytes the responder cannot read. The initiator pushes them, and the
-  # responder takes those that are the very versions it had.
+  # Positions of records that the responder cannot read. The initiator pushes them, and the
+  # responder accepts those that exactly match the versions it had.
 }
 
 struct Abort {
-  # Either side gives up; the other one forgets the session at once. No answer.
+  # Sent by either side to abandon the session. The receiver discards it immediately, without a
+  # reply.
   session @0 :UInt64;
 }
 

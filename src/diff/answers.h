@@ -1,5 +1,5 @@
 #pragma once
-// The part of node B in a comparison: it answers each question from its newest records, with a
+// Node B's side of a comparison. Each request is answered from the newest records and takes a
 // bounded amount of work.
 
 #include <functional>
@@ -9,10 +9,10 @@
 
 namespace starling::diff {
 
-// Whether a peer that keeps to the protocol can have sent this. The codec has checked the sizes.
+// Returns false if the message violates the protocol. The codec has already checked its sizes.
 bool is_well_formed(const Body& body);
 
-// `question` is a well-formed Divide, Match or Look, and `host` is ready. `done` may run at once.
+// Requires a well-formed Divide, Match or Look, and a ready `host`. `done` may run immediately.
 void answer(Host& host, Body question, std::move_only_function<void(Body)> done);
 
 }

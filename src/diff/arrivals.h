@@ -1,9 +1,9 @@
 #pragma once
-// Tells writes in flight from differences that last. It looks at both nodes again and again, until
-// the side that lags has received the newer version or a successor, or the time is up. So a key
-// that is overwritten without pause is in flight, although the nodes never hold the same version.
+// Distinguishes writes in flight from lasting differences. Both nodes are polled until the lagging
+// side receives the newer version or a successor, or until a timeout. A key that is overwritten
+// continuously therefore counts as in flight, even if the nodes never hold the same version.
 //
-// Nothing is awaited while one side is frozen, and no write that is older than the timeout.
+// There is no wait if either side is frozen, or for writes that are older than the timeout.
 
 #include <cstddef>
 #include <deque>
@@ -16,8 +16,8 @@ namespace starling::diff {
 
 class Arrivals {
  public:
-  // Sets Delta::has_arrived in `deltas`, which must stay as they are until is_done(). `read_at`:
-  // when their reading began.
+  // Sets Delta::has_arrived in `deltas`, which the caller must not modify until is_done().
+  // `read_at` is the time at which reading the deltas began.
   Arrivals(Conversation& conversation, std::deque<Delta>& deltas, core::Hlc read_at);
 
   void advance();
@@ -25,7 +25,7 @@ class Arrivals {
   std::optional<core::Instant> next_deadline() const;
 
  private:
-  // A delta, and the places of its record and its base record in the open question.
+  // A delta, with the indexes of its record and base record in the pending request.
   struct Sought {
     Delta* delta;
     std::optional<std::size_t> record{};

@@ -29,7 +29,7 @@ Comparison::Lane Comparison::make_lane(const core::Bytes& prefix) {
 }
 
 void Comparison::advance() {
-  if (conversation_.is_broken) fail("the peer's answer does not fit the question");
+  if (conversation_.is_broken) fail("the peer's reply does not match the request");
   if (has_ended_) return;
   const auto& host = conversation_.host;
   if (!conversation_.is_either_frozen()) {

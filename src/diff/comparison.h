@@ -1,6 +1,6 @@
 #pragma once
-// One comparison, on node A. It goes through the keys in order, and stops while a full page waits
-// for its reader. It holds no snapshot and no cut, so it can wait for any time.
+// Runs one comparison on node A. It visits keys in order and pauses whenever a full page is waiting
+// to be read. It holds neither a snapshot nor a cut, so it can pause indefinitely.
 //
 //   deltas of base records ─┐
 //   deltas of siblings ─────┼─▶ the next key ─▶ KeyJudge ─▶ page, overview
@@ -25,13 +25,13 @@ class Comparison {
   // `host` outlives the comparison. `query` is within the limits.
   Comparison(Host& host, core::NodeId peer, Query query, std::uint64_t salt, Ask ask);
 
-  // Does all that can be done now. Call it in each turn in which `host` is ready.
+  // Makes as much progress as possible. Must be called in every turn in which `host` is ready.
   void advance();
   std::optional<core::Instant> next_deadline() const;
 
   // The page is full, or is the last one.
   bool has_page() const;
-  // The entries so far. The summary of the last page lacks the names.
+  // Returns the entries found so far. The caller fills in the node names in the final summary.
   Page take_page();
   // Ends the comparison early.
   void fail(std::string failure);
@@ -40,7 +40,7 @@ class Comparison {
   // One of the three key spaces that hold the records of a key.
   struct Lane {
     DeltaStream deltas;
-    core::Bytes prefix;  // Stands before the key of the base record.
+    core::Bytes prefix;  // Prepended to the key of the base record.
     Chunk own{};         // Records of A, read ahead.
     std::size_t next_own = 0;
     std::uint64_t read_after = 0;  // Conversation::records when they were read.
@@ -69,7 +69,7 @@ class Comparison {
   std::uint64_t shown_ = 0;
   std::vector<Entry> page_;
   std::size_t page_bytes_ = 0;
-  std::vector<Entry> invisible_;  // Shown at the end, if a short list has room for them.
+  std::vector<Entry> invisible_;  // Shown last, if the list is short enough.
   Overview overview_;
   bool has_ended_ = false;
   std::string failure_;

@@ -1,5 +1,5 @@
 #pragma once
-// What the parts of one comparison share on node A: its host, and the way to ask node B.
+// State shared by all parts of a comparison on node A, including the channel to node B.
 
 #include <algorithm>
 #include <chrono>
@@ -34,7 +34,7 @@ struct Conversation {
   core::NodeId peer;
   Ask send;
   std::uint64_t salt;
-  bool has_values;  // False again when no more entries will be shown.
+  bool has_values;  // Cleared once no more entries will be shown.
 
   NodeState theirs{};      // As of the last answer.
   bool is_broken = false;  // An answer did not fit its question.
@@ -61,7 +61,7 @@ struct Conversation {
          }));
   }
 
-  // Rumours share the link, so an answer should not hold it for more than a few seconds.
+  // Adapts the reply size so that a reply delays rumours on the link by at most a few seconds.
   void on_carried(std::size_t carried, core::Duration took) {
     bytes += carried;
     if (took > std::chrono::seconds{4}) answer_bytes /= 2;

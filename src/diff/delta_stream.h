@@ -1,12 +1,12 @@
 #pragma once
-// The records in which A and B differ within some ranges, in key order. It holds one chunk, and
-// finds the next one only when that is used up.
+// Iterates in key order over the records that differ between A and B in a set of ranges. It buffers
+// one chunk, and fetches the next only when that chunk has been consumed.
 //
 //   pieces of the tree ──Divide──▶ smaller pieces ──▶ … ──▶ leaves that differ
 //   ──▶ read a chunk of them ──Match──▶ deltas ──Arrivals──▶ front(), pop()
 //
-// Each piece continues at a lower level, and each chunk ends behind the one before. So the stream
-// ends, and it needs neither a cut nor equal roots.
+// The stream always terminates, because each division moves down a level and each chunk ends after
+// the previous one. It needs neither a cut nor equal roots.
 
 #include <deque>
 #include <optional>
@@ -34,9 +34,9 @@ class DeltaStream {
   }
 
  private:
-  // Appends the piece, as far as it is in the scope.
+  // Appends the part of the piece that is in scope.
   void keep(reconcile::Piece piece);
-  // False: the next pieces are all to be listed.
+  // Returns false if the next pieces should be listed instead of divided.
   bool divide();
   bool on_divided(const Divided& divided);
   void read();

@@ -1,9 +1,10 @@
 #pragma once
-// Reads records as excerpts, which have just enough of each value to tell what clients read.
-// Numbers stay whole, because increments add to them. So do values under a conflict rule.
+// Reads records as excerpts, which keep just enough of a value to determine what clients would see.
+// Numbers are kept whole because increments are added to them, and so are values covered by a
+// conflict rule. Other values are truncated:
 //
-//   another string        its beginning  '#'            the head has the hash of the value
-//   another field value   its beginning  '#'  its hash
+//   string        prefix  '#'            the head has the hash of the value
+//   field value   prefix  '#'  its hash
 
 #include <cstdint>
 #include <functional>
@@ -18,9 +19,9 @@ namespace starling::diff {
 
 // Keeps at least the first `kept_bytes` of the value.
 Excerpt excerpt_of(core::Bytes key, core::Record record, std::size_t kept_bytes);
-// The hash of the whole value of a field. `payload` is that of its excerpt.
+// Returns the hash of a field's full value, given the payload of its excerpt.
 std::uint64_t hash_of_field(core::BytesView payload, std::uint32_t bytes);
-// None if the record is no share, or has no valid value.
+// Returns nullopt if the record is not a share or its value is invalid.
 std::optional<types::Share> share_of(core::BytesView key, const core::Record& record);
 
 // The estimated size on the wire.
@@ -43,10 +44,10 @@ struct Chunk {
 void read_chunk(Host& host, std::vector<core::Range> ranges, ChunkOptions options,
                 std::move_only_function<void(Chunk)> done);
 
-// The number of a key in a sketch.
+// Returns the hash that identifies a key in a sketch.
 std::uint64_t sketched_key(const merkle::DigestKey& digest_key, core::BytesView key);
-// Unlike the sketch that the index keeps, this one has the digests of the records. So it tells any
-// two versions apart, and its result needs no further check.
+// Unlike the index's sketch, this one is built from record digests. It distinguishes any two
+// versions, so its result needs no further check.
 merkle::Sketch sketch_of(const merkle::DigestKey& digest_key, std::span<const Excerpt> records,
                          std::size_t cells);
 

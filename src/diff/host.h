@@ -1,5 +1,5 @@
 #pragma once
-// The view that comparisons have of the node on which they run. It allows no write.
+// The read-only interface through which a comparison accesses the local node.
 
 #include <cstdint>
 #include <functional>
@@ -21,7 +21,7 @@ class Host {
   virtual core::Hlc hlc() const = 0;
   virtual std::uint64_t now_ms() const = 0;
 
-  // The tree matches the store, and the store takes more reads.
+  // True if the tree matches the store and the store can accept more reads.
   virtual bool is_ready() const = 0;
   virtual NodeState state() const = 0;
   virtual const merkle::Index& index() const = 0;
@@ -32,7 +32,7 @@ class Host {
   // `done` runs in a later turn.
   virtual void list(const core::Range& range, ports::ListOptions options,
                     std::move_only_function<void(ports::Listing)> done) = 0;
-  // `done` may run at once.
+  // `done` may run immediately.
   virtual void look_up(Look look, std::move_only_function<void(Looked)> done) = 0;
 };
 

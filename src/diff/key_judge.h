@@ -1,6 +1,7 @@
 #pragma once
-// Says how one key differs. It reads the key three times in one pass: from the records of A, from
-// those of B, and from their merge. The first two give the kind, and the third gives the winner.
+// Classifies how one key differs. A single pass evaluates the key three ways: from A's records,
+// from B's, and from their merge. The first two determine the kind of difference, and the third
+// determines the winner.
 
 #include <array>
 #include <cstdint>
@@ -15,9 +16,9 @@ namespace starling::diff {
 
 struct JudgeOptions {
   std::uint64_t now_ms;
-  core::Hlc horizon;  // The later one of the two nodes.
+  core::Hlc horizon;  // The later of the two nodes' horizons.
   core::Hlc purged;   // Either node may have purged what was dead by then.
-  core::Hlc began;    // No record was read before.
+  core::Hlc began;    // All records were read at or after this time.
   stability::RepairTerms terms;
   bool has_values;
 };
@@ -27,10 +28,10 @@ class KeyJudge {
   KeyJudge(core::Bytes key, const JudgeOptions& options);
 
   const core::Bytes& key() const { return entry_.key; }
-  // Takes each record of the key, in key order. Null: that side lacks it. A record that both sides
-  // hold is passed twice as the same pointer.
+  // Call for each of the key's records, in key order. Pass null for a side that is missing the
+  // record, and the same pointer twice if both sides hold it.
   void add(const Excerpt* a, const Excerpt* b);
-  // None: the nodes differ only in records that each of them removes by itself.
+  // Returns nullopt if the nodes differ only in records that each will remove on its own.
   std::optional<Entry> finish(const core::ConflictRules& rules);
 
  private:
@@ -46,7 +47,8 @@ class KeyJudge {
 
   // Returns `element`, or its copy in `lifted` with a stamp above the side's late replacement.
   const Excerpt* lift(std::size_t side, const Excerpt* element, Excerpt& lifted) const;
-  // `joined` takes a result that is neither of the two. Null: the record will be set aside.
+  // A result that differs from both inputs is stored in `joined`. Returns null if the record will
+  // be set aside.
   const Excerpt* merge(const Excerpt* a, const Excerpt* b, Excerpt& joined) const;
   // Returns whether the record is there, and stays until it is replaced or purged.
   bool read(std::size_t side, const Excerpt* excerpt);

@@ -1,7 +1,7 @@
 #pragma once
-// What clients read of one key, computed from its records alone. A node answers its clients from
-// key metadata (replica/write/collection.h), which exists neither for the records of a peer nor for
-// a merge that has not happened yet. Memory does not grow with the number of elements.
+// Computes what clients would see for a key, using only its records. Normal reads rely on key
+// metadata (replica/write/collection.h), which is not available for a peer's records or for a merge
+// that has not happened yet. Memory use is independent of the number of elements.
 //
 //   set_base() ──▶ combine() ──▶ for each element: add() its records, end_element() ──▶ content()
 
@@ -17,7 +17,7 @@
 
 namespace starling::diff {
 
-// A key or an element, with hashes of what `state` has no room for.
+// A key or element, with hashes of the data that does not fit in `state`.
 struct Content {
   State state{};
   std::uint64_t values_hash = 0;
@@ -39,13 +39,13 @@ class KeyReader {
   KeyReader(const KeyReader&) = delete;
 
   void set_base(const Excerpt& base);
-  // The string is what `rule` makes of these writes: the base record and its siblings.
+  // Computes the string value by applying `rule` to the base record and its siblings.
   void combine(const core::ConflictRules& rules, const core::ConflictRule& rule,
                const std::vector<Excerpt>& writes);
-  // Takes elements, shares and TTL records in key order. Returns false if the record is dead for
-  // good, so that each node removes it by itself.
+  // Adds an element, share or TTL record, in key order. Returns false if the record is permanently
+  // dead, in which case every node removes it on its own.
   bool add(const Excerpt& excerpt);
-  // Ends the element of the last records. `element` is its ElementKey::element.
+  // Finishes the current element. `element` is its ElementKey::element.
   Content end_element(core::BytesView element, core::Kind kind);
   Content content() const;
 
@@ -67,8 +67,8 @@ class KeyReader {
   std::optional<Excerpt> string_;  // If it is live.
   core::Stamp changed_;
   std::map<core::Stamp, types::End> ends_;  // By generation.
-  core::Stamp ended_up_to_;                 // Stands for the entries that `ends_` has no room for.
-  // The last end among the generations that are read: of all, and of those that are no string's.
+  core::Stamp ended_up_to_;                 // Summarises entries that do not fit in `ends_`.
+  // The latest expiry among all visible generations, and among those that are not strings.
   std::optional<std::uint64_t> any_end_ms_;
   std::optional<std::uint64_t> collection_end_ms_;
   std::array<OfType, std::to_underlying(types::Type::stream) + 1> types_{};

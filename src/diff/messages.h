@@ -1,6 +1,6 @@
 #pragma once
-// The messages of comparisons. The specification is schema/diff.capnp. Each question has one
-// answer, and may be repeated. Node B remembers nothing between two questions.
+// Comparison messages, as specified in schema/diff.capnp. Each request has one reply and is safe to
+// retry, because node B keeps no state between requests.
 //
 //   A ─▶ B   Divide, Divided    fingerprints of the pieces of B's tree
 //            Match, Matched     a sketch of A's records in some ranges; B's records that differ
@@ -41,7 +41,7 @@ struct Divide {
   friend bool operator==(const Divide&, const Divide&) = default;
 };
 struct Divided {
-  // One for each of the first pieces. Without boundaries: that piece cannot be divided.
+  // One for each leading piece. A division has no boundaries if its piece cannot be divided.
   std::vector<reconcile::Division> divisions{};
   friend bool operator==(const Divided&, const Divided&) = default;
 };
@@ -95,14 +95,14 @@ struct Cancel {
   friend bool operator==(const Cancel&, const Cancel&) = default;
 };
 
-// May answer any question.
+// A possible reply to any request.
 struct Declined {
   enum class Reason : std::uint8_t { not_ready, no_link, no_member };
   Reason reason = Reason::not_ready;
   friend bool operator==(const Declined&, const Declined&) = default;
 };
 
-// The state of a node that decides which records it keeps, gives and takes.
+// The state that determines which records a node keeps, sends and accepts.
 struct NodeState {
   core::Hlc horizon{};
   bool is_frozen = false;
@@ -113,7 +113,7 @@ struct NodeState {
 using Body =
     std::variant<Divide, Match, Look, Run, Cancel, Divided, Matched, Looked, Page, Declined>;
 
-// A node that gets a message for another one relays it.
+// A node relays messages that are addressed to another node.
 struct Message {
   std::uint64_t number = 0;  // Of the question; chosen by the node that asks.
   core::NodeId from;

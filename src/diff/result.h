@@ -1,5 +1,5 @@
 #pragma once
-// The request for a comparison, and its result. Node A compares itself with node B.
+// The query and result types of a comparison, in which node A compares itself with node B.
 
 #include <array>
 #include <cstdint>
@@ -31,11 +31,11 @@ struct Query {
   friend bool operator==(const Query&, const Query&) = default;
 };
 
-// The first of these that applies to a key is its kind.
+// A difference is classified as the first kind that applies.
 enum class Kind : std::uint8_t {
   only_a,
   only_b,
-  deleted,  // Clients read the key on one side. A delete or expiry on the other side will reach it.
+  deleted,  // The key is visible on one side, but was deleted or has expired on the other.
   type,
   value,
   ttl,
@@ -43,10 +43,10 @@ enum class Kind : std::uint8_t {
 };
 inline constexpr std::size_t kind_count = 7;
 
-// The side whose key clients read after the repair; `merged`: neither.
+// The side whose version clients will see after repair, or `merged` if it is neither.
 enum class Winner : std::uint8_t { a, b, merged };
 
-// What clients read of a key, or of one element, on one node.
+// A key or element as clients see it on one node.
 struct State {
   types::Type type = types::Type::none;
   std::uint64_t elements = 0;
@@ -71,7 +71,7 @@ struct Entry {
   core::Bytes key;  // Encoded: that of its base record.
   Kind kind = Kind::value;
   Winner winner = Winner::merged;
-  core::Hlc changed{};  // The last change that one side lacks.
+  core::Hlc changed{};  // The latest change that one side is missing.
   State a{};
   State b{};
   std::uint64_t elements_differ = 0;
@@ -79,7 +79,7 @@ struct Entry {
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 
-// The keys that differ under one prefix. An empty prefix stands for all keys of no other group.
+// Counts the differing keys under one prefix. An empty prefix collects all remaining keys.
 struct Group {
   core::Space database = 0;
   core::Bytes prefix{};
@@ -106,8 +106,8 @@ struct Summary {
 // The next part of the result. It may have no entries.
 struct Page {
   std::vector<Entry> entries{};
-  std::uint64_t keys = 0;            // That differ, so far; invisible ones included.
-  std::uint64_t records = 0;         // That were compared one by one, so far.
+  std::uint64_t keys = 0;            // Differing keys so far, including invisible ones.
+  std::uint64_t records = 0;         // Records compared individually so far.
   std::optional<Summary> summary{};  // In the last page.
   friend bool operator==(const Page&, const Page&) = default;
 };

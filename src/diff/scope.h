@@ -1,5 +1,5 @@
 #pragma once
-// The keys that a query selects, and their counts by prefix.
+// Converts a query's filters to key ranges, and counts differences by key prefix.
 
 #include <cstdint>
 #include <vector>
@@ -10,11 +10,11 @@
 namespace starling::diff {
 
 bool is_within_limits(const Query& query);
-// The ranges of the base records that `query` selects: in key order, and apart from each other.
+// Returns the ranges of base records that `query` selects, sorted and disjoint.
 std::vector<core::Range> ranges_of(const Query& query);
 
-// Counts keys by group. A group is a key up to the first of ":/.|" behind the prefix that selects
-// it. The keys of a group are adjacent, so the largest groups are found without keeping all.
+// Counts keys by group. A group's name is the key up to the first of ":/.|" after the matching
+// filter prefix. Keys in a group are adjacent, so only the largest groups need to be kept.
 class Overview {
  public:
   // Takes the entries in key order.

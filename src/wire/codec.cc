@@ -67,7 +67,7 @@ bool is_ours(const auto& from, Head head, Intake& intake) {
   } else if constexpr (HasCluster<decltype(from)>) {
     if (from.getCluster() != head.cluster.value) {
       intake.refuse(Errc::foreign,
-                    "it belongs to another cluster; to unite them, type starling invite there and "
+                    "it belongs to another cluster; to merge them, run starling invite there and "
                     "starling join here");
     }
   }
@@ -123,7 +123,7 @@ core::Result<T> decode(core::BytesView bytes, std::size_t bytes_max, Head head,
 
 core::Result<core::Bytes> within_limit(core::Bytes datagram) {
   if (datagram.size() <= limits::datagram_bytes_max) return datagram;
-  return fail(Errc::over_limit, "a datagram of " + std::to_string(datagram.size()) + " bytes");
+  return fail(Errc::over_limit, "datagram too long: " + std::to_string(datagram.size()) + " bytes");
 }
 
 constexpr std::size_t datagram_words_max = limits::datagram_bytes_max / word_bytes + 1;

@@ -2,9 +2,9 @@
 // Encodes and decodes all messages that nodes send to each other. The specification is
 // schema/*.capnp.
 //
-// Decoders accept any bytes. They return `malformed`, `over_limit`, or `foreign` for another
-// cluster or protocol version, and allocate memory only in proportion to their input (see
-// intake.h). Input that starts at a multiple of eight is read in place; other
+// Decoders are safe on arbitrary input. They fail with `malformed`, `over_limit`, `foreign`
+// (another cluster) or `format_unknown` (another protocol version), and allocate memory only in
+// proportion to the input (see intake.h). Input that is 8-byte aligned is read in place; other
 // input is copied first.
 
 #include <string>
@@ -17,8 +17,7 @@
 
 namespace starling::wire {
 
-// `over_limit` if the result exceeds limits::datagram_bytes_max; the caller has put too much into
-// it.
+// Fails with `over_limit` if the result would exceed limits::datagram_bytes_max.
 core::Result<core::Bytes> encode_datagram(const node::Datagram& datagram, core::ClusterId cluster);
 core::Result<node::Datagram> decode_datagram(core::BytesView bytes, core::ClusterId cluster);
 // Uses the packed form. For a sealed channel, whose keys already determine the cluster, the
@@ -30,16 +29,15 @@ core::Result<node::Datagram> decode_sealed_datagram(core::BytesView bytes, core:
 // One frame, without the length that precedes it on a stream. It is never packed, so that tests can
 // inspect and alter its words. decode_link_frame accepts it.
 core::Bytes encode_frame(const node::Frame& frame);
-// The same, but a short frame is packed, because two thirds of it are zeros. Links carry many of
-// them: heartbeats, acknowledgements, keepalives. `version`: the one that both ends have in
-// common.
+// Like encode_frame, but packs short frames such as heartbeats, acknowledgements and keepalives,
+// which are frequent and about two-thirds zeros. `version` is the link's negotiated version.
 core::Bytes encode_link_frame(const node::Frame& frame,
                               std::uint16_t version = Versions{}.newest());
 core::Result<node::Frame> decode_link_frame(core::BytesView bytes,
                                             std::uint16_t version = Versions{}.newest());
 
 core::Bytes encode_hello(const Hello& hello, core::ClusterId cluster);
-// `format_unknown` if its sender speaks none of these versions.
+// Fails with `format_unknown` if the sender supports none of these versions.
 core::Result<Hello> decode_hello(core::BytesView bytes, core::ClusterId cluster,
                                  Versions spoken = {});
 // For a host that does not know its cluster yet.

@@ -1,5 +1,5 @@
 #pragma once
-// schema/common.capnp
+// Field descriptions for schema/common.capnp.
 
 #include "core/key.h"
 #include "core/limits.h"
@@ -17,7 +17,7 @@ void fields(auto& pass, Is<core::Range> auto& range) {
   pass(FIELD(Begin), range.begin, range_end);
   pass(FIELD(End), range.end, range_end);
   pass.require(core::keys_begin <= range.begin && range.end <= core::keys_end,
-               "a range outside the key space of users");
+               "range outside the user key space");
   pass.require(range.begin < range.end, "an empty range");
 }
 

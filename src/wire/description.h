@@ -1,10 +1,10 @@
 #pragma once
-// The language in which *_fields.h describe messages. A description names each field of the schema,
-// the member that holds it, and the rule that a received value must keep:
+// The notation that *_fields.h use to describe messages. A description maps each schema field to a
+// C++ member, optionally with a rule for validating received values:
 //
-//   void fields(auto& pass, Is<gossip::HeardHeartbeat> auto& heard) {
-//     pass(FIELD(Member), heard.member);
-//     pass(FIELD(Heartbeat), heard.heartbeat);
+//   void fields(auto& pass, Is<gossip::LastPublication> auto& last) {
+//     pass(FIELD(Origin), last.origin);
+//     pass(FIELD(Number), last.number);
 //   }
 //
 // A pass (passes.h) uses it to write, to read or to measure a message.
@@ -24,9 +24,9 @@ enum class Access { get, set, init, has, is };
 template <Access access>
 using To = std::integral_constant<Access, access>;
 
-// The generated functions of one field as an object: FIELD(Cut)(To<Access::get>{}, heartbeat) calls
-// heartbeat.getCut(). Only a macro can put their names together. A group, which has no hasX, is a
-// part of its struct: there is nothing to initialise.
+// Wraps a field's generated accessors in an object: FIELD(Cut)(To<Access::get>{}, heartbeat) calls
+// heartbeat.getCut(). This is a macro because it needs token pasting. A group has no hasX and needs
+// no initialisation, because it is stored inline.
 #define FIELD(Name)                                                           \
   [](auto access, auto& there, auto... given) {                               \
     using enum ::starling::wire::Access;                                      \
@@ -55,7 +55,7 @@ struct Column {
 };
 
 // ---- rules --------------------------------------------------------------------------------------
-// Without one, a number may have any value, a node id is not 0, and a cut is in range.
+// By default, numbers are unrestricted, node ids must be non-zero and cuts must be in range.
 
 struct OrNone {};  // A node id may be 0.
 inline constexpr OrNone or_none;
@@ -78,7 +78,7 @@ struct Blob {
   std::size_t bytes_max;
   std::string_view what;
 };
-struct Text {  // For people: no control characters, so that it cannot forge a line in a log.
+struct Text {  // Display text. Control characters are rejected to prevent log injection.
   std::size_t bytes_max;
   std::string_view what;
 };

@@ -1,5 +1,5 @@
 #pragma once
-// schema/diff.capnp
+// Field descriptions for schema/diff.capnp.
 
 #include "core/limits.h"
 #include "diff/limits.h"

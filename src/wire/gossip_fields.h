@@ -1,5 +1,5 @@
 #pragma once
-// schema/gossip.capnp
+// Field descriptions for schema/gossip.capnp.
 
 #include <cstdint>
 

@@ -61,14 +61,14 @@ core::Bytes Intake::bytes(core::BytesView from, std::size_t max, std::string_vie
 
 std::string Intake::text(std::string_view from, std::size_t max, std::string_view what) {
   if (std::ranges::any_of(from.substr(0, max), is_control)) {
-    refuse(Errc::malformed, std::string{what}.append(" with a control character"));
+    refuse(Errc::malformed, std::string{what}.append(" contains a control character"));
   }
   return bytes(from, max, what);
 }
 
 std::string Intake::address(std::string_view from) {
   require(std::ranges::all_of(from.substr(0, core::limits::address_bytes_max), is_graphic_ascii),
-          "an address with a character that is not printable");
+          "address contains an unprintable character");
   return bytes(from, core::limits::address_bytes_max, "address");
 }
 

@@ -1,7 +1,7 @@
 #pragma once
-// Takes checked values from one received message. Counts what is allocated and remembers the first
-// error. After an error every function returns an empty value, so a decoder needs no checks in
-// between: its caller looks at refusal() once, at the end.
+// Validates the values in a received message, tracks allocations and records the first error. After
+// an error every function returns an empty value, so a decoder can run to the end and its caller
+// only needs to check refusal() once.
 
 #include <cstddef>
 #include <cstdint>
@@ -39,7 +39,7 @@ class Intake {
   bool keep_string(std::size_t size);
 
   core::Bytes bytes(core::BytesView from, std::size_t max, std::string_view what);
-  // Text for people: no control characters, so that it cannot forge a line in a log.
+  // Display text. Control characters are rejected to prevent log injection.
   std::string text(std::string_view from, std::size_t max, std::string_view what);
   // "host:port", or empty.
   std::string address(std::string_view from);

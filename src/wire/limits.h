@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only wire/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits specific to wire/, and the reason for each. Shared limits are in core/limits.h.
 
 #include <cstddef>
 

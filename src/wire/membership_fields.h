@@ -1,5 +1,5 @@
 #pragma once
-// schema/membership.capnp, and the membership part of datagrams
+// Field descriptions for schema/membership.capnp and the membership part of datagrams.
 
 #include <variant>
 
@@ -25,8 +25,8 @@ void fields(auto& pass, Is<membership::MemberUpdate> auto& update) {
 }
 
 void part_hashes(auto& pass, auto field, auto& parts) {
-  pass.optional(field, parts, AtMost{membership::part_count, "hashes of parts"});
-  pass.require(parts.empty() || parts.size() == membership::part_count, "too few hashes of parts");
+  pass.optional(field, parts, AtMost{membership::part_count, "part hashes"});
+  pass.require(parts.empty() || parts.size() == membership::part_count, "too few part hashes");
 }
 
 void fields(auto& pass, Is<membership::Claims> auto& claims) {
@@ -58,7 +58,7 @@ void fields(auto& pass, Is<membership::RosterEntry> auto& entry) {
   pass.optional(FIELD(Key), entry.key, Blob{core::limits::key_hash_bytes, "key"});
   pass(FIELD(Inviter), entry.inviter, or_none);
   pass.optional(FIELD(KeyChanges), entry.key_changes,
-                AtMost{core::limits::key_changes_max, "changes of a key"});
+                AtMost{core::limits::key_changes_max, "key changes"});
   pass(FIELD(Invitation), entry.invitation);
   pass(FIELD(Steps), entry.standing.steps);
   pass(FIELD(Tenure), entry.standing.tenure, UpTo{membership::VoterStanding::Tenure::expired});

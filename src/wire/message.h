@@ -1,6 +1,6 @@
 #pragma once
-// Converts between bytes and one Cap'n Proto message in standard form: a table of segments, then
-// the segments. Exceptions of Cap'n Proto are caught here.
+// Converts between bytes and a Cap'n Proto message in standard form (a segment table followed by
+// the segments). Cap'n Proto exceptions raised while decoding are returned as errors.
 
 #include <cstddef>
 #include <functional>
@@ -22,8 +22,8 @@ inline constexpr std::size_t word_bytes = 8;  // A message is made of words.
 core::Bytes encode_message(std::size_t words_expected,
                            const std::function<void(capnp::MessageBuilder&)>& fill);
 
-// `read` takes what it needs from the message; the result is its first refusal, if any. Whatever
-// `bytes` contain, `read` can follow pointers over no more words than they have, 16 levels deep.
+// Calls `read` on the message and returns its first error, if any. For any input, traversal is
+// limited to the number of words in `bytes` and to a depth of 16.
 core::Result<void> decode_message(core::BytesView bytes,
                                   const std::function<void(capnp::MessageReader&, Intake&)>& read);
 

@@ -1,6 +1,6 @@
 #pragma once
-// schema/node.capnp. Protocol version and cluster, with which three of its messages begin, are
-// written and checked in codec.cc.
+// Field descriptions for schema/node.capnp. The protocol version and cluster id are written and
+// checked in codec.cc instead.
 
 #include "core/limits.h"
 #include "node/api/messages.h"
@@ -114,8 +114,7 @@ void fields(auto& pass, Is<node::Publication> auto& message) {
   constexpr auto bytes_max = core::limits::publication_bytes_max;
   pass(FIELD(Channel), message.channel, Blob{bytes_max, "channel"});
   pass(FIELD(Text), message.text, Blob{bytes_max, "publication"});
-  pass.require(message.channel.size() + message.text.size() <= bytes_max,
-               "a publication that is too large");
+  pass.require(message.channel.size() + message.text.size() <= bytes_max, "publication too large");
   pass(FIELD(Sharded), message.is_sharded);
   pass(FIELD(Number), message.number);
   pass(FIELD(Route), message.route, UpTo{gossip::Route::detour});
@@ -152,7 +151,7 @@ void fields(auto& pass, Is<node::SurveyReply> auto& reply) {
 
 void fields(auto& pass, Is<node::MemberFrontier> auto& frontier) {
   pass(FIELD(Place), frontier.place);
-  pass.require(frontier.place < core::limits::roster_members_max, "a place beyond any roster");
+  pass.require(frontier.place < core::limits::roster_members_max, "roster index out of range");
   pass(FIELD(Age), frontier.age);
 }
 
@@ -163,7 +162,7 @@ void fields(auto& pass, Is<node::KeyVersion> auto& version) {
 
 void fields(auto& pass, Is<node::MemberMetrics> auto& metrics) {
   pass(FIELD(Place), metrics.place);
-  pass.require(metrics.place < core::limits::roster_members_max, "a place beyond every roster");
+  pass.require(metrics.place < core::limits::roster_members_max, "roster index out of range");
   pass(FIELD(Keys), metrics.keys);
   pass(FIELD(Tombstones), metrics.tombstones);
   pass(FIELD(ConflictsLastHour), metrics.conflicts_last_hour);
@@ -174,7 +173,7 @@ void fields(auto& pass, Is<node::MemberMetrics> auto& metrics) {
   pass(FIELD(PartnerPlace), metrics.partner_place);
   pass(FIELD(HasWrites), metrics.has_writes);
   pass(FIELD(CoherencePerMillion), metrics.coherence_per_million);
-  pass.require(metrics.coherence_per_million <= 1'000'000, "a share above the whole");
+  pass.require(metrics.coherence_per_million <= 1'000'000, "coherence out of range");
   pass(FIELD(TimesAlone), metrics.times_alone);
   pass(FIELD(AloneSeconds), metrics.alone_seconds);
   pass(FIELD(AnsweredAlone), metrics.answered_alone);

@@ -1,7 +1,7 @@
 #pragma once
-// The passes over a described message (description.h): Measure counts its words, Write fills a
-// builder of Cap'n Proto, Read takes it from a reader. Only sources that include the schema's
-// generated headers can use the last two.
+// The three passes over a message description (description.h). Measure estimates the size, Write
+// fills a Cap'n Proto builder, and Read decodes from a reader. Write and Read require the generated
+// schema headers.
 
 #include <concepts>
 #include <cstddef>
@@ -194,7 +194,7 @@ class Write : public Sending {
     static_assert(std::is_enum_v<Sent> || sizeof(number) <= sizeof(Sent));
     field(To<Access::set>{}, to_, static_cast<Sent>(number));
   }
-  // May cut a fingerprint to its low half.
+  // May truncate a fingerprint to its low half.
   static void set_element(auto& list, unsigned place, const auto& value) {
     list.set(place, static_cast<decltype(list[place])>(number_of(value)));
   }
@@ -224,7 +224,7 @@ class Read {
     if (field(To<Access::is>{}, from_)) {
       (*this)(field, value, rules...);
     } else {
-      intake_.require(false, "another alternative than expected");
+      intake_.require(false, "unexpected union member");
     }
   }
   template <typename... T>

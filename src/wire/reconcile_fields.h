@@ -1,5 +1,5 @@
 #pragma once
-// schema/reconcile.capnp
+// Field descriptions for schema/reconcile.capnp.
 
 #include <algorithm>
 #include <cstddef>
@@ -29,7 +29,7 @@ std::size_t total(const std::vector<T>& lists, List T::* member) {
 
 // ---- parts of messages --------------------------------------------------------------------------
 
-// Not a struct of the schema: its fields stand in the message itself.
+// The schema has no such struct; these fields are inlined in the message.
 void fields(auto& pass, Is<reconcile::Basis> auto& basis) {
   pass(FIELD(Cut), basis.cut);
   pass(FIELD(Salt), basis.salt);
@@ -44,7 +44,7 @@ void fields(auto& pass, Is<reconcile::Division> auto& division, Width width) {
   pass(FIELD(Boundaries), division.boundaries, AtMost{entries_max, "boundaries"});
   pass(FIELD(Fingerprints), division.fingerprints, width);
   pass.require(division.fingerprints.size() == division.boundaries.size() + 1,
-               "not one fingerprint for each piece");
+               "fingerprint count does not match piece count");
 }
 
 void fields(auto& pass, Is<std::vector<merkle::Fingerprint>> auto& fingerprints, Width width) {
@@ -78,10 +78,10 @@ void fields(auto& pass, Is<merkle::SketchCell> auto& cell) {
   pass(FIELD(ByKey), cell.by_key.value);
   pass(FIELD(BySquare), cell.by_square.value);
   pass.require(std::max({cell.clocks, cell.by_key, cell.by_square}).value < merkle::Mod61::prime,
-               "a sum of a cell that is not below the prime");
+               "sketch cell sum out of range");
 }
 
-// Not a struct of the schema, like the basis.
+// Inlined in the message, like Basis.
 void fields(auto& pass, Is<reconcile::Cells> auto& cells) {
   pass(FIELD(OfKeys), cells.of_keys, AtMost{core::limits::cells_per_message_max, "cells"});
   pass(FIELD(OfPieces), cells.of_pieces, AtMost{core::limits::piece_cells_max, "cells"});

@@ -114,7 +114,7 @@ class ListCursor {
 
   core::BytesView bytes(std::uint64_t count) {
     if (count > rest_.size()) {
-      intake_.refuse(core::Errc::malformed, "a list of records is cut short");
+      intake_.refuse(core::Errc::malformed, "truncated record list");
       return {};
     }
     const auto taken = rest_.substr(0, count);
@@ -161,12 +161,12 @@ ports::KeyedRecord take_record(ListCursor& heads, ListCursor& bodies, const core
   head.stamp = heads.stamp(base);
   if ((flags & head_amended) != 0) {
     head.amended = std::exchange(head.stamp, heads.stamp(head.stamp));
-    intake.require(head.amended.hlc > head.stamp.hlc, "an impossible amendment");
+    intake.require(head.amended.hlc > head.stamp.hlc, "amendment is not newer than its write");
   }
   if ((flags & head_expiry) != 0) head.expiry_ms = head.made().hlc.ms() + unzigzag(heads.varint());
   if ((flags & head_context) != 0) {
     record.context.resize(intake.admit(heads.varint(), core::limits::ruled_context_entries_max,
-                                       sizeof(core::Stamp), "entries of a context"));
+                                       sizeof(core::Stamp), "context entries"));
     for (auto& seen : record.context) seen = heads.stamp({head.stamp.hlc, {}});
   }
   const auto sent_key = bodies.bytes(heads.varint());

@@ -17,7 +17,7 @@ diff::Page failed_page(std::string failure) {
 }
 
 constexpr auto comparison_is_gone =
-    "the comparison is not open: its reader paused for too long, or the node has restarted";
+    "the comparison was closed because the client paused for too long or the node restarted";
 
 }
 
@@ -44,7 +44,7 @@ struct Compares::Job {
   void ask_a() {
     channel.ask(run, [this](diff::Message answer) {
       auto* const next = std::get_if<diff::Page>(&answer.body);
-      page = next != nullptr ? std::move(*next) : failed_page("an answer that is no page");
+      page = next != nullptr ? std::move(*next) : failed_page("unexpected reply to a page request");
       has_page_of_a = true;
       if (!page.summary || page.summary->failure.empty()) return;
       page.summary->failure.insert(0, a_name + " says: ");
@@ -97,7 +97,7 @@ core::Result<Compares::Side> Compares::find(const std::string& called) const {
   std::string ids;
   for (const auto& side : found) ids += " " + core::to_text(side.id);
   return core::fail(core::Errc::refused,
-                    "several members are called " + called + ", say which by its id:" + ids);
+                    "several members are called " + called + "; specify one by its id:" + ids);
 }
 
 template <typename Predicate>
@@ -114,14 +114,15 @@ core::Result<Compares::Job*> Compares::open(const core::Result<Side>& a,
                                             core::NodeId relay) {
   if (!a || !b) return std::unexpected{(a ? b : a).error()};
   if (a->id == b->id) {
-    return core::fail(core::Errc::refused, "both are " + a->name + ": there is nothing to compare");
+    return core::fail(core::Errc::refused, "cannot compare " + a->name + " with itself");
   }
   const auto now = host_.instant();
   if (jobs_.size() == limits::compares_max) {
     const auto& idlest = *std::ranges::min_element(jobs_, {}, &Job::asked_at);
     if (idlest.is_page_wanted || now < idlest.asked_at + limits::compare_pause_assured) {
-      return core::fail(core::Errc::refused, std::to_string(jobs_.size()) +
-                                                 " comparisons are open already; end one of them");
+      return core::fail(core::Errc::refused,
+                        std::to_string(jobs_.size()) +
+                            " comparisons are already running; stop one of them first");
     }
     close_if([&](const Job& job) { return &job == &idlest; });
   }
@@ -176,7 +177,7 @@ core::Result<void> Compares::on_message(core::NodeId link, diff::Message message
   using enum diff::Declined::Reason;
   const bool is_for_us = message.to == host_.id();
   if (!diff::is_well_formed(message.body) || (!is_for_us && message.from != link)) {
-    return core::fail(core::Errc::malformed, "an impossible message of a comparison");
+    return core::fail(core::Errc::malformed, "invalid comparison message");
   }
   const auto& roster = shared_.replica.storage.stability.membership_history();
   const bool is_of_member = roster.contains(link) && roster.contains(message.from);

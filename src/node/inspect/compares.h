@@ -1,6 +1,6 @@
 #pragma once
-// Runs comparisons of two nodes (diff/README.md) for applications and for peers, and answers and
-// relays the questions of other nodes' comparisons. A reader gets a page when it asks for one.
+// Runs comparisons between two nodes (diff/README.md) on behalf of clients and peers. Also answers
+// or relays requests from comparisons that run elsewhere. Results are pulled one page at a time.
 //
 //   application ─LocalCompare──▶ this node, A ═questions═▶ B
 //   application ─LocalCompare──▶ this node ─Run─▶ A ═questions═▶ B
@@ -34,7 +34,7 @@ class Compares {
   void on_link_moved(core::NodeId peer);
 
   std::optional<core::Instant> next_deadline() const;
-  // Advances all comparisons, and hands out the pages that are due.
+  // Advances all comparisons and delivers any pages that are due.
   void end_turn();
 
  private:
@@ -43,7 +43,7 @@ class Compares {
     std::string name;
     membership::Address address;
   };
-  // Where the answer to a question of another node goes.
+  // The return address for a request from another node.
   struct Requester {
     core::NodeId link{};
     core::NodeId id{};
@@ -51,7 +51,7 @@ class Compares {
   };
   struct Job;
 
-  // Finds a node by name, id or address. The error text says what to type instead.
+  // Finds a node by name, id or address. The error message is suitable for users.
   core::Result<Side> find(const std::string& called) const;
   // `relay`: see DiffChannel.
   core::Result<Job*> open(const core::Result<Side>& a, const core::Result<Side>& b,
@@ -66,10 +66,10 @@ class Compares {
   Shared& shared_;
   DiffHost host_;
   core::Prng prng_;
-  std::uint64_t numbers_;  // Begins at random, because a relay may deliver after a restart.
+  std::uint64_t numbers_;  // Starts at random: a relay may deliver replies from before a restart.
   DiffChannel::Parts parts_;
   std::list<Job> jobs_;
-  std::size_t answering_ = 0;  // Questions of other nodes that wait for the store.
+  std::size_t answering_ = 0;  // Requests from other nodes that are waiting for the store.
 };
 
 }

@@ -122,10 +122,10 @@ std::string DiffChannel::failure() const {
   const auto* const known = parts_.members.members().find(member_);
   if (known == nullptr) return "no member has the id " + core::to_text(member_);
   if (declined_ == DeclinedFor::no_member) {
-    return known->name + " does not count " + parts_.shared.options.name + " as a member";
+    return known->name + " does not recognise " + parts_.shared.options.name + " as a member";
   }
   if (declined_ == DeclinedFor::not_ready) return known->name + " is starting or overloaded";
-  if (next_hop() && !declined_) return known->name + " does not answer";
+  if (next_hop() && !declined_) return known->name + " is not responding";
   return "no link to " + known->name + " at " + known->address;
 }
 

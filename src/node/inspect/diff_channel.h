@@ -1,9 +1,10 @@
 #pragma once
-// Carries the questions of comparisons to a member: over the link to it, or through a member that
-// has links to both. A question is repeated until it is answered, also over a new link.
+// Sends a comparison's requests to a member, either directly or through a relay that is linked to
+// both nodes. Each request is retried, over a new link if necessary, until it is answered or the
+// channel fails.
 //
 //   due ──sent──▶ awaited ──▶ answered
-//    ▲──declined, link lost──┘     either ──no way, or silence──▶ failed
+//    ▲──declined, link lost──┘     either ──no route, or timeout──▶ failed
 
 #include <cstdint>
 #include <functional>
@@ -28,7 +29,7 @@ class DiffChannel {
     const membership::Membership& members;
     Neighbours& neighbours;
     Surveys& surveys;
-    std::uint64_t& numbers;  // Of the last question of any channel.
+    std::uint64_t& numbers;  // The last request number, shared by all channels.
   };
   using OnAnswer = std::move_only_function<void(diff::Message)>;
 
@@ -37,15 +38,15 @@ class DiffChannel {
 
   core::NodeId member() const { return member_; }
   void ask(diff::Body question, OnAnswer on_answer);
-  // Sends a message that has no answer, if there is a way now.
+  // Sends a one-way message. It is dropped if there is currently no route.
   void tell(diff::Body body);
   bool has_asked(const diff::Message& answer) const;
-  // Requires has_asked(). `link`: the peer that has delivered the answer.
+  // Requires has_asked(). `link` is the peer that delivered the reply.
   void on_answer(core::NodeId link, diff::Message answer);
   void on_link_down(core::NodeId peer);
   void on_link_moved(core::NodeId peer);
 
-  // Sends the questions that are due. Returns why the member cannot be asked, if that is so.
+  // Sends any requests that are due. If the channel has failed, returns the reason.
   std::optional<std::string> advance();
   std::optional<core::Instant> next_deadline() const;
 
@@ -55,10 +56,10 @@ class DiffChannel {
     OnAnswer on_answer;
     core::Instant asked_at;
     core::Instant due_at;
-    core::NodeId link{};  // Over which it was sent; zero: no answer is on its way.
+    core::NodeId link{};  // The link it was sent on, or zero if no reply is pending.
   };
 
-  // Zero: there is no way.
+  // Returns zero if there is no route.
   core::NodeId next_hop() const;
   void send(core::NodeId link, std::uint64_t number, diff::Body body);
   bool may_get_link() const;

@@ -1,5 +1,5 @@
 #pragma once
-// This node, as comparisons see it.
+// Implements diff::Host, which gives comparisons read-only access to this node.
 
 #include "diff/host.h"
 #include "node/context/shared.h"

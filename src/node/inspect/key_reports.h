@@ -1,7 +1,7 @@
 #pragma once
-// Answers `starling why`: which version of a key each member holds. The report has a row for every
-// member of the roster, also for those that could not be asked. A survey asks the members
-// (surveys.h), for one key at a time.
+// Implements `starling why`, which reports the version of a key that each member holds. The
+// versions are collected by a survey (surveys.h). The report has a row for every member of the
+// roster, including those that did not respond.
 
 #include <cstdint>
 #include <deque>
@@ -36,7 +36,7 @@ class KeyReports {
         rescue_{rescue},
         surveys_{surveys} {}
 
-  // Answered by one WhyReport within some seconds, or refused.
+  // Replies with one WhyReport when the survey ends, or refuses the call.
   void on_why(LocalWhy call);
   void on_client_gone(ClientId client);
   // Looks up this node's version of the key. `done` runs when that version is durable. Otherwise

@@ -1,6 +1,6 @@
 #pragma once
-// Reads pages of the history on a worker, and performs the plans of an undo. Only a few pages are
-// in work at a time; the other calls wait in order. The client holds the cursor between two pages.
+// Reads pages of history on a worker thread and executes undo plans. Only a few pages are processed
+// concurrently; further calls are queued. The client keeps the cursor between pages.
 //
 //   LocalPast ─▶ queue ─▶ batch written ─▶ ListPast ─┬──────────────────────────▶ PastPage
 //                                                    └─▶ plans run as a LocalCall ──┘
@@ -27,14 +27,14 @@ class Past {
   void on_rules(HistoryRules rules);
   void on_measured(const ports::HistoryUsage& usage) { usage_ = usage; }
 
-  // Call it before the batch of the turn is closed.
+  // Must be called before the turn's batch is closed.
   void resume();
-  // Call it after that, so that no snapshot is newer than the ledger that goes with it.
+  // Must be called after the batch is closed, so that a snapshot is never newer than its ledger.
   void take_snapshots();
 
   HistoryStatus status() const;
   history::Circumstances circumstances() const;
-  // An undo is writing, or was a short while ago and may go on.
+  // True if an undo is writing, or wrote recently and may continue.
   bool is_undoing() const { return shared_.clock.instant() < undoing_until_; }
 
  private:

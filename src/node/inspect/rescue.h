@@ -1,13 +1,13 @@
 #pragma once
-// Lists, applies or discards records of the rescue list, on command of an operator. One call
-// handles a bounded chunk; the client continues with the rest.
+// Lists, applies or discards records on the rescue list at an operator's request. Each call handles
+// a chunk of limited size, and the client calls again for the rest.
 //
 //   LocalRescue ─▶ listed on a worker ─▶ present records read ─▶ RescueChunk
 //
-// To apply a record is to write it again with a new stamp. The same batch removes it from the list,
-// so power loss leaves it in exactly one of the two places. If the present record is newer, both
-// stay where they are. An element is added to its key, and a share adds its gain to the number.
-// The delete of a collection that has newer elements removes only the older ones.
+// Applying a record rewrites it with a new stamp. The same batch removes it from the list, so after
+// a power failure it is in exactly one of the two places. If the current record is newer, neither
+// is changed. Applying an element adds it to its key, and applying a share adds its increments to
+// the counter. Applying a collection's delete keeps any elements newer than that delete.
 
 #include <cstdint>
 #include <deque>
@@ -24,7 +24,7 @@
 
 namespace starling::node {
 
-// Blocks.
+// Performs blocking I/O.
 core::Result<AppliedDeletes> read_applied_deletes(const ports::Snapshot& store);
 
 class Rescue {
@@ -40,8 +40,8 @@ class Rescue {
   // Answered by one RescueChunk, or refused.
   void on_local(LocalRescue call);
   void on_client_gone(ClientId client);
-  // Answers whether the rescue list has a version of this key. `done` runs at once if the list is
-  // empty.
+  // Checks whether the rescue list has a version of this key. `done` runs immediately if the list
+  // is empty.
   void look_for(const core::Bytes& key, std::move_only_function<void(bool)> done);
   // Runs paused calls if the disk has caught up.
   void resume();
@@ -51,15 +51,15 @@ class Rescue {
     LocalRescue call;
     std::uint64_t version;  // The version() of the list that this job has seen.
     ports::KeptListing listing{};
-    // For each listed record, its places: the versions of one share are joined into one record.
+    // Where each listed record is stored. All versions of a share are merged into one record.
     std::vector<std::vector<core::Bytes>> places{};
     RescueChunk chunk{};                // Has an entry for each record that is done.
     replica::WorkingSet working_set{};  // For the next record.
-    // The next record is a delete, and has removed the elements before this one.
+    // If the next record is a partly applied delete, the element at which to resume.
     core::Bytes erased_to{};
   };
 
-  // Differs after records have been added to the list or removed from it.
+  // Changes whenever records are added to or removed from the list.
   std::uint64_t version() const { return storage_.records.set_aside_ever() + dropped_; }
   void begin(LocalRescue call);
   void on_listed(Job job);
@@ -67,8 +67,8 @@ class Rescue {
   void perform(Job job);
   void wait_for(replica::Lacks lacks, Job job);
   void answer(Job job);
-  // Returns none if the transaction lacked something; `lacks` then says what.
-  // If `erased_to` is not empty afterwards, only a part is done.
+  // Returns nullopt on a cache miss, and reports what to load in the last argument. If `erased_to`
+  // is not empty on return, the record was only partly applied.
   std::optional<RescueEntry> act_on(LocalRescue::Act act, const ports::Kept& listed,
                                     core::Bytes& erased_to, replica::Lacks& lacks);
   RescueOutcome judge(const RescueEntry& entry);

@@ -1,14 +1,16 @@
 #pragma once
-// Carries out `forget_after`: measures absences, holds roll calls as surveys, and applies their
-// results to the roster. membership/roll_call.h has the rule.
+// Implements `forget_after`: tracks how long members have been absent, runs roll calls as surveys,
+// and applies the results to the roster. The rule itself is in membership/roll_call.h.
 //
-// The failure detector only says when a roll call is worth holding, because its view of distant
-// members can be stale. A quorum consists of fresh answers, and each member that answers can veto
-// the removal of a member that it has seen in time.
+// The failure detector is used only to decide when to run a roll call, because its view of distant
+// members can be stale. Only fresh responses count towards a quorum, and any respondent can veto
+// the removal of a member that it has seen recently enough.
 //
-// A removed host returns by dialling a member. So a node expires only members that could dial it.
+// A removed host rejoins by connecting to a member, so a node expires only members that would be
+// able to connect to it.
 //
-// With the setting off, a node vetoes all removals, and calls the roll only to promote a candidate.
+// If the setting is off, the node vetoes all removals and runs roll calls only to promote
+// candidates.
 
 #include <cstdint>
 #include <functional>
@@ -30,22 +32,24 @@ class RollCalls {
             const DialTests& dial_tests, Joining& joining, Surveys& surveys,
             const Persisted& persisted);
 
-  // Call it at least once a second. Only a node that is `ready` calls the roll: hosts in their
-  // first sync must not remove the members that have the data.
+  // Must be called at least once a second. Only a `ready` node starts roll calls, so that hosts in
+  // their first sync cannot remove the members that hold the data.
   void poll(Readiness readiness, membership::Effects& effects);
   void on_changed(const membership::Changed& change);
   void on_dialled_by(core::NodeId peer);
-  // Returns the members whose removal this node vetoes; none if the caller has other standings.
+  // Returns the members whose removal this node vetoes, or nullopt if it disagrees with the caller
+  // about the members' voting status.
   std::optional<gossip::MemberSet> answer(const Survey& call);
-  // This node is shutting down, and `receiver` holds all its data, unless it is zero. Marks that in
-  // the roster, and calls `done` when the receiver has the mark, or after a short timeout.
+  // Records in the roster that this node is shutting down and that `receiver`, if non-zero, holds
+  // all its data. Calls `done` once the receiver has that update, or after a short timeout.
   void on_handed_over(core::NodeId receiver, std::move_only_function<void()> done);
   void end_turn();
   std::optional<core::Instant> next_deadline() const;
 
-  // If this node sees no quorum: the overdue members that prevent it, having not handed over.
+  // If there is no quorum, returns the overdue members that prevent one because they did not hand
+  // over.
   std::vector<core::NodeId> overdue_without_quorum() const;
-  // The members that have been away for too long, but could dial neither this node nor a hub.
+  // Returns the overdue members that would be unable to connect to this node or to a hub.
   std::vector<core::NodeId> overdue_without_hub() const;
 
  private:
@@ -60,7 +64,7 @@ class RollCalls {
   bool seems_present(core::NodeId id) const;
   bool is_overdue(core::NodeId id) const;
   bool could_dial_us(core::NodeId id) const;
-  // As the failure detector sees it.
+  // The result that the failure detector predicts.
   std::vector<membership::RollEntry> expected_roll() const;
   membership::RosterChanges changes_after(membership::Roll roll) const;
   void measure_absences(core::Duration elapsed);

@@ -1,14 +1,15 @@
 #pragma once
-// Asks all members one question, by flooding: whether they have this node's root, which version of
-// a key they hold, what their metrics are, or who is present. The question crosses every link once.
-// Each node replies to the neighbour from which it came first, and again when the nodes behind it
-// have added answers. So no node waits for another, and a failed node loses only the answers of its
-// branch.
+// Floods a question to all members: whether they have this node's root, which version of a key they
+// hold, what their metrics are, or who is present. Each node forwards the question once and replies
+// to the neighbour that delivered it first. It replies again as answers arrive from downstream, so
+// no node waits for another, and a failure loses only the answers from one branch.
 //
-//   requester ──Survey──▶ a ──Survey──▶ b          requester ◀──{a}── a,  then  ◀──{a, b}── a
-//   ◀──{b}── b
+//   requester ──Survey──▶ a ──Survey──▶ b
+//   requester ◀──{a}───── a
+//   requester ◀──{a, b}── a ◀──{b}───── b
 //
-// A node has one survey of each topic at a time. Only WAIT and roll calls rely on a result.
+// A node runs one survey per topic and slot at a time. Only WAIT and roll calls depend on the
+// results for correctness.
 
 #include <functional>
 #include <map>
@@ -30,13 +31,13 @@ class Surveys {
     std::function<MemberMetrics()> measure;
     std::function<std::optional<gossip::MemberSet>(const Survey&)> answer_roll_call;
     std::function<void()> on_frontiers_wanted;
-    // This member holds durably all that this node held at the cut, or successors.
+    // The member durably holds every record that this node held at the cut, or a successor.
     std::function<void(core::NodeId, core::Cut)> on_covered_by;
-    // The link to the peer is full, and the peer hears the requester in another way.
+    // True if the link to the peer is saturated and the peer has another route from the requester.
     std::function<bool(core::NodeId peer, core::NodeId requester)> may_spare;
   };
-  // Takes the roster at the time of the question, and the answers. It is called once: when all
-  // members that are alive have answered, or after limits::survey_timeout.
+  // Receives the answers, and the roster as it was when the survey started. Called once, when all
+  // live members have responded or after limits::survey_timeout.
   using OnAnswers = std::move_only_function<void(std::vector<core::NodeId>, SurveyReply)>;
 
   // The references outlive this.
@@ -47,14 +48,14 @@ class Surveys {
         neighbours_{neighbours},
         callbacks_{std::move(callbacks)} {}
 
-  // The answers appear in result_for(). Does nothing if this node has asked just now.
+  // Results are available from result_for(). Does nothing if the last survey was too recent.
   void ask_for_root(const gossip::Heartbeat& ours);
   // Requires that the last such question has been answered.
   void ask_for_key(core::Bytes key, OnAnswers done);
-  // Likewise. See roll_calls.h.
+  // Requires that the previous roll call has ended. See roll_calls.h.
   void call_roll(std::uint32_t keys_hash, OnAnswers done);
   void on_local(LocalSurvey call);
-  // Asks a member that this node cannot reach to dial it.
+  // Asks a member that this node cannot reach to open the connection instead.
   void call(core::NodeId member);
 
   void on_survey(core::NodeId from, const Survey& survey);
@@ -74,14 +75,14 @@ class Surveys {
   using Topic = Survey::Topic;
   using Series = std::pair<core::NodeId, Topic>;  // The requester and the topic.
   struct Open {
-    core::NodeId parent;  // Zero: this node asks.
+    core::NodeId parent;  // Zero if this node is the requester.
     gossip::Heartbeat heartbeat;
     core::Instant until;
     SurveyReply found;
     gossip::MemberSet answered{};  // Members that have given a version, metrics or the like.
     bool has_news = false;
   };
-  // A survey of this node for which somebody waits.
+  // A survey that this node started and whose caller is waiting for the result.
   struct Awaited {
     std::vector<core::NodeId> roster;
     core::Instant until;
@@ -118,7 +119,7 @@ class Surveys {
   std::map<Topic, Awaited> awaited_;
 
   std::optional<core::Instant> root_asked_at_;
-  bool has_root_all_writes_ = false;  // The tree lacks writes that the store has not taken yet.
+  bool has_root_all_writes_ = false;  // Writes enter the tree only once they are stored.
   core::Instant wants_frontiers_until_{};
   std::map<core::NodeId, Answered> answered_;
 

@@ -187,7 +187,7 @@ TEST_CASE("a comparison with one of two linked members of one name asks for the 
   rename(2);
   rename(3);
   trio.a.deliver(LocalCompare{trio.a.make_reply_to(901), "twin"});
-  CHECK(failure_of(trio.a, 901).contains("several members are called twin, say which by its id"));
+  CHECK(failure_of(trio.a, 901).contains("several members are called twin; specify one by its id"));
 }
 TEST_CASE(
     "a comparison with an unknown node, with itself or without a link fails with the reason") {
@@ -198,9 +198,9 @@ TEST_CASE(
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(902), "n2", {}, "nobody"});
   CHECK(failure_of(pair.a, 902) == "no member is called nobody");
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(903), "n2", {}, "host-2:1"});
-  CHECK(failure_of(pair.a, 903) == "both are n2: there is nothing to compare");
+  CHECK(failure_of(pair.a, 903) == "cannot compare n2 with itself");
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(904), "n1"});
-  CHECK(failure_of(pair.a, 904) == "both are n1: there is nothing to compare");
+  CHECK(failure_of(pair.a, 904) == "cannot compare n1 with itself");
   pair.partition();
   pair.a.deliver(LocalCompare{pair.a.make_reply_to(905), "n2"});
   CHECK(failure_of(pair.a, 905) == "no link to n2 at host-2:1");
@@ -223,7 +223,7 @@ TEST_CASE("a comparison outlasts a lost link and lost answers, and fails after l
   }
   SUBCASE("it stays silent") {
     trio.pass(limits::compare_silence_max);
-    CHECK(failure_of(trio.a, 901) == "n2 says: n3 does not answer");
+    CHECK(failure_of(trio.a, 901) == "n2 says: n3 is not responding");
   }
 }
 
@@ -236,7 +236,7 @@ TEST_CASE("the number of comparisons is limited, and those of a client end with 
   }
   trio.carry();
   trio.b.deliver(LocalCompare{trio.b.make_reply_to(902), "n1"});
-  CHECK(failure_of(trio.b, 902).contains("comparisons are open already"));
+  CHECK(failure_of(trio.b, 902).contains("comparisons are already running"));
   trio.a.deliver(LocalCancel{{1}});
   trio.carry();
   trio.b.deliver(LocalCompare{trio.b.make_reply_to(903), "n1"});
