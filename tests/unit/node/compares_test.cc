@@ -254,7 +254,7 @@ TEST_CASE("an answer that does not fit its question ends the comparison") {
   SUBCASE("no progress") { answer = diff::Divided{}; }
   SUBCASE("another range") { answer = diff::Divided{{{core::all_databases(), 0, {}, {0}}}}; }
   pair.a.deliver(FrameReceived{{2}, {{}, diff::Message{number, {2}, {1}, {}, answer}}});
-  CHECK(failure_of(pair.a, 901).contains("does not fit"));
+  CHECK(failure_of(pair.a, 901).contains("does not match the request"));
 }
 
 TEST_CASE("only members are answered, and an impossible question drops the link") {

@@ -154,7 +154,7 @@ TEST_CASE("a list accepts only the contexts and amendments that the store can re
   CHECK(refusal_of(encoded({record})) == "a context out of order");
   context.clear();
   record.record.head.amend(core::ChangeKind::ttl_change, {at(1), writer});
-  CHECK(refusal_of(encoded({record})) == "an impossible amendment");
+  CHECK(refusal_of(encoded({record})) == "amendment is not newer than its write");
 }
 
 }
