@@ -223,6 +223,9 @@ struct Survey {
   wantsFrontiers @6 :Bool;
   # Roots have differed. Members without this root report their frontier for the requester, and all
   # send their frontiers to their neighbours for a while.
+  slot @7 :UInt8;
+  # Lets a requester survey several keys concurrently. Below 16 for `key`, and 0 for other topics.
+  # A survey with any other slot is ignored.
 }
 
 enum Topic {

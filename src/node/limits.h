@@ -157,8 +157,10 @@ inline constexpr auto roster_pause = 5s;
 inline constexpr std::uint64_t forwarded_age_ms_max = 30'000;
 // Of the records that repairs bring, a node forwards this many in a second.
 inline constexpr std::size_t repaired_forwarded_max = 64;
-// Surveys of one topic in which a node takes part at a time. Each holds some sets of members.
+// Concurrent surveys that a node takes part in, per topic and slot. Each holds a few member sets.
 inline constexpr std::size_t surveys_max = 64;
+// Concurrent key surveys per requester, so that their timeouts overlap. Part of the protocol.
+inline constexpr std::size_t key_survey_slots = 16;
 // A node of a small cluster starts a survey this often while it has no proof that a member without
 // a link is equal.
 inline constexpr std::uint64_t survey_interval_cuts = 10;

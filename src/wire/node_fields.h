@@ -133,6 +133,7 @@ void fields(auto& pass, Is<node::Survey> auto& survey) {
   pass(FIELD(Topic), survey.topic, UpTo{node::Survey::Topic::roll_call});
   pass.optional(FIELD(Key), survey.key, encoded_key);
   pass(FIELD(WantsFrontiers), survey.wants_frontiers);
+  pass(FIELD(Slot), survey.slot);
   pass.require(survey.key.empty() != (survey.topic == node::Survey::Topic::key),
                "the key does not match the topic");
 }

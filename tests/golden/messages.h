@@ -241,7 +241,8 @@ inline std::vector<NamedFrame> frames() {
   add("node/survey_of_key", node::Survey{.requester = {101},
                                          .number = 102,
                                          .topic = node::Survey::Topic::key,
-                                         .key = core::encode_key("k")});
+                                         .key = core::encode_key("k"),
+                                         .slot = 3});
   add("node/survey_reply_with_answers",
       node::SurveyReply{.requester = {103},
                         .number = 104,

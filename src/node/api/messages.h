@@ -135,6 +135,7 @@ struct Survey {
   // Roots have differed. Members without this root report their frontier for the requester, and all
   // send their frontiers to their neighbours for a while.
   bool wants_frontiers = false;
+  std::uint8_t slot = 0;  // Distinguishes concurrent key surveys from one requester.
   friend bool operator==(const Survey&, const Survey&) = default;
 };
 // This member holds durably all that the requester held `age` cuts before that of the survey.

@@ -22,25 +22,25 @@ using Contact = WhyRow::Contact;
 void KeyReports::on_why(LocalWhy call) {
   const auto refuse = [&](Refusal why) { shared_.refuse(call.reply_to, why); };
   if (!storage_.is_loaded() || !replica_.has_begun()) return refuse(Refusal::loading);
-  if (std::max(reports_.size(), to_survey_.size()) >= limits::key_reports_max)
-    return refuse(Refusal::overloaded);
+  if (reports_.size() >= limits::key_reports_max) return refuse(Refusal::overloaded);
 
   const auto serial = ++serials_;
   reports_.emplace(serial, KeyReport{call.reply_to,
                                      {call.key, storage_.stability.horizon(), rows_of_members()}});
   to_survey_.push_back(serial);
-  if (to_survey_.size() == 1) survey_next();
+  survey_next();
 }
 
 void KeyReports::survey_next() {
-  while (!to_survey_.empty() && !reports_.contains(to_survey_.front())) to_survey_.pop_front();
-  if (to_survey_.empty()) return;
-  surveys_.ask_for_key(reports_.at(to_survey_.front()).report.key,
-                       [this](const auto& roster, const SurveyReply& found) {
-                         on_surveyed(to_survey_.front(), roster, found);
-                         to_survey_.pop_front();
-                         survey_next();
-                       });
+  while (!to_survey_.empty() && surveys_.can_ask_for_key()) {
+    const auto serial = to_survey_.front();
+    to_survey_.pop_front();
+    surveys_.ask_for_key(reports_.at(serial).report.key,
+                         [this, serial](const auto& roster, const SurveyReply& found) {
+                           on_surveyed(serial, roster, found);
+                           survey_next();
+                         });
+  }
 }
 
 void KeyReports::on_surveyed(std::uint64_t serial, const std::vector<core::NodeId>& roster,
@@ -91,6 +91,7 @@ std::vector<WhyRow> KeyReports::rows_of_members() const {
 void KeyReports::on_client_gone(ClientId client) {
   std::erase_if(reports_,
                 [client](const auto& one) { return one.second.reply_to.client == client; });
+  std::erase_if(to_survey_, [this](std::uint64_t serial) { return !reports_.contains(serial); });
 }
 
 // ---- looking up a key ---------------------------------------------------------------------------

@@ -70,7 +70,7 @@ class KeyReports {
   Surveys& surveys_;
   std::uint64_t serials_ = 0;
   std::map<std::uint64_t, KeyReport> reports_;
-  std::deque<std::uint64_t> to_survey_;  // Queued reports. The survey of the first is open.
+  std::deque<std::uint64_t> to_survey_;  // Reports waiting for a free survey slot.
 };
 
 }

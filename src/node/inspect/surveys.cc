@@ -45,8 +45,20 @@ void Surveys::ask_for_root(const gossip::Heartbeat& ours) {
             .wants_frontiers = !neighbours_.is_large() || instant() < wants_frontiers_until_});
 }
 
+std::optional<std::uint8_t> Surveys::free_key_slot() const {
+  // Flooding a large cluster is expensive, so keys are surveyed one at a time there.
+  const std::size_t slots = neighbours_.is_large() ? 1 : limits::key_survey_slots;
+  for (std::size_t i = 0; i < slots; ++i) {
+    const auto slot = static_cast<std::uint8_t>(i);
+    if (!awaited_.contains({shared_.options.id, Topic::key, slot})) return slot;
+  }
+  return std::nullopt;
+}
+
 void Surveys::ask_for_key(core::Bytes key, OnAnswers done) {
-  ask({.requester = shared_.options.id, .topic = Topic::key, .key = std::move(key)},
+  const auto slot = free_key_slot();
+  STARLING_ASSERT(slot.has_value());
+  ask({.requester = shared_.options.id, .topic = Topic::key, .key = std::move(key), .slot = *slot},
       std::move(done));
 }
 
@@ -77,10 +89,10 @@ void Surveys::on_local(LocalSurvey call) {
 }
 
 void Surveys::ask(Survey survey, OnAnswers done) {
-  STARLING_ASSERT(!awaited_.contains(survey.topic));
+  STARLING_ASSERT(!awaited_.contains(series_of(survey)));
   const auto& stability = shared_.replica.storage.stability;
-  awaited_[survey.topic] = {stability.membership_history().members(),
-                            instant() + limits::survey_timeout, std::move(done)};
+  awaited_[series_of(survey)] = {stability.membership_history().members(),
+                                 instant() + limits::survey_timeout, std::move(done)};
   survey.number = neighbours_.next_number();
   survey.heartbeat.roster_hash = stability.roster_hash();
   open({}, survey);
@@ -98,7 +110,8 @@ void Surveys::on_survey(core::NodeId from, const Survey& survey) {
   const auto& roster = shared_.replica.storage.stability.membership_history();
   if (survey.requester == shared_.options.id || !roster.contains(survey.requester)) return;
   if (!roster.contains(from)) return;
-  const Series series{survey.requester, survey.topic};
+  if (survey.slot >= (survey.topic == Topic::key ? limits::key_survey_slots : 1)) return;
+  const auto series = series_of(survey);
   auto& newest = newest_[series];
   if (survey.number <= newest) return;
   newest = survey.number;
@@ -107,7 +120,9 @@ void Surveys::on_survey(core::NodeId from, const Survey& survey) {
   std::erase_if(open_, [this](const auto& one) {
     return one.second.parent && instant() >= one.second.until;
   });
-  const auto alike = std::ranges::count(std::views::keys(open_), survey.topic, &Series::second);
+  const auto alike = std::ranges::count_if(std::views::keys(open_), [&](const Series& other) {
+    return other.topic == series.topic && other.slot == series.slot;
+  });
   if (std::cmp_greater_equal(alike, limits::surveys_max) && !open_.contains(series)) return;
   open(from, survey);
   answer(survey);
@@ -115,7 +130,7 @@ void Surveys::on_survey(core::NodeId from, const Survey& survey) {
 
 void Surveys::open(core::NodeId parent, const Survey& survey) {
   const auto lasts = survey.topic == Topic::root ? root_survey_lasts : limits::survey_timeout;
-  open_[{survey.requester, survey.topic}] = {
+  open_[series_of(survey)] = {
       parent, survey.heartbeat, instant() + lasts, {survey.requester, survey.number}};
   if (survey.wants_frontiers) callbacks_.on_frontiers_wanted();
   pass_on(survey, parent);
@@ -155,7 +170,10 @@ void Surveys::answer(const Survey& survey) {
       }
       return on_reply(ours);
     case Topic::key:
-      if (looking_up_ >= limits::surveys_max) return;
+      if (looking_up_ >= limits::surveys_max) {
+        ours.versions = {{KeyFinding{.holding = Holding::busy}, self}};
+        return on_reply(ours);
+      }
       ++looking_up_;
       return callbacks_.look_up(survey.key, [this, ours, self](KeyFinding finding) mutable {
         --looking_up_;
@@ -188,15 +206,15 @@ void Surveys::answer_root(const Survey& survey, std::uint32_t place) {
 
 void Surveys::on_reply(const SurveyReply& reply) {
   const auto found = std::ranges::find_if(open_, [&](const auto& one) {
-    return one.first.first == reply.requester && one.second.found.number == reply.number;
+    return one.first.requester == reply.requester && one.second.found.number == reply.number;
   });
   if (found == open_.end()) return;
   auto& open = found->second;
   add(open, reply);
-  open.answered.unite(found->first.second == Topic::roll_call ? reply.equal : reply.different);
+  open.answered.unite(found->first.topic == Topic::roll_call ? reply.equal : reply.different);
   if (!open.has_news || reply_at_) return;
   // In a small cluster nearly all members answer the requester directly.
-  const bool collects = neighbours_.is_large() || found->first.second == Topic::root;
+  const bool collects = neighbours_.is_large() || found->first.topic == Topic::root;
   reply_at_ = instant() + (collects ? between_replies : core::Duration{});
 }
 
@@ -238,7 +256,7 @@ void Surveys::end_turn() {
 
 std::optional<core::Instant> Surveys::next_deadline() const {
   auto next = reply_at_;
-  for (const auto& [topic, awaited] : awaited_)
+  for (const auto& [series, awaited] : awaited_)
     core::take_earlier(next, std::optional{awaited.until});
   return next;
 }
@@ -250,7 +268,7 @@ void Surveys::send_replies() {
       shared_.out.at_once(SendFrame{open.parent, {shared_.clock.hlc(), open.found}});
       open.found.metrics = {};
       open.found.frontiers = {};
-    } else if (series.second == Topic::root) {
+    } else if (series.topic == Topic::root) {
       note_roots(open);
     }
   }
@@ -268,10 +286,10 @@ bool Surveys::have_all_answered(const Open& own, const std::vector<core::NodeId>
 }
 
 void Surveys::end_awaited() {
-  for (const auto topic : {Topic::key, Topic::metrics, Topic::roll_call}) {
-    const auto awaited = awaited_.find(topic);
-    if (awaited == awaited_.end()) continue;
-    const auto own = open_.find({shared_.options.id, topic});
+  // Iterate over a copy, because `done` may start another survey.
+  for (const auto& series : std::ranges::to<std::vector>(std::views::keys(awaited_))) {
+    const auto awaited = awaited_.find(series);
+    const auto own = open_.find(series);
     if (instant() < awaited->second.until &&
         !have_all_answered(own->second, awaited->second.roster)) {
       continue;

@@ -11,6 +11,8 @@
 // A node runs one survey per topic and slot at a time. Only WAIT and roll calls depend on the
 // results for correctness.
 
+#include <compare>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -50,7 +52,8 @@ class Surveys {
 
   // Results are available from result_for(). Does nothing if the last survey was too recent.
   void ask_for_root(const gossip::Heartbeat& ours);
-  // Requires that the last such question has been answered.
+  bool can_ask_for_key() const { return free_key_slot().has_value(); }
+  // Requires can_ask_for_key().
   void ask_for_key(core::Bytes key, OnAnswers done);
   // Requires that the previous roll call has ended. See roll_calls.h.
   void call_roll(std::uint32_t keys_hash, OnAnswers done);
@@ -73,7 +76,13 @@ class Surveys {
 
  private:
   using Topic = Survey::Topic;
-  using Series = std::pair<core::NodeId, Topic>;  // The requester and the topic.
+  // Each survey replaces the previous one in its series.
+  struct Series {
+    core::NodeId requester;
+    Topic topic;
+    std::uint8_t slot = 0;
+    friend auto operator<=>(const Series&, const Series&) = default;
+  };
   struct Open {
     core::NodeId parent;  // Zero if this node is the requester.
     gossip::Heartbeat heartbeat;
@@ -96,6 +105,10 @@ class Surveys {
   };
 
   core::Instant instant() const { return shared_.clock.instant(); }
+  static Series series_of(const Survey& survey) {
+    return {survey.requester, survey.topic, survey.slot};
+  }
+  std::optional<std::uint8_t> free_key_slot() const;
   void ask(Survey survey, OnAnswers done);
   void open(core::NodeId parent, const Survey& survey);
   void pass_on(const Survey& survey, core::NodeId except);
@@ -116,7 +129,7 @@ class Surveys {
   std::map<Series, Open> open_;
   std::optional<core::Instant> reply_at_;
   std::size_t looking_up_ = 0;  // The number of key look-ups in progress.
-  std::map<Topic, Awaited> awaited_;
+  std::map<Series, Awaited> awaited_;
 
   std::optional<core::Instant> root_asked_at_;
   bool has_root_all_writes_ = false;  // Writes enter the tree only once they are stored.

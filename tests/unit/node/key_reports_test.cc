@@ -151,6 +151,60 @@ TEST_CASE("a member that does not answer is reported as silent at the timeout") 
   CHECK(report->rows[2].contact == Contact::silent);
 }
 
+TEST_CASE("concurrent reports wait for a silent member together, and each shows its own key") {
+  FakeTrio trio;
+  start_apart(trio);
+  trio.deaf.insert(&trio.c);
+  for (std::size_t i = 1; i <= node::limits::key_reports_max; ++i) {
+    trio.b.set(std::to_string(i), std::string(i, 'v'));
+    trio.a.deliver(why(trio.a, std::to_string(i), 900 + i));
+  }
+  trio.carry();
+  trio.pass(node::limits::survey_timeout);
+  for (std::size_t i = 1; i <= node::limits::key_reports_max; ++i) {
+    const auto report = report_of(trio.a, 900 + i);
+    REQUIRE(report);
+    CHECK(bytes_of(report->rows[1]) == i);
+    CHECK(report->rows[2].contact == Contact::silent);
+  }
+}
+
+TEST_CASE("a report waits for a slot if the surveys of cancelled reports occupy them all") {
+  FakeTrio trio;
+  start_apart(trio);
+  trio.deaf.insert(&trio.c);
+  for (std::size_t i = 0; i < 2 * node::limits::key_survey_slots; ++i) {
+    trio.a.deliver(why(trio.a, "k", 1000 + i));
+    trio.a.deliver(LocalCancel{{1000 + i}});
+  }
+  trio.carry();
+  trio.deaf.clear();
+  trio.a.deliver(why(trio.a, "k"));
+  trio.carry();
+  CHECK_FALSE(report_of(trio.a, 901));
+  trio.pass(node::limits::survey_timeout + 1s);
+  const auto report = report_of(trio.a, 901);
+  REQUIRE(report);
+  CHECK(report->rows[2].contact == Contact::answered);
+}
+
+TEST_CASE("a member with too many pending look-ups reports that it is busy") {
+  FakeTrio trio;
+  start_apart(trio);
+  trio.b.store.evicted.insert(core::encode_key("cold"));
+  trio.b.answers_fetches = false;
+  for (std::size_t i = 1; i <= node::limits::surveys_max; ++i) {
+    trio.a.deliver(why(trio.a, "cold", 1000 + i));
+    trio.carry();
+    if (i % node::limits::key_survey_slots == 0) trio.pass(node::limits::survey_timeout);
+  }
+  trio.a.deliver(why(trio.a, "k"));
+  trio.carry();
+  const auto report = report_of(trio.a, 901);
+  REQUIRE(report);
+  CHECK(report->rows[1].finding.holding == Holding::busy);
+}
+
 TEST_CASE("a node that is opening its store refuses `why`") {
   FakeHost host{1};
   host.node.start(host.now);  // The listing that fills the index is not answered.
