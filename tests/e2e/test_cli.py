@@ -182,7 +182,7 @@ def divergence(cluster):
     a, b, c = (cluster[name] for name in ("edge-a", "edge-b", "edge-c"))
     with checks.case("check waits until all members are equal at a cut after the call"):
         a.redis("SET", "fresh", "1")
-        contains(cli(a, "check", "--all", "--within", "30s").decode(), "equal: 3 of 3 members at cut ")
+        contains(cli(a, "check", "--all", "--within", "30s").decode(), "in sync: 3 of 3 members as of ")
         verdict = lines(cli(b, "check", "--json"))[0]
         equal((verdict["equal"], verdict["members_equal"]), (True, 3))
         equal(b.redis("GET", "fresh"), b"1")
@@ -272,14 +272,14 @@ def divergence(cluster):
     with checks.case("check names the members that differ, and why: exit 1"):
         wait_until(lambda: b"edge-b   differs" in cli(a, "check", "--all", "--within", "1s", code=NO), 60, "a root that differs")
         text = cli(a, "check", "--all", "--within", "1s", code=NO).decode()
-        contains(text, "not equal: ", " !  edge-b   differs", "frozen", "next: starling diff edge-b")
+        contains(text, "not in sync: ", " !  edge-b   differs", "frozen", "next: starling diff edge-b")
     with checks.case("diff changes no node's data"):
         before = [node.status()["root"] for node in cluster.nodes]
         cli(a, "diff", "edge-b", code=NO)
         equal([node.status()["root"] for node in cluster.nodes], before)
     with checks.case("after thaw all members hold the records with the larger stamps; check and diff: exit 0"):
         for node in cluster.nodes:
-            contains(cli(node, "thaw").decode(), "takes part in replication again")
+            contains(cli(node, "thaw").decode(), "has resumed replication")
         cli(a, "check", "--all", "--within", "60s")
         contains(cli(a, "diff", "edge-b").decode(), " 0 keys differ")
         equal(keys_of(cli(b, "diff", "edge-c", "--json"))[1]["equal"], True)
@@ -301,7 +301,7 @@ def recovery(node):
             except ReplyError as error:
                 contains(str(error), "NOPERM", "unix socket")
     with checks.case("verify reads all stored records, range by range, and finds no error"):
-        contains(cli(node, "verify").decode(), "sound: ")
+        contains(cli(node, "verify").decode(), "intact: ")
         before = status = None
         while before is None or before["leaves"] != status["leaves"]:  # Purged tombstones have joined leaves meanwhile.
             before = node.status()
@@ -312,7 +312,7 @@ def recovery(node):
         part = lines(cli(node, "verify", "--prefix", "no such key", "--json"))[0]
         equal((part["sound"], part["leaves"]), (True, 1))
     with checks.case("adopt does nothing on a node that is current"):
-        contains(cli(node, "adopt").decode(), "nothing to do: edge-a is current")
+        contains(cli(node, "adopt").decode(), "nothing to do: edge-a is up to date")
         equal(lines(cli(node, "adopt", "--yes", "--json"))[0]["adopted"], False)
     with checks.case("status, INFO and metrics show that the node is current and the rescue list empty"):
         contains(cli(node, "status").decode(), "horizon", "current: it holds every record below the horizon")
@@ -331,9 +331,9 @@ def absence(cluster):
         wait_until(lambda: a.members()["edge-c"]["state"] == "dead", 60, "edge-c is known to be dead")
         verdict = lines(cli(a, "check", "--all", "--within", "1s", "--json", code=NO))[0]
         contains(str(verdict["unequal"]), "edge-c", "dead")
-        contains(cli(a, "check", "--within", "30s").decode(), "equal: 2 of 2 members")
+        contains(cli(a, "check", "--within", "30s").decode(), "in sync: 2 of 2 members")
         cli(a, "diff", "edge-c", code=TROUBLE)
-        contains(cli(a, "why", "fresh", code=NO).decode(), "edge-c is not known to agree: no link to it.",
+        contains(cli(a, "why", "fresh", code=NO).decode(), "edge-c could not be checked: no link to it.",
                  "next: starling members")
         done = lines(cli(a, "diff", "edge-c", "--json", code=TROUBLE))
         equal((done[-1]["type"], done[-1]["equal"]), ("summary", False))

@@ -76,7 +76,7 @@ def main(folder):
             contains(run(*words, "--cacert", own, "get", "k").stdout, "over tls")
             refused = run(*words, "--cacert", certificate, "get", "k")
             equal(refused.returncode, 2)
-            contains(refused.stderr, "no encrypted connection", "clients.crt")
+            contains(refused.stderr, "could not establish a TLS connection", "clients.crt")
 
         with checks.case("a client in clear gets nothing; loopback stays in clear"):
             with socket.create_connection((HOST, PORT), timeout=10) as plain:

@@ -93,7 +93,7 @@ def one_host(cluster, clock):
         contains(b.cli("rescue", "list", check=True).stdout, "user (field name)", "TTL", "hits (increments of ", "jobs (item right:")
         b.redis("HSET", "retyped", "f", "v")
         b.cli("rescue", "apply", "user", "hits", "jobs", "log", "new log", "--yes", check=True)
-        contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "another type")
+        contains(b.cli("rescue", "apply", "retyped", "--yes").stdout, "wrong type")
         contains(b.cli("rescue", "discard", "retyped", "--yes", check=True).stdout, "1 discarded")
         follow({"here": b}, "members.md", "The rescue list", **{"cart:8123": "board --yes"})
         cluster.wait_equal()
@@ -159,7 +159,7 @@ def all_hosts(cluster, clock):
         b.start().wait_ready()
         for name, options in ("present", ()), ("past", ("--at", "1s")):
             file = cluster.folder / name
-            contains(a.cli("export", file, "--prefix", "configuration", *options, check=True).stderr, "follow the host's clock")
+            contains(a.cli("export", file, "--prefix", "configuration", *options, check=True).stderr, "based on the host's clock")
             b.cli("import", file, check=True)
             assert 3300 < b.redis("TTL", "configuration") <= 3601, name
             b.redis("DEL", "configuration")

@@ -82,8 +82,8 @@ def scores(node, folder, clock):
         equal([one for one in report(node, "28d")["violations"] if one["check"] == "disk"], [])
         file = folder / "report.txt"
         file.write_text(node.cli("report", "--period", "30d", "--full", check=True).stdout)
-        contains(file.read_text(), "the daemon ended", "the daemon has started", "the daemon did not run")
-        contains(file.read_text(), ": sound.", '"sound":true')
+        contains(file.read_text(), "the daemon stopped", "the daemon has started", "the daemon was not running")
+        contains(file.read_text(), ": intact.", '"sound":true')
         node.cli("report", "verify", file, check=True)
         equal(node.cli("report", "show", file).stdout, file.read_text())
         file.write_text(file.read_text().replace('"check":"disk"', '"check":"clock"'))

@@ -150,8 +150,8 @@ def filters_and_words(a, b):
         equal(a.diff(b.name, "--prefix", "best:")[1][b"best:x"]["winner"], "a")
     with checks.case("why knows deletes of the key, sums and types, and its advice keeps the database"):
         contains(says(a, "why", "cart", "f", "--type", "hash"), "loses (its key was deleted", "deleted on some members")
-        contains(says(a, "why", "hits"), "sum 7", "sum 3", "other value")
-        contains(says(a, "why", "stock", "tea"), "sum 7", "other value")
+        contains(says(a, "why", "hits"), "sum 7", "sum 3", "different value")
+        contains(says(a, "why", "stock", "tea"), "sum 7", "different value")
         equal(json.loads(says(a, "why", "shape", "--json"))["kind"], "type")
         contains(follow_advice(a, says(a, "--db", 3, "why", "f:hash"))[0], "database 3", "f:hash")
 

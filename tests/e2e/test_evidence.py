@@ -102,7 +102,7 @@ def check_forgeries(text, later):
     head, first = lines[:2]
     at = next(at for at, one in enumerate(lines) if "value" in one)
     verify(forged(lines), 0, "valid")
-    verify(forged(lines[:at] + [lines[at] | {"value": "9"}] + lines[at + 1:]), 1, "do not give the signed root")
+    verify(forged(lines[:at] + [lines[at] | {"value": "9"}] + lines[at + 1:]), 1, "do not match the signed root")
     verify(forged(lines[:at] + lines[at + 1:]), 1, "an item")
     verify(forged(lines[:at] + [lines[at] | {"key": "figures:21:0"}] + lines[at:]), 1, "added")
     verify(forged([head | {"prefix": "figures:2"}] + lines[1:]), 1, "items may be missing")
@@ -114,7 +114,7 @@ def check_forgeries(text, later):
     verify(forged([head, first, first | {"type": "confirmation"}] + lines[at - 1:]), 1, "twice")
     empty = next(one for one in lines if one.get("value") == "")
     for line, fields in ((empty, {"value": 1000}), (empty, {"long_name": ""}), (lines[at], {"element": 7}), (head, {"database": "3"}), (first, {"value": "9"})):
-        verify(forged([one | fields if one is line else one for one in lines]), 1, "wrong fields")
+        verify(forged([one | fields if one is line else one for one in lines]), 1, "invalid fields")
     verify(text[:-1], 1, "checksum")
     for place in random.Random(1).sample([*range(300), *range(len(text) - 1500, len(text))], 20) + [5000]:
         verify(text[:place] + chr(ord(text[place]) ^ 1) + text[place + 1:], 1, "NOT VALID: ")
@@ -151,7 +151,7 @@ def four_nodes(cluster):
         equal(first["items"], 27)
         wait_until(lambda: d.cli("health", "--spec").returncode == 0, 30, "the check passes")
         contains(d.cli("anchors").stdout, "confirmed by edge-a, edge-b, edge-c")
-        contains(a.cli("anchors", "start").stdout, "nothing has changed")
+        contains(a.cli("anchors", "start").stdout, "nothing was changed")
     with checks.case("evidence is for witnesses, their hours and their prefixes"):
         refused(d, "evidence --prefix figures:", "signed no anchor", "edge-a")
         refused(a, "evidence --prefix figures: --at yesterday", "no anchor of that hour", "hours: ")
@@ -170,9 +170,9 @@ def four_nodes(cluster):
         contains(made.stderr, "6 items", "4 unchanged since", "total was changed between", "new was added", "s m was removed")
         keys = {one["name"]: one["key"] for one in anchors(a)["witnesses"]}
         noted = next(one["hash"] for one in second["anchors"] if one["key"] == keys[a.name])
-        verify(made.stdout, 0, keys[c.name] + " (may be anybody's", "--anchor", noted, "--key", keys[b.name])
+        verify(made.stdout, 0, keys[c.name] + " (unverified", "--anchor", noted, "--key", keys[b.name])
         verify(made.stdout, 1, "does not lead", "--anchor", "0" * 64)
-        verify(made.stdout, 1, "has not signed", "--key", "0" * 64)
+        verify(made.stdout, 1, "did not sign", "--key", "0" * 64)
         verify(made.stdout, 2, "64 digits", "--anchor", "")
     with checks.case("forged evidence is refused, with the reason"):
         check_forgeries(made.stdout, evidence(a, "figures:21:", second).stdout)

@@ -168,9 +168,9 @@ def bad_files(new):
         equal(refused(b"", "incomplete", "after 0 keys"), 0)
     with checks.case("other commands and garbage are refused by name and position"):
         equal(refused(head + commands((b"FLUSHALL",)) + whole, '"FLUSHALL"', f"byte {len(head)}"), 3000)
-        equal(refused(b"GET / HTTP/1.1\r\n\r\n", "this is no command of an export", "byte 0"), 0)
+        equal(refused(b"GET / HTTP/1.1\r\n\r\n", "not a valid export command", "byte 0"), 0)
         equal(refused(random.Random(1).randbytes(MIB), "byte 0"), 0)
-        equal(refused(whole + b"\r\n", "goes on after its end mark"), 3000)
+        equal(refused(whole + b"\r\n", "unexpected data after the end mark"), 3000)
     with checks.case("a length that the file claims needs no memory"):
         key = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n"
         for claim in (b"$1099511627776\r\n", b"$16777216\r\n", b"*99999999999\r\n", b"$9223372036854775807\r\n"):
@@ -289,7 +289,7 @@ def interrupted(new):
         killer.join()
         written = summary(output)["written"]
         assert 0 < written < len(keys), written
-        contains(errors.decode(), "broke")
+        contains(errors.decode(), "was lost")
         new.start().wait_ready()
         found = contents(new.redis_port)
         equal([key for key in keys[:written] if key not in found], [], "keys lost")

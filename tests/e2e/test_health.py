@@ -67,13 +67,13 @@ def running(node):
 def unreachable(cluster):
     a, b = cluster.nodes[:2]
     b.kill(signal.SIGSTOP)
-    expect("a process that hangs", b, 2, "no answer from")
+    expect("a process that hangs", b, 2, "no response from")
     b.kill(signal.SIGCONT)
     b.stop()
-    expect("a node that was stopped", b, 2, "check that starlingd runs there")
+    expect("a node that was stopped", b, 2, "check that starlingd is running there")
     b.start().wait_ready()
     b.kill()
-    expect("a node that was killed", b, 2, "check that starlingd runs there")
+    expect("a node that was killed", b, 2, "check that starlingd is running there")
     b.start().wait_ready()
     expect("a wrong address", a, 2, "127.0.0.1:1", "--addr", "127.0.0.1:1")
 

@@ -36,7 +36,7 @@ def joins(a, b, c):
         line = invitation(a)
         began = time.monotonic()
         a.redis("SET", "greeting", "just before")
-        contains(b.cli("join", line, check=True).stdout, "edge-b is a member, with 1 other node, and holds the same data")
+        contains(b.cli("join", line, check=True).stdout, "edge-b is now in a cluster with 1 other node and is in sync")
         equal(b.redis("GET", "greeting"), b"just before")
         timed(time.monotonic() - began < 10, "joining took more than 10 s")
         a.redis("SET", "greeting", "hello")

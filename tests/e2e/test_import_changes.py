@@ -100,7 +100,7 @@ def run(node, client, port, server, file):
         with subprocess.Popen([program, "--addr", node.socket_path, "import", url, "--overwrite", "--follow", "--json"],
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as importing:
             try:
-                contains(importing.stderr.readline(), "all keys are read")
+                contains(importing.stderr.readline(), "all keys copied")
                 send(server, "HSET prices item-1 2; DEL same")
                 wait_until(lambda: client.command("HGET", "prices", "item-1") == b"2", 30, "the new price")
             finally:

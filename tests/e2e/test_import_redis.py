@@ -58,7 +58,7 @@ def following(node, url):
     with subprocess.Popen([node.cluster.binary("starling"), "--addr", node.socket_path, "import", "--follow", url],
                           stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as importing:
         try:
-            contains(importing.stderr.readline(), "all keys are read")
+            contains(importing.stderr.readline(), "all keys copied")
             yield importing
         finally:
             importing.kill()
@@ -94,7 +94,7 @@ def under_load(node, port, keys):
     with tempfile.TemporaryFile() as printed:
         importing = subprocess.Popen([node.cluster.binary("starling"), "--addr", node.socket_path, "import", "--follow", "--json",
                                       f"redis://127.0.0.1:{port}"], stdout=printed, stderr=subprocess.PIPE, text=True)
-        contains(importing.stderr.readline(), "all keys are read")
+        contains(importing.stderr.readline(), "all keys copied")
         is_over.set()
         writer.join()
         importing.send_signal(signal.SIGINT)
@@ -122,7 +122,7 @@ def run(node, port, server, keys, folder):
                          ("EXPIRE", "hash", 1000), ("HEXPIRE", "hash", 500, "FIELDS", 1, "brief")])
         with node.connect() as client:
             client.pipeline([("SELECT", 7), ("MSET", "both", "ours", "own", "ours"), ("HSET", "hash", "own", "ours")])
-            contains(node.cli("import", f"{url}/7").stderr, "has keys already", "--overwrite")
+            contains(node.cli("import", f"{url}/7").stderr, "already contains keys", "--overwrite")
             equal(client.command("GET", "both"), b"ours")
             node.cli("import", f"{url}/7", "--overwrite", check=True)
             equal(client.command("MGET", "both", "own"), [b"theirs", b"ours"])
@@ -137,7 +137,7 @@ def run(node, port, server, keys, folder):
             wait_until(lambda: b"second" in contents(node.redis_port, 9), 10, "the key that was written after FLUSHDB")
             server.pipeline([("FLUSHDB",), ("SET", "first", "anew")])
             equal(importing.wait(10), 2)
-            contains(importing.stderr.read(), "database 9 of the Redis server was emptied")
+            contains(importing.stderr.read(), "database 9 on the Redis server was emptied")
     with checks.case("a key that the node refuses is named, and stops no other"):
         server.pipeline([("SELECT", 8), ("SET", "ageless", "v", "EX", 10**15), ("SET", "plain", "v")])
         contains(node.cli("import", f"{url}/8").stdout, "left out ageless", "1 key written")

@@ -153,7 +153,7 @@ def use_it(hosts):
     assert checked.returncode == 1 and re.search(name + r"\s+differs.*frozen", checked.stdout), checked.stdout
     assert f"frozen: {name}" in here.cli("doctor").stdout
     told = here.cli("why", "missed")
-    assert told.returncode == 1 and re.search(name + r"\s.*has none, frozen", told.stdout), told.stdout
+    assert told.returncode == 1 and re.search(name + r"\s.*missing, frozen", told.stdout), told.stdout
     assert f"and {len(hosts) - 4} more" in told.stdout, told.stdout
     surveyed = here.cli("survey")
     assert surveyed.returncode == 0 and f"{len(hosts)} of {len(hosts)} members" in surveyed.stdout, surveyed.stdout

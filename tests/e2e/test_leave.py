@@ -108,7 +108,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         cluster.partition("ab", "c")
         done = c.start().wait_running().cli("check", "--within", "1s")
         equal(done.returncode, 1)
-        contains(done.stdout, "has to join it again")
+        contains(done.stdout, "must rejoin it")
         c.kill()
         cluster.heal()
     with checks.case("if no member takes the data, leave says why, and the node accepts writes again"):

@@ -123,7 +123,7 @@ def check_watch(cluster, folder):
 
         time.sleep(1)
         assert not runs(), "a failed command counts as done"
-        for state, reason in ((folder / "state", "another starling watch uses"), (folder / "none/state", "No such file")):
+        for state, reason in ((folder / "state", "another starling watch is using"), (folder / "none/state", "No such file")):
             refused = cluster["edge-b"].cli("watch", "app:", "--state", state, "--exec", "true", timeout=10)
             assert refused.returncode == 2 and reason in refused.stderr, refused
         fails.unlink()

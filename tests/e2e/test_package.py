@@ -81,7 +81,7 @@ def main(folder):
     with checks.case("install, init, start as the unit does, set a key, stop"):
         contains(inside("dpkg", "--install", kept), "starling init", "starling join")
         for words, advice in ((["starling", "status"], "starling init"), (exec_start(root), "starling init"),
-                              (["starling", "join", "s1cut@10.0.0.1:7"], "no complete invitation")):
+                              (["starling", "join", "s1cut@10.0.0.1:7"], "invitation is incomplete")):
             contains(subprocess.run(["chroot", root, *words], capture_output=True, text=True).stderr, advice)
         assert not (root / "etc/starling").exists()
         contains(inside("starling", "init"), "next: systemctl enable --now starlingd")

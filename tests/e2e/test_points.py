@@ -58,7 +58,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             a.redis("SET", "k", "second")
             done = a.cli("points", "add", "release")
             equal(done.returncode, 1)
-            contains(done.stdout, "on 2 of 3 members", "edge-c is away")
+            contains(done.stdout, "on 2 of 3 members", "edge-c is unreachable")
             refused(a, "points add release", "exists already")
             a.redis("SET", "k", "third")
             for node in (a, b):
@@ -82,7 +82,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             cluster.wait_equal()
             late = wait_until(lambda: points(c).get("release"), 30, "c has heard of the point")
             equal((late["here"], "nearest_ms" in late), ("late", True))
-            contains(value_at(c, "k", "release"), "did not receive every write of edge-a")
+            contains(value_at(c, "k", "release"), "did not receive every write from edge-a")
             equal(value_at(c, "k", together), "first")
             contains(c.cli("status").stdout, "reaches back", " gap")
         with checks.case("an erasure hides past values and lost writes under its prefix, also after a restart"):
@@ -90,7 +90,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
                 return "".join(node.cli(*words, key).stdout for words in (["history"], ["conflicts", "show"], ["get", "--at", together]))
             contains(c.cli("conflicts", "show", "user:17").stdout, "lost secret")
             contains(shown(a, "user:17"), "secret")
-            refused(a, "history erase --prefix k", "some of these keys exist")
+            refused(a, "history erase --prefix k", "some of these keys still exist")
             cluster.wait_linked()
             contains(a.cli("history", "erase", "--prefix", "user:17", "--yes").stdout, "on 3 of 3 members")
             wait_until(lambda: all("secret" not in shown(node, "user:17") for node in cluster.nodes), 30, "all hide it")

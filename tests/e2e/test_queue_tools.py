@@ -71,7 +71,7 @@ def differences(cluster, a, b):
         names = {one["key"]: one["elements"][0]["element"] for one in objects(a, "diff edge-b") if "key" in one}
         for key, pattern in ("jobs", "left:" + WRITTEN), ("orders", WRITTEN):
             assert re.fullmatch(pattern, names[key]), names
-            contains(says(a, f"why {key} {names[key]}", 1), "has none")
+            contains(says(a, f"why {key} {names[key]}", 1), "missing")
         contains(says(a, "why orders group:billing"), "edge-a")
         contains(says(a, "why orders", 1), "stream")
         contains(says(a, "why orders 5-1", 2), "ids and indexes differ")
@@ -111,9 +111,9 @@ def past(a, folder):
         says(a, f"export {folder}/past --prefix p: --at {before}")
     with checks.case("undo restores popped items only with --popped"):
         equal(json.loads(a.cli("--json", *undo.split()[:-1], "--dry-run").stdout.splitlines()[-1])["popped_items"], 2)
-        contains(says(a, undo).partition("to take this back")[2], "--popped")
+        contains(says(a, undo).partition("to reverse this undo")[2], "--popped")
         equal(values(a, "p:jobs", "p:log", "p:empty", "p:new"), [[b"2", b"4"], [[b"n", b"1"], [b"n", b"2"]], [], None])
-        contains(says(a, undo), "--popped brings them back")
+        contains(says(a, undo), "--popped to restore them")
         says(a, undo + " --popped")
         equal(values(a, "p:jobs"), [[b"1", b"2", b"3", b"4"]])
         says(a, f"diff {folder}/past --prefix p:")
@@ -162,7 +162,7 @@ def copies(a, port, server, folder):
         says(a, f"--db 1 export {folder}/file")
         run(a, "SELECT 1", "DEL long large empty twins")
         says(a, f"import {folder}/file")
-        contains(says(a, f"import {folder}/file"), "5 keys exist")
+        contains(says(a, f"import {folder}/file"), "5 existing keys")
         check_copy()
     with checks.case("diff with Redis sees the order of a list, and one of two equal entries"):
         send(server, "LMOVE short short LEFT RIGHT", "XTRIM twins MAXLEN 1")

@@ -173,7 +173,7 @@ def outages(cluster):
         office.start(data_dir=str(office.folder / "restored"), resp__allow_pops=[""]).wait_ready()
         contains(error_of(office.redis, "RPOP", "work"), "has to join its cluster again")
         contains(error_of(office.redis, *"XREADGROUP GROUP g c STREAMS s >".split()), "has to join its cluster again")
-        contains(office.cli("check", "--all", "--within", "1s").stdout, "not equal", "has to join it again")
+        contains(office.cli("check", "--all", "--within", "1s").stdout, "not in sync", "must rejoin it")
 
 
 with tempfile.TemporaryDirectory(prefix="starling-") as scratch:

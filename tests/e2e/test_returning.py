@@ -121,7 +121,7 @@ def restored(cluster):
     with checks.case("a backup of a running node is written to a new directory only"):
         keys = write(a, "backed-up")
         contains(cli(a, "backup", folder), "backed up")
-        contains(cli(a, "backup", folder, code=TROUBLE), "exists already")
+        contains(cli(a, "backup", folder, code=TROUBLE), "already exists")
         contains((folder / "manifest").read_text(), "format 3\n", f"node {identity(a)}\n", "name edge-a\n")
         keys += write(a, "later")
     with checks.case("a backup restored on another host joins under a new id, with an invitation"):

@@ -125,7 +125,7 @@ def main(folder):
                 for at in range(0, len(whole), len(whole) // 15):
                     file.write_bytes(whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:])
                     equal(c.cli("report", "verify", file).returncode, 1, f"{form} with another byte {at}")
-            contains(b.cli("report").stdout, f"{ID}", "followed", "edge-c", "equal", "X25519MLKEM768")
+            contains(b.cli("report").stdout, f"{ID}", "followed", "edge-c", "in sync", "X25519MLKEM768")
 
         with checks.case("rules that make nodes refuse writes can still be removed"):
             document.write_text(sample.replace("version = 1", "version = 4").replace("threshold = 0.8", "threshold = 0.99")

@@ -67,7 +67,7 @@ def unheard_forget(cluster):
         a.kill()
         old = c.start().wait_ready().status()["id"]
         contains(c.cli("join", of_a).stderr, "cannot ask whether it is still a member")
-        contains(c.cli("join", b.start().wait_ready().invitation(), check=True).stderr, "create the invitation there")
+        contains(c.cli("join", b.start().wait_ready().invitation(), check=True).stderr, "create the invitation on that member")
         c.cli("join", a.start().wait_ready().invitation(), check=True)
         assert c.status()["id"] != old
 

@@ -83,7 +83,7 @@ def differences(cluster, a, b):
               {"d:hash": "value", "d:set": "deleted", "d:board": "only_a", "d:count": "value", "d:brief": "ttl"})
         equal([(one["element"], one["a"]["value"], one["b"]["value"]) for one in by_key["d:hash"]["elements"]],
               [("other", "2", "1")])
-        contains(says(a, "diff", b.name, code=1), "hash, 1 of 2 fields", "\n      other\n", "only the TTL")
+        contains(says(a, "diff", b.name, code=1), "hash, 1 of 2 fields", "\n      other\n", "TTL differs")
     with checks.case("why tells that the elements of a key differ, and which version of one wins"):
         for key in ("d:hash", "d:count"):
             contains(says(a, "why", key, code=1), "ELEMENTS", "different elements", "starling diff")
@@ -91,7 +91,7 @@ def differences(cluster, a, b):
         says(a, "why", "d:hash", "same")
         contains(says(a, "why", "d:hash", "other", code=1), "loses (older)")
         contains(says(b, "why", "d:board", "m", code=2), "--type")
-        contains(says(b, "why", "d:board", "m", "--type", "zset", code=1), "has none")
+        contains(says(b, "why", "d:board", "m", "--type", "zset", code=1), "missing")
     says(b, "thaw")
     cluster.wait_equal()
 
@@ -120,7 +120,7 @@ def conflicts(cluster, a, b):
         contains(says(a, "conflicts", "restore", "c:count", code=2), "write a number first")
         a.redis("SET", "c:count", "100")
         says(a, "conflicts", "restore", "c:count")
-        contains(says(a, "conflicts", "restore", "c:board", "--always", "--prefix", "c:", code=2), "for strings only")
+        contains(says(a, "conflicts", "restore", "c:board", "--always", "--prefix", "c:", code=2), "to strings only")
         cluster.wait_equal()
         equal([b.redis(*line.split()) for line in ("HMGET c:hash f g", "ZSCORE c:board m", "HGETALL c:gone", "GET c:count",
                                                    "SMEMBERS c:long")],

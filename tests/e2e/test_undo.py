@@ -117,7 +117,7 @@ def on_terminal(node, answer, *words):
     os.write(ours, answer + b"\n")
     done = subprocess.run([node.cluster.binary("starling"), "--addr", node.socket_path, *words], stdin=theirs, stderr=theirs,
                           stdout=subprocess.PIPE, text=True, timeout=stretched(60))
-    contains(done.stdout, "would come back")
+    contains(done.stdout, "would be restored")
     os.close(ours)
     os.close(theirs)
     return done.returncode
@@ -146,16 +146,16 @@ def alone():
             contains(run(node, "history user:17"), '"free" → "pro"', node.name)
             contains(run(node, "history visits"), 'counted, "41" → "1041"')
             contains(run(node, "history wide --limit 2"), "deleted, with 701 elements", "and more")
-            contains(follow(node, run(node, "history -- -session")), "would get the earlier TTL")
+            contains(follow(node, run(node, "history -- -session")), "TTL would be reverted")
             run(node, "history never", 1)
             contains(run(node, f"history --keys --since {before} --plain"), 'text\toverwritten\t"one"\t"two"', "new\tcreated", "db3 it's")
         with checks.case("undo restores all types and TTLs, can be taken back at once, and can be repeated"):
             plan = run(node, f"undo --all --since {before} --dry-run")
-            contains(plan, "-1000 in all", "would be DELETED")
+            contains(plan, "-1000 in total", "would be DELETED")
             same(contents(node), bad)
             done = follow(node, plan)
             same(contents(node), good)
-            follow(node, follow(node, done, "to take this back", 2), "try")
+            follow(node, follow(node, done, "to reverse this undo", 2), "try")
             same(contents(node), bad)
             run(node, f"undo --all --since {before} --yes")
             assert "take_back" not in objects(node, f"undo --all --since {before} --yes")[-1]
@@ -169,7 +169,7 @@ def alone():
             same(contents(node, 3), good_3)
         with checks.case("history does not propose that undo again"):
             listing = run(node, f"history --since {since}")
-            contains(listing, "row 1 is undone already")
+            contains(listing, "row 1 has already been undone")
             assert "next:" not in listing, listing
         with checks.case("keys that were deleted and created again are told from overwritten ones"):
             since = moment(node)
@@ -247,14 +247,14 @@ def refusals():
                 f"undo --since {since} --yes": "name a key", f"undo --prefix '' --since {since} --yes": "name a key",
                 "undo k --yes": "pass --since", f"undo k --since {since}": "no terminal",
                 f"undo k --since {since} --until 1h --yes": "is not after", f"undo k --since {since} --until 2999-01-01 --yes": "future",
-                "get k --at 2999-01-01": "to the second since", "undo k --since 1h --yes": "nearest kept",
+                "get k --at 2999-01-01": "to the second since", "undo k --since 1h --yes": "nearest available",
                 f"undo k --since {since} --by nobody --yes": "no such member", f"undo k --since {since} --by '' --yes": "no such member",
                 f"undo k --since {since} --db 1 --yes": "maximum TTL", f"get k --at {since} --db 1": "maximum TTL",
                 "undo k --since no-point --yes": "restore point", "get k --at ''": "neither a time",
             }.items():
                 text = run(node, line, 2)
                 contains(text, why, "try: ")
-                if re.search("^try: starling.* (history|max-ttl)", text, re.MULTILINE):
+                if re.search("^try: starling.* (history(?! undo)|max-ttl)", text, re.MULTILINE):
                     shell(node, f"STARLING_ADDR={node.socket_path} {printed(text, 'try')[0]}")
             contains(run(node, f"undo k --since {since} --by 0123456789abcdef --dry-run"), "0 keys")
             run(node, "freeze")
@@ -299,13 +299,13 @@ def small():
         run(node, "points add before")
         with checks.case("the proposed undo of a reload removes the wrong members"):
             send(node, ["DEL allowed", "SADD allowed alice bob mallory"])
-            contains(run(node, "undo allowed --since before --keep-created --dry-run"), "these stay")
+            contains(run(node, "undo allowed --since before --keep-created --dry-run"), "kept because of --keep-created")
             follow(node, follow(node, run(node, "history --since before")))
             equal(sorted(node.redis("SMEMBERS", "allowed")), [b"alice", b"bob"])
         with checks.case("changes that are not counted are listed with --keys"):
             since = moment(node)
             send(node, ["SADD allowed carol"])
-            contains(run(node, f"history --since {since}"), "--keys lists them")
+            contains(run(node, f"history --since {since}"), "--keys to list them")
             contains(run(node, f"history --since {since} --keys"), "allowed")
         since = moment(node)
         send(node, ["DEL visits"])
@@ -386,7 +386,7 @@ def three():
             text = undo.communicate()[0]
             timed(undo.returncode == 2, "the undo has ended before the signal")
             if undo.returncode == 2:
-                contains(text, "interrupted", "to take this back")
+                contains(text, "interrupted", "to reverse this undo")
                 follow(b, text, "try")
             assert holds_all(b)
 
@@ -411,7 +411,7 @@ def five():
             count_everywhere()
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 for text in pool.map(lambda node: run(node, f"undo --all --since {since} --until {until} --by {c.name} --yes"), (a, e)):
-                    contains(text, "-24000 in all")
+                    contains(text, "-24000 in total")
             count_everywhere()
             cluster.heal()
             cluster.wait_equal()
@@ -437,12 +437,12 @@ def five():
             since = moment(a)
             send(a, ["SET price 2"])
             line = f"undo price --since {since} --until {moment(a)} --by {a.name}"
-            contains(run(a, line + " --dry-run"), f"{e.name} has been away")
+            contains(run(a, line + " --dry-run"), f"{e.name} has been unreachable")
             restart(a)  # Now only a repair can bring the key.
             e.start().wait_ready()
             wait_until(lambda: e.redis("GET", "price"), 60, "the repair")
             refused = run(e, line + " --yes", 2)
-            contains(refused, "did not receive every write", "nearest kept")
+            contains(refused, "did not receive every write", "nearest available")
             contains(follow(e, refused, "or", 1), "not kept: price")
             equal(e.redis("GET", "price"), b"2")
             run(a, line + " --yes")
@@ -460,7 +460,7 @@ def five():
             cluster.wait_equal()
             refused = run(e, line + " --yes", 2)
             contains(refused, "was offline")
-            contains(follow(e, refused, "or"), "would come back")
+            contains(follow(e, refused, "or"), "would be restored")
             follow(b, run(b, printed(refused, "try")[0].removeprefix("starling")))
             equal(b.redis("GET", "price"), b"3")
         with checks.case("a name that two members have is refused, and their ids work"):

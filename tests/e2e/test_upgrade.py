@@ -36,7 +36,7 @@ def upgrade(cluster):
         invitation = a.cli("invite", check=True).stdout.split()[0]
         b.redis("SET", "held", "v")
         a.stop()
-        contains(b.cli("join", invitation, check=True).stdout, "nothing has changed")
+        contains(b.cli("join", invitation, check=True).stdout, "nothing was changed")
         a.start().wait_ready()
         cluster.wait_linked()
     with checks.case("no release is skipped"):
@@ -57,7 +57,7 @@ def upgrade(cluster):
     with checks.case("only the upgrade that has begun may go on"):
         code, text = check("--to", "9.0.0")
         equal(code, 1)
-        contains(text, "an earlier upgrade is not finished")
+        contains(text, "an earlier upgrade has not finished")
         code, text = check("--to", f"{release}-next", "--json")
         equal((code, json.loads(text)["releases"]), (0, {release: 1, f"{release}-next": 2}))
 

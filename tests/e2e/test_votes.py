@@ -36,7 +36,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
     try:
         cluster.start(wait=False).wait_ready().unite([node.name for node in (a, b, c, d)])
         with checks.case("bad input is refused by name"):
-            contains(says(a, "voters", 1), "trusts no decision")
+            contains(says(a, "voters", 1), "does not trust any decision")
             contains(says(a, "voters propose edge-a edge-b", 2), "3 to 15")
             contains(says(a, "voters propose edge-a edge-b edge-b", 2), "edge-b is on the list twice")
             contains(says(a, "voters propose edge-a=4 edge-b edge-c", 2), "1 to 3")

@@ -113,8 +113,8 @@ def first_day(suite, a, b):
         a("starling set greeting hello && starling check --all")
         equal(b("starling get greeting").strip(), "hello")
     with checks.case(f"{suite}: the same steps again change nothing; the journal has no error"):
-        contains(a("starling init"), "nothing has changed")
-        contains(b(f"starling join {line}"), "nothing has changed")
+        contains(a("starling init"), "nothing was changed")
+        contains(b(f"starling join {line}"), "nothing was changed")
         assert "level=" not in b("journalctl -u starlingd -p err")
     with checks.case(f"{suite}: the manual's commands for trouble, and to add users"):
         b.type_in(code_of("troubleshooting.md", "Troubleshooting"))
@@ -125,8 +125,8 @@ def first_day(suite, a, b):
         till = "starling --addr 127.0.0.1:7379 --user till --password-file /tmp/till"
         b(f"{till} set cart:1 tea")
         contains(b(f"{till} set price:tea 0", code=2), "permission")
-    with checks.case(f"{suite}: one command lets other hosts connect; if the node cannot start so, it runs as before"):
-        contains(a("starling node expose 0.0.0.0:7381 --yes", code=2), "runs as before")
+    with checks.case(f"{suite}: one command lets other hosts connect; if the node cannot start so, it so it was restarted"):
+        contains(a("starling node expose 0.0.0.0:7381 --yes", code=2), "so it was restarted")
         a("starling node expose --yes")
         b("cat > /tmp/password", stdin=a("cat /etc/starling/resp.password"))
         b("cat > /tmp/trusted", stdin=a("cat /var/lib/starling/clients.crt"))
@@ -144,7 +144,7 @@ def first_day(suite, a, b):
 def image():
     with checks.case("the two nodes of start.md, word for word; the image has at most 40 MB"):
         script = code_of("start.md", "Two nodes from a release")
-        contains(run("sh", "-ec", script, cwd=DIST), "edge-b is a member", "hello\n")
+        contains(run("sh", "-ec", script, cwd=DIST), "edge-b is now in a cluster", "hello\n")
         size = int(run("docker", "image", "inspect", "--format", "{{.Size}}", f"starling:{VERSION}-amd64"))
         print(f"      {size / 1e6:.1f} MB")
         assert size <= 40_000_000

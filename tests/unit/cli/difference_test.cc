@@ -17,8 +17,8 @@ TEST_CASE("keys are escaped, padded and never cut") {
                                {.database = 3, .key = long_key, .kind = DiffKind::ttl}},
                               names, false);
   CHECK(shown.at(0) == " <  a         only on edge-a");
-  CHECK(shown.at(1) == " *  \\x1b[2J   other value      edge-d wins, changed 11 s ago");
-  CHECK(shown.at(2) == " t  db3 " + long_key + "   only the TTL");
+  CHECK(shown.at(1) == " *  \\x1b[2J   value differs    edge-d wins, changed 11 s ago");
+  CHECK(shown.at(2) == " t  db3 " + long_key + "   TTL differs");
 }
 
 TEST_CASE("long values are shown where they begin to differ") {

@@ -109,10 +109,10 @@ TEST_CASE("anything else is refused, with its name and its position") {
   CHECK(refusal("*0\r\n").starts_with(at));
   CHECK(refusal("GET / HTTP/1.1\r\n").contains("found \"G\" instead of \"*\" at byte 23"));
   CHECK(refusal("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$18446744073709551615\r\n").contains("16 MiB"));
-  CHECK(refusal("*3\r\n$99999999999999999999999").contains("is no length"));
+  CHECK(refusal("*3\r\n$99999999999999999999999").contains("is not a valid length"));
   CHECK(refusal("*\r\n").contains("a length is missing"));
   CHECK(read_all(with_end("", 1)).failure.contains("0 keys precede it"));
-  CHECK(read_all(with_end("", 0) + "x").failure.contains("goes on after its end mark"));
+  CHECK(read_all(with_end("", 0) + "x").failure.contains("data after the end mark"));
 }
 
 }

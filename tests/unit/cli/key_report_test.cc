@@ -64,12 +64,12 @@ TEST_CASE("rows of a member without a record, of a deleted key, and of a silent 
   grave["rescued"] = grave["behind"] = grave["frozen"] = true;
   const auto key_report =
       key_report_of({absent("edge-a", "lacks"), grave, silent("edge-c")}, false, "only");
-  CHECK(row_of(key_report.holders[0]) == Row{"edge-a", "–", "–", "–", "–", "has none"});
+  CHECK(row_of(key_report.holders[0]) == Row{"edge-a", "–", "–", "–", "–", "missing"});
   const auto shown = row_of(key_report.holders[1]);
   CHECK(shown[3] == "deleted");
   CHECK(shown[4] == "–");
   CHECK(shown[5] == "wins, frozen, behind, another version rescued");
-  CHECK(row_of(key_report.holders[2])[5] == "?  no answer in time");
+  CHECK(row_of(key_report.holders[2])[5] == "?  did not respond in time");
 }
 
 TEST_CASE(
@@ -77,12 +77,12 @@ TEST_CASE(
   const auto key_report =
       key_report_of({row("edge-a", "loses"), row("edge-b", "wins")}, false, "hlc");
   CHECK(all_of(verdict_lines(key_report)) ==
-        "rule: the later write wins. edge-a gets it in its next session.\n");
+        "rule: the later write wins. edge-a will receive it in the next repair.\n");
   CHECK(next_step(key_report) == "starling check --all --within 30s");
   const auto both = key_report_of(
       {row("edge-a", "wins"), absent("edge-b", "lacks"), row("edge-c", "loses")}, false, "hlc");
-  CHECK(
-      all_of(verdict_lines(both)).ends_with("edge-b and edge-c get it in their next sessions.\n"));
+  CHECK(all_of(verdict_lines(both))
+            .ends_with("edge-b and edge-c will receive it in the next repair.\n"));
   CHECK(next_step(both).ends_with("starling diff edge-b"));
 }
 
@@ -99,9 +99,9 @@ TEST_CASE("a key does not count as absent unless all members have answered") {
   const auto headline = [](const Json& first) {
     return verdict_lines(key_report_of({first, silent("edge-b")}, false, "unknown")).front();
   };
-  CHECK(headline(silent("edge-a")) == "unknown: no member has answered.");
+  CHECK(headline(silent("edge-a")) == "unknown: no member responded.");
   CHECK(headline(absent("edge-a", "agrees")) ==
-        "unknown: only members that have not answered may hold this key.");
+        "unknown: only members that did not respond might hold this key.");
   CHECK(headline(absent("edge-a", "corrupt")).contains("corrupt"));
 }
 
@@ -111,8 +111,8 @@ TEST_CASE("members that are frozen, silent, or have rescued another version are 
   auto key_report = key_report_of({row("edge-a", "wins"), frozen, silent("edge-c")}, false, "hlc");
   CHECK(all_of(verdict_lines(key_report)) ==
         "rule: the later write wins.\n"
-        "edge-b is frozen and gets no records until `starling node thaw`.\n"
-        "edge-c is not known to agree: no answer in time.\n");
+        "edge-b is frozen and receives no records until you run `starling node thaw`.\n"
+        "edge-c could not be checked: did not respond in time.\n");
   key_report.holders[0].is_rescued = true;
   CHECK(all_of(verdict_lines(key_report))
             .ends_with("Another version is on the rescue list of edge-a.\n"));
@@ -127,19 +127,21 @@ TEST_CASE("a record below the horizon is not sent by members that are behind") {
   const auto key_report = key_report_of({row("edge-a", "loses"), behind}, false, "hlc");
   CHECK(all_of(verdict_lines(key_report)) ==
         "rule: the later write wins.\n"
-        "It is below the horizon, and all members that hold it are behind: they do not send it.\n");
+        "This record is not replicated, because it is older than the horizon and every member that "
+        "holds it is behind.\n");
   const auto current =
       key_report_of({row("edge-a", "loses"), behind, row("edge-c", "wins")}, false, "hlc");
-  CHECK(all_of(verdict_lines(current)).ends_with("edge-a gets it in its next session.\n"));
+  CHECK(all_of(verdict_lines(current)).ends_with("edge-a will receive it in the next repair.\n"));
 }
 
 TEST_CASE("two different records with one stamp are called corruption") {
   auto other = row("edge-b", "loses");
   other["because"] = "value_hash";
   const auto key_report = key_report_of({row("edge-a", "wins"), other}, false, "value_hash");
-  CHECK(verdict_lines(key_report)
-            .front()
-            .starts_with("rule: different records have the same stamp: corruption."));
+  CHECK(
+      verdict_lines(key_report)
+          .front()
+          .starts_with("rule: different records have the same stamp, which indicates corruption."));
   CHECK(row_of(key_report.holders[1])[5] == "loses (same stamp, different bytes: corruption)");
 }
 

@@ -33,10 +33,10 @@ bool has(const std::string& file, const char* text) {
 
 TEST_CASE("a report names violations, the worst of each hour, and its gaps") {
   const auto text = report_file(report(), ReportFormat::text);
-  CHECK(has(text, "Report of edge-a, 2027-01-15 07:00:00 to 2027-01-15 08:00:00 UTC"));
-  CHECK(has(text, "still"));
+  CHECK(has(text, "Report for edge-a, 2027-01-15 07:00:00 to 2027-01-15 08:00:00 UTC"));
+  CHECK(has(text, "ongoing"));
   CHECK(has(text, "75.0 %"));
-  CHECK(has(text, "2027-01-15 07:21:00  2027-01-15 07:26:00  figures: the daemon did not run"));
+  CHECK(has(text, "2027-01-15 07:21:00  2027-01-15 07:26:00  metrics: the daemon was not running"));
   const auto page = report_file(report(), ReportFormat::html);
   CHECK(has(page, "&lt;b>to&lt;/b>"));
   CHECK(page.starts_with("<!doctype html>"));
@@ -76,7 +76,7 @@ TEST_CASE("what nobody has signed is refused, and no data can break the formatti
         R"("hours":[{"record_lag_p99":18446744073709551615}]})",
         R"("specifications":[1,{"versions":[{}]}],"members":[null]})"}) {
     const auto data = std::string{R"({"type":"report",)"} + rest;
-    CHECK(report_file({data, ""}, ReportFormat::text).contains("Report of"));
+    CHECK(report_file({data, ""}, ReportFormat::text).contains("Report for"));
     const auto forged = data + "\n" + R"({"type":"signature","public_key":"AAAA","signature":7})";
     CHECK_FALSE(verify_report(forged).has_value());
   }

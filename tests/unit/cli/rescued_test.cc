@@ -74,7 +74,7 @@ TEST_CASE("a malformed reply is an error") {
 
 TEST_CASE("a TTL that stays on the list is not blamed on a newer write") {
   auto one = rescued("newer_here");
-  CHECK(row_of(one)[4] == "a newer write of the key");
+  CHECK(row_of(one)[4] == "a newer write to the key");
   one.rescued->is_ttl_only = true;
   CHECK(row_of(one)[4] == "the data, without this TTL");
 }

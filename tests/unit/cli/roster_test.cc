@@ -58,7 +58,7 @@ TEST_CASE("an unreachable member is reported with --all, and ignored without it"
   CHECK(all.members == 3);
   CHECK(all.equal == 2);
   CHECK(all.doubts.at(0).name == "edge-c");
-  CHECK(all.doubts.at(0).why == "dead: last heard 9.0 s ago");
+  CHECK(all.doubts.at(0).why == "dead: last seen 9.0 s ago");
   const auto reachable = verdict_on({other("edge-b", cut), gone}, false);
   CHECK(reachable.is_equal());
   CHECK(reachable.members == 2);
