@@ -19,9 +19,8 @@ std::string warning_of(const Json& status) {
   if (status.contains("restored")) {
     return name +
            " was restored from a backup. Adopting it declares all other members lost\n"
-           "and starts a new cluster. Changes made since the backup are lost, and keys deleted "
-           "since\n"
-           "then come back. If any member still exists, run starling invite there and\n"
+           "and starts a new cluster. Changes made since the backup are lost, and keys deleted\n"
+           "since then come back. If any member still exists, run starling invite there and\n"
            "starling join --keep-data INVITATION here instead.\n"
            "All join tokens in the backup are revoked; see starling cluster token create.\n"
            "The new cluster has no voters; see starling policy voters plan.";
@@ -29,15 +28,14 @@ std::string warning_of(const Json& status) {
   if (is_true(status, "in_first_sync")) {
     return name +
            " has not finished its first sync. Adopting it declares that the records received\n"
-           "so far are all that is left. The other keys will be missing here and on every host "
-           "that\n"
-           "syncs from this one. Do this only if every member that was ready is permanently lost.";
+           "so far are all that is left. The other keys will be missing here and on every host\n"
+           "that syncs from this one. Do this only if every member that was ready is\n"
+           "permanently lost.";
   }
   return name + " is behind (complete up to: " + instant_text(text_field(status, "completeness")) +
          "; horizon: " + instant_text(text_field(status, "horizon")) +
-         ").\nAdopting it declares that it holds all the remaining data. It will then send its "
-         "old\n"
-         "records to the other members:\n"
+         ").\nAdopting it declares that it holds all the remaining data. It will then send its\n"
+         "old records to the other members:\n"
          "  - A key that was deleted while this node was offline comes back on every member,\n"
          "    if its tombstone has been purged and this node still has the key.\n"
          "  - Writes from other members that never reached this node are treated as lost.\n"
