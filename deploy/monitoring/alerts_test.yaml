@@ -134,13 +134,13 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: starling, instance: a, peer: edge-e}
             exp_annotations:
-              summary: edge-e keeps a from purging deletes
+              summary: edge-e is preventing a from purging deletes
               description: Deletes have waited for this member for 6h 11m 0s.
               runbook: |
                 A delete is kept until every member has it, and this member has not confirmed that it has all of them.
-                To see how many deletes wait, type: starling status
-                What helps depends on the cause: starling status names it.
-                This costs disk space only. Worry when the alert TombstonesGrowing fires, too.
+                To see how many deletes are waiting, run: starling doctor
+                The fix depends on the cause, and the same command suggests one.
+                The only cost is disk space. This becomes urgent if TombstonesGrowing also fires.
 
   - name: mistakes with job queues
     interval: 1m

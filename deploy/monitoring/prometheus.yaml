@@ -1,8 +1,8 @@
-# Prometheus for the five nodes of `tools/dev up`. For your own hosts, replace the targets.
+# Prometheus configuration for the five nodes started by `tools/dev up`. For your own hosts, replace the targets.
 #   prometheus --config.file deploy/monitoring/prometheus.yaml --storage.tsdb.path /tmp/starling-prometheus
 global: {scrape_interval: 15s, evaluation_interval: 15s}
 rule_files: [alerts.yaml]
 scrape_configs:
-  - job_name: starling   # The rule NodeDown looks for this name.
+  - job_name: starling   # The NodeDown rule depends on this name.
     static_configs:
       - targets: ["127.0.0.1:7380", "127.0.0.1:7480", "127.0.0.1:7580", "127.0.0.1:7680", "127.0.0.1:7780"]

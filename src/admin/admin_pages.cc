@@ -38,7 +38,7 @@ HttpPages admin_pages(AdminSources given) {
   HttpPages pages;
   pages["/livez"] = [sources] {
     return sources->is_alive() ? HttpAnswer{.body = "alive\n"}
-                               : HttpAnswer{.status = 503, .body = "the store does not answer\n"};
+                               : HttpAnswer{.status = 503, .body = "the store is not responding\n"};
   };
   pages["/readyz"] = [sources] { return readiness(*sources); };
   pages["/healthz"] = [sources] {

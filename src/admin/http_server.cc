@@ -198,13 +198,13 @@ struct HttpServer::Impl {
     if (headers.hosts != 1) return no(400, "exactly one Host header is required");
     if (headers.lengths > 1) return no(400, "more than one Content-Length or Transfer-Encoding");
     if (!is_known_host(without_port(*headers.host)))
-      return no(403, "unknown Host: add it to the setting [admin] hosts");
+      return no(403, "unknown Host: add it to the [admin] hosts setting");
     if (headers.origin && !is_known_host(host_of_origin(*headers.origin))) {
-      return no(403, "foreign Origin");
+      return no(403, "requests from this Origin are not allowed");
     }
     if (path.size() > path_bytes_max) return no(414, "path too long");
     if (method != MHD_HTTP_METHOD_GET && method != MHD_HTTP_METHOD_HEAD) {
-      return no(405, "read-only: GET and HEAD");
+      return no(405, "this server is read-only: use GET or HEAD");
     }
     if (headers.lengths > 0) return no(413, "a request must not have a body");
     return std::nullopt;

@@ -1,9 +1,9 @@
 #pragma once
 // A read-only HTTP server for probes, metrics and status, on its own port. It serves a fixed set of
-// pages; each is generated on request.
+// pages, each generated on request.
 //
-// Web pages of other sites must not read it through a browser on this host. So the host in the Host
-// header, and in the Origin header if there is one, must be a known name of this server.
+// To stop other websites from reading these pages through a browser on this host, the Host header
+// (and the Origin header, if present) must contain a known name for this server.
 
 #include <cstddef>
 #include <functional>

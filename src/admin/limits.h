@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only admin/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by admin/. Shared limits are in core/limits.h.
 
 #include <chrono>
 #include <cstddef>

@@ -1,6 +1,6 @@
 #pragma once
-// The files of the web page, compiled into the program: those of the folder page/, and the chart
-// library. The build makes the source of this header (web_page in tools/cmake/programs.cmake).
+// The static files compiled into the daemon: the contents of page/ and the chart library. The build
+// generates the implementation (see web_page in tools/cmake/programs.cmake).
 
 #include <span>
 #include <string_view>

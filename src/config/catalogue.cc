@@ -119,32 +119,34 @@ bool put_pop_databases(const Written& value, Settings& to) {
 // Each row states the bounds twice: as text for users, and in code. Keep both equal.
 constexpr std::array table{
     Setting{"", "name", Shape::text, "", "a name of 1 to 64 bytes",
-            "Name of this node in lists and logs; required",
+            "Name of this node, as shown in member lists and logs; required",
             [](const Written& value, Settings& to) { return put_name(value, to.name); }},
-    Setting{"", "data_dir", Shape::text, "/var/lib/starling", "a path", "Directory of the store",
+    Setting{"", "data_dir", Shape::text, "/var/lib/starling", "a path",
+            "Directory where the node stores its data",
             [](const Written& value, Settings& to) {
               return put_path(value, 1, path_bytes_max, to.data_dir);
             }},
-    Setting{"", "host_id", Shape::text, "", "a text of at most 256 bytes, or \"\" if unknown",
-            "Identifies this machine. When it changes, the node takes a new id. The systemd "
-            "service sets it from the firmware",
+    Setting{"", "host_id", Shape::text, "", "a string of at most 256 bytes, or \"\" if unknown",
+            "Identifier of this machine. If it changes, the node switches to a new id. The systemd "
+            "service sets it to the firmware's UUID",
             [](const Written& value, Settings& to) {
               to.host_id = value.text;
               return value.text.size() <= host_id_bytes_max;
             }},
     Setting{"", "memory", Shape::text, "96MiB", "a size from 32MiB to 1TiB, such as \"96MiB\"",
-            "Memory for the whole daemon: caches, memtables, clients, sessions, queues",
+            "Memory budget for the whole daemon, including caches, memtables, clients, sessions "
+            "and queues",
             [](const Written& value, Settings& to) {
               return put_between(parse_size(value.text), 32 * MiB, TiB, to.memory_bytes);
             }},
     Setting{"", "scrub_days", Shape::number, "7", "a whole number (1 to 365), or 0 for never",
-            "Days that one background check of all stored records takes",
+            "Number of days over which each background integrity check of the store is spread",
             [](const Written& value, Settings& to) {
               return put_between(parse_number(value.text), 0, 365, to.scrub_days);
             }},
-    Setting{"", "sync", Shape::text, "10ms", "a time from 10ms to 1s, such as \"100ms\"",
-            "Longest delay before a write is synced to disk. A longer delay reduces flash wear, "
-            "but a power failure loses more writes",
+    Setting{"", "sync", Shape::text, "10ms", "a duration from 10ms to 1s, such as \"100ms\"",
+            "Maximum delay before a write is synced to disk. A longer delay reduces flash wear, "
+            "but more writes can be lost in a power failure",
             [](const Written& value, Settings& to) {
               std::size_t ms = 0;
               const bool is_valid = put_between(parse_milliseconds(value.text),
@@ -154,49 +156,49 @@ constexpr std::array table{
               return is_valid;
             }},
     Setting{"", "disk_full", Shape::text, "auto", "auto, or a size from 1MiB, such as \"64MiB\"",
-            "Refuse writes when free disk space is below this size; auto: the space that the store "
-            "needs to clean up",
+            "Refuse writes when free disk space drops below this size. \"auto\" reserves the space "
+            "that the store needs for compaction",
             [](const Written& value, Settings& to) {
               return put_free_space(value, to.disk_full_bytes);
             }},
+    // Hidden. Below this much free space, repair accepts only deletes and small backlogs.
     Setting{"", "disk_tight", Shape::text, "auto", "auto, or a size from 1MiB, such as \"128MiB\"",
-            "Accept only deletes and small backlogs from repair when free disk space is below this "
-            "size; auto: twice disk_full",
+            "",
             [](const Written& value, Settings& to) {
               return put_free_space(value, to.disk_tight_bytes);
             }},
-    Setting{
-        "", "history", Shape::text, "256MiB",
-        "a size from 1MiB, such as \"1GiB\", or \"0\" for none",
-        "Disk space for replaced and deleted values, which undo brings back. Recent ones may take "
-        "four times as much, but never over 5 % of the disk; 0 drops the history and keeps none",
-        [](const Written& value, Settings& to) {
-          to.history_bytes = 0;
-          return value.text == "0" ||
-                 put_between(parse_size(value.text), MiB, TiB, to.history_bytes);
-        }},
-    Setting{"", "keep_deletes", Shape::text, "30d", "a time from 0s to 3650d, such as \"30d\"",
-            "How long tombstones and expired values are kept. Within this window, a restored or "
-            "returning host merges without an operator. The shortest window of any member applies",
+    Setting{"", "history", Shape::text, "256MiB",
+            "a size from 1MiB, such as \"1GiB\", or \"0\" for none",
+            "Disk space for overwritten and deleted values, which undo can restore. Recent values "
+            "may use four times this amount, but never more than 5 % of the disk. 0 disables the "
+            "history and discards it",
+            [](const Written& value, Settings& to) {
+              to.history_bytes = 0;
+              return value.text == "0" ||
+                     put_between(parse_size(value.text), MiB, TiB, to.history_bytes);
+            }},
+    Setting{"", "keep_deletes", Shape::text, "30d", "a duration from 0s to 3650d, such as \"30d\"",
+            "How long to keep tombstones and expired values. A host that returns or is restored "
+            "within this window merges its data automatically. If members have different settings, "
+            "the shortest applies",
             [](const Written& value, Settings& to) {
               return put_between(parse_milliseconds(value.text), 0, ms_of(std::chrono::days{3650}),
                                  to.keep_deletes_ms);
             }},
     Setting{"", "keep_deletes_bytes", Shape::text, "16MiB", "a size up to 1TiB, such as \"16MiB\"",
-            "Disk space for tombstones and expired values. If they need more, the oldest ones are "
-            "purged before keep_deletes has passed",
+            "Disk space for tombstones and expired values. Above this limit, the oldest are purged "
+            "before keep_deletes has elapsed",
             [](const Written& value, Settings& to) {
               return put_between(parse_size(value.text), 0, TiB, to.keep_deletes_bytes);
             }},
-    Setting{"", "anchor_seconds", Shape::number, "3600", "a whole number (2 to 3600)",
-            "For tests and demonstrations: the length of the hour between two anchors. It must be "
-            "equal on all members",
+    // Hidden. Shortens the anchor interval for tests and demos; must be the same on all members.
+    Setting{"", "anchor_seconds", Shape::number, "3600", "a whole number (2 to 3600)", "",
             [](const Written& value, Settings& to) {
               return put_between(parse_number(value.text), 2, 3600, to.anchor_seconds);
             }},
     Setting{"", "conflict_alarm", Shape::number, "100",
             "a whole number (1 to 1000000), or 0 for never",
-            "Warn when an hour has this many conflicts; 0 turns the warning off",
+            "Warn when this many conflicts occur within an hour; 0 disables the warning",
             [](const Written& value, Settings& to) {
               return put_between(parse_number(value.text), 0, 1'000'000, to.conflict_alarm);
             }},
@@ -207,7 +209,7 @@ constexpr std::array table{
               return put_path(value, 0, socket_path_bytes_max, to.resp.socket);
             }},
     Setting{"resp", "socket_mode", Shape::text, "0660", "permissions in octal, such as \"0660\"",
-            "Permissions of the socket",
+            "File permissions of the Unix socket",
             [](const Written& value, Settings& to) {
               return put(parse_mode(value.text), to.resp.socket_mode);
             }},
@@ -217,8 +219,8 @@ constexpr std::array table{
         "TCP addresses for Redis clients",
         [](const Written& value, Settings& to) { return put_addresses(value, to.resp.listen); }},
     Setting{"resp", "ack", Shape::text, "fast", "\"fast\", \"durable\", \"2\" or \"2 sites\"",
-            "When a write is acknowledged: written to the log (fast), synced to disk (durable), or "
-            "synced on two hosts (2) or at two sites (2 sites)",
+            "When to acknowledge a write: after it is written to the log (fast), synced to disk "
+            "(durable), synced on two nodes (2), or synced at two sites (2 sites)",
             [](const Written& value, Settings& to) {
               using enum node::Ack;
               return put_choice(
@@ -226,21 +228,21 @@ constexpr std::array table{
                   {{"fast", fast}, {"durable", durable}, {"2", two_hosts}, {"2 sites", two_sites}},
                   to.resp.ack);
             }},
-    Setting{"resp", "ack_timeout", Shape::text, "1s", "a time from 100ms to 10s, such as \"1s\"",
-            "How long a write waits for a second host",
-            [](const Written& value, Settings& to) {
-              return put_between(parse_milliseconds(value.text), 100, 10'000,
-                                 to.resp.ack_timeout_ms);
-            }},
-    Setting{"resp", "ack_alone", Shape::text, "refuse", "\"refuse\" or \"answer\"",
-            "While no second host confirms writes that ask for one: refuse them, or answer as with "
-            "durable and raise an alarm",
-            [](const Written& value, Settings& to) {
-              return put_choice(value, {{"refuse", false}, {"answer", true}},
-                                to.resp.answers_alone);
-            }},
+    Setting{
+        "resp", "ack_timeout", Shape::text, "1s", "a duration from 100ms to 10s, such as \"1s\"",
+        "How long a write waits for a second node to confirm it",
+        [](const Written& value, Settings& to) {
+          return put_between(parse_milliseconds(value.text), 100, 10'000, to.resp.ack_timeout_ms);
+        }},
+    Setting{
+        "resp", "ack_alone", Shape::text, "refuse", "\"refuse\" or \"answer\"",
+        "What to do with writes that need a second node when none is available: \"refuse\" rejects "
+        "them; \"answer\" acknowledges them once they are synced locally, and raises an alarm",
+        [](const Written& value, Settings& to) {
+          return put_choice(value, {{"refuse", false}, {"answer", true}}, to.resp.answers_alone);
+        }},
     Setting{"resp", "value_max", Shape::text, "1MiB", "a size from 1KiB to 16MiB, such as \"1MiB\"",
-            "Largest value that a client may write",
+            "Maximum size of a value that a client can write",
             [](const Written& value, Settings& to) {
               return put_between(parse_size(value.text), KiB, core::limits::value_bytes_max,
                                  to.resp.value_bytes_max);
@@ -254,48 +256,48 @@ constexpr std::array table{
             true},
     Setting{
         "resp", "script_steps", Shape::number, "5000000", "a whole number (10000 to 1000000000)",
-        "Stop a Lua script after this many steps. A million steps block all other clients for "
-        "about 8 ms, or for up to 0.3 s if they are spent on commands that write",
+        "Abort a Lua script after this many steps. A million steps block all other clients for "
+        "about 8 ms, or for up to 0.3 s if they are spent on write commands",
         [](const Written& value, Settings& to) {
           return put_between(parse_number(value.text), 10'000, 1'000'000'000, to.resp.script_steps);
         }},
-    Setting{
-        "resp", "password_file", Shape::text, "", "a path, or \"\" for none",
-        "File with the password of the default user. Beyond loopback, this or acl_file is required",
-        [](const Written& value, Settings& to) {
-          return put_path(value, 0, path_bytes_max, to.resp.password_file);
-        },
-        true},
+    Setting{"resp", "password_file", Shape::text, "", "a path, or \"\" for none",
+            "File containing the default user's password. Either this or acl_file is required to "
+            "listen on a non-loopback address",
+            [](const Written& value, Settings& to) {
+              return put_path(value, 0, path_bytes_max, to.resp.password_file);
+            },
+            true},
     Setting{"resp", "acl_file", Shape::text, "", "a path, or \"\" for none",
-            "File with users and their rights, in the ACL format of Redis",
+            "File that defines users and their permissions, in Redis ACL format",
             [](const Written& value, Settings& to) {
               return put_path(value, 0, path_bytes_max, to.resp.acl_file);
             },
             true},
     Setting{"resp", "tls", Shape::boolean, "false", "true or false",
-            "Use TLS 1.3 on the listen addresses that are not loopback",
+            "Use TLS 1.3 on non-loopback listen addresses",
             [](const Written& value, Settings& to) { return put_boolean(value, to.resp.tls); }},
     Setting{"resp", "tls_certificate", Shape::text, "", "a path, or \"\" for none",
-            "PEM file with the certificate chain shown to clients; by default the node creates "
-            "clients.crt in data_dir",
+            "PEM file containing the certificate chain presented to clients. By default, the node "
+            "creates clients.crt in data_dir",
             [](const Written& value, Settings& to) {
               return put_path(value, 0, path_bytes_max, to.resp.certificate_file);
             },
             true},
     Setting{"resp", "tls_key", Shape::text, "", "a path, or \"\" for none",
-            "PEM file with the private key of tls_certificate",
+            "PEM file containing the private key for tls_certificate",
             [](const Written& value, Settings& to) {
               return put_path(value, 0, path_bytes_max, to.resp.key_file);
             },
             true},
     Setting{"resp", "insecure_clients", Shape::boolean, "false", "true or false",
-            "Allow clients beyond loopback without a password, or without TLS",
+            "Allow listening on non-loopback addresses without a password or without TLS",
             [](const Written& value, Settings& to) {
               return put_boolean(value, to.resp.insecure_clients);
             }},
     Setting{"resp", "serve_while_loading", Shape::boolean, "false", "true or false",
-            "Serve clients before the first sync has ended. They may miss keys, and their writes "
-            "can replace values on all nodes",
+            "Serve clients before the first sync has finished. Reads may miss keys, and writes can "
+            "overwrite existing values on all nodes",
             [](const Written& value, Settings& to) {
               return put_boolean(value, to.resp.serve_while_loading);
             }},
@@ -306,40 +308,43 @@ constexpr std::array table{
         [](const Written& value, Settings& to) { return put_boolean(value, to.resp.allow_flush); },
         true},
     Setting{"resp", "allow_pops", Shape::list, "", pop_prefixes_allowed,
-            "Keys from which clients may pop jobs. Set it on one host only, or each job runs twice",
+            "Prefixes of the keys that clients may pop jobs from. Set this on only one host, or "
+            "every job will run twice",
             [](const Written& value, Settings& to) {
               return put_pop_prefixes(value, to.resp.allow_pops.prefixes);
             },
             true},
     Setting{"resp", "shared_pops", Shape::list, "", pop_prefixes_allowed,
-            "Keys from which clients of several hosts may pop, because an item may be taken twice",
+            "Prefixes of the keys that clients on several hosts may pop from. Use this only where "
+            "it is safe for an item to be popped twice",
             [](const Written& value, Settings& to) {
               return put_pop_prefixes(value, to.resp.shared_pops);
             },
             true},
     Setting{"resp", "pop_databases", Shape::list, "",
-            "a list of databases in quotes, such as [\"0\", \"15\"], or [] for all",
+            "a list of quoted database numbers, such as [\"0\", \"15\"], or [] for all",
             "Databases in which allow_pops and shared_pops apply", put_pop_databases, true},
     Setting{"resp", "sentinel_name", Shape::text, "", "a name such as \"mymaster\"",
-            "Answer clients that ask a Redis Sentinel for the primary of this name, with this node",
+            "Respond to Redis Sentinel clients, reporting this node as the primary with this name",
             [](const Written& value, Settings& to) {
               return put_name(value, to.resp.sentinel_name) || value.text.empty();
             }},
     Setting{"resp", "answer_cluster", Shape::boolean, "false", "true or false",
-            "Answer clients of Redis Cluster that this node has all slots",
+            "Respond to Redis Cluster clients, reporting that this node owns all slots",
             [](const Written& value, Settings& to) {
               return put_boolean(value, to.resp.answer_cluster);
             }},
 
     Setting{"admin", "listen", Shape::text, "127.0.0.1:7380",
             "an address with a port, such as \"127.0.0.1:7380\"",
-            "HTTP address for health checks, metrics and status; read-only",
+            "Address of the read-only HTTP server for health checks, metrics and status",
             [](const Written& value, Settings& to) {
               return put(net::SocketAddress::parse(value.text), to.admin.listen);
             }},
     Setting{"admin", "hosts", Shape::list, "",
             "a list of names or addresses without ports, such as [\"edge-a.example\"]",
-            "Names by which HTTP clients may address this host, besides loopback and listen",
+            "Host names that HTTP clients may use to reach this node, in addition to loopback and "
+            "the listen address",
             [](const Written& value, Settings& to) {
               to.admin.hosts = value.items;
               return std::ranges::all_of(
@@ -348,61 +353,64 @@ constexpr std::array table{
 
     Setting{"peers", "listen", Shape::text, "",
             "an address with a port, such as \"10.0.0.1:7381\", or \"\" for the default",
-            "UDP and TCP address for other nodes; by default port 7381 of all addresses",
+            "UDP and TCP address to listen on for peers. Defaults to port 7381 on all interfaces",
             [](const Written& value, Settings& to) {
               const auto words = value.text.empty() ? net::any_address(7381).to_text() : value.text;
               return put(net::SocketAddress::parse(words), to.peers.listen);
             }},
     Setting{"peers", "advertise", Shape::text, "",
             "HOST:PORT at which peers reach this node, or \"\" to use listen",
-            "Address at which peers reach this node; by default listen, or this host's address",
+            "Address that peers use to reach this node. Defaults to the listen address, or to this "
+            "host's address",
             [](const Written& value, Settings& to) {
               to.peers.advertise = value.text;
               return value.text.empty() || is_reachable(value.text);
             }},
-    Setting{"peers", "join", Shape::text, "", "a line that starling invite has printed",
-            "Invitation with which this node joins a cluster at its first start",
+    Setting{"peers", "join", Shape::text, "", "an invitation printed by starling invite",
+            "Invitation that this node uses to join a cluster the first time it starts",
             [](const Written& value, Settings& to) {
               to.peers.join = value.text;
               return value.text.empty() || identity::parse_invitation(value.text).has_value();
             }},
     Setting{
         "peers", "await_join", Shape::boolean, "false", "true or false",
-        "With an empty data directory, refuse data commands until this node has joined a cluster "
+        "If the data directory is empty, refuse data commands until this node has joined a cluster "
         "and caught up",
         [](const Written& value, Settings& to) { return put_boolean(value, to.peers.await_join); }},
-    Setting{"peers", "token", Shape::text, "", "a random word of at least 32 characters",
-            "Join token of the cluster, as from starling cluster token create. Prefer token_file",
+    Setting{"peers", "token", Shape::text, "", "a random string of at least 32 characters",
+            "The cluster's join token, as printed by starling cluster token create. Use token_file "
+            "instead where possible",
             [](const Written& value, Settings& to) {
               to.peers.token = value.text;
               return true;
             }},
     Setting{"peers", "token_file", Shape::text, "", "a path, or \"\" for none",
-            "File with the join token. The node notices new contents without a restart",
+            "File containing the join token. Changes to its contents take effect without a restart",
             [](const Written& value, Settings& to) {
               return put_path(value, 0, path_bytes_max, to.peers.token_file);
             }},
-    Setting{
-        "peers", "seeds", Shape::list, "",
-        "a list of at most 32 addresses, such as [\"office.example.com:7381\"]",
-        "Where a node with a token looks for its cluster. A DNS name stands for all its addresses",
-        [](const Written& value, Settings& to) {
-          return put_set(value, seeds_max, is_reachable, to.peers.seeds);
-        },
-        true},
-    Setting{"peers", "founders", Shape::list, "", "a list of at most 16 names of nodes",
-            "Nodes that together found the cluster, if all are empty and no seed is a member",
+    Setting{"peers", "seeds", Shape::list, "",
+            "a list of at most 32 addresses, such as [\"office.example.com:7381\"]",
+            "Addresses that a node with a join token contacts to find its cluster. A DNS name "
+            "expands to all of its addresses",
+            [](const Written& value, Settings& to) {
+              return put_set(value, seeds_max, is_reachable, to.peers.seeds);
+            },
+            true},
+    Setting{"peers", "founders", Shape::list, "", "a list of at most 16 node names",
+            "Nodes that create a new cluster together, provided that they are all empty and no "
+            "seed is already a member",
             [](const Written& value, Settings& to) {
               return put_set(value, membership::founders_max, is_name, to.peers.founders);
             }},
     Setting{"peers", "proxy", Shape::text, "", "a URL of the form http://[USER:PASSWORD@]HOST:PORT",
-            "HTTP proxy for connections to peers; by default the variable https_proxy",
+            "HTTP proxy for connections to peers. Defaults to the https_proxy environment variable",
             [](const Written& value, Settings& to) {
               to.peers.proxy = net::Proxy::parse(value.text);
               return value.text.empty() || to.peers.proxy.has_value();
             }},
     Setting{"peers", "use_proxy", Shape::text, "fallback", "\"fallback\", \"always\" or \"never\"",
-            "When to use the proxy; fallback: if a direct connection fails",
+            "When to use the proxy. \"fallback\" uses it only if a direct connection fails",
             [](const Written& value, Settings& to) {
               using enum UseProxy;
               return put_choice(value,
@@ -429,28 +437,28 @@ constexpr std::array table{
                                          [](char byte) { return byte >= ' ' && byte <= '~'; });
             }},
     Setting{"peers", "role", Shape::text, "auto", "\"auto\", \"hub\" or \"spoke\"",
-            "Hubs link with each other and forward for spokes; \"auto\" tests "
-            "whether this host can be dialled",
+            "Hubs connect to each other and forward traffic for spokes. \"auto\" picks a role by "
+            "testing whether other nodes can connect to this host",
             [](const Written& value, Settings& to) {
               using enum membership::Role;
               to.peers.role = value.text == "hub" ? hub : value.text == "spoke" ? spoke : unknown;
               return to.peers.role != unknown || value.text == "auto";
             }},
-    Setting{"peers", "forget_after", Shape::text, "off",
-            "\"off\", or a time from 5s to 3650d, such as \"7d\"",
-            "Remove members that have been away for this long. Set it on all members. A removed "
-            "host rejoins by itself if it has a token. "
-            "A return after more than the tombstone window (keep_deletes) counts as an accident: "
-            "its unsent writes go to the rescue list",
-            [](const Written& value, Settings& to) {
-              to.peers.forget_after_ms = 0;
-              return value.text == "off" ||
-                     put_between(parse_milliseconds(value.text), ms_of(std::chrono::seconds{5}),
-                                 ms_of(std::chrono::days{3650}), to.peers.forget_after_ms);
-            }},
+    Setting{
+        "peers", "forget_after", Shape::text, "off",
+        "\"off\", or a duration from 5s to 3650d, such as \"7d\"",
+        "Remove members that have been offline for this long. Set this on all members. A removed "
+        "host rejoins automatically if it has a join token. If it was offline for longer than the "
+        "tombstone window (keep_deletes), its unsent writes go to the rescue list",
+        [](const Written& value, Settings& to) {
+          to.peers.forget_after_ms = 0;
+          return value.text == "off" ||
+                 put_between(parse_milliseconds(value.text), ms_of(std::chrono::seconds{5}),
+                             ms_of(std::chrono::days{3650}), to.peers.forget_after_ms);
+        }},
     Setting{"peers", "metered", Shape::text, "auto", "\"auto\", \"all\" or \"none\"",
-            "Which links save traffic at the price of latency; \"auto\": those that leave the "
-            "local network",
+            "Which links trade latency for lower bandwidth use. \"auto\" selects links that leave "
+            "the local network",
             [](const Written& value, Settings& to) {
               to.peers.metering.reset();
               if (value.text == "all") to.peers.metering = node::Metering::always;
@@ -463,24 +471,24 @@ constexpr std::array table{
               return put_boolean(value, to.peers.compression);
             }},
     Setting{"peers", "uncompressed_databases", Shape::list, "",
-            "a list of databases in quotes, such as [\"0\", \"15\"]",
+            "a list of quoted database numbers, such as [\"0\", \"15\"]",
             "Databases whose records this node never compresses; set it on every member",
             [](const Written& value, Settings& to) {
               return put_databases(value, to.peers.uncompressed_databases);
             }},
     Setting{"peers", "repair_rate", Shape::text, "auto",
             "auto, or a rate from 64KiB/s to 1TiB/s, such as \"4MiB/s\"",
-            "Bandwidth limit for repair; auto: repair slows down while clients keep the node busy",
+            "Bandwidth limit for repair. \"auto\" throttles repair while the node is busy serving "
+            "clients",
             [](const Written& value, Settings& to) {
               to.peers.repair_bytes_per_second = 0;
               if (value.text == "auto") return true;
               return put_between(parse_rate(value.text), 64 * KiB, TiB,
                                  to.peers.repair_bytes_per_second);
             }},
+    // Hidden. The size of the sketch that repair uses to find differences, in 24-byte cells.
     Setting{"peers", "sketch_cells", Shape::number, "65536",
-            "a whole number (64 to 131072), or 0 for none",
-            "Size of the sketch that lets repair find differences with less traffic, in cells of "
-            "24 bytes",
+            "a whole number (64 to 131072), or 0 for none", "",
             [](const Written& value, Settings& to) {
               const auto cells = parse_number(value.text);
               const auto least = cells == std::uint64_t{0} ? 0 : limits::sketch_cells_least;
@@ -489,7 +497,7 @@ constexpr std::array table{
             }},
 
     Setting{"log", "level", Shape::text, "info", "\"debug\", \"info\", \"warning\" or \"alarm\"",
-            "Lowest severity that is logged",
+            "Minimum severity of messages to log",
             [](const Written& value, Settings& to) {
               return put_choice(value,
                                 {{"debug", Severity::debug},
@@ -500,7 +508,7 @@ constexpr std::array table{
             },
             true},
     Setting{"log", "format", Shape::text, "logfmt", "\"logfmt\" or \"json\"",
-            "Format of the log, which has one line per event",
+            "Log format. Both formats write one line per event",
             [](const Written& value, Settings& to) {
               return put_choice(value, {{"logfmt", LogFormat::logfmt}, {"json", LogFormat::json}},
                                 to.log.format);

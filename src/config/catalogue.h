@@ -12,15 +12,19 @@
 namespace starling::config {
 
 struct Setting {
-  std::string_view section;  // Empty: above the first section of the file.
+  std::string_view section;  // Empty for top-level settings.
   std::string_view key;
   Shape shape;
   std::string_view fallback;  // The default, as from_words() reads it.
   std::string_view allowed;   // Completes the error "VALUE is not …".
-  std::string_view meaning;   // One line of help.
-  // Stores a value of the right shape in the settings. False: the value is not allowed.
+  std::string_view meaning;   // The help text. See is_hidden().
+  // Stores a value, which must have the right shape. Returns false if the value is not allowed.
   bool (*take)(const Written& value, Settings& settings);
   bool can_reload = false;  // Whether SIGHUP applies a new value. Others need a restart.
+
+  // A setting without help text is accepted, but left out of --help, the sample file and the
+  // settings reference.
+  bool is_hidden() const { return meaning.empty(); }
 };
 
 // In the order of the sample file deploy/starling.toml.

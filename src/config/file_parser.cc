@@ -98,7 +98,7 @@ Written written_of(const toml::value& value) {
   if (!value.is_array()) return {Shape::other, "a " + toml::to_string(value.type()), {}};
   Written list{Shape::list, {}, {}};
   for (const auto& item : value.as_array()) {
-    if (!item.is_string()) return {Shape::other, "a list with items that are not texts", {}};
+    if (!item.is_string()) return {Shape::other, "a list with items that are not strings", {}};
     list.items.push_back(item.as_string());
   }
   return list;
@@ -156,7 +156,7 @@ core::Result<toml::value> parse_toml(std::string_view text, const std::string& f
   } catch (const toml::error_info& error) {
     return fail(Errc::bad_setting, first_line_of(error, file));
   } catch (const std::exception&) {
-    return fail(Errc::bad_setting, file + ": it is not valid TOML");
+    return fail(Errc::bad_setting, file + ": not valid TOML");
   }
 }
 

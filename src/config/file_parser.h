@@ -1,6 +1,5 @@
 #pragma once
-// Parses the configuration file, which is TOML, into assignments. Does not know which settings
-// exist.
+// Parses a TOML configuration file into assignments, without checking that the settings exist.
 
 #include <string>
 #include <string_view>
@@ -11,7 +10,7 @@
 
 namespace starling::config {
 
-// In the order of their lines. Errors and places name `file`: "FILE:12".
+// Returns the assignments in file order. Locations are reported as "FILE:12".
 core::Result<std::vector<Assignment>> parse_file(std::string_view text, const std::string& file);
 
 }

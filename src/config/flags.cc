@@ -21,6 +21,7 @@ struct Words {
 };
 
 std::string group_of(const Setting& setting) {
+  if (setting.is_hidden()) return "";  // CLI11 hides options whose group is empty.
   return setting.section.empty() ? "Settings" : "Settings [" + std::string{setting.section} + "]";
 }
 
@@ -48,20 +49,23 @@ std::string first_line(std::string text) { return text.substr(0, text.find('\n')
 }
 
 core::Result<Flags> parse_flags(std::vector<std::string> arguments) {
-  CLI::App app{"A leaderless key-value sidecar. Settings: defaults < file < environment < flags.",
-               "starlingd"};
+  CLI::App app{
+      "A leaderless key-value sidecar. Flags override environment variables, which override the "
+      "configuration file.",
+      "starlingd"};
   app.footer(
-      "starlingd restore DIR [--data-dir D, or any other setting]: fills an empty data directory "
-      "from the backup in DIR, which starling backup has written.");
+      "To restore a backup from starling backup create into an empty data directory, run: "
+      "starlingd restore DIR [--data-dir D, or any other setting]");
   app.allow_extras();
   Flags flags;
   bool print_config = false;
   bool version = false;
-  app.add_option("--config", flags.config_file, "The configuration file")->type_name("FILE");
+  app.add_option("--config", flags.config_file, "Path to the configuration file")
+      ->type_name("FILE");
   app.add_flag("--print-config", print_config, "Show every setting and where it comes from");
   app.add_flag("--version", version, "Show the version");
   const auto* const check =
-      app.add_subcommand("check-config", "Look for mistakes in the configuration")->fallthrough();
+      app.add_subcommand("check-config", "Check the configuration for errors")->fallthrough();
   std::vector<Words> all;
   for (const auto& setting : catalogue()) all.push_back({&setting, {}});
   for (auto& words : all) add_option(app, words);

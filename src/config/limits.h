@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only config/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by config/. Shared limits are in core/limits.h.
 
 #include <cstddef>
 
@@ -12,10 +12,10 @@ inline constexpr std::size_t sketch_cells_least = 64;
 inline constexpr std::size_t links_least = 4;
 inline constexpr std::size_t links_most = 16;
 
-// The TOML parser calls itself for each open bracket and for each part of a dotted name. No setting
-// or rule needs more than three levels.
+// The TOML parser recurses for each open bracket and each part of a dotted name. No setting or rule
+// needs more than three levels.
 inline constexpr std::size_t toml_depth_max = 8;
-// Names, values and escapes of one file. The parser takes about 20 µs for each of them.
+// Total number of names, values and escapes in a file. Each takes about 20 µs to parse.
 inline constexpr std::size_t toml_items_max = 1000;
 // The parser takes about 10 µs for each line, even if it is a comment.
 inline constexpr std::size_t toml_lines_max = 2000;

@@ -34,7 +34,7 @@ std::unexpected<core::Error> unknown(const Assignment& assignment) {
     std::string known;
     for (const auto& section : sections) known += section.empty() ? "" : " [" + section + "]";
     return fail(Errc::bad_setting, assignment.place + ": [" + assignment.section +
-                                       "]: no such section; there are" + known);
+                                       "]: no such section; valid sections are" + known);
   }
   return fail(Errc::bad_setting,
               assignment.place + ": " + title_of(assignment.section, assignment.key) +
@@ -45,7 +45,8 @@ core::Result<std::vector<Assignment>> from_file(const std::string& file) {
   const auto text = read_file(file, file_bytes_max, Privacy::any);
   const bool is_missing = !text && access(file.c_str(), F_OK) != 0 && errno == ENOENT;
   if (is_missing)
-    return fail(Errc::bad_setting, text.error().detail + "; starling init creates a configuration");
+    return fail(Errc::bad_setting,
+                text.error().detail + "; run starling init to create a configuration");
   if (!text) return std::unexpected(text.error());
   return parse_file(*text, file);
 }
@@ -138,7 +139,7 @@ core::Result<Settings> take_all(const std::vector<Assignment>& effective) {
     if (value.shape == setting.shape && setting.take(value, settings)) continue;
     const std::string allowed{setting.allowed};
     if (source == Source::standard) {
-      return fail(Errc::bad_setting, title_of(section, key) + ": missing; give " + allowed);
+      return fail(Errc::bad_setting, title_of(section, key) + ": missing; specify " + allowed);
     }
     return fail(Errc::bad_setting, place + ": " + title_of(section, key) + ": " +
                                        redacted(effective[i]) + " is not " + allowed);
@@ -207,7 +208,8 @@ core::Result<StartOptions> start_options_of(const Surroundings& surroundings) {
   const auto& token = *std::ranges::find(*effective, "token", &Assignment::key);
   if (token.source == Source::file && !settings->peers.token.empty() &&
       is_open_to_others(*flags->config_file)) {
-    warnings->push_back(token.place + ": [peers] token: the file is open to everybody: chmod o= " +
+    warnings->push_back(token.place +
+                        ": [peers] token: the file is accessible to all users; run chmod o= " +
                         *flags->config_file);
   }
 

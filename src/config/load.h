@@ -1,5 +1,5 @@
 #pragma once
-// The entry point of this folder. Turns command line, environment and file into checked settings,
+// The entry point of config/. Turns flags, the environment and the file into validated settings,
 // or into a one-line error that says what is wrong, where, and what is allowed.
 //
 //   defaults < file < environment < flags ──▶ catalogue ──▶ validation ──▶ Settings
@@ -38,7 +38,7 @@ struct StartOptions {
 // text for stderr.
 core::Result<StartOptions> load(const Surroundings& surroundings);
 
-// The titles of the settings that have changed since the configuration was last read.
+// The titles of the settings that changed since the configuration was last read.
 struct Changes {
   std::vector<std::string> applied;
   std::vector<std::string> need_restart;

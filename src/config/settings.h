@@ -1,6 +1,6 @@
 #pragma once
-// All settings after they were checked, in the types in which the program uses them. catalogue.cc
-// has the description, the default and the bounds of each.
+// The validated settings, converted to the types that the program uses. See catalogue.cc for
+// descriptions, defaults and bounds.
 
 #include <bitset>
 #include <cstddef>
@@ -38,7 +38,7 @@ struct RespOptions {
   std::optional<core::Bytes> password;  // The contents of that file. Never printed.
   std::string acl_file;                 // The users; empty: there is only "default".
   bool tls = false;                     // For addresses in `listen` that are not loopback.
-  std::string certificate_file;         // Empty: the node makes a certificate of its own.
+  std::string certificate_file;         // If empty, the node creates its own certificate.
   std::string key_file;
   identity::Certificate certificate;  // The contents of both files. The key is never printed.
   bool insecure_clients = false;
@@ -96,7 +96,7 @@ struct Settings {
   std::uint64_t conflict_alarm = 0;  // Conflicts in an hour; 0: never.
   std::size_t memory_bytes = 0;
   core::Duration sync{};            // How long a write may wait for its sync.
-  std::size_t disk_full_bytes = 0;  // This and the next: free space; 0: what the store needs.
+  std::size_t disk_full_bytes = 0;  // Free space thresholds (this and the next); 0: "auto".
   std::size_t disk_tight_bytes = 0;
   std::size_t history_bytes = 0;  // 0: off.
   std::size_t keep_deletes_ms = 0;

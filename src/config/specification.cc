@@ -41,8 +41,8 @@ std::optional<std::int64_t> parse_bound(const Written& value, policy::Unit unit)
 const char* allowed_for(policy::Unit unit) {
   return unit == policy::Unit::count ? "a whole number"
          : unit == policy::Unit::percent
-             ? "a share, such as \"15%\""
-             : "a time, such as \"250ms\", \"30s\", \"10m\", \"12h\" or \"14d\"";
+             ? "a percentage, such as \"15%\""
+             : "a duration, such as \"250ms\", \"30s\", \"10m\", \"12h\" or \"14d\"";
 }
 
 class Reader {
@@ -54,16 +54,16 @@ class Reader {
     }
     if (made_.id.empty()) return core::fail(core::Errc::bad_setting, file + ": id is missing");
     if (made_.rules.empty()) {
-      return core::fail(core::Errc::bad_setting, file + ": it has no check, such as [check.clock]");
+      return core::fail(core::Errc::bad_setting,
+                        file + ": no checks are defined; add one, such as [check.clock]");
     }
     if (const auto& anchors = made_.anchors;
         anchors &&
         (anchors->prefixes.empty() || anchors->witnesses.empty() || anchors->since == 0)) {
-      return core::fail(
-          core::Errc::bad_setting,
-          file +
-              ": [anchors] needs prefixes, witnesses and since; starling audit anchors "
-              "start --dry-run writes them");
+      return core::fail(core::Errc::bad_setting,
+                        file +
+                            ": [anchors] needs prefixes, witnesses and since; to generate them, "
+                            "run starling audit anchors start --dry-run");
     }
     return std::move(made_);
   }
@@ -84,7 +84,7 @@ class Reader {
     if (at.section == "correct") return take_correct(at);
     if (at.section == "anchors") return take_anchors(at);
     if (at.section.starts_with(check_section)) return take_check(at);
-    return wrong(at, "no such section; there are [check.NAME], [correct] and [anchors]");
+    return wrong(at, "no such section; valid sections are [check.NAME], [correct] and [anchors]");
   }
 
   core::Result<void> take_head(const Assignment& at) {
@@ -95,13 +95,13 @@ class Reader {
                (byte >= 'a' && byte <= 'z') || byte == '_' || byte == '-' || byte == '.';
       });
       if (shape != Shape::text || !is_word || text.empty() || text.size() > id_bytes_max) {
-        return wrong(at, "it must have 1 to 64 letters, digits, \"_\", \"-\" or \".\"");
+        return wrong(at, "it must consist of 1 to 64 letters, digits, \"_\", \"-\" or \".\"");
       }
       made_.id = text;
     } else if (at.key == "version") {
       const auto version = shape == Shape::number ? parse_number(text) : std::nullopt;
       if (!version || *version == 0 || *version > policy::version_max) {
-        return wrong(at, "it must be a whole number from 1 on");
+        return wrong(at, "it must be a whole number, starting from 1");
       }
       made_.version = *version;
     } else if (at.key == "threshold") {
@@ -137,21 +137,20 @@ class Reader {
       };
       if (items.empty() || items.size() > policy::anchored_prefixes_max ||
           std::ranges::any_of(items, is_long))
-        return wrong(at, "it must be a list of 1 to 16 texts of at most 64 bytes");
+        return wrong(at, "it must be a list of 1 to 16 strings of at most 64 bytes each");
       anchors.prefixes = items;
     } else if (at.key == "witnesses") {
       if (items.size() < policy::witnesses_min || items.size() > policy::witnesses_max ||
           !std::ranges::all_of(items, policy::is_hash_text) ||
           std::set(items.begin(), items.end()).size() < items.size())
-        return wrong(
-            at,
-            "it must be a list of the keys of 2 to 5 different members; starling audit anchors "
-            "start --dry-run writes them");
+        return wrong(at,
+                     "it must be a list of the keys of 2 to 5 different members; to generate it, "
+                     "run starling audit anchors start --dry-run");
       anchors.witnesses = items;
     } else if (at.key == "since") {
       anchors.since = shape == Shape::number ? parse_number(text).value_or(0) : 0;
       if (anchors.since == 0 || anchors.since >= core::Hlc::ms_max / 1000)
-        return wrong(at, "it must be a time in seconds, as date +%s prints it");
+        return wrong(at, "it must be a Unix time in seconds, as printed by date +%s");
     } else if (at.key == "verification") {
       if (text != "witnesses" && text != "maximum")
         return wrong(at, "it must be \"witnesses\" or \"maximum\"");
@@ -216,7 +215,7 @@ class Reader {
 
 core::Result<Specification> parse_specification(std::string_view text, const std::string& file) {
   if (text.size() > specification_bytes_max) {
-    return core::fail(core::Errc::bad_setting, file + ": it has more than 64 KiB");
+    return core::fail(core::Errc::bad_setting, file + ": the file is larger than 64 KiB");
   }
   const auto assignments = parse_file(text, file);
   if (!assignments) return std::unexpected(assignments.error());

@@ -1,5 +1,5 @@
 #pragma once
-// Reads a specification that an operator has written: TOML, see deploy/specs/.
+// Parses a policy specification written in TOML. See deploy/specs/ for examples.
 
 #include <string>
 #include <string_view>

@@ -30,7 +30,7 @@ core::Result<core::Bytes> read_file(const std::string& path, std::size_t bytes_m
   }
   if (!S_ISREG(status.st_mode)) return fail(Errc::bad_setting, path + " is not a file");
   if (privacy == Privacy::closed_to_others && (status.st_mode & S_IRWXO) != 0) {
-    return fail(Errc::bad_setting, path + " is open to everybody: chmod o= " + path);
+    return fail(Errc::bad_setting, path + " is accessible to all users; run chmod o= " + path);
   }
   core::Bytes bytes;
   std::size_t length = 0;
@@ -43,7 +43,8 @@ core::Result<core::Bytes> read_file(const std::string& path, std::size_t bytes_m
     length += static_cast<std::size_t>(got);
   }
   if (length > bytes_max) {
-    return fail(Errc::bad_setting, path + " has more than " + std::to_string(bytes_max) + " bytes");
+    return fail(Errc::bad_setting,
+                path + " is larger than " + std::to_string(bytes_max) + " bytes");
   }
   bytes.resize(length);
   return bytes;
@@ -54,7 +55,7 @@ core::Result<core::Bytes> read_password(const std::string& path) {
   auto password = read_file(path, password_bytes_max, Privacy::closed_to_others);
   if (!password) return password;
   while (password->ends_with('\n') || password->ends_with('\r')) password->pop_back();
-  if (password->empty()) return fail(Errc::bad_setting, path + " holds no password");
+  if (password->empty()) return fail(Errc::bad_setting, path + " contains no password");
   return password;
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// Reads small files as a whole, also those that hold secrets. Errors name the file and what to do,
-// never its contents.
+// Reads small files into memory, including files that contain secrets. Errors name the file and say
+// how to fix the problem, but never quote its contents.
 
 #include <cstddef>
 #include <string>
@@ -12,16 +12,15 @@ namespace starling::config {
 
 enum class Privacy { any, closed_to_others };
 
-// `bad_setting` when the file cannot be read, is not a regular file, is larger than `bytes_max`, or
-// must be closed to others than its owner and group and is not.
+// Fails with `bad_setting` if the file is unreadable, is not a regular file, or exceeds
+// `bytes_max`. With `closed_to_others`, it also fails if anyone but the owner and group has access.
 core::Result<core::Bytes> read_file(const std::string& path, std::size_t bytes_max,
                                     Privacy privacy);
 
-// The file must hold one line, which is returned without its end. Others than its owner and group
-// must have no access.
+// Returns the file's only line, without the line ending. Only the owner and group may have access.
 core::Result<core::Bytes> read_password(const std::string& path);
 
-// The text of a token file, which must be closed to others in the same way.
+// Returns the contents of a token file. Only the owner and group may have access.
 core::Result<core::Bytes> read_token(const std::string& path);
 
 // False if there is no such file.

@@ -51,14 +51,16 @@ class Validation {
     auto& resp = settings_.resp;
     const auto value_bytes_max = settings_.memory_bytes / values_in_memory;
     if (resp.value_bytes_max > value_bytes_max) {
-      return broken("resp", "value_max",
-                    "at most a sixth of the setting memory is possible, here " +
-                        std::to_string(value_bytes_max >> 10) +
-                        " KiB: a value is in memory several times while it is written or read");
+      return broken(
+          "resp", "value_max",
+          "must be at most a sixth of the memory setting, which allows " +
+              std::to_string(value_bytes_max >> 10) +
+              " KiB, because reading or writing a value keeps several copies of it in memory");
     }
     if (resp.ack == node::Ack::two_sites && settings_.peers.site.empty()) {
-      return broken("resp", "ack",
-                    "\"2 sites\" needs the site of this host: set [peers] site, or ack = \"2\"");
+      return broken(
+          "resp", "ack",
+          "\"2 sites\" requires this host to have a site: set [peers] site, or ack = \"2\"");
     }
     if (!resp.password_file.empty()) {
       auto password = read_password(resp.password_file);
@@ -66,7 +68,8 @@ class Validation {
       resp.password = *std::move(password);
     }
     if (is_open_to_others(resp.acl_file))
-      warn("resp", "acl_file", "the file is open to everybody: chmod o= " + resp.acl_file);
+      warn("resp", "acl_file",
+           "the file is accessible to all users; run chmod o= " + resp.acl_file);
     // app::read_users checks that each user has a password.
     const bool has_logins = resp.password || !resp.acl_file.empty();
     if (auto read = certificate(); !read) return read;
@@ -77,11 +80,11 @@ class Validation {
       return broken("resp", "listen",
                     address +
                         ": set password_file and tls = true, or insecure_clients = true; starling "
-                        "expose does all that is needed");
+                        "node expose sets up a password and TLS for you");
     }
     warn("resp", "listen",
-         address + (has_logins ? ": passwords and data of clients are not encrypted"
-                               : ": everyone who can connect can read and write all data"));
+         address + (has_logins ? ": client passwords and data are not encrypted"
+                               : ": anyone who can connect can read and write all data"));
     return {};
   }
 
@@ -108,10 +111,10 @@ class Validation {
   core::Result<void> admin() {
     const auto& listen = settings_.admin.listen;
     if (!listen.is_loopback()) {
-      warn("admin", "listen",
-           listen.to_text() +
-               " is not loopback: everyone who can connect sees status, metrics and "
-               "names of keys");
+      warn(
+          "admin", "listen",
+          listen.to_text() +
+              " is not loopback: anyone who can connect can see the status, metrics and key names");
     }
     return {};
   }
@@ -128,8 +131,8 @@ class Validation {
     // A token may contain any character, so load() cannot recognise every one in an error.
     if (!text && !peers.token_file.starts_with('/') && identity::JoinToken::parse(peers.token_file))
       return broken("peers", key,
-                    "must name a readable file that is closed to others; the token itself belongs "
-                    "in [peers] token");
+                    "must name a readable file that other users cannot access; the token itself "
+                    "belongs in [peers] token");
     if (!text) return broken("peers", key, text.error().detail);
     const auto parsed = identity::JoinToken::parse(*text);
     if (!parsed) return broken("peers", key, parsed.error().detail);
@@ -143,7 +146,8 @@ class Validation {
                     "needs a token: run starling cluster token create, and set [peers] token_file");
     }
     if (peers.seeds.empty() && peers.founders.size() > 1)
-      return broken("peers", "founders", "they must find each other: list all in [peers] seeds");
+      return broken("peers", "founders",
+                    "the founders must be able to find each other: list them all in [peers] seeds");
     return {};
   }
 

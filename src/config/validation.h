@@ -1,5 +1,5 @@
 #pragma once
-// Rules between settings, and the files that settings name.
+// Checks constraints that involve several settings, and the files that settings refer to.
 
 #include <map>
 #include <span>
@@ -12,8 +12,8 @@
 
 namespace starling::config {
 
-// Checks the rules and fills in secret and password from their files. `assignments` says where each
-// setting comes from, in the order of the catalogue. Returns warnings to log at every start.
+// Checks the constraints, and loads the password and certificate from their files. `assignments`
+// gives the source of each setting, in catalogue order. Returns warnings to log at every start.
 core::Result<std::vector<std::string>> validate(
     Settings& settings, std::span<const Assignment> assignments,
     const std::map<std::string, std::string>& environment);

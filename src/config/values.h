@@ -1,5 +1,5 @@
 #pragma once
-// Parses the text of settings into their types. None: the text is not valid.
+// Parsers for setting values. Each returns nullopt if the text is invalid.
 
 #include <cstdint>
 #include <optional>

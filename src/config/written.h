@@ -1,5 +1,5 @@
 #pragma once
-// A value as the user wrote it, before it is checked, and where it was written.
+// An unvalidated value as the user wrote it, together with its source.
 
 #include <cstdint>
 #include <string>
@@ -13,7 +13,7 @@ enum class Shape : std::uint8_t {
   number,    // A whole number.
   fraction,  // Another number.
   boolean,
-  list,   // A list of texts.
+  list,   // A list of strings.
   other,  // Anything that no setting accepts.
 };
 
@@ -25,8 +25,8 @@ struct Written {
   friend bool operator==(const Written&, const Written&) = default;
 };
 
-// The environment and flags give text without a type. This reads it in the shape that the setting
-// wants, with commas between the items of a list. If that fails, the value has the shape `text`.
+// Parses the untyped text of an environment variable or flag as the `wanted` shape. List items are
+// separated by commas. If the text does not fit that shape, the result has the shape `text`.
 Written from_words(Shape wanted, std::string_view words);
 
 // The value as it is written in the configuration file.
@@ -36,7 +36,7 @@ enum class Source : std::uint8_t { standard, file, environment, flag };  // A la
 
 // A value, the setting that it is for, and where it was written.
 struct Assignment {
-  std::string section;  // Empty: above the first section of the file.
+  std::string section;  // Empty for top-level settings.
   std::string key;
   Written value;
   Source source = Source::standard;

@@ -1,5 +1,5 @@
 #pragma once
-// The traffic with each member since this process started, and an estimate for a month.
+// Tracks the traffic exchanged with each member since startup, and estimates the monthly total.
 
 #include <chrono>
 #include <cstdint>
@@ -16,8 +16,8 @@
 
 namespace starling::observe {
 
-// Extrapolates the traffic of up to a week to 30 days. Until a week is observed, the largest burst
-// counts only once: an import in the first hour is unlikely to repeat every hour.
+// Extrapolates up to a week of traffic to 30 days. Until a full week has been observed, the largest
+// burst counts only once, because an import in the first hour is unlikely to repeat every hour.
 class MonthlyEstimate {
  public:
   explicit MonthlyEstimate(core::Instant start) : slot_began_at_{start} {}

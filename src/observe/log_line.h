@@ -4,7 +4,7 @@
 //
 //   ts=2026-11-24T09:12:03.120Z level=warning node=edge-a topic=clock msg="14 ms off"
 //
-// Repeats of a notice are counted instead of written, also if its numbers differ. Later the last of
+// Repeated notices are counted instead of written, even if their numbers differ. Later the last of
 // them is written with the count and its own time:
 //
 //   ts=… level=warning node=edge-a topic=clock repeated=9 last=… msg="15 ms off"
@@ -40,21 +40,21 @@ using LogFields = std::vector<std::pair<std::string, std::string>>;
 std::string format_line(const LogOptions& options, core::WallTime at, core::Severity severity,
                         const std::string& message, const LogFields& fields);
 
-// What the log knows of the members.
+// Lets the log look up member names.
 struct MemberLookup {
   // Empty: the id is unknown, or that of this node.
   std::function<std::string(core::NodeId)> name_of = [](core::NodeId) { return std::string{}; };
   std::function<bool(std::string_view)> is_name = [](std::string_view) { return false; };
 };
 
-// Replaces the ids of members by their names. An id stays if it follows its name in brackets, or if
-// the text advises to forget it: two members can have one name.
+// Replaces member ids with names. An id is kept if it appears in brackets after its name, or as the
+// argument of a forget command, because names need not be unique.
 std::string with_names(const std::string& text, const MemberLookup& members);
-// The text without its counts and measures. Digits in names and addresses stay.
+// Strips counts and measurements from the text. Digits in names and addresses are kept.
 std::string without_numbers(std::string_view text, const MemberLookup& members);
 
-// Admits the first notice of a kind, and sums up those that follow within a window. The window is
-// ten seconds long, and doubles up to five minutes while repeats go on.
+// Lets the first notice of each kind through, and counts the repeats within a window. The window
+// starts at ten seconds and doubles, up to five minutes, for as long as the repeats continue.
 class RepeatFilter {
  public:
   struct Sum {
@@ -63,7 +63,8 @@ class RepeatFilter {
     std::uint64_t count = 0;
   };
 
-  // False: the notice was added to a sum. With too many kinds at once, further ones are admitted.
+  // Returns false if the notice was counted as a repeat. Once too many kinds are being tracked, new
+  // kinds are always admitted.
   bool admit(const std::string& kind, const core::Notice& notice, core::Now now);
   // The sums whose windows have ended by `now`, or all of them, in the order of their last notices.
   std::vector<Sum> take_sums(std::optional<core::Instant> now);
@@ -89,7 +90,7 @@ class Log {
   void on_time(core::Now now);
   // Writes all sums, before the last line of the process.
   void write_sums(core::WallTime at);
-  // Writes repeats, too. For lines that occur once, at start and at the end.
+  // Bypasses the repeat filter. Use it for one-off lines at startup and shutdown.
   void write(core::Severity severity, const std::string& message, const LogFields& fields,
              core::WallTime at);
   // Blocks until all queued lines are written. Later lines are discarded. Call it before the

@@ -74,7 +74,7 @@ void add_catalogue(Page& page, const views::Measurements& from) {
 
 void add_clock_offsets(Page& page, const node::Status& status) {
   page.begin_family("starling_clock_skew_seconds",
-                    "Clock of the peer minus the clock of this node, estimated from its packets.",
+                    "The peer's clock minus this node's clock, estimated from the peer's packets.",
                     false);
   std::vector<std::pair<std::int64_t, std::string>> offsets;
   for (const auto& member : status.members) {
@@ -110,17 +110,17 @@ void add_link_costs(Page& page, const views::Measurements& from) {
     add(member, cost.traffic.in, {{"direction", "in"}});
     add(member, cost.traffic.out, {{"direction", "out"}});
   }
-  page.begin_family("starling_link_metered", "1 if the link to the peer counts as metered.", false);
+  page.begin_family("starling_link_metered", "1 if the link to the peer is metered.", false);
   for (const auto& [member, cost] : busiest) add(member, cost.is_metered);
   page.begin_family("starling_link_monthly_bytes",
-                    "Estimated traffic with the peer in 30 days, in both directions.", false);
+                    "Estimated traffic with the peer per 30 days, in both directions.", false);
   for (const auto& [member, cost] : busiest) {
     if (cost.monthly_bytes) add(member, *cost.monthly_bytes);
   }
 }
 
 void add_links(Page& page, const node::Status& status) {
-  page.begin_family("starling_links", "Links to peers, by the algorithms that protect them.",
+  page.begin_family("starling_links", "Links to peers, by key exchange and signature algorithm.",
                     false);
   std::map<std::pair<std::string, std::string>, int> links;
   for (const auto& member : status.members) {
@@ -136,7 +136,7 @@ void add_links(Page& page, const node::Status& status) {
 
 std::string metrics_page(const views::Measurements& from) {
   Page page;
-  page.begin_family("starling_build_info", "Version of the program and of its digests.", false);
+  page.begin_family("starling_build_info", "Program version and digest version.", false);
   page.value(1, {{"version", from.daemon.version},
                  {"digest_version", std::to_string(merkle::digest_version)}});
   add_catalogue(page, from);

@@ -1,6 +1,6 @@
 #pragma once
-// The page that Prometheus reads: the catalogue of metrics, and the metrics whose labels are known
-// only at run time.
+// Renders the Prometheus page: every metric in the catalogue, plus those whose labels are only
+// known at run time.
 
 #include <cstddef>
 #include <string>

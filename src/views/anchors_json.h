@@ -1,5 +1,6 @@
 #pragma once
-// Anchors and evidence as JSON. deploy/manual/operations/evidence.md describes the lines of a file.
+// Formats anchors and evidence as JSON. See deploy/manual/operations/evidence.md for the file
+// format.
 
 #include <optional>
 #include <string>
@@ -17,12 +18,13 @@ struct SignedAnchor {
   core::Bytes signature{};
 };
 
-// The member whose present key has this hash. Null: there is none.
+// Returns the member whose current key has this hash, or null.
 const membership::Contact* member_with_key(const membership::Roster& roster,
                                            const std::string& key);
 std::string member_keys_json(const membership::Roster& roster);
 
-// `followed` has [anchors]. Without it, anchors are off, and the other two are not shown.
+// `followed` is the specification with an [anchors] section. If it is null, anchors are disabled
+// and `hours` and `metrics` are ignored.
 std::string anchors_json(const policy::Specification* followed, const policy::AnchoredHours& hours,
                          const policy::AnchorMetrics& metrics, const membership::Roster& roster,
                          core::Hlc now);
@@ -49,7 +51,7 @@ struct EvidenceItem {
   core::Bytes value{};
 };
 
-// What the witness says beside its evidence. It is not proved.
+// A summary that the witness adds to its evidence. The proof does not cover it.
 struct EvidenceSummary {
   struct Change {
     EvidenceItem item;

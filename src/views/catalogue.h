@@ -1,7 +1,7 @@
 #pragma once
-// The catalogue of metrics: every number that a daemon measures has one row here, with its name,
-// its unit and what it means. JSON reports, INFO, /metrics and `starling node metrics` are made
-// from it. To add a metric, add a row to catalogue.cc.
+// The metric catalogue. Every metric has one row with its name, unit and description. JSON reports,
+// INFO, /metrics and `starling node metrics` are all generated from it. To add a metric, add a row
+// to catalogue.cc.
 
 #include <cstdint>
 #include <optional>
@@ -26,14 +26,14 @@ struct Metric {
   std::string_view name;
   bool is_counter;  // Starts at zero with the process and only grows.
   Unit unit;
-  // The meaning, in one sentence. Empty: the metric belongs to the same family as the metric before
-  // it, and has the same meaning but for its label.
+  // A short description. If empty, the metric shares the family and description of the previous
+  // row, and differs only in its label.
   std::string_view help;
   // The metrics of one family differ in one label: family "rumours", label "result=sent". A metric
   // without a label is a family by itself, and `family` is empty.
   std::string_view family;
   std::string_view label;
-  // None: unknown, or there is no such thing at present.
+  // Returns nullopt if the value is unknown or does not currently apply.
   std::optional<double> (*read)(const Measurements&);
 
   // "uptime_ms", "counters.rumours_sent": where to find the metric in the JSON of STARLING STATUS.

@@ -60,21 +60,22 @@ std::string called(const MemberStatus& member, const Status& status) {
 HealthFinding writes(const Status& status) {
   if (status.awaits_cluster()) {
     return {"node", Level::failure, status.name + " is " + status.first_sync_text(),
-            "start a member, or all founders of a new cluster; compare token, seeds and founders "
-            "under [peers] on all nodes"};
+            "start an existing member, or all founders of a new cluster; check that [peers] token, "
+            "seeds and founders match on all nodes"};
   }
   if (!status.join_obstacle.empty()) {
-    return {"node", Level::failure, status.name + " cannot join by itself: " + status.join_obstacle,
+    return {"node", Level::failure,
+            status.name + " cannot join automatically: " + status.join_obstacle,
             "check token and seeds under [peers]; or run starling invite on a member, and starling "
             "join --keep-data INVITATION here"};
   }
   if (status.readiness == node::Readiness::leaving) {
-    return {"node", Level::failure, status.name + " is leaving the cluster, and refuses writes",
-            "wait; it accepts writes again if no member takes over its data"};
+    return {"node", Level::failure, status.name + " is leaving the cluster and is refusing writes",
+            "wait; it will accept writes again if no member takes over its data"};
   }
   if (status.readiness == node::Readiness::left) {
     return {"node", Level::failure, status.leave.text,
-            "stop it; to let it return, run starling invite on a member, and starling join "
+            "stop this node; to rejoin, run starling invite on a member, and starling join "
             "--keep-data INVITATION here"};
   }
   if (status.forgotten_by) {
@@ -83,21 +84,22 @@ HealthFinding writes(const Status& status) {
     const auto name = member == status.members.end() ? core::to_text(status.forgotten_by)
                                                      : called(*member, status);
     return {"node", Level::failure,
-            status.name + (status.is_ready() ? " reaches most members, but " : " is not ready: ") +
-                name + " has forgotten it",
+            status.name +
+                (status.is_ready() ? " can reach most members, but " : " is not ready: ") + name +
+                " has forgotten it",
             "run starling invite there, and starling join --keep-data INVITATION here; only if "
             "that host should leave instead: starling cluster forget " +
                 name + " --expel"};
   }
   if (!status.is_ready() && !status.is_catching_up()) {
     return {"node", Level::failure,
-            status.name + " does not serve clients yet: " + status.why_not_ready(),
+            status.name + " is not serving clients yet: " + status.why_not_ready(),
             "wait; starling status shows when it is ready"};
   }
   if (!status.refuses_writes.empty()) {
     const std::string_view why = status.refuses_writes;
-    return {"node", Level::failure, status.name + " refuses writes: " + status.refuses_writes,
-            why.contains("disk")    ? "see the line about the disk"
+    return {"node", Level::failure, status.name + " is refusing writes: " + status.refuses_writes,
+            why.contains("disk")    ? "see the disk check"
             : why.contains("rules") ? "starling health --spec"
                                     : "wait; starling status shows when it accepts writes"};
   }
@@ -105,7 +107,7 @@ HealthFinding writes(const Status& status) {
     return {"node", Level::warning, status.name + " is not ready yet: " + status.why_not_ready(),
             "wait; starling status shows when it is ready"};
   }
-  return {"node", Level::ok, status.name + " serves clients, up " + span_text(status.uptime)};
+  return {"node", Level::ok, status.name + " is serving clients, up " + span_text(status.uptime)};
 }
 
 bool is_away(const MemberStatus& member) {
@@ -145,7 +147,7 @@ std::string advice_about_absent(const MemberStatus& member, const Status& status
   const std::string name = called(member, status);
   if (is_long_gone(member, status))
     return "only if it is gone for good: starling cluster forget " + name;
-  return "switch the host on, or connect it again; it gets what it has missed";
+  return "start or reconnect the host; it will catch up automatically";
 }
 
 // All hosts may have got new addresses at once. Members on one local network then find each other.
@@ -156,11 +158,9 @@ void look_for_others(const Status& status, Findings& findings) {
     if (!member.is_self && member.state == MemberState::dead) ++dead;
   }
   if (dead == 0) return;
-  findings.push_back(
-      {"member", Level::failure, "no other member answers",
-       "check the network of this host; if hosts have new addresses, type here: "
-       "starling cluster meet ADDRESS, with the present address of a member, such as "
-       "10.0.0.4:7381"});
+  findings.push_back({"member", Level::failure, "no other member is reachable",
+                      "check this host's network; if addresses have changed, run starling cluster "
+                      "meet ADDRESS here with a member's current address, such as 10.0.0.4:7381"});
 }
 
 void members(const Status& status, Findings& findings) {
@@ -174,17 +174,18 @@ void members(const Status& status, Findings& findings) {
         ++shown > rows_max) {
       continue;
     }
-    const auto silence = member.heard_ago ? "silent for " + span_text(*member.heard_ago)
-                                          : "not heard since the start";
+    const auto silence =
+        member.heard_ago ? "for " + span_text(*member.heard_ago) : "since this node started";
     const bool is_dead = member.state == MemberState::dead;
     // No suspicion lasts this long, unless this node is cut off from the member's neighbours.
     const bool is_unknown = member.is_distant && member.heard_ago > std::chrono::minutes{1};
     const auto* const advice =
-        is_unknown ? "this node hears of it only through other members: restore a link to them"
-                   : "wait some seconds: it may only be slow";
-    findings.push_back({"member", is_dead ? Level::failure : Level::warning,
-                        called(member, status) + " at " + member.address + " is " + silence,
-                        is_dead ? advice_about_absent(member, status) : advice});
+        is_unknown ? "this node only hears about it through other members; restore a link to them"
+                   : "wait a few seconds; it may just be slow";
+    findings.push_back(
+        {"member", is_dead ? Level::failure : Level::warning,
+         called(member, status) + " at " + member.address + " has not responded " + silence,
+         is_dead ? advice_about_absent(member, status) : advice});
   }
   if (shown == 0) findings.push_back({"member", Level::ok, summary});
   if (shown <= rows_max) return;
@@ -213,25 +214,25 @@ void removals(const Status& status, Findings& findings) {
     return std::ranges::binary_search(ids, member.id);
   });
   if (!overdue.empty()) {
-    findings.push_back(
-        {"roster", Level::warning,
-         "forget_after cannot remove " + overdue + ": this node reaches " +
-             (has_quorum
-                  ? "no member that they could dial to return"
-                  : "no majority, and has seen no handover, so they may be running elsewhere"),
-         "start those hosts, or connect them again; only for a host that you know "
-         "to be destroyed or retired: starling cluster forget NODE"});
+    findings.push_back({"roster", Level::warning,
+                        "forget_after cannot remove " + overdue + ": this node can reach " +
+                            (has_quorum ? "no member that they could connect to in order to rejoin"
+                                        : "no majority and has not seen a handover, so they may "
+                                          "still be running elsewhere"),
+                        "start or reconnect those hosts; only if you know that a host was "
+                        "destroyed or retired: starling cluster forget NODE"});
   }
   constexpr auto limit = membership::forgotten_max_for(stability::RemovalReason::absent);
   if (status.forgotten_ids < limit * 3 / 4) return;
   const bool is_full = status.forgotten_ids >= limit;
   findings.push_back({"roster", is_full ? Level::failure : Level::warning,
                       "this cluster has forgotten " + std::to_string(status.forgotten_ids) +
-                          " ids; forget_after and leave " + (is_full ? "have stopped" : "stop") +
-                          " at " + std::to_string(limit) + ", and forget stops at " +
+                          " ids; forget_after and leave " +
+                          (is_full ? "stopped working" : "stop working") + " at " +
+                          std::to_string(limit) + ", and forget stops at " +
                           std::to_string(membership::forgotten_max),
-                      "let hosts keep their data directories; to empty the list, move the data to "
-                      "a new cluster with starling kv export and starling kv import"});
+                      "preserve data directories across restarts; to clear the list, move the data "
+                      "to a new cluster with starling kv export and starling kv import"});
 }
 
 // What the members say about themselves. data() has those that differ.
@@ -256,45 +257,47 @@ void network(const Status& status, Findings& findings) {
           : status.members.front().address.substr(status.members.front().address.rfind(':') + 1);
   const auto tcp = names_of_those(status, &MemberStatus::is_tcp_blocked);
   if (!tcp.empty()) {
-    findings.push_back(
-        {"network", Level::warning,
-         "UDP passes to " + tcp + ", but TCP does not: data takes a detour, or waits",
-         "let TCP port " + port + " pass between the hosts, in one direction at least"});
+    findings.push_back({"network", Level::warning,
+                        "UDP reaches " + tcp +
+                            ", but TCP does not, so data is relayed by other members or delayed",
+                        "open TCP port " + port + " between the hosts, in at least one direction"});
   }
   const auto udp = names_of_those(status, &MemberStatus::is_udp_blocked);
   if (!udp.empty()) {
-    findings.push_back({"network", Level::ok,
-                        "UDP does not pass to " + udp +
-                            ": the links (TCP) carry everything, which costs each node about "
-                            "200 bytes a second more",
-                        ""});
+    findings.push_back(
+        {"network", Level::ok,
+         "UDP does not reach " + udp +
+             ", so all traffic uses TCP, which adds about 200 bytes per second on each node",
+         ""});
   }
   const auto far = names_of_those(status, [&](const MemberStatus& member) {
     return !status.is_large && member.is_distant && member.state == MemberState::alive;
   });
   if (!far.empty()) {
-    findings.push_back({"network", Level::ok, "other members connect this node with " + far, ""});
+    findings.push_back(
+        {"network", Level::ok, "other members relay traffic between this node and " + far, ""});
   }
   if (!tcp.empty() || !udp.empty() || !far.empty()) return;
-  findings.push_back({"network", Level::ok, "no port seems to be blocked between members"});
+  findings.push_back({"network", Level::ok, "no ports appear to be blocked between members"});
 }
 
 // What to do about a living member that is not equal.
 std::string advice_about_unequal(const MemberStatus& member, const Status& status) {
   const auto there = "on " + called(member, status) + ": ";
   const auto diff = "starling diff " + called(member, status);
-  if (member.is_frozen) return there + "starling node thaw; the keys: " + diff;
-  if (member.obstacle == node::Obstacle::no_room) return "free space on the disk of data_dir";
+  if (member.is_frozen) return there + "starling node thaw; to list the keys: " + diff;
+  if (member.obstacle == node::Obstacle::no_room)
+    return "free up space on the disk that holds data_dir";
   if (member.obstacle == node::Obstacle::no_room_there)
-    return there + "free space on the disk of data_dir";
-  if (member.obstacle == node::Obstacle::other_clock) return "see the line about the clock";
+    return there + "free up space on the disk that holds data_dir";
+  if (member.obstacle == node::Obstacle::other_clock) return "see the clock check";
   return member.differs ? diff : there + "starling doctor";
 }
 
 HealthFinding unequal(const MemberStatus& member, const Facts& facts, const Sights& sights) {
-  auto text =
-      called(member, facts.node) +
-      (member.differs ? " differs" : " is not compared for " + span_text(member.unproven_for));
+  auto text = called(member, facts.node) +
+              (member.differs ? " differs"
+                              : " has not been compared for " + span_text(member.unproven_for));
   const auto difference = sights.differences.find(member.id);
   if (member.differs && difference != sights.differences.end()) {
     const auto& found = difference->second;
@@ -303,7 +306,7 @@ HealthFinding unequal(const MemberStatus& member, const Facts& facts, const Sigh
                           : plural(found.keys, "key", "keys"));
   }
   if (member.differs && member.equal_at) {
-    text += ", unequal for " + span_text(judge(Check::staleness, facts, member).value);
+    text += ", out of sync for " + span_text(judge(Check::staleness, facts, member).value);
   }
   if (member.is_frozen) {
     text += "; it is frozen";
@@ -342,13 +345,12 @@ void data(const Facts& facts, const Sights& sights, Findings& findings) {
          "starling members"});
   }
   if (!shown.empty()) return;
-  const auto some =
-      std::to_string(equal) + " of " + plural(others, "member", "members") + " that are alive";
+  const auto some = std::to_string(equal) + " of " + plural(others, "live member", "live members");
   const bool has_distant = std::ranges::any_of(status.members, [](const MemberStatus& member) {
     return member.is_distant && member.is_equal();
   });
-  auto text = status.is_large || has_distant ? some + " are equal with their neighbours"
-                                             : "equal with " + some;
+  auto text = status.is_large || has_distant ? some + " are in sync with their neighbours"
+                                             : "in sync with " + some;
   if (equal < others) text += "; " + std::to_string(others - equal) + " not compared yet";
   findings.push_back(
       {"data", Level::ok, others == 0 ? "there is no other member to compare with" : text});
@@ -361,9 +363,9 @@ void refused(const Status& status, Findings& findings) {
     const auto name = peer.name.empty() ? "" : peer.name + " at ";
     findings.push_back({"refused", peer.was_dialled ? Level::failure : Level::warning,
                         "no link to " + name + peer.address + ": " + peer.reason,
-                        "change what the reason names"});
+                        "fix the cause given in this message"});
   }
-  if (shown == 0) findings.push_back({"refused", Level::ok, "no peer is refused"});
+  if (shown == 0) findings.push_back({"refused", Level::ok, "no peers have been refused"});
 }
 
 // "400 ms ahead of", "9 h behind"
@@ -378,10 +380,10 @@ HealthFinding clock(const Facts& facts) {
   for (const auto& member : status.members) {
     if (!member.apart_ms) continue;
     return {"clock", Level::failure,
-            "the time of " + called(member, status) + " is " + offset_text(*member.apart_ms) +
+            "the time on " + called(member, status) + " is " + offset_text(*member.apart_ms) +
                 " this node's, so their data cannot converge",
-            "run timedatectl status on both hosts, and correct the wrong date; if the nodes stay "
-            "apart: starling node clock --help"};
+            "run timedatectl status on both hosts and correct whichever date is wrong; if the "
+            "times still differ: starling node clock --help"};
   }
   const auto judged = judge(Check::clock, facts);
   if (!judged.about) return {"clock", Level::ok, "no other clock to compare with"};
@@ -391,8 +393,8 @@ HealthFinding clock(const Facts& facts) {
   if (judged.result == policy::Result::pass)
     return {"clock", Level::ok, "largest offset " + std::to_string(offset) + " ms, to " + name};
   return {"clock", Level::warning,
-          "the clock of " + name + " is " + offset_text(offset) + " this host's",
-          "synchronise both clocks: chronyc tracking, or timedatectl status"};
+          "the clock on " + name + " is " + offset_text(offset) + " this host's",
+          "synchronise both clocks; check them with chronyc tracking or timedatectl status"};
 }
 
 std::string advice_about_disk(const Status& status) {
@@ -401,13 +403,14 @@ std::string advice_about_disk(const Status& status) {
   const bool awaits_purge =
       dead > (values + status.tombstones) / 2 || status.dead_bytes > status.disk_total_bytes / 10;
   if (!awaits_purge) {
-    return "delete other files on the disk of data_dir, or keys (starling del KEY), but no queue "
-           "or stream: \"The disk is full\" in the manual explains how to drain those";
+    return "delete other files from the disk that holds data_dir, or delete keys (starling del "
+           "KEY); drain queues and streams instead of deleting them: see \"The disk is full\" in "
+           "the manual";
   }
-  return "tombstones or expired values take the space, and their purge needs all members, each "
-         "with room for the writes that it has missed: start absent members (starling members); if "
-         "the disk stays full, delete other files or enlarge it, or see \"The purge has no room\" "
-         "in the manual";
+  return "tombstones or expired values are using the space, and can only be purged once every "
+         "member is online and has space for the writes it missed: start any offline members "
+         "(starling members); if the disk stays full, delete other files, enlarge the disk, or see "
+         "\"The purge has no room\" in the manual";
 }
 
 // What the store needs decides the level, not the share that is free.
@@ -415,12 +418,13 @@ HealthFinding disk(const Facts& facts) {
   const auto& status = facts.node;
   const auto judged = judge(Check::disk, facts);
   if (judged.result == policy::Result::unknown)
-    return {"disk", Level::ok, "the disk is not measured yet"};
+    return {"disk", Level::ok, "disk space has not been measured yet"};
   const auto text = std::to_string(judged.value) + " % of the disk is free";
   const auto fix = advice_about_disk(status);
   if (status.is_disk_full) return {"disk", Level::failure, text + ": writes are refused", fix};
   if (status.is_disk_tight)
-    return {"disk", Level::warning, text + ": repair brings only deletes", fix};
+    return {"disk", Level::warning, text + ": repair is limited to deletes and small backlogs",
+            fix};
   return {"disk", Level::ok, text};
 }
 
@@ -428,17 +432,17 @@ HealthFinding disk(const Facts& facts) {
 HealthFinding certificate(const Measurements& from, core::Now now) {
   constexpr std::int64_t day_ms = 24 * 60 * 60 * 1000;
   const auto& ends = from.daemon.certificate_ends;
-  if (!ends) return {"certificate", Level::ok, "clients need no certificate"};
+  if (!ends) return {"certificate", Level::ok, "no TLS certificate is needed for clients"};
   const auto left = (ends->ms - now.wall.ms) / day_ms;
-  const std::string fix = "put a new one in its file, then: systemctl reload starlingd";
+  const std::string fix = "replace the certificate file, then run: systemctl reload starlingd";
   if (ends->ms <= now.wall.ms) {
     return {"certificate", Level::failure, "the certificate for clients has expired", fix};
   }
   if (const auto& address = from.daemon.uncertified_address; !address.empty()) {
     return {"certificate", Level::warning,
-            "the certificate for clients was made before this host had the address " + address,
-            "let clients connect by the name of the host; or delete clients.crt in data_dir, type "
-            "systemctl reload starlingd, and give the new file to the clients"};
+            "the certificate for clients was created before this host had the address " + address,
+            "have clients connect by host name; or delete clients.crt in data_dir, run systemctl "
+            "reload starlingd, and distribute the new file to the clients"};
   }
   if (left >= 14) return {"certificate", Level::ok, "the certificate for clients is valid"};
   return {"certificate", Level::warning,
@@ -448,11 +452,12 @@ HealthFinding certificate(const Measurements& from, core::Now now) {
 }
 
 HealthFinding memory(const Facts& facts) {
-  const auto text = "the process has " + std::to_string(facts.resident_bytes >> 20) +
+  const auto text = "the process is using " + std::to_string(facts.resident_bytes >> 20) +
                     " MiB, with a budget of " + std::to_string(facts.memory_bytes >> 20) + " MiB";
   if (!fails(Check::memory, facts)) return {"memory", Level::ok, text};
   return {"memory", Level::warning, text,
-          "raise the setting memory, or find the client that needs it: redis-cli client list"};
+          "increase the memory setting, or find the client that is using the memory: redis-cli "
+          "client list"};
 }
 
 HealthFinding horizon(const Measurements& from) {
@@ -460,7 +465,7 @@ HealthFinding horizon(const Measurements& from) {
   const auto& held = status.held_by;
   if (status.is_joiner) {
     return {"horizon", Level::warning,
-            "this node has not found its cluster yet, so no delete is purged",
+            "this node has not found its cluster yet, so deletes cannot be purged",
             from.daemon.is_restored
                 ? restored_advice
                 : "start another member; if it has a new address: starling cluster meet ADDRESS"};
@@ -468,7 +473,7 @@ HealthFinding horizon(const Measurements& from) {
   // A step of the horizon takes a while, and hosts restart: both are no reason to act.
   if (fails(Check::horizon, {status})) {
     return {"horizon", Level::warning,
-            held->name + " has held back the purge of " +
+            held->name + " has blocked the purge of " +
                 plural(status.tombstones, "delete", "deletes") + " for " +
                 span_text(held->held_for),
             advice_about_holder(status)};
@@ -483,28 +488,32 @@ HealthFinding horizon(const Measurements& from) {
 HealthFinding standing(const Status& status) {
   // The advice below would found a second cluster.
   if (status.awaits_cluster())
-    return {"standing", Level::warning, "this node has no data yet", "see the line about the node"};
+    return {"standing", Level::warning, "this node has no data yet", "see the node check"};
   if (status.first_sync) {
-    return {"standing", Level::warning, "this node may lack keys until its first sync ends",
-            "keep it connected to a member that is ready (to serve without one: [resp] "
-            "serve_while_loading); only if all of those are lost: starling node adopt"};
+    return {"standing", Level::warning,
+            "this node may be missing keys until its first sync finishes",
+            "keep it connected to a ready member (to serve clients without one, set [resp] "
+            "serve_while_loading); only if all ready members are lost: starling node adopt"};
   }
-  if (status.is_current) return {"standing", Level::ok, "this node is not behind the horizon"};
+  if (status.is_current)
+    return {"standing", Level::ok, "this node has not missed any purged deletes"};
   return {"standing", Level::warning,
-          "this node is behind: it sends no old records until it has caught up",
-          "wait for the other members; only if none is left that is current: starling node adopt"};
+          "this node is behind and will not send old records until it has caught up",
+          "wait for the other members; only if no up-to-date member remains: starling node adopt"};
 }
 
 HealthFinding frozen(const Status& status) {
-  if (!status.is_frozen) return {"replication", Level::ok, "this node takes part in replication"};
-  return {"replication", Level::warning, "replication of this node was stopped by freeze",
+  if (!status.is_frozen) return {"replication", Level::ok, "replication is enabled on this node"};
+  return {"replication", Level::warning, "replication is paused because this node is frozen",
           "starling node thaw"};
 }
 
 HealthFinding rescue(const Status& status) {
-  if (status.rescued_records == 0) return {"rescue", Level::ok, "no record waits for a decision"};
+  if (status.rescued_records == 0)
+    return {"rescue", Level::ok, "no records are waiting for a decision"};
   return {"rescue", Level::warning,
-          plural(status.rescued_records, "record waits", "records wait") + " for your decision",
+          plural(status.rescued_records, "record is waiting", "records are waiting") +
+              " for your decision",
           "starling conflicts rescue list"};
 }
 
@@ -520,27 +529,27 @@ HealthFinding integrity(const Measurements& from) {
   if (counters.corrupt_records > 0) {
     return {"integrity", Level::warning,
             plural(counters.corrupt_records, "corrupt record was", "corrupt records were") +
-                " found since the start; copies of peers replace them",
+                " found since startup; good copies are fetched from peers",
             "starling node verify; then check the disk: smartctl -a"};
   }
   if (counters.lost_below_horizon > 0) {
     return {"integrity", Level::warning,
             plural(counters.lost_below_horizon, "old record was", "old records were") +
-                " missing here and came back from peers",
-            "check the disk: smartctl -a; was an old copy of data_dir put back?"};
+                " missing from this node and recovered from peers",
+            "check the disk (smartctl -a), and whether data_dir was replaced with an old copy"};
   }
   if (counters.counter_rollbacks > 0) {
     return {"integrity", Level::warning,
             plural(counters.counter_rollbacks, "counter update shows", "counter updates show") +
-                " that a node has run on an old copy of its data; increments may be missing",
-            "compare the counters that the log names with your own records"};
+                " that a node ran on an old copy of its data; increments may be missing",
+            "check the counters named in the log against your own records"};
   }
   if (from.daemon.files_in_quarantine > 0) {
     return {"integrity", Level::warning,
-            plural(from.daemon.files_in_quarantine, "damaged file of the store was",
-                   "damaged files of the store were") +
-                " set aside",
-            "when all members are equal again, delete the folder quarantine in data_dir"};
+            plural(from.daemon.files_in_quarantine, "damaged store file was",
+                   "damaged store files were") +
+                " quarantined",
+            "once all members are in sync again, delete the quarantine directory in data_dir"};
   }
   return {"integrity", Level::ok, "no damage was found"};
 }
@@ -552,24 +561,22 @@ HealthFinding voters(const VoterMetrics& metrics, const policy::Facts& facts) {
   const auto lost = metrics.lost_keys == 0
                         ? ""
                         : "; " + plural(metrics.lost_keys, "voter has", "voters have") +
-                              " lost the vote by a new key, a new id or a removal";
+                              " lost the vote because of a new key, a new id or a removal";
   if (metrics.alive < metrics.needed) {
     return {"voters", Level::warning, alive + lost,
-            "start the voters that starling policy voters lists; if they are lost: starling policy "
-            "voters "
-            "propose --anew"};
+            "start the voters listed by starling policy voters; if they are lost: starling policy "
+            "voters propose --anew"};
   }
   if (metrics.lost_keys > 0)
     return {
         "voters", Level::warning, alive + lost,
-        "on a voter, with the names of all who shall vote: starling policy voters propose NAME..."};
+        "on a voter, naming every member that should vote: starling policy voters propose NAME..."};
   if (metrics.untrusting == 0) return {"voters", Level::ok, alive};
   return {
       "voters", Level::warning,
-      "members that votes do not protect: " + policy::judge(policy::Check::voters, facts).evidence,
-      "compare starling policy voters here and there; where the decision is missing or outdated: "
-      "starling "
-      "voters trust HASH"};
+      "members not protected by voting: " + policy::judge(policy::Check::voters, facts).evidence,
+      "compare the output of starling policy voters here and on those members; wherever the "
+      "decision is missing or outdated, run: starling policy voters trust HASH"};
 }
 
 // Some libraries hide the error, so the application may fail in silence.
@@ -578,7 +585,7 @@ HealthFinding unsupported_commands(const Named& commands) {
   for (const auto& [name, count] : commands)
     list += (list.empty() ? "" : ", ") + name + " (" + plural(count, "time", "times") + ")";
   return {"commands", Level::warning, "refused as unsupported in the last hour: " + list,
-          "starling redis COMMAND says why; to clear this list and the statistics of clients: "
+          "run starling redis COMMAND to see why; to clear this list and the client statistics: "
           "starling redis CONFIG RESETSTAT"};
 }
 
@@ -591,7 +598,7 @@ void add_proxy_finding(const Measurements& from, Findings& findings) {
     if (!is_cut_off && (member == all.end() || !is_away(*member))) continue;
     return findings.push_back({"proxy", Level::warning,
                                "cannot reach " + address + " through " + why,
-                               "check [peers] proxy or https_proxy, and the log of the proxy"});
+                               "check [peers] proxy or https_proxy, and the proxy's log"});
   }
 }
 
@@ -599,29 +606,28 @@ HealthFinding identity(const Measurements& from) {
   const auto& status = from.node;
   if (from.daemon.is_restored) {
     return {"identity", Level::warning,
-            "this node was restored from a backup, and exchanges no data until it has joined",
+            "this node was restored from a backup and will not replicate until it joins a cluster",
             restored_advice};
   }
   if (status.counters.same_stamp_conflicts > 0) {
-    return {"identity", Level::failure, "another node has written under the id of this one",
-            "if data_dir was copied: delete the copy, then type starling join there"};
+    return {"identity", Level::failure, "another node has written data using this node's id",
+            "if data_dir was copied, delete the copy, then run starling join on that host"};
   }
   if (status.former_origin) {
     const auto former = core::to_text(status.former_origin);
     return {"identity", Level::warning,
-            "this store had the id " + former + ", which is still a member",
-            "if no other host runs under it: starling cluster forget " + former};
+            "this store previously had the id " + former + ", which is still a member",
+            "if no other host is using that id: starling cluster forget " + former};
   }
   std::map<std::string, int> names;
   for (const auto& member : status.members) {
     if (member.state != MemberState::left && ++names[member.name] == 2) {
       return {"identity", Level::warning, "two members are called " + member.name,
-              "if one has replaced the other: starling cluster forget ID, with the old id from "
-              "starling "
-              "members; else give one of them another name in its configuration, and restart it"};
+              "if one replaced the other: starling cluster forget ID, using the old id from "
+              "starling members; otherwise rename one of them in its configuration and restart it"};
     }
   }
-  return {"identity", Level::ok, "its id " + core::to_text(status.id) + " is used once"};
+  return {"identity", Level::ok, "node id " + core::to_text(status.id) + " is unique"};
 }
 
 }
@@ -638,13 +644,14 @@ std::string advice_about_holder(const Status& status) {
   const auto& member = *found;
   if (member.is_self) {
     if (status.is_frozen) return "starling node thaw";
-    if (status.is_disk_tight) return "free space on the disk of data_dir";
-    return "this node has not got all data of the others yet: wait, and see starling members";
+    if (status.is_disk_tight) return "free up space on the disk that holds data_dir";
+    return "this node has not yet received all data from the other members; wait, and check "
+           "starling members";
   }
   const auto name = called(member, status);
   if (is_away(member)) return advice_about_absent(member, status);
   if (member.is_frozen) return "on " + name + ": starling node thaw";
-  if (member.is_tcp_blocked) return "let TCP pass between the two hosts";
+  if (member.is_tcp_blocked) return "allow TCP traffic between the two hosts";
   if (member.obstacle == node::Obstacle::no_room ||
       member.obstacle == node::Obstacle::no_room_there)
     return advice_about_unequal(member, status);
@@ -684,8 +691,8 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
   if (sights.rules != nullptr) {
     for (const auto& [id, refusal] : sights.rules->refusals())
       findings.push_back({"rules", Level::warning,
-                          "this node keeps version " +
-                              std::to_string(refusal.specification.version) + " of " + id + " out",
+                          "this node has rejected version " +
+                              std::to_string(refusal.specification.version) + " of " + id,
                           "starling health --spec " + id});
   }
   if (const auto& anchors = from.daemon.anchors;
@@ -698,12 +705,11 @@ std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& s
     findings.push_back(voters(*from.daemon.voters, facts));
   if (auto pairs = pairs_finding(status)) findings.push_back(*std::move(pairs));
   if (const auto lost = lost_points(status.history).size(); lost > 0) {
-    findings.push_back(
-        {"history", Level::warning,
-         plural(lost, "restore point has", "restore points have") +
-             " fallen out of the history of this node",
-         "starling history points, here and on other members; if none has it: starling "
-         "points remove NAME"});
+    findings.push_back({"history", Level::warning,
+                        plural(lost, "restore point is", "restore points are") +
+                            " no longer covered by this node's history",
+                        "run starling history points here and on other members; if no member has "
+                        "it: starling history points remove NAME"});
   }
   return findings;
 }

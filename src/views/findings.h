@@ -1,7 +1,6 @@
 #pragma once
-// Describes the health of a node to an operator, in sentences: each topic with its state and, if
-// something is wrong, the command or the place that helps. `starling doctor`, `starling top` and
-// the web page show these sentences.
+// Health findings for operators. Each finding describes one topic in a sentence and, if something
+// is wrong, says how to fix it. They appear in `starling doctor`, `starling top` and the live page.
 
 #include <cstdint>
 #include <map>
@@ -39,18 +38,18 @@ inline constexpr std::pair<membership::Condition, std::string_view> problem_name
 
 // For a node that was restored from a backup, and has not joined its cluster yet.
 inline constexpr auto restored_advice =
-    "type starling invite on a member, and starling join --keep-data INVITATION here; only if all "
+    "run starling invite on a member, and starling join --keep-data INVITATION here; only if all "
     "other members are lost: starling node adopt";
 
 // True if no node has heard from the member for days. Only then may a finding advise forgetting it:
 // a host that is merely switched off or partitioned would lose its place in the cluster.
 // Always false on the smaller side of a partition: the two sides must not forget each other.
 bool is_long_gone(const node::MemberStatus& member, const node::Status& status);
-// Advice on how to stop waiting for the member that holds the horizon back. Empty while waiting is
-// no problem.
+// Advice on dealing with the member that is holding the horizon back. Empty if the delay is still
+// harmless.
 std::string advice_about_holder(const node::Status& status);
 
-// The restore points that this node has kept, and that have fallen out of its history.
+// The restore points that this node's history once covered but no longer does.
 std::vector<core::Cut> lost_points(const node::HistoryStatus& status);
 
 // One finding "rules" for each specification, and "forecast" if the disk may soon be full.
@@ -63,9 +62,9 @@ void compare_pop_rights(const std::map<core::NodeId, policy::PopRights>& publish
 void add_queue_findings(const Measurements& from, core::Instant now,
                         std::vector<HealthFinding>& findings);
 
-// One finding for each topic, always in the same order; for "refused", "member", "network" and
-// "data" one for each member or peer that is concerned, up to a limit. "history" comes only while a
-// restore point is lost.
+// Returns one finding per topic, always in the same order. The topics "refused", "member",
+// "network" and "data" have one per affected member or peer, up to a limit. "history" appears only
+// if a restore point is lost.
 std::vector<HealthFinding> findings_of(const Measurements& from, const Sights& sights,
                                        core::Now now);
 

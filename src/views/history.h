@@ -1,6 +1,7 @@
 #pragma once
-// The last 24 hours: some metrics of each minute, in a ring of fixed size. A minute in which the
-// daemon did not run is a gap. The ring is in memory, so a restart empties it.
+// Per-minute samples of selected metrics for the last 24 hours, in a fixed-size ring buffer.
+// Minutes in which the daemon did not run are gaps. The buffer is in memory, so a restart clears
+// it.
 
 #include <cstddef>
 #include <cstdint>

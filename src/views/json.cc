@@ -258,16 +258,17 @@ std::string health_json(const node::Status& status, bool is_alive, bool is_drain
     return Json{{"check", name}, {"ok", is_ok}, {"reason", is_ok ? "" : reason}};
   };
   const auto caught_up = std::ranges::count_if(status.members, &node::MemberStatus::is_equal);
-  const Json checks = {check("store", is_alive, "the store does not answer"),
-                       check("index", status.is_ready(), status.why_not_ready()),
-                       check("writes", status.refuses_writes.empty(), status.refuses_writes),
-                       check("repair", !status.is_frozen && !status.is_disk_tight,
-                             status.is_frozen ? "frozen" : "the disk is nearly full"),
-                       check("current", status.is_current,
-                             "behind: it sends peers no records from below the horizon"),
-                       check("rescue", status.rescued_records == 0,
-                             "records need your decision: see starling conflicts rescue list"),
-                       check("running", !is_draining, "draining")};
+  const Json checks = {
+      check("store", is_alive, "the store is not responding"),
+      check("index", status.is_ready(), status.why_not_ready()),
+      check("writes", status.refuses_writes.empty(), status.refuses_writes),
+      check("repair", !status.is_frozen && !status.is_disk_tight,
+            status.is_frozen ? "frozen" : "the disk is nearly full"),
+      check("current", status.is_current,
+            "behind: this node will not send old records to peers until it has caught up"),
+      check("rescue", status.rescued_records == 0,
+            "records need your decision: see starling conflicts rescue list"),
+      check("running", !is_draining, "draining")};
   return dump({{"type", "health"},
                {"ready", status.is_ready() && !is_draining},
                {"checks", checks},

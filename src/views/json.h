@@ -1,6 +1,6 @@
 #pragma once
-// The JSON that STARLING commands and HTTP answer and the CLI reads: one object on one line. Field
-// names are interface and must not change.
+// The JSON reports returned by STARLING commands and HTTP endpoints, and read by the CLI. Each is
+// one object on one line. Field names are a public interface and must not change.
 //
 // Stamps are "<milliseconds>+<logical>"; ids and digests are hexadecimal. A key that is not UTF-8
 // is given in base64, as `key_b64` instead of `key`.
@@ -34,7 +34,7 @@ MemberNames names_of(const node::Status& status);
 
 // One key that differs between `a` (this node, or the one named in FROM) and `b` (the peer).
 std::string diff_entry_json(const diff::Entry& entry, const MemberNames& names, core::Hlc now);
-// The summary of the last page, or the progress of another one.
+// The summary if this is the last page, or otherwise a progress report.
 std::string diff_page_json(const diff::Page& page, core::Hlc now);
 
 // The metrics of each member that has answered, and the names of the others.
@@ -55,8 +55,8 @@ struct ConflictSummary {
   std::string failure{};     // Why it was not restored; empty: no error.
   // Rules that would have given the same result: see verdict_on().
   std::vector<std::string> rules{};
-  // For the test of a precedent: conflicts that were replayed, and those of which a value is not
-  // known any more.
+  // When testing a conflict rule: the number of conflicts replayed, and the number for which a
+  // value is no longer available.
   std::uint64_t tested = 0;
   std::uint64_t unknown = 0;
 };

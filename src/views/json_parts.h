@@ -28,13 +28,13 @@ std::string name_in(const MemberNames& names, core::NodeId id);
 
 // Adds `bytes` as `name`, or as `<name>_b64` when they are not UTF-8.
 void put_bytes(Json& json, const std::string& name, core::BytesView bytes);
-// Adds the decoded form of `encoded` as `key`, or as `key_b64` when it is not UTF-8. Of an element
-// or share it adds `key_type`, its name as `element`, and the node of a share as `share_of`. A TTL
-// record has its generation as `ttl_of`.
-// Without the record's `value`, a name is cut after core::limits::short_name_bytes_max.
+// Adds the decoded key as `key`, or as `key_b64` if it is not UTF-8. For an element or share, also
+// adds `key_type`, the name as `element`, and the share's node as `share_of`. For a TTL record,
+// adds its generation as `ttl_of`. Unless the record's `value` is given, names are truncated to
+// core::limits::short_name_bytes_max.
 void put_key(Json& json, core::BytesView encoded, const MemberNames& names = {},
              core::BytesView value = {});
-// The value of a record as users know it. Of a share: what it adds.
+// A record's value as users see it. For a share, this is the amount that it adds.
 core::Bytes readable_value(core::BytesView key, const core::Record& record);
 // One version of a record: hlc, origin, age_ms, bytes, tombstone, expiry, and `amended` if its TTL
 // was changed later. Its age is that at `now`. A TTL record has

@@ -1,6 +1,6 @@
 #pragma once
-// The entries of the rescue list and the conflict journal, and the summary of `STARLING RESCUE`.
-// Field names are interface. json.h describes the form of keys and stamps.
+// JSON for entries in the rescue list and the conflict journal, and for the `STARLING RESCUE`
+// summary. Field names must not change. See json.h for the format of keys and stamps.
 
 #include <string>
 

@@ -1,6 +1,6 @@
 #pragma once
-// The source of all metrics in the catalogue: the status of the node, and what the daemon measures
-// around it. app/ fills it in.
+// The input for every metric in the catalogue: the node's status plus the daemon's own
+// measurements. Populated by app/.
 
 #include <cstdint>
 #include <map>
@@ -27,7 +27,7 @@ using pacing::Traffic;
 
 struct LinkCost {
   Traffic traffic{};        // IP packets, over all connections and datagrams.
-  bool is_metered = false;  // Without a link: whether the last one was.
+  bool is_metered = false;  // If disconnected, refers to the last link.
   std::optional<std::uint64_t> monthly_bytes{};
   core::Duration observed{};  // The period on which `monthly_bytes` is based.
 };
@@ -56,19 +56,19 @@ struct FleetPairs {
   std::optional<double> coherence_median{};
 };
 
-// The signs of trouble with job queues among the commands of this node's clients.
+// Recent client commands that suggest a misconfigured job queue.
 struct QueueUse {
   struct RefusedPop {
     std::string command;
     core::Space database;
-    std::string key;  // Its beginning.
+    std::string key;  // May be truncated.
     core::Instant at;
   };
   std::optional<RefusedPop> refused{};         // The last one that the settings did not allow.
   std::optional<core::Instant> dramatiq_at{};  // The last push or pop on a key of that library.
 };
 
-// Measurements outside of the node. Numbers not marked as gauges count since the start.
+// Measurements taken outside the node. Numbers are totals since startup unless marked as gauges.
 struct Daemon {
   std::string version;
   bool is_restored = false;  // From a backup, and it has not joined its cluster yet.
@@ -93,7 +93,7 @@ struct Daemon {
   std::map<core::NodeId, LinkCost> link_costs;
   std::uint64_t link_queue_bytes = 0;                  // Gauge.
   std::map<core::NodeId, core::Duration> round_trips;  // The current round-trip time of each link.
-  std::map<std::string, std::string> proxy_errors{};   // By the address that was dialled.
+  std::map<std::string, std::string> proxy_errors{};   // By destination address.
   std::uint64_t dropped_queue_full = 0;
   std::uint64_t dropped_no_link = 0;
   // Connections and messages on the peer port that were refused, by reason.

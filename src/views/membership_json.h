@@ -1,5 +1,5 @@
 #pragma once
-// The replies to STARLING INVITE LIST, TOKEN LIST and LEAVE. They contain no secret.
+// The replies to STARLING INVITE LIST, TOKEN LIST and LEAVE. They never contain secrets.
 
 #include <cstdint>
 #include <optional>

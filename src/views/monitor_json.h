@@ -1,7 +1,7 @@
 #pragma once
-// The data for the web page and `starling top`: the metrics of a node, the members that need
-// attention, where they differ, and the newest lost writes. One JSON object. Field names are
-// interface.
+// The JSON object behind the live page and `starling top`: the node's metrics, the members that
+// need attention, the keys that differ, and the most recent lost writes. Field names must not
+// change.
 
 #include <array>
 #include <cstddef>
@@ -20,14 +20,14 @@
 
 namespace starling::views {
 
-// The key space, from the first key to the last one, in equal parts: the number of keys in each.
+// Key counts for equal slices of the key space, in key order.
 inline constexpr std::size_t cells = 64;
 using Cells = std::array<std::uint32_t, cells>;
 
 // The last comparison of this node with a member.
 struct Difference {
-  std::uint64_t keys = 0;       // That clients read differently.
-  std::uint64_t invisible = 0;  // Further keys, of which only the records differ.
+  std::uint64_t keys = 0;       // Keys whose difference is visible to clients.
+  std::uint64_t invisible = 0;  // Keys that differ only in their internal records.
   core::Hlc oldest{};           // The oldest stamp among the newer records of the keys that differ.
   Cells by_place{};
   std::vector<diff::Entry> sample;  // A few of `keys`, without their elements.
@@ -44,7 +44,7 @@ struct Sights {
 // At most this many members are shown, those that need attention first.
 inline constexpr std::size_t members_shown_max = 32;
 
-// `hidden` leaves the lists of differing keys and of lost writes empty. Their numbers stay.
+// `hidden` omits the lists of differing keys and lost writes, but keeps the counts.
 enum class KeyNames { shown, hidden };
 
 std::string monitor_json(const Measurements& from, const Sights& sights, core::Now now,

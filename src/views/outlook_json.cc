@@ -96,7 +96,7 @@ Json assurance_lines(const Measurements& from) {
     if (!outlook->standings.empty() || outlook->violations > 0) {
       add("Violations, 24 h", std::to_string(outlook->violations) + ", of which " +
                                   std::to_string(outlook->violations_corrected) +
-                                  " ended after a correction");
+                                  " resolved after a correction");
     }
   }
   const auto part_of = [](std::uint64_t part, std::uint64_t all) {
@@ -111,14 +111,14 @@ Json assurance_lines(const Measurements& from) {
     };
     const auto silent = pairs->members - pairs->answered;
     add("With a partner", part_of(pairs->with_partner, pairs->members) +
-                              (silent > 0 ? "; no answer from " + std::to_string(silent) : ""));
-    add("Coherence, least / median",
+                              (silent > 0 ? "; no response from " + std::to_string(silent) : ""));
+    add("Coherence, min / median",
         share(pairs->coherence_least) + " / " + share(pairs->coherence_median));
     add("Times alone, 24 h", std::to_string(pairs->times_alone));
   }
   if (const auto& anchors = from.daemon.anchors) {
     add("Hours confirmed", part_of(anchors->confirmed, anchors->hours));
-    add("Hours in which witnesses differ", std::to_string(anchors->disputed));
+    add("Hours disputed by witnesses", std::to_string(anchors->disputed));
   }
   return lines;
 }
@@ -139,7 +139,7 @@ void add_findings(const policy::Outlook& outlook, std::vector<HealthFinding>& fi
   }
   if (outlook.disk_full_in && outlook.disk_full_in->least < disk_warning_hours) {
     findings.push_back({"forecast", Level::warning,
-                        "if it goes on like this, the disk may be full within " +
+                        "at the current rate, the disk may be full within " +
                             duration_text((outlook.disk_full_in->least + 1) * policy::hour_ms),
                         "starling node forecast"});
   }

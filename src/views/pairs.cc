@@ -14,11 +14,12 @@ struct PairCause {
 
 PairCause cause_of(node::PairHindrance hindrance) {
   if (hindrance == node::PairHindrance::clock) {
-    return {"this host's clock is too far ahead of the second host's",
-            "set the clocks of both hosts right, for instance with chrony"};
+    return {"this node's clock is too far ahead of the second node's",
+            "synchronise the clocks on both hosts, for example with chrony"};
   }
-  return {"the second host is short of disk space",
-          "free space there, or delete keys: DEL takes effect although it is not confirmed"};
+  return {"the second node is low on disk space",
+          "free up space on that host, or delete keys (DEL takes effect even though it is not "
+          "confirmed)"};
 }
 
 HealthFinding finding_of_alone(const node::Status& status, const node::PairStatus::Level& level,
@@ -27,8 +28,8 @@ HealthFinding finding_of_alone(const node::Status& status, const node::PairStatu
   const auto because = [&](const std::string& why, const char* fix) {
     return HealthFinding{
         "pairs", Level::failure,
-        std::string{"writes that ask for a second "} + (needs_site ? "site" : "host") + " are " +
-            (status.pairs.answers_alone ? "answered without one: " : "refused: ") + why,
+        std::string{"writes that require a second "} + (needs_site ? "site" : "node") + " are " +
+            (status.pairs.answers_alone ? "acknowledged without one: " : "refused: ") + why,
         fix};
   };
   const std::string member = needs_site ? "member at another site" : "other member";
@@ -38,11 +39,11 @@ HealthFinding finding_of_alone(const node::Status& status, const node::PairStatu
                    "starling invite, and starling join on another host");
   }
   if (state == PairState::no_link) {
-    return because("no " + member + " has a link to this node",
-                   needs_site
-                       ? "start a member with another [peers] site, or let this host reach it: "
-                         "starling members"
-                       : "start another member, or let this host reach it: starling members");
+    return because(
+        "no " + member + " has a link to this node",
+        needs_site
+            ? "start or reconnect a member with a different [peers] site; see starling members"
+            : "start or reconnect another member; see starling members");
   }
   if (level.hindrance != node::PairHindrance::none) {
     const auto [why, fix] = cause_of(level.hindrance);
@@ -56,13 +57,13 @@ HealthFinding finding_of_alone(const node::Status& status, const node::PairStatu
 
 policy::Measured coherence_check(const node::PairStatus& status) {
   const auto share = status.day.per_million();
-  if (!share) return {std::nullopt, "no write of a client was measured in 24 h"};
+  if (!share) return {std::nullopt, "no client writes were measured in the last 24 h"};
   // Refused writes are not among the late ones, so an outage would leave no trace.
   constexpr std::uint64_t day_ms = 86'400'000;
   const auto paired = (day_ms - std::min(day_ms, status.day.alone_ms)) * 100 / day_ms;
   if (status.is_in_use() && paired < *share / 10'000) {
     return {static_cast<std::int64_t>(paired),
-            "of the day with a second host (alone for " +
+            "of the day with a second node (alone for " +
                 std::to_string(status.day.alone_ms / 1000) + " s)",
             status.partner};
   }
@@ -94,12 +95,12 @@ std::optional<HealthFinding> pairs_finding(const node::Status& status) {
   if (!pairs.is_in_use()) return std::nullopt;
   const auto partner = std::ranges::find(status.members, pairs.partner, &node::MemberStatus::id);
   if (partner == status.members.end()) {
-    return HealthFinding{
-        "pairs", Level::warning,
-        "this node has no partner: each linked member is silent, frozen or short of disk space",
-        "starling members"};
+    return HealthFinding{"pairs", Level::warning,
+                         "this node has no partner because every connected member is unresponsive, "
+                         "frozen or low on disk space",
+                         "starling members"};
   }
-  return HealthFinding{"pairs", Level::ok, "its partner is " + partner->name};
+  return HealthFinding{"pairs", Level::ok, "this node's partner is " + partner->name};
 }
 
 FleetPairs fleet_pairs_of(const node::MetricsReport& report) {

@@ -1,5 +1,5 @@
 #pragma once
-// Writes on two hosts, as operators see them: the check, the finding, and the metrics of the fleet.
+// Reporting for synchronous replication: the policy check, the health finding, and fleet metrics.
 
 #include "node/api/member_metrics.h"
 #include "views/findings.h"
@@ -7,7 +7,7 @@
 namespace starling::views {
 
 policy::Measured coherence_check(const node::PairStatus& status);
-// None unless the configuration or a client has asked for a second host.
+// Returns nullopt unless the configuration or a client has requested a second node.
 std::optional<HealthFinding> pairs_finding(const node::Status& status);
 FleetPairs fleet_pairs_of(const node::MetricsReport& report);
 

@@ -1,5 +1,5 @@
 #pragma once
-// The replies to `STARLING PAST` and `STARLING UNDO`. Field names are interface.
+// The replies to `STARLING PAST` and `STARLING UNDO`. Field names must not change.
 
 #include <string>
 #include <vector>
@@ -9,9 +9,9 @@
 
 namespace starling::views {
 
-// One object for each entry of the page, then one of the type "page". That one has the cursor, the
-// node's time, the reach, any obstacle, and the counts of an undo. Without `lists_plans`, an undo
-// lists only the keys that are not kept.
+// Returns one object per entry, followed by a "page" object with the cursor, the node's time, the
+// extent of the history, any reason for refusal, and the undo counts. Unless `lists_plans` is set,
+// an undo lists only the keys whose history was not kept.
 std::vector<std::string> past_json(const node::PastPage& past, const node::Status& status,
                                    bool lists_plans);
 

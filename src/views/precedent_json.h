@@ -1,6 +1,6 @@
 #pragma once
-// Precedents (policy/precedent.h) as JSON: as they are stored, and for `starling conflicts rules`.
-// Field names are interface.
+// JSON for conflict rules (policy/precedent.h), both in storage and in `starling conflicts rules`.
+// Field names must not change.
 
 #include <optional>
 #include <string>
@@ -12,7 +12,7 @@
 
 namespace starling::views {
 
-// None for a text that precedent_text cannot have made.
+// Returns nullopt if the text is not in the format of precedent_text().
 std::optional<policy::Precedent> parse_precedent(std::string_view text);
 std::string precedent_text(const policy::Precedent& precedent);
 
@@ -22,7 +22,7 @@ std::string verdict_text(const policy::Verdict& verdict);
 // "union", "merge-json", "max", "min", or "prefer" with the id of a node.
 policy::Verdict verdict_on(const ports::Kept& conflict, const std::optional<core::Bytes>& chosen);
 
-// All precedents, and advice derived from the decisions of operators.
+// All conflict rules, plus suggestions based on how operators resolved earlier conflicts.
 std::string precedents_json(const policy::Documents& documents, const node::Status& status,
                             std::uint64_t now_ms);
 

@@ -23,7 +23,8 @@ HealthFinding overlap_finding(const std::vector<std::string>& names) {
     list += (at + 1 == names.size() ? " and " : ", ") + names[at];
   if (names.size() > poppers_named_max) list += " and others";
   return {"queues", Level::warning, list + " may pop the same keys, so jobs can run twice",
-          "keep [resp] allow_pops on one host; where an item may be taken twice, use shared_pops"};
+          "set [resp] allow_pops on only one host; use shared_pops where it is safe to pop an item "
+          "twice"};
 }
 
 HealthFinding refused_pop_finding(const QueueUse::RefusedPop& pop, const std::string& member) {
@@ -75,10 +76,10 @@ void add_queue_findings(const Measurements& from, core::Instant now,
   if (refused && now - refused->at <= shown_for)
     findings.push_back(refused_pop_finding(*refused, daemon.member_for_refused_pop));
   if (dramatiq_at && now - *dramatiq_at <= shown_for && from.node.roster_members > 1) {
-    findings.push_back(
-        {"dramatiq", Level::warning,
-         "a client uses Dramatiq, which loses jobs of other hosts: an id can arrive before its job",
-         "run its producers and workers on one host, or use Celery or Huey"});
+    findings.push_back({"dramatiq", Level::warning,
+                        "a client is using Dramatiq, which loses jobs from other hosts because a "
+                        "job's id can arrive before the job itself",
+                        "run its producers and workers on one host, or use Celery or Huey"});
   }
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// A node's observations of the last minutes or days, as evidence that can be kept: for `starling
-// report`. Field names are interface.
+// Builds the report for `starling audit report`: an archivable record of what a node observed over
+// a period. Field names must not change.
 
 #include <cstddef>
 #include <string>
@@ -28,8 +28,8 @@ struct Evidence {
 
 // The part of a report that describes the present. `minutes`: how far it looks back.
 std::string begin_report(const Evidence& evidence, std::size_t minutes, core::Now now);
-// The whole report: one line, without "<", so that it can stand in a web page as it is. `annexes`:
-// further fields, as JSON.
+// Returns the complete report on one line, with "<" escaped so that it can be embedded in HTML.
+// `annexes` holds additional fields as JSON.
 std::string finish_report(const std::string& begun, const policy::Observations& observed,
                           const std::map<std::string, std::string>& annexes);
 // The annex for a verification of the whole store.

@@ -1,6 +1,6 @@
 #pragma once
-// Specifications, the members' compliance with them, and the corrections made, as JSON. Field names
-// are interface.
+// JSON for specifications, each member's compliance with them, and any corrections applied. Field
+// names must not change.
 
 #include <map>
 #include <string>

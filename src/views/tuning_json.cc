@@ -27,12 +27,12 @@ Tuned tuned_repair_rate(const Measurements& from) {
           from.daemon.is_repair_slowed ? core::limits::repair_rate_slow
                                        : core::limits::repair_rate_least,
           core::limits::repair_rate_most,
-          from.daemon.is_repair_slowed     ? "the correction slow-repair"
+          from.daemon.is_repair_slowed     ? "the slow-repair correction"
           : from.daemon.is_repair_rate_set ? "the setting"
           : from.daemon.turn_in_repair
-              ? "longest turn in the last repair step: " +
+              ? "longest loop iteration in the last repair step: " +
                     std::to_string(ms_of(*from.daemon.turn_in_repair)) + " ms"
-              : "no repair was measured yet",
+              : "no repair has been measured yet",
           "[peers] repair_rate"};
 }
 
@@ -43,7 +43,7 @@ Tuned tuned_anchor_pace(const policy::AnchorMetrics& anchors) {
           pace ? Json(*pace) : Json(),
           policy::anchor_pace_least,
           policy::anchor_pace_most,
-          pace ? "how long clients waited during passes" : "this node computes no roots"};
+          pace ? "client latency while computing anchors" : "this node does not compute anchors"};
 }
 
 Tuned tuned_partner(const node::Status& status) {
@@ -54,7 +54,7 @@ Tuned tuned_partner(const node::Status& status) {
           {},
           {},
           partner ? "site and round trip: see starling cluster pairs plan"
-                  : "no linked member can hold writes"};
+                  : "no connected member can confirm writes"};
 }
 
 Tuned tuned_history_step(const node::HistoryStatus& history) {
@@ -64,8 +64,8 @@ Tuned tuned_history_step(const node::HistoryStatus& history) {
           1,
           history::hour_seconds,
           !history.is_on             ? "the history is off"
-          : history.step_seconds > 1 ? "many overwrites of young records"
-                                     : "few overwrites of young records"};
+          : history.step_seconds > 1 ? "recent records are often overwritten"
+                                     : "recent records are rarely overwritten"};
 }
 
 }
@@ -78,17 +78,16 @@ std::string tuning_json(const Measurements& from) {
       {"repair batch", "bytes",
        node.repair_batch_bytes > 0 ? Json(node.repair_batch_bytes) : Json(),
        reconcile::limits::batch_bytes_least, core::limits::batch_bytes_max,
-       node.repair_batch_bytes > 0 ? "what the fastest repair carries in a second"
-                                   : "this node runs no repair"},
+       node.repair_batch_bytes > 0 ? "throughput of the fastest repair" : "no repair is running"},
       {"rumour trees", "trees", node.rumour_trees, 0, node.roster_members,
-       count(node.counters.rumours_twice) + " messages that came twice"},
+       count(node.counters.rumours_twice) + " duplicate messages"},
       {"horizon step", "s", node.horizon_step_seconds,
        replica::limits::horizon_step_seconds_if_tight,
        core::limits::horizon_step_seconds *
            std::max<std::size_t>(node.roster_members / stability::limits::members_per_horizon_step,
                                  1),
        count(node.roster_members) + " members; the disk " +
-           (node.is_disk_tight ? "is tight" : "has room")},
+           (node.is_disk_tight ? "is low on space" : "has enough space")},
       tuned_history_step(node.history),
       tuned_anchor_pace(from.daemon.anchors.value_or(policy::AnchorMetrics{})),
       tuned_partner(node)};

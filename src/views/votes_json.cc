@@ -15,7 +15,7 @@ using policy::VoterList;
 
 std::string voter_name(const core::Bytes& key, const node::Status& status) {
   const auto member = std::ranges::find(status.members, key, &node::MemberStatus::key);
-  return member == status.members.end() ? "(no member)" : member->name;
+  return member == status.members.end() ? "(not a member)" : member->name;
 }
 
 std::string voters_text(const VoterList& list, const node::Status& status) {
@@ -51,7 +51,7 @@ std::string governed_text(const std::string& key, const policy::GovernedDocument
   const auto parts = core::split(key, '/');
   auto text = document.text;
   if (key.starts_with("erase/"))
-    text = "erase the past of " + erased_keys_text(text) + ", up to this date";
+    text = "erase the history of " + erased_keys_text(text) + ", up to this date";
   if (key.starts_with("precedent/")) {
     if (const auto precedent = parse_precedent(text))
       text = "conflict rule for " +
@@ -117,13 +117,15 @@ std::string awaited_text(const SignedDecision& proposal, const VoterList& in_for
     if (policy::has_quorum(reachable, list)) continue;
     advice = list == in_force || list == proposal.voters
                  ? ""
-                 : ". The list of an earlier proposal counts, too, because that may have passed";
+                 : ". The voter list of an earlier proposal also counts, because that proposal may "
+                   "have passed";
     advice +=
         ". Start the voters that are away; if they are lost: starling policy voters propose --anew";
   }
   std::string missing;
-  for (const auto& name : names) missing += (missing.empty() ? ", and lacks " : ", ") + name;
-  return "it waits for two thirds of each list of voters" + missing + advice;
+  for (const auto& name : names)
+    missing += (missing.empty() ? ", and is still missing " : ", ") + name;
+  return "it needs two thirds of each voter list" + missing + advice;
 }
 
 Json decision_object(const SignedDecision& decision, const node::Status& status) {
@@ -161,9 +163,8 @@ std::string listed_text(const SignedDecision& proposal, const FollowedDecision& 
                      policy::weight_of(proposal.signers(), followed->voters) == 0
                : !proposal.is_first()) {
     return proposal.title() +
-           " does not come from voters that this node trusts. Any member can write that: approve "
-           "or "
-           "trust only a hash that you have from a person";
+           " does not come from voters that this node trusts. Any member could have written it, so "
+           "only approve or trust a hash that a person gave you";
   }
   const auto is_rival = [&](const auto& one) {
     return one.first != proposal.hash && one.second.number == proposal.number &&
@@ -204,7 +205,7 @@ std::string progress_text(const SignedDecision& proposal, const FollowedDecision
       proposal.is_first() ? policy::quorum_weight(list) : policy::persons_weight(list);
   return head + " and signed by hand with weight " +
          to_string(policy::weight_of(proposal.persons(), list)) +
-         "; it needs two persons or more, with weight " + to_string(needed) +
+         "; it needs at least two people, with a total weight of " + to_string(needed) +
          (replaced.empty() ? "" : ". It replaces " + replaced + ", even if that passes") +
          ". next, on another voter: starling policy approve " + hash;
 }
@@ -240,7 +241,7 @@ std::string proposal_json(const SignedDecision& proposal, const FollowedDecision
   for (const auto& [key, change] :
        policy::changes_between(followed.value_or(SignedDecision{}).documents, proposal.documents)) {
     const auto topic = "document " + key;
-    if (before[topic] == after[topic]) after[topic] += "\n(with other times)";
+    if (before[topic] == after[topic]) after[topic] += "\n(with different timestamps)";
   }
   json["changes"] = json["objections"] = Json::array();
   for (const auto& [topic, text] : after) {

@@ -1,6 +1,6 @@
 #pragma once
-// Voters, proposals and decisions, for `starling policy voters`, `starling policy approve` and
-// reports. Field names are interface.
+// JSON for voters, proposals and decisions, used by `starling policy voters`, `starling policy
+// approve` and reports. Field names must not change.
 
 #include "policy/attendance.h"
 #include "policy/voting.h"
@@ -11,13 +11,13 @@ using FollowedDecision = std::optional<policy::SignedDecision>;
 
 policy::Keys alive_keys(const node::Status& status);
 
-// How far the proposal has come, and what to type next. It begins with "decision ".
-// `replaced`: the title of a proposal that its signer has given up.
+// Describes a proposal's progress and what to run next. The text begins with "decision ".
+// `replaced` is the title of an earlier proposal that the signer abandoned.
 std::string progress_text(const policy::SignedDecision& proposal, const FollowedDecision& followed,
                           const node::Status& status, const std::string& replaced = "");
 std::string voters_json(const FollowedDecision& followed,
                         const policy::Voting::Proposals& proposals, const node::Status& status);
-// With all that it changes. `objections`: by the key of a voter.
+// Includes every change that the proposal makes. `objections` is indexed by voter key.
 std::string proposal_json(const policy::SignedDecision& proposal, const FollowedDecision& followed,
                           const std::map<core::Bytes, std::string>& objections,
                           const node::Status& status);

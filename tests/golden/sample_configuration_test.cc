@@ -1,5 +1,5 @@
-// Operators copy deploy/starling.toml. It must name every setting with its default, and no unknown
-// one.
+// Operators copy deploy/starling.toml. It must name every documented setting with its default, and
+// no hidden or unknown one.
 
 #include <doctest/doctest.h>
 
@@ -34,11 +34,13 @@ std::string sample() {
 
 }
 
-TEST_CASE("the sample configuration names every setting, with valid values") {
+TEST_CASE("the sample configuration names every documented setting, with valid values") {
   const auto parsed = parse_file(sample(), "starling.toml");
   REQUIRE(parsed);
   std::set<std::string> missing;
-  for (const auto& setting : catalogue()) missing.insert(title_of(setting.section, setting.key));
+  for (const auto& setting : catalogue()) {
+    if (!setting.is_hidden()) missing.insert(title_of(setting.section, setting.key));
+  }
   for (const auto& assignment : *parsed) {
     const auto title = title_of(assignment.section, assignment.key);
     CAPTURE(title);

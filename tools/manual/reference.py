@@ -172,6 +172,8 @@ def settings_page(daemon):
     for row in source.split("Setting{")[1:]:
         fields = re.match(rf"{LITERAL},{LITERAL},\s*Shape::\w+,{LITERAL},{LITERAL},{LITERAL}", row)
         section, key, default, allowed, meaning = map(json.loads, fields.groups())
+        if not meaning:  # A hidden setting.
+            continue
         applied_by = "reload" if re.search(r",\s*true},", row) else "restart"
         sections[section].append([f"`{key}`", f"`{default}`" if default else "", meaning + ".", allowed, applied_by])
         flags.add("--" + f"{section}_{key}".strip("_").replace("_", "-"))

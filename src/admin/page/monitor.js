@@ -2,7 +2,7 @@
 //
 //   poll ─▶ seen ─▶ view functions make new elements ─▶ morph() copies to the page only what differs
 //
-// Strangers choose names and keys, so text enters the page only as text nodes and attributes, never as HTML.
+// Names and keys are untrusted, so text enters the page only as text nodes and attributes, never as HTML.
 // A value that the daemon does not send is unknown and is shown as "?".
 "use strict";
 
@@ -305,8 +305,8 @@ function keys_that_differ(member) {
 }
 
 function why_not_repaired(member) {
-  if (member.frozen === true) return "It is frozen, so nothing is repaired until someone types starling node thaw there.";
-  if (member.distant === true) return "It is no neighbour of this node. Its own neighbours repair it.";
+  if (member.frozen === true) return "It is frozen, so it will not be repaired until you run starling node thaw on it.";
+  if (member.distant === true) return "It is not a neighbour of this node, so its own neighbours will repair it.";
   if (member.linked === false) return "There is no link to it, so nothing can be repaired.";
   return "";
 }
@@ -349,12 +349,12 @@ function silent(members) {
   return {
     level: is_dead ? bad : warning,
     kind: `silent ${found.map(member => member.id).join(" ")}`,
-    title: number_of === 1 && first ? [link(first), ` does not answer: last heard ${ago(first.heard_ago_ms)}`]
-      : [`${count(number_of)} members do not answer`, first && [", for example ", link(first)]],
-    more: number_of === 1 ? "It keeps its data and is repaired when it returns. Until then, deletes are kept for it."
-      : "They keep their data and are repaired when they return. Until then, deletes are kept for them.",
-    commands: [["starling members", "shows who is there"],
-               [first?.long_gone && about_member("forget", first), "only if that host is gone for good"]],
+    title: number_of === 1 && first ? [link(first), ` is not responding: last seen ${ago(first.heard_ago_ms)}`]
+      : [`${count(number_of)} members are not responding`, first && [", for example ", link(first)]],
+    more: number_of === 1 ? "It keeps its data and will catch up when it returns. Until then, deletes are kept for it."
+      : "They keep their data and will catch up when they return. Until then, deletes are kept for them.",
+    commands: [["starling members", "lists the members and their state"],
+               [first?.long_gone && about_member("cluster forget", first), "only if that host is gone for good"]],
   };
 }
 
@@ -365,12 +365,12 @@ function of_this_node(monitor, here) {
     node.ready === false && {level: bad, kind: "not ready", title: `${here} is not ready`,
       more: escaped(text(node.why_not_ready)), commands: [["starling doctor"]]},
     text(node.refuses_writes) && {level: bad, kind: "refuses writes",
-      title: `${here} refuses writes: ${escaped(node.refuses_writes)}`, commands: [["starling status"]]},
+      title: `${here} is refusing writes: ${escaped(node.refuses_writes)}`, commands: [["starling status"]]},
     node.frozen === true && {level: warning, kind: "frozen",
-      title: `${here} is frozen: it neither sends nor takes repairs`, commands: [["starling node thaw", "ends this"]]},
+      title: `${here} is frozen: replication is paused`, commands: [["starling node thaw", "resumes replication"]]},
     node.current === false && {level: warning, kind: "behind",
-      title: `${here} is behind: it missed deletes while it was away`,
-      more: "It receives records, but sends none of its old ones until it has caught up.",
+      title: `${here} is behind: it missed deletes while it was offline`,
+      more: "It receives records, but will not send its old records until it has caught up.",
       commands: [["starling status"]]},
     rescued > 0 && {level: warning, kind: "rescue",
       title: `${plural(rescued, "record needs", "records need")} your decision`,
@@ -385,7 +385,7 @@ function of_rules(rules) {
   return {
     level: is_low ? bad : warning,
     kind: `rules ${failing.map(check => check.name).join(" ")}`,
-    title: failing.length === 0 ? `The score of the rules is ${ratio(rules.score)}, below ${ratio(rules.threshold)}`
+    title: failing.length === 0 ? `The compliance score is ${ratio(rules.score)}, below ${ratio(rules.threshold)}`
       : `${failing.length === 1 ? "A rule is" : `${failing.length} rules are`} violated: ` +
         failing.map(check => shown(check.name)).join(", "),
     more: escaped(text(failing[0]?.evidence) ?? ""),
@@ -418,13 +418,13 @@ function findings(monitor) {
     not_compared.length > 0 && {level: notice, kind: "not compared",
       title: not_compared.length === 1 ? [link(not_compared[0]), ` has not been compared with ${here} yet`]
         : `${not_compared.length} members have not been compared with ${here} yet`,
-      commands: [["starling check --all --within 30s", "waits until all are equal"]]},
+      commands: [["starling check --all --within 30s", "waits until all members are in sync"]]},
     others === null && {level: notice, kind: "unknown", title: "It is not known whether the members hold the same data",
       commands: [["starling members"]]},
     ...refused.slice(0, 3).map(peer => ({level: remark, kind: `refused ${peer.address}`,
-      title: [make("bdi", null, name_of(peer)), ` at ${shown(peer.address)} cannot be linked: `,
+      title: [make("bdi", null, name_of(peer)), ` at ${shown(peer.address)} cannot connect to this node: `,
               shown(peer.reason)], commands: []})),
-    refused.length > 3 && {level: remark, kind: "refused", title: `${refused.length - 3} more nodes cannot be linked`,
+    refused.length > 3 && {level: remark, kind: "refused", title: `${refused.length - 3} more nodes cannot connect to this node`,
       commands: [["starling members"]]},
     conflicts > 0 && {level: remark, kind: "conflicts",
       title: `${plural(conflicts, "write was", "writes were")} lost to a concurrent write in the last hour`,
@@ -438,10 +438,10 @@ function all_well(monitor) {
   const here = name_of(object(monitor.node));
   const equal = number(members.equal);
   if (others === 0) return {level: remark, kind: "alone", title: `${here} is the only member`,
-    commands: [["starling invite", "prints a line with which another host joins"]]};
+    commands: [["starling invite", "prints an invitation for another host"]]};
   if (equal === null || equal < others) return {level: notice, kind: "some equal",
     title: `${count(equal === null ? null : equal + 1)} of ${count(others + 1)} members hold the same data`,
-    commands: [["starling check --all --within 30s", "waits until all are equal"]]};
+    commands: [["starling check --all --within 30s", "waits until all members are in sync"]]};
   return {level: remark, kind: "equal", title: `All ${count(others + 1)} members hold the same data`, commands: []};
 }
 
@@ -467,9 +467,9 @@ function verdict_view(monitor) {
     make("h1", null, first.title),
     first.more && make("p", null, first.more),
     keys_line(first),
-    first.commands.length > 0 && make("p", null, "Type in a shell on ", name_of(object(monitor.node)), ":"),
+    first.commands.length > 0 && make("p", null, "Run on ", name_of(object(monitor.node)), ":"),
     commands(first.commands),
-    found.length > 0 && make("h2", null, "Also"),
+    found.length > 0 && make("h2", null, "Other findings"),
     found.length > 0 && make("ul", {class: "findings"}, found.map(each =>
       make("li", {"data-key": each.kind}, make("p", null, each.title), commands(each.commands)))),
   ];
@@ -494,11 +494,11 @@ function metrics_view(monitor) {
     .map(state => `${count(members[state])} ${state}`);
   return facts([
     ["Members", states.join(", ")],
-    ["Same data", `${count(equal === null ? null : equal + 1)} of ${count(others === null ? null : others + 1)}`],
+    ["In sync", `${count(equal === null ? null : equal + 1)} of ${count(others === null ? null : others + 1)}`],
     ["Keys that differ", count(object(monitor.difference).keys)],
     // A node measures the lag of the writes that peers push to it.
-    metrics.record_lag_p50_ms === null ? ["Record lag", "–", "no recent writes received"]
-      : ["Record lag", age(metrics.record_lag_p50_ms), `p99 ${age(metrics.record_lag_p99_ms)}`],
+    metrics.record_lag_p50_ms === null ? ["Replication lag", "–", "no recent writes received"]
+      : ["Replication lag", age(metrics.record_lag_p50_ms), `p99 ${age(metrics.record_lag_p99_ms)}`],
     ["Unacknowledged write", oldest === 0 ? "none" : age(oldest)],
     ["Largest clock offset", age(metrics.clock_offset_max_ms)],
   ]);
@@ -511,9 +511,9 @@ function node_view(monitor) {
   return [make("h2", null, "This node"), facts([
     ["Keys", count(metrics.keys),
      (metrics.elements > 0 ? `${count(metrics.elements)} elements, ` : "") + `${count(metrics.tombstones)} deletes kept`],
-    ["Deletes wait for", monitor.horizon_held_by === undefined ? "?" : holder, text(held.id) && age(held.held_ms)],
-    metrics.history_on === false ? ["History reaches back", "off"]
-      : ["History reaches back", age(metrics.history_daily_reach_ms), `${age(metrics.history_reach_ms)} to the second`],
+    ["Purge waiting for", monitor.horizon_held_by === undefined ? "?" : holder, text(held.id) && age(held.held_ms)],
+    metrics.history_on === false ? ["History covers", "off"]
+      : ["History covers", age(metrics.history_daily_reach_ms), `${age(metrics.history_reach_ms)} at 1 s resolution`],
     ["Conflicts, last hour", count(metrics.conflicts_last_hour)],
     ["Open repair sessions", count(metrics.sessions_open)],
     metrics.metered_links > 0 && ["Metered traffic per month", monthly_text(metrics.metered_monthly_bytes),
@@ -528,7 +528,7 @@ function data_text(member) {
     const keys = number(object(member.difference).keys);
     return [make("b", {class: "sign bad"}, "≠"), ` ${keys ? plural(keys, "key differs", "keys differ") : "differs"}`];
   }
-  if (member.verdict === "equal") return [make("b", {class: "sign good"}, "="), " equal"];
+  if (member.verdict === "equal") return [make("b", {class: "sign good"}, "="), " in sync"];
   return [make("b", {class: "sign"}, "?"), " not compared"];
 }
 
@@ -577,8 +577,8 @@ function members_view(monitor) {
   const all = object(monitor.difference);
   const keys = number(all.keys);
   const unknown = worst.filter(member => member.verdict === "unknown").length;
-  const columns = [["Member", "name"], ["State", "state"], ["Data", "data"], ["Unequal for", "since"],
-                   ["Key space, first to last key", "space"], ["Heard", "heard"], ["Round trip", "trip"],
+  const columns = [["Member", "name"], ["State", "state"], ["Data", "data"], ["Out of sync for", "since"],
+                   ["Key space, first to last key", "space"], ["Last seen", "heard"], ["Round trip", "trip"],
                    ...traffic_columns];
   const rows = worst.map(member => ({key: text(member.id), row: [
     link(member), state_text(member), data_text(member), member.verdict === "equal" ? "" : age(member.unequal_ms),
@@ -589,9 +589,9 @@ function members_view(monitor) {
   rows.unshift({key: "all", kind: "all", row: ["All members", "", total, "", strip(all.cells), "", "", "", ""]});
   return [
     make("div", {class: "title"},
-         make("h2", null, worst.length < others ? `The ${worst.length} worst members` : "Members"),
+         make("h2", null, worst.length < others ? `The ${worst.length} least healthy members` : "Members"),
          make("p", null, `compared with ${name_of(object(monitor.node))}`)),
-    table("Members, the worst first", columns, rows, "members"),
+    table("Members, least healthy first", columns, rows, "members"),
     make("p", {class: "quiet"}, "Each bar is one of 64 parts of the key space. Its height shows how many keys differ ",
          "there: 1, 10, 100, 1,000 or more."),
     worst.length < others && make("p", null,
@@ -620,13 +620,14 @@ function all_members_view() {
   const matches = member => {
     const state = [...problems_of(member), member.linked === false && !member.distant && "no link", text(member.site),
                    member.metered === true && "metered"];
-    const found = [name_of(member), member.id, member.address, member.state, member.verdict, ...state]
+    const found = [name_of(member), member.id, member.address, member.state, member.verdict,
+                   member.verdict === "equal" && "in sync", ...state]
       .filter(Boolean).join(" ").toLowerCase();
     return words.every(word => found.includes(word));
   };
   const found = members.filter(matches).sort((a, b) =>
     rank(a) - rank(b) || name_of(a).localeCompare(name_of(b), "en", {numeric: true}));
-  const columns = [["Member", "name"], ["State", "state"], ["Data", "data"], ["Heard", "heard"],
+  const columns = [["Member", "name"], ["State", "state"], ["Data", "data"], ["Last seen", "heard"],
                    ["Clock offset", "trip"], ...traffic_columns, ["Address", "address"]];
   const row_of = member => member.self === true
     ? [link(member), state_text({...member, linked: true}), "this node", "", "", "", "", shown(member.address)]
@@ -644,21 +645,21 @@ const age_signed = ms => number(ms) === null ? "?" : `${ms < 0 ? "−" : ms > 0 
 
 function conflicts_view(monitor) {
   const conflicts = list(monitor.conflicts);
-  const columns = [["Key", "key"], ["Found", "time"], ["Lost write of", "origin"], ["Winner", "origin"],
+  const columns = [["Key", "key"], ["Detected", "time"], ["Loser", "origin"], ["Winner", "origin"],
                    ["Command", "wide"]];
   return conflicts.length > 0 && [
-    make("h2", null, "Newest lost writes"),
-    make("p", {class: "quiet"}, "Two members wrote one key before they had heard of each other. The later write won. ",
-         "The other value is kept for seven days: type ", code("restore"), " instead of ", code("show"),
-         " to write it again."),
-    table("Newest lost writes", columns, conflicts.map(entry => ({row: [
+    make("h2", null, "Recent lost writes"),
+    make("p", {class: "quiet"}, "Two members wrote the same key concurrently, and the later write won. ",
+         "The other value is kept for seven days. Use ", code("restore"), " instead of ", code("show"),
+         " to bring it back."),
+    table("Recent lost writes", columns, conflicts.map(entry => ({row: [
       make("bdi", {class: "key"}, key_text(entry)), moment(number(entry.found_ms), number(monitor.time_ms)),
       make("bdi", null, shown(entry.lost_origin)), make("bdi", null, shown(entry.won_origin)),
       command_or_reason(about_key("conflicts show", entry))]})), "conflicts"),
   ];
 }
 
-const command_or_reason = line => line ? code(line) : "a shell cannot pass this key";
+const command_or_reason = line => line ? code(line) : "this key cannot be passed as a shell argument";
 
 function assurance_view(monitor) {
   const lines = list(monitor.assurance);
@@ -681,7 +682,7 @@ function rules_view(monitor) {
       ["Score now", ratio(rules.score), `${rules.incomplete === true ? "incomplete; " : ""}needs ${ratio(rules.threshold)}`],
       [number(rules.hour_covers_ms) !== null && rules.hour_covers_ms < 59 * 60000 ? `Last ${age(rules.hour_covers_ms)}` : "Last hour",
        ratio(rules.hour)],
-      ["Id of the rules", shown(rules.id)],
+      ["Specification", shown(rules.id)],
       ["Version", count(rules.version)],
     ]),
     checks.length > 0 && table("Checks", check_columns, checks.map(check => ({row: [
@@ -700,7 +701,7 @@ function what_is_known(member, monitor) {
   const how_long = duration(number(member.unequal_ms), number(monitor.time_ms));
   if (differs(member)) return ` differs in ${keys_that_differ(member)}, ${how_long}`;
   if (member.verdict === "equal") return ` holds the same data as ${name_of(object(monitor.node))}`;
-  return ": it is not known whether its data is equal";
+  return " is not known to be in sync";
 }
 
 function member_view(id) {
@@ -710,9 +711,9 @@ function member_view(id) {
   const reported = list(object(seen.members).members).find(member => member.id === id);
   const back = make("p", null, make("a", {href: "#", class: "back"}, "← Back to all members"));
   if (!known && !reported) {
-    return [back, make("h1", {tabindex: -1}, seen.members ? "No such member" : "Reading the list of members…"),
-            seen.members && make("p", null, `${name_of(node)} knows no member with the id ${escaped(id)}.`),
-            seen.members && commands([["starling members", "shows who is there"]])];
+    return [back, make("h1", {tabindex: -1}, seen.members ? "No such member" : "Loading members…"),
+            seen.members && make("p", null, `${name_of(node)} does not know of a member with the id ${escaped(id)}.`),
+            seen.members && commands([["starling members", "lists the members and their state"]])];
   }
   const member = {...reported && from_report(reported), ...known};
   const difference = object(member.difference);
@@ -727,7 +728,7 @@ function member_view(id) {
     make("h1", {tabindex: -1}, make("bdi", null, name_of(member)), what_is_known(member, monitor)),
     make("p", null, why_not_repaired(member)),
     !is_self && commands([[about_member("diff", member), "lists the keys that differ"],
-      [member.long_gone && about_member("forget", member), "only if that host is gone for good"]]),
+      [member.long_gone && about_member("cluster forget", member), "only if that host is gone for good"]]),
     !is_self && [make("h2", null, "Key space, first to last key"), strip(values),
                  make("p", {class: "quiet"}, sentence(strip_text(values)))],
     sample.length > 0 && [
@@ -739,8 +740,8 @@ function member_view(id) {
     make("h2", null, "State"),
     facts([
       ["State", state_text(member)],
-      !is_self && ["Heard", ago(member.heard_ago_ms)],
-      !is_self && ["Unequal for", member.verdict === "equal" ? "it is equal" : age(member.unequal_ms)],
+      !is_self && ["Last seen", ago(member.heard_ago_ms)],
+      !is_self && ["Out of sync for", member.verdict === "equal" ? "in sync" : age(member.unequal_ms)],
       !is_self && ["Oldest difference", member.verdict === "equal" ? "none" : age(difference.oldest_ms)],
       difference.invisible > 0 && ["Invisible to clients", plural(number(difference.invisible), "key", "keys")],
       !is_self && ["Compared", ago(difference.compared_ago_ms)],
@@ -769,10 +770,10 @@ const sentence = words => `${words[0].toUpperCase()}${words.slice(1)}.`;
 
 // Series: [field, label, colour, factor, addend]. The last one is drawn on top and is named first.
 const charts = [
-  {title: "Record lag", unit: age,
+  {title: "Replication lag", unit: age,
    series: [["record_lag_p99_ms", "p99", "second"], ["record_lag_p50_ms", "p50", "first"]]},
   {title: "Members", unit: count, whole: true,  // The daemon does not count itself as equal.
-   series: [["members_alive", "alive", "second"], ["members_equal", "same data", "first", 1, 1]]},
+   series: [["members_alive", "alive", "second"], ["members_equal", "in sync", "first", 1, 1]]},
   {title: "Traffic with peers, per second", unit: bytes,
    series: [["peer_bytes_out", "out", "second"], ["peer_bytes_in", "in", "first"]]},
   {title: "Per minute", unit: count, whole: true,
@@ -939,8 +940,8 @@ function hours_table(history, times) {
   };
   const [alive, equal] = [members("members_alive", 0), members("members_equal", 1)];
   return [
-    make("p", {class: "quiet"}, "The largest lag, the fewest members, and totals of each hour."),
-    table("By hour", [["From", "time"], ["Lag p99", ""], ["Alive", ""], ["Same data", ""], ["Conflicts", ""],
+    make("p", {class: "quiet"}, "Maximum lag, minimum member counts and totals for each hour."),
+    table("By hour", [["From", "time"], ["Lag p99", ""], ["Alive", ""], ["In sync", ""], ["Conflicts", ""],
       ["Repairs", ""], ["From peers", "traffic"], ["To peers", "traffic"]],
       [...hours].reverse().map(([start, indexes]) => ({key: String(start), row: [
         clock(start, false), age(over("record_lag_p99_ms", indexes, most)), alive(indexes), equal(indexes),
@@ -952,7 +953,7 @@ function hours_table(history, times) {
 
 async function ask(path) {
   const response = await fetch(`api/v1/${path}`, {signal: AbortSignal.timeout(timeout_ms), cache: "no-store"});
-  if (!response.ok) throw new Error(`it answers with the HTTP status ${response.status}`);
+  if (!response.ok) throw new Error(`it returned HTTP status ${response.status}`);
   return object(await response.json());
 }
 
@@ -980,12 +981,12 @@ function render() {
   failure.hidden = seen.failure === "";
   if (seen.failure) {
     const who = seen.monitor ? name_of(object(seen.monitor.node)) : `The daemon at ${location.host}`;
-    const words = seen.answered_at === null ? `${who} has not answered yet: ${seen.failure}. This page keeps asking.`
-      : `${who} does not answer: ${seen.failure}. The last answer came at ${moment(seen.answered_at)}; the metrics ` +
-        "below are from then. This page keeps asking. On that host, type: systemctl status starlingd";
+    const words = seen.answered_at === null ? `${who} has not responded yet: ${seen.failure}. This page will keep retrying.`
+      : `${who} is not responding: ${seen.failure}. The last response was at ${moment(seen.answered_at)}, and the metrics ` +
+        "below are from that time. This page will keep retrying. On that host, run: systemctl status starlingd";
     if (failure.textContent !== words) failure.textContent = words;
     at("spoken").dataset.kind = "";  // The next verdict is news again.
-    document.title = `No answer – ${seen.monitor ? name_of(object(seen.monitor.node)) : "Starling"}`;
+    document.title = `No response – ${seen.monitor ? name_of(object(seen.monitor.node)) : "Starling"}`;
   }
   const id = chosen();
   at("overview").hidden = id !== null || !seen.monitor;
@@ -1016,13 +1017,13 @@ async function read_members() {
   try {
     seen.members = await ask("members");
   } catch (error) {
-    seen.members ??= {failure: `The list of members could not be read: ${reason_of(error)}.`};
+    seen.members ??= {failure: `Could not load the member list: ${reason_of(error)}.`};
   }
 }
 
 function reason_of(error) {
-  if (error.name === "TimeoutError") return `no answer within ${timeout_ms / 1000} s`;
-  if (error instanceof SyntaxError) return "its answer is not JSON";
+  if (error.name === "TimeoutError") return `no response within ${timeout_ms / 1000} s`;
+  if (error instanceof SyntaxError) return "the response is not valid JSON";
   return error instanceof TypeError ? "no connection" : error.message;
 }
 

@@ -62,6 +62,15 @@ TEST_CASE("help names every kind of flag") {
   }
 }
 
+TEST_CASE("hidden settings are accepted but left out of the help") {
+  const auto help = parse_flags({"--help"})->help;
+  for (const auto* flag : {"--disk-tight", "--anchor-seconds", "--peers-sketch-cells"}) {
+    CAPTURE(flag);
+    CHECK_FALSE(help.contains(flag));
+    CHECK(parse_flags({flag, "64"}).has_value());
+  }
+}
+
 TEST_CASE("an error on the command line is reported in one line") {
   CHECK(error_of({"--resp-acks", "fast"}) == "--resp-acks: no such flag; did you mean --resp-ack?");
   CHECK(error_of({"--resp-acks=fast"}) == "--resp-acks: no such flag; did you mean --resp-ack?");

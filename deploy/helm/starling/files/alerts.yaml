@@ -1,6 +1,6 @@
-# Alert rules for Prometheus, for nodes that are scraped as the job "starling" (see prometheus.yaml).
+# Prometheus alerting rules for nodes scraped under the job name "starling" (see prometheus.yaml).
 # alerts_test.yaml tests them: promtool test rules deploy/monitoring/alerts_test.yaml
-# The annotation `runbook` says what to do. Type its commands on the host of the instance in the alert.
+# Each `runbook` annotation says what to do. Run its commands on the host named in the alert.
 groups:
   - name: starling
     rules:
@@ -10,12 +10,12 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: Prometheus has not reached this node for two minutes.
+          summary: "{{ $labels.instance }} is not responding"
+          description: Prometheus has been unable to reach this node for two minutes.
           runbook: |
-            Either the daemon does not run, or Prometheus cannot reach the host.
-            On the host, type: systemctl status starlingd; journalctl -u starlingd -n 50
-            Worry if the daemon does not run: applications on that host can neither read nor write.
+            Either the daemon is not running, or Prometheus cannot reach the host.
+            On the host, run: systemctl status starlingd; journalctl -u starlingd -n 50
+            If the daemon is down, this is urgent, because applications on that host cannot read or write.
 
       - alert: NodeNotReady
         expr: starling_ready == 0
@@ -25,36 +25,36 @@ groups:
           summary: "{{ $labels.instance }} has not been ready for 30 minutes"
           description: The node is still in its first sync, or the other members have forgotten it.
           runbook: |
-            To see the reason and the progress, type: starling doctor
-            A first sync over a slow link can take hours. Worry if the number of records does not grow.
+            To see the reason and the progress, run: starling doctor
+            A first sync over a slow link can take hours. Investigate if the record count is not increasing.
 
       - alert: PeerUnreachable
         expr: sum without (state) (starling_members{state=~"dead|left"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not hear all other members"
-          description: "For five minutes, {{ $value }} members have not answered this node, nor any member that it reaches."
+          summary: "{{ $labels.instance }} cannot reach some members"
+          description: "{{ $value }} members have been unreachable for five minutes, both directly and through other members."
           runbook: |
-            Some host is switched off, or its network does not work.
-            To see which member, and the reason if it refuses the connection, type: starling members
-            Each host must reach another one on TCP port 7381. Which of the two connects does not matter.
-            All nodes go on serving applications. Worry if the member stays away for days: deletes are kept until then.
-            Only if that host is gone for good, type: starling cluster forget NODE
+            A host is down or has lost its network connection.
+            To see which member, and the reason if it refuses the connection, run: starling members
+            Each host needs a connection to at least one other host on TCP port 7381, in either direction.
+            All nodes continue to serve applications. Investigate if the member is offline for days, because deletes cannot be purged until it returns.
+            Only if that host is gone for good, run: starling cluster forget NODE
 
       - alert: NotConverging
         expr: starling_members_equal < ignoring (state) (starling_members{state="alive"} - 1)
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} and a reachable member differ, or are not compared"
-          description: "For ten minutes, only {{ $value }} of the peers that are alive have had the data of this node."
+          summary: "{{ $labels.instance }} is out of sync with a reachable member, or cannot compare data with it"
+          description: "For ten minutes, only {{ $value }} of the live peers have been in sync with this node."
           runbook: |
-            Repair normally makes reachable nodes equal within seconds. After a long outage it may take longer.
-            To see the peer and the cause, type: starling doctor
-            To see the keys, and whether their number falls, type: starling diff NODE
-            Check for a frozen node (starling node thaw ends that) and for a full disk.
-            Worry if the number of keys does not fall.
+            Repair normally brings reachable nodes into sync within seconds. It can take longer after a long outage.
+            To see the peer and the cause, run: starling doctor
+            To see which keys differ, run: starling diff NODE
+            Check for a full disk or a frozen node (resume it with starling node thaw).
+            Investigate further if the number of differing keys is not going down.
 
       - alert: NodeFrozen
         expr: starling_frozen == 1
@@ -64,8 +64,8 @@ groups:
           summary: "{{ $labels.instance }} has been frozen for an hour"
           description: Replication on this node was stopped by "starling node freeze" and has not been resumed.
           runbook: |
-            The node neither sends nor receives writes, also after a restart.
-            When the reason for that is over, type: starling node thaw
+            A frozen node does not send or receive writes, even after a restart.
+            When you are ready to resume replication, run: starling node thaw
 
       - alert: ClockSkew
         expr: starling_clock_offset_max_seconds > 0.25
@@ -75,9 +75,9 @@ groups:
           summary: "The clocks of {{ $labels.instance }} and a peer differ by {{ $value | humanizeDuration }}"
           description: The clocks of two hosts have differed by more than a quarter of a second for five minutes.
           runbook: |
-            Of two writes to one key the later one wins, so a wrong clock makes the wrong write win.
-            To see the offset of each peer, type: starling members
-            If all peers are off by the same amount, the clock of this host is wrong.
+            When two writes to a key conflict, the later one wins, so an incorrect clock can make the wrong write win.
+            To see the offset of each peer, run: starling members
+            If all peers are off by the same amount, this host's clock is wrong.
             On the host with the wrong clock, check NTP: timedatectl timesync-status, or chronyc tracking
 
       - alert: ClocksApart
@@ -85,12 +85,12 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The times of {{ $labels.instance }} and a member are more than 10 minutes apart"
+          summary: "The clocks on {{ $labels.instance }} and another member are more than 10 minutes apart"
           description: Both nodes accept writes, but their data cannot converge, and no deletes are purged.
           runbook: |
-            To see which member it is, type: starling doctor
-            Check both hosts, and correct the wrong date: timedatectl status
-            If the nodes stay apart, see: starling node clock --help
+            To see which member it is, run: starling doctor
+            Check the date on both hosts and correct whichever is wrong: timedatectl status
+            If the times still differ, see: starling node clock --help
 
       - alert: DuplicateId
         expr: >-
@@ -99,14 +99,14 @@ groups:
         for: 0s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has met another node with its id, or two records with one stamp"
-          description: In the last hour this node found an id or a stamp that was used twice.
+          summary: "{{ $labels.instance }} detected another node using its id, or two records with the same stamp"
+          description: This node found a duplicate node id or stamp in the last hour.
           runbook: |
-            Probably the data directory of a node was copied, and both copies run.
-            The nodes notice that and take new ids by themselves. The log says when and why:
+            The most likely cause is that a data directory was copied and both copies are running.
+            The nodes detect this and switch to new ids automatically. The log shows when and why:
             journalctl -u starlingd | grep "under a new id"
-            To see the ids of all members, type: starling members
-            Worry if it happens again. Never start a host from the disk image of another one that has run starlingd.
+            To see the ids of all members, run: starling members
+            Investigate if it happens again. Never clone a host from a disk image on which starlingd has already run.
 
       # ---- deletes
       - alert: HorizonHeld
@@ -115,26 +115,26 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.peer }} keeps {{ $labels.instance }} from purging deletes"
+          summary: "{{ $labels.peer }} is preventing {{ $labels.instance }} from purging deletes"
           description: "Deletes have waited for this member for {{ $value | humanizeDuration }}."
           runbook: |
             A delete is kept until every member has it, and this member has not confirmed that it has all of them.
-            To see how many deletes wait, type: starling status
-            What helps depends on the cause: starling status names it.
-            This costs disk space only. Worry when the alert TombstonesGrowing fires, too.
+            To see how many deletes are waiting, run: starling doctor
+            The fix depends on the cause, and the same command suggests one.
+            The only cost is disk space. This becomes urgent if TombstonesGrowing also fires.
 
       - alert: TombstonesGrowing
         expr: min_over_time(starling_dead_bytes[10m]) > 2 * starling_keep_deletes_bytes and delta(starling_dead_bytes[1h]) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps more and more deletes"
-          description: "For an hour, tombstones and expired values have taken over twice keep_deletes_bytes, and they keep growing."
+          summary: "Tombstones are accumulating on {{ $labels.instance }}"
+          description: "Tombstones and expired values have used more than twice keep_deletes_bytes for an hour, and are still growing."
           runbook: |
-            Beyond keep_deletes_bytes, the oldest deletes are normally purged within minutes. Here something prevents that.
-            To see the member that is being waited for, type: starling status
-            Then do what the runbook of HorizonHeld says.
-            Worry if the disk fills up: the dashboard shows its free space.
+            Once keep_deletes_bytes is exceeded, the oldest deletes are normally purged within minutes. Something is preventing that.
+            To see which member is blocking the purge, run: starling doctor
+            Then follow the HorizonHeld runbook.
+            This is urgent if the disk is filling up. Check free space on the dashboard.
 
       - alert: RescuedRecordsWait
         expr: starling_rescued_records > 0
@@ -142,13 +142,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has records that need your decision"
-          description: "{{ $value }} records were set aside, and are not replicated."
+          description: "{{ $value }} records were moved to the rescue list and are not being replicated."
           runbook: |
-            The other members may have deleted these records, or a clock that was far ahead has stamped them.
-            To see them, type: starling conflicts rescue list
-            To write them again, type: starling conflicts rescue apply KEY, or apply --all
-            To give them up, type: starling conflicts rescue discard KEY, or discard --all
-            There is no hurry: they are kept until you decide.
+            The other members may have deleted these records, or they were written while a clock was far ahead.
+            To see them, run: starling conflicts rescue list
+            To write them again, run: starling conflicts rescue apply KEY, or apply --all
+            To discard them, run: starling conflicts rescue discard KEY, or discard --all
+            This is not urgent. The records are kept until you decide.
 
       # ---- data
       - alert: CorruptRecord
@@ -157,13 +157,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has found damaged data"
-          description: A record failed its checksum in the last hour, or a damaged file of the store was set aside.
+          description: A record failed its checksum in the last hour, or a damaged store file was quarantined.
           runbook: |
             The node does not serve damaged records, and fetches good copies from its peers.
-            The cause is usually a failing disk or failing memory. Type: journalctl -k | grep -i error
-            To check all records now, type: starling node verify
-            Worry if it happens again: replace the disk.
-            After that, delete the folder "quarantine" in the data directory and restart the daemon to end this alert.
+            The cause is usually a failing disk or failing memory. Run: journalctl -k | grep -i error
+            To check all records now, run: starling node verify
+            If it happens again, replace the disk.
+            To clear this alert afterwards, delete "quarantine" from the data directory and restart the daemon.
 
       - alert: PopsOverlap
         expr: max by (job) (starling_pop_overlaps) > 0
@@ -173,18 +173,18 @@ groups:
           summary: "{{ $value }} hosts may pop the same keys"
           description: If two hosts have workers for one queue, its jobs run twice.
           runbook: |
-            To see the hosts, type: starling doctor
-            Keep [resp] allow_pops on one of them. For lists whose items may be taken twice, use shared_pops.
+            To see the hosts, run: starling doctor
+            Set [resp] allow_pops on only one of them. Use shared_pops for lists where it is safe to pop an item twice.
 
       - alert: PopsRefused
         expr: increase(starling_resp_rejected_total{reason="pops"}[10m]) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses the pops of a worker"
-          description: The worker gets no jobs, and its library may hide the error.
+          summary: "{{ $labels.instance }} is refusing pop commands from a worker"
+          description: The worker is not receiving jobs, and its client library may be hiding the error.
           runbook: |
-            To see whether to stop the worker or to set [resp] allow_pops, type on that host: starling doctor
+            To see whether to stop the worker or to set [resp] allow_pops, run on that host: starling doctor
 
       - alert: RecordsLostBelowHorizon
         expr: increase(starling_lost_below_horizon_total[1h]) > 0
@@ -192,12 +192,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} or a peer has lost records"
-          description: "A peer sent {{ $value | humanize }} records that this node should have had for long."
+          description: "A peer sent {{ $value | humanize }} old records that this node should already have had."
           runbook: |
-            One of the two nodes has lost data that it had stored. The records are back on this node.
+            One of the two nodes lost data that it had stored. This node has now recovered the records.
             Look for the cause on both hosts: a failing disk, or files that were deleted or copied in the data directory.
-            To check all records, type on both: starling node verify
-            Worry if you find no cause.
+            To check all records, run on both: starling node verify
+            Treat this as serious if you cannot find a cause.
 
       - alert: ConflictsMany
         expr: starling_conflicts_last_hour >= starling_conflict_alarm and starling_conflict_alarm > 0
@@ -205,13 +205,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has seen many lost writes"
-          description: "In the last hour, {{ $value }} writes lost against writes of other nodes that had not seen them."
+          description: "In the last hour, {{ $value }} writes lost to concurrent writes on other nodes."
           runbook: |
-            Several hosts write the same keys at the same time, and only one of the values remains.
-            To see the keys and the lost values, type: starling conflicts list
-            To write a lost value again, type: starling conflicts restore KEY
-            Lasting remedy: let each host write keys of its own, for instance with its name in the key.
-            The setting conflict_alarm holds the limit. After a long network outage, a single peak is normal.
+            Several hosts are writing the same keys concurrently, and only one value survives for each key.
+            To see the keys and the lost values, run: starling conflicts list
+            To write a lost value again, run: starling conflicts restore KEY
+            To avoid conflicts, have each host write its own keys, for example by including the host name in the key.
+            The conflict_alarm setting controls the threshold. A single spike after a long network outage is normal.
 
       # ---- the host
       - alert: DiskFull
@@ -219,34 +219,34 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes because its disk is full"
-          description: The disk with the data directory has less free space than the store needs to work.
+          summary: "{{ $labels.instance }} is refusing writes because its disk is full"
+          description: The disk that holds the data directory has less free space than the store needs to operate.
           runbook: |
             Applications on this host can read and delete, but not write.
-            Make room on the disk: df -h, then du -xsh /var/* | sort -h
+            Free up disk space. To see what is using it, run: df -h, then du -xsh /var/* | sort -h
             If Starling itself has filled it, delete keys on any node.
-            The node accepts writes again by itself. It needs no restart.
+            The node will start accepting writes again automatically, without a restart.
 
       - alert: DiskNearlyFull
         expr: starling_disk_tight == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gets only deletes by repair because its disk is nearly full"
-          description: The node leaves the remaining space to the writes of its applications.
+          summary: "{{ $labels.instance }} is low on disk space, so repair is limited to deletes and small backlogs"
+          description: The node is reserving the remaining space for writes from its own applications.
           runbook: |
-            The data of this node falls behind that of the others. If the disk fills further, writes are refused.
-            Make room on the disk: df -h, then du -xsh /var/* | sort -h
-            If Starling itself needs the space, see the runbook of TombstonesGrowing.
+            This node will fall behind the others. If the disk continues to fill, it will refuse writes.
+            Free up disk space. To see what is using it, run: df -h, then du -xsh /var/* | sort -h
+            If Starling itself is using the space, see the TombstonesGrowing runbook.
 
       - alert: LoopStalled
         expr: max_over_time(starling_loop_stall_seconds[5m]) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} makes its clients wait"
-          description: "For ten minutes, all clients have repeatedly waited, at worst {{ $value | humanizeDuration }}."
+          summary: "The event loop on {{ $labels.instance }} is stalling"
+          description: "Clients have been blocked repeatedly over the last ten minutes, for up to {{ $value | humanizeDuration }}."
           runbook: |
-            While the daemon is busy with one thing, all clients of this host wait.
-            Usually the host has too little processor time or memory. Type: top, and: vmstat 5
-            Worry if applications report timeouts.
+            While the daemon is busy with a single task, all clients on this host have to wait.
+            The usual cause is a shortage of CPU or memory. Check with top and vmstat 5.
+            This is urgent if applications are reporting timeouts.
