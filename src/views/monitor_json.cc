@@ -51,13 +51,13 @@ std::string kind_text(const diff::Entry& entry, const std::string& a, const std:
     case diff::Kind::type:
       return type + " on " + a + ", " + std::string{types::name_of(entry.b.type)} + " on " + b;
     case diff::Kind::ttl:
-      return "only the TTL";
+      return "TTL differs";
     case diff::Kind::invisible:
       return "invisible to clients";
     case diff::Kind::value:
       break;
   }
-  if (entry.elements_differ == 0) return "other value";
+  if (entry.elements_differ == 0) return "value differs";
   const auto all = std::max({entry.a.elements, entry.b.elements, entry.elements_differ});
   return type + ", " + std::to_string(entry.elements_differ) + " of " + std::to_string(all) +
          (entry.a.type == types::Type::hash     ? " field"

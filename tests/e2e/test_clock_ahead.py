@@ -60,7 +60,7 @@ def one_host(cluster, clock):
         for node in a, b:
             done = node.cli("doctor")
             equal(done.returncode, 1, done.stdout)
-            contains(done.stdout, "correct the wrong date")
+            contains(done.stdout, "correct whichever date is wrong")
         equal(a.redis("MGET", "session", "configuration"), [b"1", b"old"])
         a.redis("SET", "meanwhile", 1)
     with checks.case("clock follow needs a confirmation, a member, and a corrected date"):

@@ -79,7 +79,7 @@ def ordinary_faults(cluster, timeline):
         equal(office.redis("GET", "till"), b"open")
         about(lead(shop), 9 * HOUR)
         contains(shop.cli("status").stdout, "ahead of the host's clock")
-        contains(office.cli("doctor").stdout, "the clock of edge-b is", "h behind this host's")
+        contains(office.cli("doctor").stdout, "the clock on edge-b is", "h behind this host's")
     with checks.case("absolute times refer to the host's clock"):
         absolute_times(shop)
     with checks.case("members follow a clock that is 20 s fast, and doctor names it"):
@@ -87,7 +87,7 @@ def ordinary_faults(cluster, timeline):
         shop.redis("INCR", "sales")
         wait_until(lambda: office.redis("GET", "sales") == b"1", 15, "the increment")
         assert lead(office) > 10
-        contains(office.cli("doctor").stdout, "the clock of edge-b is", "s ahead of this host's")
+        contains(office.cli("doctor").stdout, "the clock on edge-b is", "s ahead of this host's")
     with checks.case("after its correction, the lead wears off within six hours"):
         clock.set_ahead(0)
         equal(shop.redis("INCR", "sales"), 2)

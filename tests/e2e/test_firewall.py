@@ -110,7 +110,7 @@ def run(site):
         travels(hub, near, 500_000)
     with checks.case("without UDP the members stay equal, and doctor names the protocol"):
         near.iptables("-A INPUT -i eth0 -p udp -j DROP")
-        wait_until(lambda: "UDP does not pass" in near.cli("doctor").stdout, TIMEOUT, "the finding", 1)
+        wait_until(lambda: "UDP does not reach" in near.cli("doctor").stdout, TIMEOUT, "the finding", 1)
         travels(hub, near)
         near.cli("check", "--all", "--within", f"{TIMEOUT}s", check=True)
     with checks.case("a member that is away is dialled again and again, and looked for with beacons of 22 bytes"):

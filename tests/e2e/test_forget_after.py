@@ -154,7 +154,7 @@ def behind_nat(cluster):
         wait_until(lambda: all(member["counts_for_majority"] for member in office.members().values()), 30, "two voters")
         office.stop()
         shop.redis("SET", "sale", 1)
-        wait_until(lambda: "no member that they could dial" in shop.cli("doctor").stdout, 30, shop.log_tail, 0.5)
+        wait_until(lambda: "no member that they could connect to" in shop.cli("doctor").stdout, 30, shop.log_tail, 0.5)
         office.start().wait_ready()
         for status in cluster.wait_equal("ab"):
             equal((status["roster_members"], status["forgotten_ids"]), (2, 0))

@@ -135,7 +135,7 @@ def life_of_a_cluster(cluster):
         wipe(a)
         a.start(peers__founders=["edge-a"]).wait_ready()
         wait_for_line(c.start(), f"the seed {a.peer_address} belongs to another cluster")
-        contains(c.cli("doctor").stdout, "cannot join by itself")
+        contains(c.cli("doctor").stdout, "cannot join automatically")
         equal((c.status()["id"], a.redis("GET", "first")), (before, None))
     with checks.case("the advice of doctor unites the two"):
         c.cli("join", "--keep-data", a.invitation(), check=True)

@@ -83,7 +83,7 @@ def among_members(cluster, folder):
     cluster.wait_linked()
     b.cli("freeze", check=True)
     a.redis("SET", "k", "1")
-    expect("replication stopped by an operator", b, 0, "stopped by freeze; starling node thaw")
+    expect("replication stopped by an operator", b, 0, "this node is frozen; starling node thaw")
     expect("a member whose data differs", a, 0, "edge-b differs")
     b.cli("thaw", check=True)
     cluster.wait_equal()
@@ -113,7 +113,7 @@ def among_members(cluster, folder):
     cluster.wait_linked()
     expect("more lost writes than a rule allows", a, 1, "; at most 100", "--spec", within=40)
     c.kill()
-    expect("a member that died", a, 0, "edge-c at 127.0.0.103:7381 is silent")
+    expect("a member that died", a, 0, "edge-c at 127.0.0.103:7381 has not responded")
     subprocess.run([cluster.binary("rot_value"), c.folder / "data", "k"], check=True)
     c.start().wait_ready()
     with contextlib.suppress(Exception):
@@ -140,14 +140,14 @@ def by_themselves(folder):
             for number in range(200):
                 connection.command("SET", f"k{number}", "x" * 2000)
         damage_live_table(node, "records", "end")
-        expect("a damaged file of the store", node, 0, "damaged file of the store was set aside")
+        expect("a damaged file of the store", node, 0, "damaged store file was quarantined")
     disk = Disk(folder / "small")
     if disk.mount():
         try:
             with running(alone(folder, "full", data_dir=str(disk.folder / "data"))) as node:
                 node.wait_ready()
                 disk.fill()
-                expect("a disk that is full", node, 0, "refuses writes")
+                expect("a disk that is full", node, 0, "is refusing writes")
         finally:
             disk.unmount()
 

@@ -44,7 +44,7 @@ def main():
         took = time.monotonic() - began
         timed(took < 120, f"doctor has failed after {took:.0f} s")
         assert view_of(east)[odd.name]["linked"]
-        assert "correct the wrong date" in failures_of(east)
+        assert "correct whichever date is wrong" in failures_of(east)
         assert "not compared" in east.cli("members").stdout
         assert "equal with 8 of 9 others; 1 not compared" in east.cli("status").stdout
         assert "equal with 0 of 9" in odd.cli("status").stdout

@@ -298,7 +298,7 @@ def key_files(b):
         key.chmod(0o644)
         b.start()
         wait_until(lambda: not b.is_running(), 20, "the refusal")
-        contains(b.log_tail(), "node.key is open to everybody")
+        contains(b.log_tail(), "node.key is accessible to all users")
         key.chmod(0o600)
         b.start().wait_ready()
     with checks.case("a copy of a data directory without its key gets a new id, and is a stranger"):

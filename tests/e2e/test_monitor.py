@@ -94,7 +94,7 @@ def look_at_page(cluster, a, c):
     with browsers.Browser() as browser:
         page = browser.open(f"http://127.0.0.1:{a.http_port}/")
         with checks.case("the page names the member that was cut off, and its figures are those of the node"):
-            page.wait("document.body.innerText.includes('edge-c does not answer')", timeout=40)
+            page.wait("document.body.innerText.includes('edge-c is not responding')", timeout=40)
             figures = monitor(a)
             equal((figures["figures"]["keys"], figures["figures"]["members_equal"]), (a.status()["keys"], 1))
             page.wait("document.body.innerText.includes('2 alive, 1 dead')")
@@ -123,15 +123,15 @@ def main(folder):
             wait_until(lambda: not troubled(a), 30, lambda: f"no problem: {troubled(a)}")
             equal(doctor(a)[1], 0)
             picture = a.cli("top", "--once").stdout
-            contains(picture, "equal with 2 of 2 members", "3,000 / 0")
+            contains(picture, "in sync with 2 of 2 live members", "3,000 / 0")
             assert picture.isascii() or os.environ.get("LC_ALL", os.environ.get("LANG", "")).endswith("UTF-8"), picture
             equal(json.loads(a.cli("top", "--once", "--json").stdout)["type"], "monitor")
 
         terminal = Terminal(a)
         with checks.case("in a terminal: the partitioned member is named, keys open details, q ends it"):
-            terminal.wait("edge-a", "3 / 3", "equal with 2 of 2 members")
+            terminal.wait("edge-a", "3 / 3", "in sync with 2 of 2 live members")
             cluster.partition(["edge-c"], ["edge-a", "edge-b"])
-            terminal.wait("edge-c at 127.0.0.103:7381 is silent for", "switch the host on")
+            terminal.wait("edge-c at 127.0.0.103:7381 has not responded for", "start or reconnect the host")
             terminal.press("h")
             terminal.wait("largest offset")
             terminal.press("?")

@@ -125,7 +125,7 @@ def differing():
     parts = cells(p17=3, p18=31, p41=7)
     worst = member(3, "edge-d", verdict="differs", unequal_ms=12000, rtt_ms=188, difference={
         "keys": 41, "oldest_ms": 11000, "compared_ago_ms": 2000, "cells": parts,
-        "sample": [{"key": "cart:8123", "what": "only the TTL; edge-a wins"}, {"key": "cfg:rate-limit"}, {"key_b64": "AP8="}]})
+        "sample": [{"key": "cart:8123", "what": "TTL differs; edge-a wins"}, {"key": "cfg:rate-limit"}, {"key_b64": "AP8="}]})
     return monitor([worst, *(member(index, f"edge-{letter}") for index, letter in ((1, "b"), (2, "c"), (4, "e")))])
 
 
@@ -249,7 +249,7 @@ def states(browser, server):
         idle["figures"] |= {"record_lag_p50_ms": None, "record_lag_p99_ms": None}
         page = browser.open(server.url)
         page.wait(heading("All 5 members hold the same data"))
-        contains(page.evaluate("document.querySelector('.members .all').innerText"), "= equal")
+        contains(page.evaluate("document.querySelector('.members .all').innerText"), "= in sync")
         contains(page.text(), "no recent writes received")
         page.close()
 
@@ -283,7 +283,7 @@ def states(browser, server):
                 break
         page.press("Enter")
         page.wait("document.querySelector('#member h1') === document.activeElement")
-        contains(page.text(), "X25519MLKEM768", "ML-DSA-65", "10.0.0.4:7381", "only the TTL; edge-a wins",
+        contains(page.text(), "X25519MLKEM768", "ML-DSA-65", "10.0.0.4:7381", "TTL differs; edge-a wins",
                  "Keys differ in parts 17 to 18 and 41 of 64.", "estimated from 1 h")
         page.press("Tab")
         page.evaluate("document.querySelector('.back').focus()")
@@ -305,7 +305,7 @@ def states(browser, server):
     with checks.case("a member was cut off: since when, and nobody is told to forget it after two hours"):
         server.answers["monitor"] = partitioned()
         page = browser.open(server.url)
-        page.wait(heading("edge-e does not answer: last heard 2 h 13 min ago"))
+        page.wait(heading("edge-e is not responding: last seen 2 h 13 min ago"))
         equal(commands(page), ["starling members"])
         contains(page.text(), "4 of 5")
         clean(page)
@@ -373,7 +373,7 @@ def hostile(browser, server):
         equal([words[-1] for words in found if b"why" in words], [*expected, b"k"])
         contains(found, [b"starling", b"diff", HOSTILE[0].encode()], [b"starling", b"why", b"--", b"--yes"],
                  [b"starling", b"--db", b"3", b"why", b"k"])
-        contains(page.text(), "base64:AP8=", "a shell cannot pass this key")
+        contains(page.text(), "base64:AP8=", "this key cannot be passed as a shell argument")
         clean(page)
         page.close()
 
@@ -424,7 +424,7 @@ def silence(browser, server):
         server.is_silent = True
         try:
             page.wait("!document.getElementById('failure').hidden")
-            contains(page.text(), "edge-a does not answer: no connection. The last answer came at ", "13:00:00; the",
+            contains(page.text(), "edge-a is not responding: no connection. The last response was at ", "13:00:00, and the",
                      "edge-d differs in 41 keys")
             page.wait("getComputedStyle(document.querySelector('main')).opacity < 1")
         finally:
@@ -439,7 +439,7 @@ def silence(browser, server):
         equal(len(server.asked), before)
         page.close()
     with checks.case("errors and broken answers are named"):
-        for answer, words in ((None, "the HTTP status 404"), (b"<html>", "its answer is not JSON")):
+        for answer, words in ((None, "returned HTTP status 404"), (b"<html>", "the response is not valid JSON")):
             server.answers["monitor"] = answer
             page = browser.open(server.url)
             page.wait(f"document.getElementById('failure').textContent.includes({json.dumps(words)})")

@@ -82,7 +82,7 @@ def first_steps(cluster):
         equal(a.cli("pairs").returncode, 1)
         cluster.unite()
         wait_until(lambda: a.cli("pairs").returncode == 0, 20, "partners")
-        contains(a.cli("doctor").stdout, "its partner is edge-b")
+        contains(a.cli("doctor").stdout, "this node's partner is edge-b")
     with checks.case("idle nodes have partners, claim no coherence, and take the sample"):
         contains(a.cli("pairs").stdout, "no writes")
         contains(a.cli("pairs", "plan", "--count", 1, check=True).stdout, "2 of 2 members", "enough for 1 pair")
@@ -194,7 +194,7 @@ def settings(cluster):
         wait_confirming(a)
         equal(codes(a, ("SET", "k", 4), ack="2 sites"), ["NOREPLICAS"])
         contains(a.cli("pairs", "plan").stdout, "same site only")
-        contains(a.cli("doctor").stdout, "another [peers] site")
+        contains(a.cli("doctor").stdout, "a different [peers] site")
         restart(b, peers__site="hamburg")
         wait_confirming(a, "2 sites")
     with checks.case('ack_alone = "answer" answers, counts and raises an alarm'):

@@ -77,7 +77,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         follow(hosts, "backup.md", "Restore a cluster")
         expect([a, b], b"1", b"1", None)
         for node in (a, b):
-            equal([line for line in node.cli("doctor").stdout.splitlines() if re.search("is behind|no delete is purged", line)], [])
+            equal([line for line in node.cli("doctor").stdout.splitlines() if re.search("is behind|deletes cannot be purged", line)], [])
         a.redis("DEL", "price:tea")
         await_purge([a, b])
 checks.end()

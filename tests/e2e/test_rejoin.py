@@ -121,7 +121,7 @@ def beyond_window(cluster):
         equal(shop.redis("EXISTS", "sale", "offer", jobs[0]), 0)
         equal(listed(shop), unsent)
         equal(listed(shop, "--all"), sorted(unsent + jobs + ["cart", "offer", "queue"]))
-        contains(shop.cli("doctor").stdout, "5 records wait")
+        contains(shop.cli("doctor").stdout, "5 records are waiting")
     with checks.case("after a restart, apply --all writes only the marked records"):
         shop.stop()
         shop.start().wait_ready().cli("rescue", "apply", "--all", "--yes", check=True)

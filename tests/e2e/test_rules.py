@@ -89,7 +89,7 @@ def main(folder):
             follow(cluster, 1)
             contains(a.cli("spec", "show", ID).stdout, "keeps version 2 out: disk")
             contains(a.cli("spec", "list").stdout, "0 of 3")
-            contains(a.cli("doctor").stdout, f"keeps version 2 of {ID} out")
+            contains(a.cli("doctor").stdout, f"has rejected version 2 of {ID}")
             wait_until(lambda: a.cli("health", "--spec").returncode == 2, 30, "health names the newest version")
             for node in cluster.nodes:
                 node.redis("SET", f"still:{node.name}", "serving")

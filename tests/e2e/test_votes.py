@@ -79,7 +79,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             contains(approve(b, proposed), "the keys under n:", "is in force: 9 of 12")
             says(a, "check --within 30s")
             contains(decide("max-ttl 1h --db 1 --yes"), "maximum TTL of database 1: 3600 s")
-            contains(decide("history erase --everything --yes"), "erase the past of all keys")
+            contains(decide("history erase --everything --yes"), "erase the history of all keys")
             wait_until(lambda: "dropped the history" in e.log(), 30, "e erases")
             await_rules(e, ["NEW", "OLD"], ["n:"], [1])
         with checks.case("a voter does not sign by itself what it would not follow, and says why"):

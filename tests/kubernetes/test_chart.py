@@ -145,7 +145,7 @@ def metrics(space):
 
     rendered = render(space, {"monitoring": {"podMonitor": True, "alerts": True}})
     contains(rendered, "kind: PodMonitor")
-    contains(rendered, "{{ $labels.instance }} does not answer")
+    contains(rendered, "{{ $labels.instance }} is not responding")
 
 
 @scenario

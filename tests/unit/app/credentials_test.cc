@@ -47,7 +47,9 @@ TEST_CASE("a new store gets a key, an id that belongs to it, and a secret, and k
   const auto path = home.folder + "/node.key";
   CHECK((fs::status(path).permissions() & fs::perms{0777}) == fs::perms{0600});
   fs::permissions(path, fs::perms{0644});
-  CHECK(recall_credentials(home.store, home.folder).error().detail.contains("open to everybody"));
+  CHECK(recall_credentials(home.store, home.folder)
+            .error()
+            .detail.contains("accessible to all users"));
 }
 
 TEST_CASE("a missing secret is not replaced, and a damaged next key is") {

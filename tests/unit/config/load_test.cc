@@ -110,10 +110,10 @@ TEST_CASE("flags take precedence over the environment, then the file, then defau
 TEST_CASE("the largest value must fit into the memory several times") {
   const auto value = named + "[resp]\nvalue_max = \"16MiB\"\n";
   CHECK(load_with("memory = \"96MiB\"\n" + value));
-  CHECK(
-      error_of("memory = \"48MiB\"\n" + value) ==
-      "starling.toml:4: [resp] value_max: at most a sixth of the setting memory is possible, here "
-      "8192 KiB: a value is in memory several times while it is written or read");
+  CHECK(error_of("memory = \"48MiB\"\n" + value) ==
+        "starling.toml:4: [resp] value_max: must be at most a sixth of the memory setting, which "
+        "allows "
+        "8192 KiB, because reading or writing a value keeps several copies of it in memory");
 }
 
 TEST_CASE("a configuration file is not required") {
@@ -135,7 +135,7 @@ TEST_CASE("an invalid value is reported with its place, its setting and what is 
         "--resp-ack: [resp] ack: \"slow\" is not \"fast\", \"durable\", \"2\" or \"2 sites\"");
   CHECK(error_of(named, {}, {{"STARLING_RESP_TLS", "yes"}}) ==
         "STARLING_RESP_TLS: [resp] tls: \"yes\" is not true or false");
-  CHECK(error_of("") == "name: missing; give a name of 1 to 64 bytes");
+  CHECK(error_of("") == "name: missing; specify a name of 1 to 64 bytes");
 }
 
 TEST_CASE("an unknown key is reported with a suggestion, an unknown section with all names") {
@@ -145,9 +145,10 @@ TEST_CASE("an unknown key is reported with a suggestion, an unknown section with
   CHECK(error_of("ack = \"fast\"") ==
         "starling.toml:1: ack: no such setting; did you mean [resp] ack?");
   CHECK(error_of("[rsp]\n") ==
-        "starling.toml:1: [rsp]: no such section; there are [admin] [log] [peers] [resp]");
+        "starling.toml:1: [rsp]: no such section; valid sections are [admin] [log] [peers] [resp]");
   CHECK(error_of("[resp.cipher]\nx = 1") ==
-        "starling.toml:2: [resp.cipher]: no such section; there are [admin] [log] [peers] [resp]");
+        "starling.toml:2: [resp.cipher]: no such section; valid sections are [admin] [log] [peers] "
+        "[resp]");
   CHECK(error_of(named, {}, {{"STARLING_RESP_ACKS", "x"}}) ==
         "STARLING_RESP_ACKS: no such setting; did you mean STARLING_RESP_ACK?");
 }
@@ -160,7 +161,7 @@ TEST_CASE("an error names the file that cannot be read") {
   const auto start_options = load({{"--config", "/nonexistent.toml"}, {}, "1"});
   REQUIRE_FALSE(start_options);
   CHECK(start_options.error().detail ==
-        "cannot read /nonexistent.toml: No such file or directory; starling init creates a "
+        "cannot read /nonexistent.toml: No such file or directory; run starling init to create a "
         "configuration");
 }
 
@@ -168,7 +169,8 @@ TEST_CASE("serving clients beyond loopback needs password and TLS, or insecure_c
   const auto exposed = named + "[resp]\nlisten = [\"127.0.0.1:1\", \"10.0.0.1:7379\"]\n";
   CHECK(error_of(exposed) ==
         "starling.toml:3: [resp] listen: 10.0.0.1:7379 is not loopback: set password_file "
-        "and tls = true, or insecure_clients = true; starling node expose does all that is needed");
+        "and tls = true, or insecure_clients = true; starling node expose sets up a password and "
+        "TLS for you");
   CHECK(warns_of(load_with(exposed + "insecure_clients = true\n"), "10.0.0.1:7379"));
 
   const TemporaryFile password{"open sesame\n"};
@@ -217,7 +219,7 @@ TEST_CASE("an invitation is checked") {
   const auto join = "join = \"" + line + "\"\n";
   CHECK(load_with("name = \"a\"\n[peers]\n" + join)->settings.peers.join == line);
   CHECK(error_of("name = \"a\"\n[peers]\njoin = \"s1x@host:1\"\n")
-            .contains("a line that starling invite has printed"));
+            .contains("an invitation printed by starling invite"));
 }
 
 TEST_CASE(

@@ -15,7 +15,8 @@ TEST_CASE("a password file that everybody may read is refused, and the error say
   const auto refused = read_password(open.path());
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == core::Errc::bad_setting);
-  CHECK(refused.error().detail == open.path() + " is open to everybody: chmod o= " + open.path());
+  CHECK(refused.error().detail ==
+        open.path() + " is accessible to all users; run chmod o= " + open.path());
   CHECK(read_password(TemporaryFile{"open sesame", 0640}.path()));
 }
 

@@ -37,16 +37,16 @@ TEST_CASE("a document states only what it wants, and the rest has standard bound
 
 TEST_CASE("a mistake is named with its line and with what is allowed") {
   CHECK(mistake("version = 1") == "f: id is missing");
-  CHECK(mistake("id = \"A\"").contains("it has no check"));
+  CHECK(mistake("id = \"A\"").contains("no checks are defined"));
   const std::string head = "id = \"A\"\n";
   CHECK(mistake(head + "[check.clok]\n")
             .starts_with("f:2: [check.clok]: no such check; did you mean clock?"));
-  CHECK(
-      mistake(head + "[check.clock]\nmax = \"fast\"") ==
-      "f:3: [check.clock] max: it must be a time, such as \"250ms\", \"30s\", \"10m\", \"12h\" or "
-      "\"14d\"");
+  CHECK(mistake(head + "[check.clock]\nmax = \"fast\"") ==
+        "f:3: [check.clock] max: it must be a duration, such as \"250ms\", \"30s\", \"10m\", "
+        "\"12h\" or "
+        "\"14d\"");
   CHECK(mistake(head + "[check.clock]\nmin = \"1s\"").contains("no such entry; did you mean max?"));
-  CHECK(mistake(head + "[check.disk]\nmin = 15").contains("a share"));
+  CHECK(mistake(head + "[check.disk]\nmin = 15").contains("a percentage"));
   CHECK(mistake(head + "[check.clock]\ncorrect = \"panic\"").contains("exchange"));
   CHECK(mistake(head + "threshold = 1.5").contains("at most 1"));
   CHECK(mistake(head + "approval = \"all\"").contains("or \"vote\""));

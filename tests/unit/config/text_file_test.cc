@@ -11,7 +11,7 @@ TEST_CASE("a file up to the limit is read completely, and a larger one is refuse
   CHECK(*read_file(file.path(), 5, Privacy::any) == "12345");
   const auto refused = read_file(file.path(), 4, Privacy::any);
   REQUIRE_FALSE(refused);
-  CHECK(refused.error().detail == file.path() + " has more than 4 bytes");
+  CHECK(refused.error().detail == file.path() + " is larger than 4 bytes");
 }
 
 TEST_CASE("only files that must be private are refused when everybody may read them") {

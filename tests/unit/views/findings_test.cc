@@ -225,10 +225,10 @@ TEST_CASE("blocked UDP is information, blocked TCP is a fault with a remedy") {
   };
   from.node.members[1].is_udp_blocked = true;
   CHECK(network().level == Level::ok);
-  CHECK(network().text.contains("UDP does not pass to edge-b"));
+  CHECK(network().text.contains("UDP does not reach edge-b"));
   from.node.members[1].is_udp_blocked = false;
   from.node.members[2].is_distant = true;
-  CHECK(network().text == "other members connect this node with edge-c");
+  CHECK(network().text == "other members relay traffic between this node and edge-c");
   from.node.members[2].is_tcp_blocked = true;
   CHECK(network().level == Level::warning);
   CHECK(network().fix.contains("TCP port 7381"));
@@ -264,9 +264,9 @@ TEST_CASE("the advice about a purge that waits for a full disk names the host of
   auto status = healthy().node;
   status.held_by = {{3}, "edge-c", recent, 11min};
   status.members[2].obstacle = node::Obstacle::no_room;
-  CHECK(advice_about_holder(status).starts_with("free space"));
+  CHECK(advice_about_holder(status).starts_with("free up space"));
   status.members[2].obstacle = node::Obstacle::no_room_there;
-  CHECK(advice_about_holder(status).starts_with("on edge-c: free space"));
+  CHECK(advice_about_holder(status).starts_with("on edge-c: free up space"));
 }
 
 TEST_CASE("a member that differs is named with its keys and for how long") {
@@ -277,7 +277,7 @@ TEST_CASE("a member that differs is named with its keys and for how long") {
   sights.differences[{2}].keys = 41;
   const auto findings = findings_of(from, sights, now);
   const auto data = std::ranges::find(findings, "data", &HealthFinding::topic);
-  CHECK(data->text == "edge-b differs in 41 keys, unequal for 2 min");
+  CHECK(data->text == "edge-b differs in 41 keys, out of sync for 2 min");
   CHECK(data->fix == "starling diff edge-b");
 }
 
