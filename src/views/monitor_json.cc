@@ -75,7 +75,7 @@ Json difference_object(const Difference& difference, const std::string& a, const
     put_key(one, entry.key);
     const auto& winner = entry.winner == diff::Winner::a ? a : b;
     one["what"] = kind_text(entry, a, b) + "; " +
-                  (entry.winner == diff::Winner::merged ? "both are merged" : winner + " wins");
+                  (entry.winner == diff::Winner::merged ? "will be merged" : winner + " wins");
     sample.push_back(std::move(one));
   }
   const auto wall_ms = core::hlc_of(now.wall).ms();

@@ -98,7 +98,7 @@ TEST_CASE("differences have the words of diff, and invisible ones are counted ap
   const auto found = one.look()["members"]["worst"][0]["difference"];
   CHECK(found["keys"] == 1);
   CHECK(found["invisible"] == 1);
-  CHECK(found["sample"][0]["what"] == "only the TTL; both are merged");
+  CHECK(found["sample"][0]["what"] == "TTL differs; will be merged");
 }
 
 TEST_CASE("a comparison that takes too long is cancelled, and its late answers are ignored") {
