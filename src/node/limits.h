@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only node/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits that are private to node/, each with its rationale. Shared limits are in core/limits.h.
 
 #include <chrono>
 #include <cstddef>
@@ -38,21 +38,21 @@ inline constexpr auto equality_counts_for = 60s;
 inline constexpr auto unproven_max = 90s;
 
 // ---- comparisons --------------------------------------------------------------------------------
-// Open at the same time. Each holds up to three chunks and a page: usually one or two MiB.
+// Maximum concurrent comparisons. Each holds up to three chunks and a page, usually 1 to 2 MiB.
 inline constexpr std::size_t compares_max = 6;
-// Questions of other nodes that are being read for. Each holds a chunk.
+// Maximum concurrent reads on behalf of other nodes. Each holds one chunk.
 inline constexpr std::size_t compare_answers_max = 6;
 // A reader gets a page after this time, even an empty one, as a sign of life.
 inline constexpr auto compare_page_interval = 1s;
 // A comparison whose reader has paused for this long gives way to a new one, if all are in use.
 inline constexpr auto compare_pause_assured = 2min;
-// Nothing tells that a reader on another node has crashed.
+// This timeout is needed because there is no other way to detect that a remote reader has crashed.
 inline constexpr auto compare_pause_max = 24h;
 // Between two attempts to ask a member that is not ready, or not linked.
 inline constexpr auto compare_retry = 250ms;
 // A comparison fails after this time without an answer. A link that broke has returned by then.
 inline constexpr auto compare_silence_max = 3 * core::limits::session_timeout;
-// While the link carries data, it is not silent. But no answer takes longer than this.
+// Traffic on the link postpones the silence timeout, but no reply may take longer than this.
 inline constexpr auto compare_answer_timeout = 5min;
 
 // ---- questions about one key ------------------------------------------------------------------
@@ -107,7 +107,7 @@ inline constexpr auto rumour_answer_timeout = 25s;
 // at this interval.
 inline constexpr std::chrono::milliseconds backlog_warned_after = 60s;
 inline constexpr auto backlog_warned_every = 10min;
-// What a message of rumours takes on a link beside its records: the heads of frame, TLS and TCP.
+// The per-message overhead of rumours on a link: frame, TLS and TCP headers.
 inline constexpr std::size_t rumour_frame_bytes = 128;
 // WAIT commands at the same time: one per connection.
 inline constexpr std::size_t waits_max = 16 * 1024;
@@ -140,8 +140,8 @@ inline constexpr std::size_t spoke_links = 2;
 inline constexpr std::uint8_t hub_hops_max = 4;
 // A node remembers this many members that it has dialled with success, for when it lacks links.
 inline constexpr std::size_t dialled_remembered_max = 8;
-// Deaths that a link reports within this time of coming up count as suspicions. The peer may have
-// been cut off, and have taken all others for dead.
+// Deaths reported this soon after a link comes up count only as suspicions, because the peer may
+// have been isolated and concluded that all other members were dead.
 inline constexpr auto link_new_for = 10s;
 // The spokes of a hub that has died, or has just started, link again within this time.
 inline constexpr auto spokes_return_within = 60s;
@@ -168,8 +168,8 @@ inline constexpr std::uint64_t survey_interval_cuts = 10;
 inline constexpr auto survey_timeout = 3s;
 
 // ---- clients ----------------------------------------------------------------------------------
-// The runs of a call that lacked records may together do this many times the work of one run: some
-// seconds. Other clients are served between the runs.
+// The runs of a call that were discarded after cache misses may total this many work budgets, or a
+// few seconds. Other clients are served between runs.
 inline constexpr std::uint64_t dropped_budgets_max = 32;
 // Each such run counts at least this much, for its wait. So a call runs at most 32,000 times.
 inline constexpr std::uint64_t work_of_rerun = 4'000;
@@ -184,14 +184,14 @@ inline constexpr std::size_t values_at_once_max = 1024 * 1024;
 inline constexpr std::size_t values_read_max = 8 * 1024 * 1024;
 
 // ---- history ----------------------------------------------------------------------------------
-// Pages in work at a time. That leaves half of the workers to syncs and to the reads of clients.
+// Maximum pages in progress. This leaves half of the workers free for syncs and client reads.
 inline constexpr std::size_t past_pages_max = 2;
 // Calls that wait for their turn. Each holds only its query.
 inline constexpr std::size_t past_queue_max = 256;
 // An undo waits for slow peers for at most this part of each period. Repair brings them the rest.
 inline constexpr auto undo_pause_max = 3s;
 inline constexpr auto undo_pause_period = 10s;
-// After each page of an undo. A person can type an interrupted one again within this time.
+// Counted from each page of an undo, so that an operator has time to rerun an interrupted one.
 inline constexpr auto undo_holds_history_for = 5min;
 // A shorter outage, such as a restart, refuses no undo unless it has left a gap.
 inline constexpr std::uint64_t outage_cuts_min = 30;
@@ -201,29 +201,29 @@ inline constexpr std::size_t outages_max = 32;
 // ---- second holders ----------------------------------------------------------------------------
 // After this time all neighbours are asked to sync a write, not only the partner.
 inline constexpr auto partner_late_after = 50ms;
-// A member replaces an equally fit partner if its round trip is this much below half of the
-// partner's. So jitter changes no partner.
+// An equally suitable member replaces the partner only if its round-trip time is this far below
+// half of the partner's, so that jitter does not cause a switch.
 inline constexpr auto partner_nearer_by = 5ms;
-// A node whose every write is confirmed too late is not alone between them. So `doctor` reports a
-// timeout for this long.
+// `doctor` keeps reporting a timeout for this long. Otherwise it would miss a node whose writes are
+// all confirmed late, because such a node is not alone between writes.
 inline constexpr auto timeout_reported_for = 1min;
-// Where clients ask for a second host, a change of a TTL takes a value of up to this size along, if
-// a member may lack it. That covers sessions and carts.
+// If clients require a second host, a TTL change includes a value of up to this size when a member
+// may be missing it. This is enough for sessions and shopping carts.
 inline constexpr std::size_t awaited_value_resent_max = 64 * 1024;
 // A value of another member may not have reached all neighbours before this age.
 inline constexpr std::uint64_t value_spreads_within_ms = 10'000;
-// Elsewhere it does so only if it may overtake the value, which can wait a second for its batch,
-// and if that costs little more than the repair that it prevents.
+// Otherwise, a TTL change includes the value only if it might overtake it (a value can wait a
+// second for its batch), and if resending costs little more than the repair that it avoids.
 inline constexpr std::size_t overtaken_value_resent_max = 8 * 1024;
 inline constexpr std::uint64_t value_overtaken_within_ms = 1'000;
 // Writes within this time are judged together, by the deadline of the first.
 inline constexpr auto coherence_resolution = 2ms;
-// Twice the hours that count, so that a clock that was wrong for a while pushes none of them out.
+// Twice the reported period, so that a temporarily wrong clock does not evict valid hours.
 inline constexpr std::size_t coherence_hours_max = 50;
 
 // ---- listings of keys in scripts ---------------------------------------------------------------
-// The keys that one script may have listed: some 40,000 short ones, out of a million, in as many
-// listings as each write can be compared with. Other large calls wait meanwhile.
+// Limits on one script's key listings: about 40,000 short keys out of a million scanned, in few
+// enough listings that every write can be checked against them. Other large calls wait meanwhile.
 inline constexpr std::size_t key_listings_bytes_max = 4 * 1024 * 1024;
 inline constexpr std::size_t key_listings_looked_at_max = 1'000'000;
 inline constexpr std::size_t key_listings_max = 128;
@@ -232,8 +232,8 @@ inline constexpr std::size_t key_listing_looked_at_max = 32 * 1024;
 
 // A worker records a popped job within this time, even if the reply has waited for a second host.
 inline constexpr std::chrono::seconds pop_grace{10};
-// Meanwhile a full disk accepts this much, and at most one part in this many of its size. That is
-// a quarter of the store's ballast, because a flush writes the data again.
+// During the grace period, a full disk accepts this many bytes, capped at the fraction of its size
+// given below. That is a quarter of the store's ballast, because a flush writes the data again.
 inline constexpr std::uint64_t pop_grace_bytes = 4 * 1024 * 1024;
 inline constexpr std::uint64_t pop_grace_share = 64;
 // A connection is refused once it has written this much. Its last write may be larger.

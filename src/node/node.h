@@ -1,14 +1,14 @@
 #pragma once
-// One node as a pure state machine: (state, event, now) → effects. The daemon drives one over
-// sockets and RocksDB, the simulator many over virtual ones. This class routes events to the parts
-// and connects the parts with each other.
+// A node as a pure state machine: (state, event, now) → effects. The daemon drives one node with
+// real sockets and RocksDB; the simulator drives many with simulated ones. This class wires the
+// components together and routes events to them.
 //
 //   driver ──handle()───▶ Node ──▶ Joining, Sessions, RumourTraffic, LocalCalls, … ──▶ Replica
 //          ◀─end_turn()── Outgoing ◀──────────────────────┴─────────────────────────────┘
 //
-// A turn is any number of handle() calls followed by one end_turn(). The driver performs the
-// returned effects in order. If the store takes a WriteBatch at once, handle(Written) is the next
-// event.
+// A turn is any number of handle() calls followed by one end_turn(). The driver carries out the
+// returned effects in order. If the store applies a WriteBatch synchronously, handle(Written) is
+// the next event.
 
 #include <optional>
 

@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only reconcile/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits private to reconcile/, each with its rationale. Shared limits are in core/limits.h.
 
 #include <chrono>
 #include <cstddef>
@@ -12,14 +12,14 @@ using namespace std::chrono_literals;
 // A repair that expects more differences walks the tree. A sketch with
 // core::limits::sketch_cells_suggested cells decodes this many.
 inline constexpr std::size_t sketch_differences_max = 48'000;
-// To get the cells of a cut, the event loop takes back each later change: some milliseconds for
-// this many. A node that is busier walks the tree.
+// To compute the cells at a cut, the event loop undoes each later change. This many take a few
+// milliseconds; a busier node walks the tree instead.
 inline constexpr std::size_t sketch_changes_max = 64 * 1024;
 // The sketch of the pieces of the tree is made for each question, in a millisecond or two.
 inline constexpr std::size_t sketched_pieces_max = 16 * 1024;
 
-// On a slow link a batch has what the link carries in a second, but not less than this. So each
-// short contact brings some records.
+// On a slow link, a batch holds one second of throughput, but no less than this, so that even a
+// brief connection delivers some records.
 inline constexpr std::size_t batch_bytes_least = 4 * 1024;
 
 // A range that one side lacks is streamed in parts of about this many records. Several parts are
@@ -29,8 +29,8 @@ inline constexpr std::size_t outlines_per_answer_max = 128;
 // A stream has no cut, so it follows keys that are being appended. It gives up after this many
 // records beyond its outline. The last leaf of a part has hardly ever as many.
 inline constexpr std::size_t stream_surplus_max = 1024;
-// A part is streamed if this node has at most one record there for this many of the peer. These
-// few cross the link needlessly, which costs less than the items of all.
+// A part is streamed if the peer has at least this many records in it for each one of ours. Ours
+// cross the link unnecessarily, but that is cheaper than listing every item.
 inline constexpr std::size_t streamed_for_each_own = 16;
 // Only the initiator can stream. So a responder that lacks this many parts opens the repair itself.
 inline constexpr std::size_t outlines_to_take_over = 32;
@@ -44,7 +44,7 @@ inline constexpr std::size_t sessions_out_max = 3;
 // has run for `session_slow_after` waits for its link, holds little memory, and frees its place.
 inline constexpr std::size_t sessions_in_max = 3;
 inline constexpr auto session_slow_after = 10s;
-// With the slow ones. Beyond this, and beyond `bulks_max`, repairs take turns of `session_turn`.
+// The total including slow repairs. Above this or `bulks_max`, repairs rotate every `session_turn`.
 inline constexpr std::size_t sessions_in_total_max = 12;
 inline constexpr auto session_turn = 2min;
 // Bulk repairs that bring one node records at a time, from peers with different data.

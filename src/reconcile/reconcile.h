@@ -1,13 +1,13 @@
 #pragma once
 // Anti-entropy: finds and repairs differences between this node and its peers. This class is the
-// interface of the folder. It owns the sessions that this node opened, answers those of its peers,
-// and decides when to open one.
+// directory's public interface. It owns outgoing sessions, serves incoming ones, and decides when
+// to open a session.
 //
 //   root received ──▶ RepairScheduler ──jitter──▶ Session ◀──messages──▶ Responder (at the peer)
 //
-// It never reads or writes the store: effects ask the node to. When on_message fails, the peer has
-// violated the protocol and nothing has changed. The caller then drops the link, which ends all
-// sessions with that peer.
+// It never accesses the store directly, but asks the node through effects. If on_message fails, the
+// peer violated the protocol and no state has changed. The caller then drops the link, which ends
+// all sessions with that peer.
 
 #include <cstddef>
 #include <cstdint>
@@ -51,7 +51,7 @@ class Reconcile {
   // horizon, roster and digest version. Neither side is frozen. Call it for every such heartbeat.
   void on_root_heard(core::NodeId peer, core::Cut cut, const merkle::Summary& root,
                      core::Instant now);
-  // Rumours fill the link to `peer`. The next repair leaves them room.
+  // Rumours are saturating the link to `peer`. The next repair leaves bandwidth for them.
   void on_link_full(core::NodeId peer) { hints_[peer].shares_link = true; }
   // Records of `peer` have lost to the records with these keys, which have left the tree. No
   // comparison finds them, so this node opens the next repair itself and pushes them.
@@ -125,7 +125,7 @@ class Reconcile {
   Session& open(SessionOptions options, core::Instant now, Effects& effects);
   bool may_open(core::NodeId peer, core::Instant now) const;
   void open_due(core::Instant now, Effects& effects);
-  // Ends the bulk repairs of costly peers, if `giver` is none.
+  // Ends bulk repairs with costly peers, unless `giver` is costly too.
   void spare_costly(core::NodeId giver, core::Instant now, Effects& effects);
   std::vector<Bulk> bulks_beside(core::NodeId peer) const;
   // What the running bulk repairs with other peers mean for a repair with this one.

@@ -1,6 +1,6 @@
 #pragma once
-// Counts the conflicts of the last hour, to the minute, and decides when to warn the operator: as
-// soon as there are too many, and then once an hour.
+// Counts the conflicts in the last hour, at one-minute resolution, and decides when to warn the
+// operator: as soon as the threshold is reached, and then once an hour.
 
 #include <cstdint>
 #include <deque>

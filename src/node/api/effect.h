@@ -1,6 +1,6 @@
 #pragma once
-// All effects that a node can request. A driver performs them at once and in the given order:
-// effects that depend on the disk are held back inside the node until they are safe.
+// Every effect that a node can request. The driver carries them out immediately and in order. This
+// is safe because the node holds back effects that depend on the disk until the data is stored.
 
 #include <cstdint>
 #include <string>
@@ -45,8 +45,8 @@ struct SendBeacon {};
 struct DropLink {
   core::NodeId peer;
   std::string reason;
-  // The peer was forgotten, or has another key. Datagrams from it are not accepted any more either,
-  // whether it has a link or not.
+  // The peer was forgotten or has a different key. Its datagrams are also rejected from now on,
+  // whether or not it has a link.
   bool is_forgotten = false;
 };
 // Tells the transport whether the link is metered, and so may be silent for long. Follows each
@@ -107,14 +107,14 @@ struct KeysChanged {
     types::Type type = types::Type::string;  // Of the elements or shares that have changed.
   };
   std::vector<Change> changes;
-  // Every key that may read differently, also where Redis would have no event. See Listen.
+  // Every key whose visible value may have changed, even if Redis would emit no event. See Listen.
   struct Touched {
     core::Bytes key;           // Encoded.
     core::Hlc written_here{};  // The stamp of the change; zero unless this node has made it.
   };
   std::vector<Touched> touched{};
-  // Other keys may read differently, too: the rules for conflicts have changed, or too many keys
-  // have expired.
+  // Keys that are not listed may also have changed, because the conflict rules changed or too many
+  // keys expired.
   bool has_more = false;
   // Further keys have expired, and `touched` will name them late or never.
   bool has_late_expiries = false;
@@ -124,8 +124,8 @@ struct KeysChanged {
   }
 };
 
-// An answer to an application: call `answer` with it. Answers may come in another order than the
-// calls; the API layer puts the replies of a connection in order.
+// A reply to an application, delivered by calling `answer`. Replies may arrive out of order; the
+// API layer restores the order for each connection.
 struct Reply {
   OnReply answer;
   LocalReply reply;

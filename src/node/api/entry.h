@@ -1,12 +1,13 @@
 #pragma once
-// The identity of a store, and the one way by which a store enters a cluster under a new id.
+// A store's identity, and the single code path by which a store enters a cluster under a new id.
 //
 //   fresh ──first start──▶ member ◀──a peer's roster lists its id───── entered ◀──a join, in any
 //                            │                                         │  ▲       phase
 //                            └──a copy, a restore, damage,─▶ retired ◀─┘  │
 //                               or a corrected clock            └──the next start
 //
-// An id follows from a key, which a running node cannot make. So it retires its id and restarts.
+// An id is derived from a key, which a running node cannot generate. To change its id, a node
+// therefore retires the old one and restarts.
 
 #include <cstdint>
 #include <utility>
@@ -54,8 +55,9 @@ struct Entry {
   core::Hlc discard_dead_at{};
 };
 
-// Returns the facts that make a store a member of the entry's roster, and behind. Its records stay.
-// Write them in one batch. Fails if the roster is full, or has forgotten the new id.
+// Returns the metadata that makes a store a member of the entry's roster and marks it as behind.
+// Its records are kept. The caller must write the result in one batch. Fails if the roster is full
+// or has forgotten the new id.
 core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entry entry);
 
 }

@@ -1,6 +1,6 @@
 #pragma once
-// All events that a node handles. Read this file and effect.h first: a driver, in the daemon
-// (src/app/) or in the simulator (tests/sim/), delivers events and performs effects.
+// Every event that a node handles. Read this file and effect.h first. A driver, either the daemon
+// (src/app/) or the simulator (tests/sim/), delivers the events and carries out the effects.
 
 #include <cstdint>
 #include <map>
@@ -69,8 +69,8 @@ struct DialAnswered {
 struct RepairNow {
   core::NodeId peer;
 };
-// An operator waits until all members are equal. For some seconds, this node asks for their roots
-// and does not wait for their heartbeats.
+// An operator is waiting for all members to be in sync. For a few seconds, this node requests their
+// roots instead of waiting for their heartbeats.
 struct AwaitEquality {};
 // Applies the restrictions that the rules of the fleet put on this node (policy/).
 struct Restrict {

@@ -1,9 +1,10 @@
 #pragma once
-// Judges the hello of a peer: whether the peer gets a link, and whether two processes use copies of
-// one data directory. The code is pure, so the simulator and the transport share it.
+// Evaluates a peer's hello: decides whether to accept the link, and detects two processes running
+// on copies of the same data directory. The code is pure, so the simulator and the transport share
+// it.
 //
-// Only the key of a peer proves anything. A peer whose key is not that of a member changes nothing
-// here: it is refused, and nothing is remembered of it.
+// Only the peer's key is trusted. A peer without a member's key is refused and leaves no state
+// behind.
 
 #include <cstdint>
 #include <map>
@@ -49,9 +50,9 @@ struct Greeting {
   std::uint64_t run = 0;  // The number of its process, as it claims.
   // The roster's view of the proven key under this id.
   PeerTrust trust = PeerTrust::member;
-  // For a stranger: whether a member vouches for it; whether
-  // it can still be asked for vouchers. For another key of a member, only signatures with the known
-  // key count: otherwise the voucher of its invitation would be valid for ever.
+  // For an unknown peer: whether a member vouches for it, and whether it can still be asked for
+  // vouchers. If a member presents a different key, only signatures by its known key count.
+  // Otherwise the voucher from its invitation would never expire.
   bool is_vouched_for = false;
   bool may_be_asked = false;
   // The hello answers a message that was sent at this time, so the peer was alive after it.

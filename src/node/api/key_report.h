@@ -1,5 +1,5 @@
 #pragma once
-// The versions of one key on all members, as `starling why` shows them. They are never merged.
+// Each member's version of one key, as shown by `starling why`. These versions are never merged.
 
 #include <cstdint>
 #include <optional>
@@ -22,8 +22,7 @@ enum class Holding : std::uint8_t {
   busy,     // Too many requests or operations are waiting on the node.
 };
 
-// The durable record of one node, and the state of that node, which decides what it sends and
-// takes.
+// One node's durable record, and the node state that determines what it sends and accepts.
 struct KeyFinding {
   Holding holding = Holding::absent;
   std::optional<core::RecordHead> head{};  // If found; if corrupt and the head was readable.

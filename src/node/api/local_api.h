@@ -1,8 +1,8 @@
 #pragma once
-// The calls of applications to their own node, and the replies. `resp/` parses commands and formats
-// replies. What a command does to records is a function, its body. The node runs the body when all
-// records that it needs are in memory. A body is atomic: nothing happens between its reads and
-// its writes.
+// The calls that applications make to their local node, and the replies. `resp/` parses commands
+// and formats replies. A command's effect on the records is expressed as a function, called its
+// body, which the node runs once all the records it needs are in memory. A body is atomic: nothing
+// else runs between its reads and its writes.
 
 #include <cstdint>
 #include <functional>
@@ -41,8 +41,8 @@ struct ClientId {
 using replica::Refusal;
 struct Refused {
   Refusal why;
-  // For disk_full: how many percent of the disk are used. For alone: the bytes of unconfirmed
-  // writes, if the call has timed out behind them.
+  // For disk_full: the disk usage in percent. For alone: the size in bytes of the unconfirmed
+  // writes, if the call timed out waiting behind them.
   std::uint64_t amount = 0;
   core::Hlc written{};        // For unconfirmed: as in Answer.
   PairHindrance hindrance{};  // For alone and unconfirmed.
@@ -54,7 +54,7 @@ struct Answer {
   // The newest stamp of the call; zero: it wrote nothing. A write that waits for a second host
   // and has changed nothing has the newest stamp of this process.
   core::Hlc written{};
-  // All stamps of this node above this one, up to `written`, are of the call. None: unknown.
+  // Every local stamp above this one and up to `written` belongs to the call. Empty if unknown.
   std::optional<core::Hlc> written_after{};
 };
 // The body of a call has run, and the caller holds the answer. The caller may send it only when the
@@ -124,7 +124,8 @@ struct RescueChunk {
 };
 
 struct PastPage {
-  // A reason of the node itself not to answer. The last two only keep it from writing an undo.
+  // Why the node itself cannot serve the request. The last two only prevent it from writing an
+  // undo.
   enum class Hindrance : std::uint8_t { none, history_off, was_offline, behind, frozen };
 
   Hindrance hindrance = Hindrance::none;
@@ -155,12 +156,12 @@ class RecordAccess;
 struct KeyQuery {
   core::Range range;  // Not empty.
   core::Bytes pattern;
-  // It runs beside writes, so it must be quick. In doubt it returns true.
+  // Runs on the write path, so it must be fast. False positives are allowed.
   std::function<bool(core::BytesView pattern, core::BytesView key)> may_match;
   std::size_t count;  // About this many; at least 1.
 };
 struct KeyPage {
-  // In order. Every matching key that exists is among them, but so may be any other key.
+  // Sorted. Includes every existing key that matches, and possibly other keys.
   std::vector<core::Bytes> keys{};
   core::Bytes end{};          // Of the part of the range that the page covers.
   bool has_too_many = false;  // The call has listed more than it may, and the page is empty.
@@ -177,7 +178,7 @@ using PartBody = std::move_only_function<CallPart(RecordAccess&, core::BytesView
                                                   std::optional<Refused> refused)>;
 struct SplitPlan {
   std::vector<core::Bytes> keys{};      // Other calls on these wait for the last part.
-  std::vector<core::Bytes> isolated{};  // These of them take no records of peers meanwhile.
+  std::vector<core::Bytes> isolated{};  // The subset that accepts no peer records meanwhile.
   core::Bytes description{};            // After a restart, the body is made from this again.
   PartBody body{};
 };
@@ -273,9 +274,9 @@ struct CallTerms {
   bool is_write = false;
   // The call may add data. Calls that only delete are also accepted when the disk is full.
   bool needs_room = true;
-  // It deletes what it names, so the client loses nothing with the answer, and may repeat it.
+  // The call only deletes what it names, so a lost reply is harmless and the client can retry.
   bool is_plain_delete = false;
-  // The body asks before each change whether it would be refused. So the call runs in any case.
+  // The body checks before each change whether it would be refused, so the call always runs.
   bool asks_first = false;
   // The body never consumes its input, and its answer may be larger than its keys' values.
   bool may_run_again = false;
@@ -316,7 +317,7 @@ struct LocalCall : CallTerms {
 struct AnswersDue {
   Ack ack;
   std::uint64_t turn;
-  // No second host has confirmed the writes of this very turn. An error replaces each answer.
+  // No second host confirmed the writes of this particular turn. Each reply becomes an error.
   bool is_unconfirmed = false;
   PairHindrance hindrance{};
 };
@@ -390,8 +391,8 @@ struct LocalConflicts {
 struct LocalPast {
   ReplyTo reply_to;
   history::Query query;
-  // Performs the plans of an undo. The answer has those that were performed, and the cursor behind
-  // them. That of the last page comes when all writes are durable.
+  // Applies the undo plans. The reply lists the applied plans and the cursor that follows them. The
+  // reply for the last page is sent once all writes are durable.
   bool writes = false;
   bool allows_stale = false;  // An undo runs even if this node was offline at the time.
 };

@@ -1,7 +1,7 @@
 #pragma once
-// The messages between nodes: one datagram, and one frame of a link. schema/node.capnp is the
-// specification. wire/ and transport/ have checked the cluster id, the protocol version and the
-// sender of a frame before it reaches the node.
+// The messages that nodes exchange: datagrams and link frames. They are specified in
+// schema/node.capnp. By the time a frame reaches the node, wire/ and transport/ have validated its
+// cluster id, protocol version and sender.
 
 #include <cstdint>
 #include <optional>

@@ -1,5 +1,5 @@
 #pragma once
-// The inputs of the decision whether a link is metered: see node/overlay/metered_links.h.
+// The inputs that determine whether a link is metered. See node/overlay/metered_links.h.
 
 #include <cstdint>
 
@@ -7,7 +7,7 @@
 
 namespace starling::node {
 
-// The opinion of one end of a link. The larger of the two applies.
+// How one end classifies a link. If the ends disagree, the higher value wins.
 enum class Metering : std::uint8_t {
   lan,     // Not metered: nothing shows that the link leaves the local network.
   wan,     // Metered: it does.

@@ -1,6 +1,5 @@
 #pragma once
-// The input of a node at its start: settings of the operator, and the state that its store has
-// kept.
+// What a node needs at startup: the operator's settings and the state persisted in its store.
 
 #include <cstdint>
 #include <map>
@@ -93,7 +92,7 @@ std::uint64_t decode_meta_number(core::BytesView bytes);
 // Texts without line breaks, stored one per line.
 core::Bytes encode_meta_lines(const std::set<std::string>& lines);
 std::set<std::string> decode_meta_lines(core::BytesView bytes);
-// Any byte strings, each stored behind its length. Malformed bytes read as an empty list.
+// Encodes arbitrary byte strings with length prefixes. Malformed input decodes to an empty list.
 core::Bytes encode_meta_list(const std::vector<core::Bytes>& items);
 std::vector<core::Bytes> decode_meta_list(core::BytesView bytes);
 // Reads Meta::places_met, which has a line "ID ADDRESS" for each member.

@@ -1,5 +1,5 @@
 #pragma once
-// The levels of acknowledgement, and the settings and metrics of writes on two hosts
+// Acknowledgement levels, and the settings and metrics for two-host writes
 // (node/context/second_holders.h).
 
 #include <chrono>
@@ -43,7 +43,8 @@ struct CoherenceTally {
   std::uint64_t alone_ms = 0;
   std::uint64_t answered_alone = 0;
 
-  // The share of writes in time, rounded down. None: there was no write.
+  // The fraction of writes that were confirmed in time, rounded down. Empty if there were no
+  // writes.
   std::optional<std::uint64_t> per_million() const {
     if (writes == 0) return std::nullopt;
     return late >= writes ? 0 : (writes - late) * 1'000'000 / writes;
@@ -52,7 +53,7 @@ struct CoherenceTally {
   friend bool operator==(const CoherenceTally&, const CoherenceTally&) = default;
 };
 
-// By the hours since 1970 on the wall clock.
+// Keyed by wall-clock hours since 1970.
 using CoherenceHours = std::map<std::chrono::hours, CoherenceTally>;
 
 // A known reason why a linked member refuses this node's writes.

@@ -1,5 +1,5 @@
 #pragma once
-// The state of a node as a read-only copy, for INFO, HTTP, metrics and `starling status`.
+// A read-only snapshot of a node's state, for INFO, HTTP, metrics and `starling status`.
 
 #include <cstdint>
 #include <map>
@@ -87,7 +87,7 @@ struct PeerVersion {
   std::uint16_t protocol = 0;  // The protocol version of the link.
 };
 
-// Why this node and a member do not become equal, or cannot be compared.
+// Why this node and a member are not converging, or cannot be compared.
 enum class Obstacle : std::uint8_t {
   none,
   no_room,
@@ -135,8 +135,8 @@ struct MemberStatus {
   bool is_distant = false;
 
   membership::Role role = membership::Role::unknown;
-  // The last proof of equality is too old to count (limits::equality_counts_for). For a distant
-  // member: it says so of its neighbours, or that is so for the neighbours of this node.
+  // The last proof of being in sync has expired (limits::equality_counts_for). A distant member is
+  // outdated if it reports this about its neighbours, or if this node's neighbours are outdated.
   bool is_outdated = false;
   // For how long the member has been within reach without such a proof.
   core::Duration unproven_for{};

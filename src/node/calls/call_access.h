@@ -1,6 +1,7 @@
 #pragma once
-// The RecordAccess of a running body: the keys as clients see them, on top of the replica's
-// transaction. A string may be made of its siblings (core/siblings.h) and of shares (types/).
+// Implements RecordAccess for a running body. It presents keys as clients see them, on top of the
+// replica's transaction. A string may be assembled from siblings (core/siblings.h) and shares
+// (types/).
 
 #include <map>
 #include <optional>
@@ -51,7 +52,7 @@ class CallAccess final : public RecordAccess {
   bool lacks_key_count() const { return lacks_key_count_; }
   bool has_plan() const { return plan_.has_value(); }
   SplitPlan take_plan() { return *std::exchange(plan_, std::nullopt); }
-  // The listing that the last run has lacked.
+  // The listing that the last run needed but did not have.
   std::optional<KeyQuery> take_unlisted() { return std::exchange(unlisted_, std::nullopt); }
 
   bool add_key(core::BytesView key) override;

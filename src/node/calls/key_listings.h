@@ -1,8 +1,8 @@
 #pragma once
-// The keys that one call has had listed, for KEYS and SCAN in a script. A listing takes many turns,
-// but the body must see one state. So each key that is written meanwhile joins the listings that
-// could contain it. They then have every matching key that exists, and the body leaves out the
-// rest.
+// The key listings of one call, for KEYS and SCAN in scripts. A listing takes many turns, but the
+// body must see a consistent state, so a key written in the meantime is added to every listing that
+// could contain it. The result is a superset of the existing keys that match, which the body
+// filters.
 
 #include <cstddef>
 #include <optional>
@@ -24,7 +24,7 @@ class KeyListings {
   // `key` is that of a base record.
   void on_written(core::BytesView key);
 
-  // None: no listing covers the begin of the query's range.
+  // Returns nothing if no listing covers the start of the query's range.
   std::optional<KeyPage> page(const KeyQuery& query) const;
 
  private:

@@ -1,14 +1,14 @@
 #pragma once
-// Runs the calls and scans of applications. Every body runs in run_body(). If it lacks records, its
-// run is dropped, and it runs again when they are in memory. A write also waits while the disk is
-// behind. A call that cannot run is refused. One that is too large may run in parts: split_call.h.
+// Runs application calls and scans. Every body runs in run_body(). After a cache miss, the run is
+// discarded and retried once the records are in memory. Writes also wait while the disk is behind.
+// A call that cannot run is refused, and an oversized call may run in parts (split_call.h).
 //
 //   run ──▶ run_body ──▶ answer
 //              └─cannot run now─▶ admit ─▶ run_when_readable ─▶ execute ─▶ run_body ─▶ answer
 //                                   ▲             ▲                │           │
 //                                   └─────────────┴───── park ◀────┴───────────┘
 //
-// Each function that takes an active WaitingCall parks it or removes it: see waiting_calls.h.
+// A function that takes an active WaitingCall must park or remove it. See waiting_calls.h.
 
 #include <cstdint>
 #include <deque>
@@ -84,7 +84,7 @@ class LocalCalls {
   void list_siblings(Scan scan);
   void list_bases(Scan scan);
   Scanned result_of(Scan scan, ports::Listing bases) const;
-  // Requires that the call has the room of the range loader, so only one call has listings.
+  // The call must hold the range loader's reservation, so only one call has listings at a time.
   void begin_listing(WaitingCall& call, KeyQuery query);
   // Runs the call again when its last listing is long enough.
   void list_keys(WaitingCall& call);
@@ -113,12 +113,12 @@ class LocalCalls {
   // `siblings`: the siblings that have been read in addition to the keys of the call.
   void execute(WaitingCall& call, const std::vector<core::Bytes>& siblings,
                std::size_t value_bytes);
-  // Whether the body can run on the records that have been read. Only then the call stays active.
+  // Whether the body can run on the records read so far. The call stays active only if it can.
   bool check_records(WaitingCall& call, const std::vector<core::Bytes>& siblings,
                      std::size_t value_bytes);
   void run_admitted(WaitingCall& call, const RunTerms& terms);
   void send_answer(const WaitingCall& call, Answer answer);
-  // Many calls at once could fill the memory with values. They wait for each other, in order.
+  // Calls read their values in arrival order, because many concurrent reads could exhaust memory.
   void read_values(WaitingCall& call, std::size_t bytes);
   bool may_read(const LocalCall& call, std::size_t bytes) const;
   // Returns the keys at which siblings of `keys` may be stored (core/siblings.h).

@@ -1,8 +1,9 @@
 #pragma once
-// Lets a worker record the job that it has just popped, even if the disk has become full since.
-// Libraries such as Celery do that on another connection, so the node cannot tell which write it
-// is. Each connection may therefore write a little, and a busy one cannot use up the others' share.
-// The space comes from the reserve or, if another program has taken that, from the store's ballast.
+// Lets a worker record the job that it has just popped, even if the disk has filled up since.
+// Libraries such as Celery do this on a different connection, so the node cannot identify the
+// write. Instead, every connection gets a small allowance, and a busy one cannot use up the
+// others'. The space comes from the reserve or, if another program has used that, from the store's
+// ballast.
 
 #include <algorithm>
 #include <cstdint>

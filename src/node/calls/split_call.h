@@ -1,10 +1,11 @@
 #pragma once
-// The call that runs in parts because it is too large for one run; a node has at most one. Its keys
-// are locked from its first part to its last, so other calls see none of its changes or all.
+// Runs a call in parts when it is too large for a single run. A node runs one such call at a time.
+// Its keys stay locked throughout, so other calls see either all of its changes or none.
 //
-// The store has the plan, and gets the progress in the batch of each part: a redo log. After a
-// restart the keys are locked at once, and the remaining parts run. Under a new node id they do
-// not: the store may be a backup or a copy, whose original has finished the call long ago.
+// The plan is persisted, and each part's batch records the progress, forming a redo log. After a
+// restart, the keys are locked immediately and the remaining parts run. They are skipped if the
+// node id has changed, because the store may be a backup or copy whose original finished the call
+// long ago.
 //
 //   idle ──begin──▶ due ──take_part──▶ running ──on_ran, last part──▶ idle
 //                    ▲──on_ran, on_refused──┘
@@ -38,7 +39,7 @@ class SplitCall {
   bool locks(core::BytesView key) const { return plan_ && locked_.contains(key); }
   // Requires is_idle().
   void begin(const LocalCall& call, SplitPlan plan);
-  // Gives the call of the previous process its body, if there is such a call.
+  // Rebuilds the body of a call that the previous process left unfinished, if there is one.
   void resume(PartBodyMaker make_body);
 
   // When take_part() is due.
@@ -48,7 +49,7 @@ class SplitCall {
   // The open batch has the changes of the part. Returns the result after the last part.
   std::optional<Finished> on_ran(const Answer& answer,
                                  const std::vector<core::Bytes>& being_cleared);
-  // `is_passing`: the state of the node is the reason, and not the part.
+  // `is_passing`: the refusal is temporary, caused by the node's state rather than by the part.
   void on_refused(Refusal why, bool is_passing);
 
  private:

@@ -1,10 +1,11 @@
 #pragma once
-// Applies stability/clock_rules.h to the clock reading in each message: follows the sender, goes
-// back to its time, or reports that the two are apart. It never refuses or delays a write.
+// Applies stability/clock_rules.h to the clock reading in every message. The node may advance to
+// the sender's time, move back to it, or report that the clocks are apart. Writes are never refused
+// or delayed.
 //
-// A reading can be old, because frames wait through a suspend. And a member that has just booted
-// follows this node a moment later. So a member counts as apart only after its readings have been
-// far off, and consistent with each other, for several seconds.
+// A single reading can mislead: frames stay queued across a suspend, and a member that has just
+// booted will follow this node a moment later. A member therefore counts as apart only after its
+// readings have shown a large, consistent offset for several seconds.
 
 #include <cstdint>
 #include <optional>
@@ -25,7 +26,7 @@ class ClockGuard {
 
   // Call it for each message, before its records are merged. Only members count.
   void on_heard(core::NodeId peer, core::Hlc reading, const ClockState& state);
-  // The sender of an introduction may be no member yet, and its roster may be a little ahead.
+  // The sender of an introduction may not be a member yet, and its roster may be slightly ahead.
   void on_introduced(core::Hlc reading);
   void on_wall_checked(const WallClockChecked& check);
   void on_follow(const LocalFollowClock& request);

@@ -1,6 +1,7 @@
 #pragma once
-// Counts the writes that a second host has held in time, and the periods in which this node was
-// alone. It needs no timer: a write is judged by the first review that finds it held or overdue.
+// Counts the writes that a second host confirmed in time, and the periods in which this node was
+// alone. No timer is needed, because each write is classified by the first review that finds it
+// confirmed or overdue.
 
 #include <deque>
 #include <utility>
@@ -19,8 +20,8 @@ class CoherenceMeter {
   void on_answered_alone(std::uint64_t writes, core::WallTime now) {
     tally_at(now).answered_alone += writes;
   }
-  // A second host holds all writes up to `held`. `fails_clients`: a client has asked for a second
-  // host in vain, and would again.
+  // A second host holds all writes up to `held`. `fails_clients`: a client's request for a second
+  // host failed, and another would fail too.
   void review(core::Hlc held, bool fails_clients, core::Now now);
 
   CoherenceTally day(core::WallTime now) const;

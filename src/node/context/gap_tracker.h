@@ -1,14 +1,14 @@
 #pragma once
-// Notes the gaps of the history: cuts at which this node knows that it may lack a version of a
-// writer. It cannot detect every missed version, and no promise depends on that.
+// Records history gaps: cuts at which this node knows that it may be missing a writer's versions.
+// It cannot detect every missed version, and no guarantee depends on its doing so.
 //
 //   writes of one member   ● ● ● ● ○ ○ ○ ● ● ● ● │ ● ● ●        ● came as a rumour
 //                                  └hole┘        └ the frontier has passed the hole
 //                                  └──── gap ───┘
 //
-// Repair fills a hole only with the versions that have not been replaced by then. So the gap lasts
-// beyond the hole. Report records before they are merged: then the gap is stored no later than
-// they. See README.md of node/, "Gaps of the history".
+// Repair delivers only versions that have not been overwritten yet, so the gap extends past the
+// hole. Report records before merging them, so that the gap is persisted no later than the records.
+// See "History gaps" in ../README.md.
 
 #include <map>
 #include <optional>

@@ -1,6 +1,6 @@
 #pragma once
-// Turns changes of records into changes of users' keys, for the applications that listen. Elements
-// that change in the same way one after another are one change, as they are one event in Redis.
+// Turns record changes into key notifications for subscribed applications. Consecutive element
+// changes of the same kind are combined, because Redis reports them as one event.
 
 #include <cstdint>
 #include <map>
@@ -24,7 +24,7 @@ class KeyChanges {
   // The store has this change of a record.
   void on_changed(const ports::Change& change);
   void on_expired(const core::Bytes& key);
-  // Any key may read differently now.
+  // The visible value of any key may have changed.
   void on_rules_changed() { changed_.has_more = true; }
 
   // The changes since the last call. No transaction may be open.

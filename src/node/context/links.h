@@ -1,11 +1,11 @@
 #pragma once
-// Tracks this node's links: which nodes it dials, at which addresses, and which links are up.
-// node/overlay/neighbours.h chooses the nodes. node/roster/joining.h decides who is a member.
+// Tracks which nodes this node connects to, at which addresses, and which links are up.
+// node/overlay/neighbours.h chooses the nodes, and node/roster/joining.h decides who is a member.
 //
-// A node may not be reachable at the address that it announces. A host that has just booted may
-// know only an internal address, and a host with two networks announces only one. So this class
-// dials two addresses until there is a link: the announced one, and the one where the node was last
-// met.
+// A node is not always reachable at the address that it announces: a host that has just booted may
+// know only an internal address, and a host on two networks announces only one. Until a link is up,
+// this class therefore tries both the announced address and the one where the node was last reached
+// ("met").
 
 #include <optional>
 #include <ranges>

@@ -1,6 +1,6 @@
 #pragma once
-// Notes in the ledger of the history when this node was offline. Its own writes may then have
-// replaced versions that it never received, and that leaves no gap.
+// Records in the history ledger when this node was offline. During an outage, local writes may
+// overwrite versions that the node never received, which does not show up as a gap.
 
 #include <cstdint>
 #include <optional>

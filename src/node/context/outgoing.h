@@ -1,6 +1,6 @@
 #pragma once
-// The effects of a turn, in the order in which the driver performs them. Effects that depend on
-// stored data are held back by the replica's outbox until that data is safe enough.
+// The effects of a turn, in the order in which the driver carries them out. The replica's outbox
+// holds back effects that depend on stored data until that data is written or synced, as required.
 
 #include <algorithm>
 #include <string>

@@ -1,12 +1,13 @@
 #pragma once
-// Holds back the answers to writes that ask for two hosts or two sites, until a member holds the
-// writes durably. Any member that gets this node's rumours counts. The partner is only the one that
-// is asked to sync at once, so a wrong choice costs time and never safety.
+// Holds the replies to two-host and two-site writes until another member has stored them durably.
+// Any member that receives this node's rumours can confirm. The partner is merely the one that is
+// asked to sync immediately, so a poor choice affects latency but never safety.
 //
 //   written ──own sync──▶ pending ──RumourLog shows a holder──▶ answered
 //                            └──timeout──▶ unconfirmed, or answered alone
 //
-// The node is alone while it has no link that counts, or a write that has timed out has no holder.
+// The node is "alone" while it has no link to an eligible member, or while a timed-out write
+// remains unconfirmed.
 
 #include <array>
 #include <deque>

@@ -1,13 +1,13 @@
 #pragma once
-// Decides which neighbours get a full heartbeat, and what it says. An ordinary heartbeat shows
-// only what a neighbour holds. Full heartbeats gossip the frontiers of all members, as member sets.
+// Decides which neighbours receive a full heartbeat, and what it contains. An ordinary heartbeat
+// describes only its sender, while a full one carries every member's frontier, as member sets.
 //
-// Nodes gossip only while some member needs them, to purge or to become current. That
-// member names a cut. All nodes pass the cut on, and stop sending when it has passed.
+// Frontiers are gossiped only while some member needs them in order to purge or to become current.
+// That member announces a cut; every node relays it and stops sending once the cut has passed.
 //
-// A metered link gets no extra messages for this: its periodic heartbeats carry the sets.
+// Metered links need no extra messages, because their periodic heartbeats carry the sets.
 //
-// While a survey wants frontiers, nodes of any cluster send them to all linked members, in detail.
+// While a survey wants frontiers, nodes send detailed ones over every link, at any cluster size.
 
 #include <algorithm>
 #include <map>
@@ -69,7 +69,7 @@ class FrontierGossip {
     }
     return full;
   }
-  // Leaves out what is not worth its bytes on a metered link. `links`: how many this node has.
+  // Omits what is not worth the bandwidth on a metered link. `links` is this node's link count.
   void shorten(gossip::FullHeartbeat& full, core::NodeId peer,
                const stability::Stability& stability, std::size_t links) {
     constexpr std::uint64_t repeat_cuts = 120;  // A full queue may have dropped the message.
@@ -78,7 +78,7 @@ class FrontierGossip {
     if (is_surveyed(cut)) return;
     full = rounded(std::move(full), stability);
     const bool is_needed = cut < needed_until_ && members > 2;
-    // Acknowledgements stand still while a member is off.
+    // Acknowledgements do not advance while a member is down.
     auto& sent = sent_[peer];
     if (is_needed && (full.acknowledgements != sent.acknowledgements || cut >= sent.repeat_at)) {
       sent.acknowledgements = full.acknowledgements;

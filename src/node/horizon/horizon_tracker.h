@@ -1,14 +1,14 @@
 #pragma once
-// Collects what all members are known to hold, and moves completeness and the horizon accordingly.
-// Drives stability::Stability, which has the rules, and adds durability: only durable roots count,
-// and completeness and horizon are sent to others only when they are durable.
+// Tracks what each member is known to hold, and advances completeness and the horizon accordingly.
+// The rules are in stability::Stability. This class adds durability: only durable roots count, and
+// completeness and the horizon are persisted before they are announced.
 //
 //   own root durable ─┐                  ┌─▶ completeness ──synced──▶ acknowledgement is sent
 //   equal roots ──────┼──▶ Stability ────┤
 //   acknowledgements ─┘                  └─▶ horizon ──synced──▶ in force: tree, sessions, purge
 //
-// If nothing can be purged and no member is behind, neither moves, so an idle cluster writes
-// nothing.
+// Neither advances unless there is something to purge or a member is behind, so an idle cluster
+// writes nothing.
 
 #include <algorithm>
 #include <cstdint>
@@ -60,7 +60,7 @@ class HorizonTracker {
   std::vector<core::Cut> acknowledgements() const;
   // The largest completeness that was ever sent, or is about to be; 0: none.
   core::Hlc told() const { return told_; }
-  // The horizon, or the one on its way to the disk.
+  // The horizon, or the new one if it is still being persisted.
   core::Hlc horizon_to_be() const { return next_horizon_.value_or(storage_.stability.horizon()); }
   // See stability/history_merge.h.
   core::Hlc reach() const { return std::max(storage_.stability.reach(told_), horizon_to_be()); }
@@ -71,7 +71,7 @@ class HorizonTracker {
   // Whether completeness should move: this node needs it, or another member has acknowledged more
   // and waits for this node.
   bool has_use() const;
-  // Dead records wait that the tombstone window does not explain, so a member may be to blame.
+  // Dead records have outlasted the tombstone window, so a member may be holding back the purge.
   bool is_purge_overdue() const;
   // The horizon has passed stored records that some member may still need.
   bool is_spreading() const;

@@ -1,14 +1,15 @@
 #pragma once
-// Finds the member that holds the horizon back, and decides when to warn the operator: after ten
-// minutes, and then once an hour.
+// Identifies the member that is holding back the horizon, and decides when to warn the operator:
+// after ten minutes, and then once an hour.
 //
-// The watch measures how long the oldest delete has waited for acknowledgements. That is at most
-// the age of the least acknowledgement, so it stays short while the horizon moves. Only time that
-// this process has observed counts: after a night, every acknowledgement is hours old.
+// It measures how long the oldest delete has been waiting for acknowledgements. This is at most the
+// age of the lowest acknowledgement, so it stays short while the horizon advances. Only time
+// observed by this process counts, because after a night offline every acknowledgement is hours
+// old.
 //
-// The horizon is held back if that wait is longer than usual. The watch then names the member whose
-// data we lack most: it is away, or differs from us. If we hold the data of all members, it names
-// the member that has acknowledged least.
+// If the wait is longer than usual, the watch reports the member whose data we are furthest behind
+// on, which is either offline or out of sync with us. If we hold every member's data, it reports
+// the member with the lowest acknowledgement.
 
 #include <optional>
 #include <vector>

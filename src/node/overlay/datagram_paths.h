@@ -1,14 +1,14 @@
 #pragma once
-// Detects whether UDP and TCP pass between this node and each peer. Many firewalls pass TCP but
-// block UDP. The link to the peer then carries the datagrams' messages.
+// Detects whether UDP and TCP work between this node and each peer. Many firewalls allow TCP but
+// block UDP, in which case datagrams are sent over the link instead.
 //
 //   open ──question unanswered──▶ doubtful ──three more, unanswered──▶ blocked
 //    ▲                               │                                    │
 //    └───────────────────────an answer came by datagram───────────────────┘
 //
-// Only an answer shows that datagrams pass in both directions. While they are blocked, one question
-// goes by datagram now and then. A peer may rarely ask questions of its own, so each node reports
-// to the other whether its questions are answered.
+// Only a reply proves that UDP works in both directions. While it is blocked, an occasional request
+// is still sent by datagram. A peer may seldom send requests of its own, so each node tells the
+// other whether it is getting replies.
 
 #include <map>
 #include <optional>
@@ -22,7 +22,7 @@ namespace starling::node {
 
 class DatagramPaths {
  public:
-  // A question has left for this linked peer by datagram.
+  // A request was sent to this linked peer by datagram.
   void on_asked(core::NodeId peer, core::Instant now);
   // The peer has answered by datagram.
   void on_answered(core::NodeId peer);
@@ -46,8 +46,8 @@ class DatagramPaths {
 
   // Whether messages for this linked peer must go over its link.
   bool is_blocked(core::NodeId peer) const;
-  // False if the link seems to carry nothing, either. Further messages would wait there, and all
-  // arrive together when the network is back. By then only the newest ones count.
+  // False if the link appears to be stalled as well. Further messages would queue up and arrive in
+  // a burst when the network recovers, by which time only the latest would matter.
   bool does_link_carry(core::NodeId peer) const;
   // Our questions to this peer are unanswered, so it must use the link, too.
   bool is_unanswered(core::NodeId peer) const;

@@ -1,14 +1,15 @@
 #pragma once
-// Finds this node's role in a hub-and-spoke network. The node asks a peer that it has dialled to
-// dial back, as in AutoNAT of libp2p. Addresses are not interpreted, so a firewall counts like NAT.
+// Determines this node's role in a hub-and-spoke network. As in libp2p's AutoNAT, the node asks a
+// peer that it connected to for a dial-back. Addresses are not inspected, so a firewall looks like
+// NAT.
 //
 //   the peer cannot dial back    this node is a spoke, and the peer a hub
 //   a hub can dial this node     it is a hub, too
-//   another peer can             nothing follows: the two may be behind one router
+//   another peer can             inconclusive: both may be behind the same NAT
 //
-// No test runs until a member has been out of reach, or has a role. So a mesh pays nothing, unless
-// `forget_after` is on, which must know who can be dialled.
-// A spoke repeats its test less and less often, because a busy peer can fail one.
+// Tests start only once some member has been unreachable or has a role. A full mesh therefore runs
+// none, unless `forget_after` is set, which needs to know who accepts connections. A spoke repeats
+// its test with backoff, because a busy peer can cause a false failure.
 
 #include <map>
 #include <optional>

@@ -1,10 +1,10 @@
 #pragma once
-// Finds members on the local network whose addresses have changed, such as all hosts of a site with
-// a new router. While this node misses a member, it sends a beacon to all hosts of its networks,
-// less and less often. A member that hears the beacon, and misses a member too, dials the address
-// from which it came. So do a few volunteers, because nobody misses a new host before its first
-// link. The handshake there shows who it is: a beacon proves no more than that some member was at
-// that address once.
+// Finds members on the local network after their addresses change, for example when a site gets a
+// new router. While a member is missing, this node sends beacons to all hosts on its networks, with
+// backoff. A member that receives a beacon, and is also missing a member, connects to its source
+// address. A few volunteers do the same, because no node looks for a new host before its first
+// link. The handshake then identifies the peer; a beacon proves only that some member once had that
+// address.
 
 #include <chrono>
 #include <map>

@@ -1,7 +1,7 @@
 #pragma once
-// Decides which changes of links are logged. Most links return within seconds, and membership/
-// reports members that are gone. So the log shows only a link that stays down while its member is
-// alive, and later its return.
+// Decides which link state changes are logged. Most links recover within seconds, and membership/
+// already reports members that are gone. A link is therefore logged only if it stays down while its
+// member is alive, and again when it recovers.
 
 #include <chrono>
 #include <map>

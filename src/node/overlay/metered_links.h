@@ -1,7 +1,7 @@
 #pragma once
-// Decides which links are metered, and stores the result in Shared::links. Each end of a link forms
-// an opinion from its setting or from the path, and sends it to the other. The larger opinion
-// applies, so both ends agree one message after any change.
+// Decides which links are metered, and stores the result in Shared::links. Each end classifies the
+// link from its setting or from path measurements, and tells the other end. The higher value wins,
+// so both ends agree within one message of any change.
 
 #include "core/id_map.h"
 #include "membership/membership.h"

@@ -1,8 +1,8 @@
 #pragma once
-// Maintains the overlay network: decides to which members this node keeps a link. In a small
-// cluster it chooses all, and a skip only stops dials that the roles show to be futile. In a large
-// one the rings choose (membership/rings.h). Every linked member is a neighbour: it gets rumours,
-// claims, probes and heartbeats. In a large cluster:
+// Maintains the overlay network by choosing which members to stay connected to. In a small cluster
+// it chooses all of them, and skips only connection attempts that the roles show to be futile.
+// Every linked member is a neighbour and receives rumours, claims, probes and heartbeats. In a
+// large cluster, the rings (membership/rings.h) make the choice:
 //
 //   chosen ──link up──▶ linked ──neither side wants it for a minute──▶ closed
 //     │                   └──link lost──▶ dialled for 10 min, also when the member is dead
@@ -94,8 +94,8 @@ class Neighbours {
   // The members for which this node keeps its writes, and a number that changes with them.
   std::vector<core::NodeId> receivers() const;
   std::uint64_t version() const { return version_; }
-  // Since when this node has had no link that leads out. It hears nothing of
-  // other members then.
+  // When this node lost its last link to the rest of the cluster. While isolated, it receives no
+  // news of other members.
   std::optional<core::Instant> isolated_since() const {
     return is_isolated_ && roster_ != nullptr && roster_->size() > 1 ? std::optional{linked_at_}
                                                                      : std::nullopt;

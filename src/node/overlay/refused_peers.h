@@ -1,7 +1,7 @@
 #pragma once
-// Remembers the nodes whose handshakes ended in a refusal, and the reasons. The log, `starling
-// status` and `starling members` show them by their dialled or source address, with texts from this
-// file. Only a member is shown by its name.
+// Remembers which handshakes were refused, and why. The log, `starling status` and
+// `starling members` display these explanations, and identify each node by its destination or
+// source address. Only members are shown by name.
 
 #include <map>
 #include <optional>
@@ -15,9 +15,9 @@
 
 namespace starling::node {
 
-// A sentence for people about the peer, which it calls "it". `is_alone`: this node's roster has no
-// other member. Anybody can claim a cluster or an id, so only a member's refusal leads to the
-// advice to join that peer.
+// A user-facing explanation that refers to the peer as "it". `is_alone`: this node's roster has no
+// other member. Anyone can claim a cluster or an id, so the text suggests joining the peer only if
+// the refusal came from a member.
 std::string text_of(const PeerRefused& refused, bool is_alone);
 
 class RefusedPeers {

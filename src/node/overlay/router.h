@@ -1,6 +1,6 @@
 #pragma once
-// Chooses the way of a message to a peer: a datagram, or the link where datagrams do not pass. See
-// "Which way a message takes" in node/README.md. datagram_paths.h finds out which ways are open.
+// Routes a message to a peer, either as a datagram or, if UDP is blocked, over the link.
+// datagram_paths.h detects which paths work. See "Message routing" in node/README.md.
 
 #include <utility>
 
@@ -16,8 +16,8 @@ class Router {
   Router(Shared& shared, const membership::Membership& members, DatagramPaths& paths)
       : shared_{shared}, members_{members}, paths_{paths} {}
 
-  // Sends the datagram to the address `to`, or over the peer's link if that is metered, datagrams
-  // do not pass or `by_link` asks for that. Without a working way, the datagram is lost.
+  // Sends the datagram to `to`. Uses the peer's link instead if the link is metered, UDP is blocked
+  // or `by_link` is set. If no path works, the datagram is lost.
   void send(core::NodeId peer, const membership::Address& to, Datagram datagram,
             bool by_link = false);
   // Sends a message that only a link can carry.

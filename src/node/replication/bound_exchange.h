@@ -1,13 +1,14 @@
 #pragma once
-// Gets the bounds of writers (replica/state/heard_writes.h) from peers. So a gap closes although
-// its writer is off, forgotten, or several links away. Also answers the clients that wait for that.
+// Fetches writer bounds (replica/state/heard_writes.h) from peers, so that a gap can close even if
+// its writer is down, forgotten or several hops away. Also replies to clients waiting for that.
 //
 //   a gap lasts ──BoundsRequest──▶ peer keeps it until it has a higher bound, and has synced
 //   bounds rise ◀── this node covers the peer at the cut of the reply ◀──BoundsReply──┘
 //
-// A request is not repeated, so a gap that nobody can close causes no traffic. A peer with the same
-// gap asks its own peers. Nodes ask without a waiting client, which may come when they are offline.
-// During its first sync, a node instead asks its sources for all their bounds, ahead of the data.
+// Requests are not retried, so a gap that no node can close causes no traffic. A peer with the same
+// gap asks its own peers. Nodes ask even if no client is waiting, because they may be offline by
+// the time one is. During its first sync, a node instead asks its sources for all their bounds
+// before the data arrives.
 
 #include <functional>
 #include <map>

@@ -1,6 +1,7 @@
 #pragma once
-// Turns finished repairs into proofs (stability/coverage.h). Each side watches its own half of a
-// repair, and gives its word when that half is durable. Only both words together count.
+// Turns completed repairs into coverage proofs (stability/coverage.h). Each side tracks its own
+// half of a repair, and sends a confirmation (its "word") once that half is durable. A proof
+// requires both confirmations.
 //
 //   initiator: all has moved ──sync──▶ Covered ──▶ responder ──sync──▶ Covered ──▶ initiator
 //                                                      └──▶ frontiers, WAIT, "equal" ◀──┘
@@ -37,7 +38,7 @@ class CoverageProofs {
                  const replica::Merger::Merged& merged);
   // A repair that this node had opened has ended. Returns whether it may become a proof.
   bool on_ended(const reconcile::Ended& ended);
-  // The peer has ended a repair that it had opened. Its word may follow.
+  // The peer ended a repair that it had opened. Its confirmation may follow.
   void on_ended_by_peer(core::NodeId peer, reconcile::SessionId session);
   // A message that belongs to no watched repair is ignored.
   void on_covered(core::NodeId peer, const gossip::Covered& theirs);

@@ -1,14 +1,13 @@
 #pragma once
-// Forwards other members' rumours along broadcast trees (Plumtree) to the members that
-// have no link to the writer. gossip/trees.h chooses the receivers. A message need not wait
-// for a sync: its records are durable at their writer, and every receiver applies the rules
-// for rumours itself.
+// Forwards other members' rumours along broadcast trees (Plumtree) to members that have no link to
+// the writer. gossip/trees.h chooses the receivers. Forwarding does not wait for a sync, because
+// the records are already durable on the writer and every receiver applies the rumour rules itself.
 //
 //   Rumours ──▶ Trees ──new──▶ ForwardLog ──▶ neighbours that want this origin ──▶ RumourAck
 //
-// A node that has missed a message has not forwarded it either. So in a large cluster it sends a
-// few recent records from each repair to all neighbours. Each neighbour that had missed them does
-// the same.
+// A node that missed a message did not forward it either. In a large cluster, it therefore sends a
+// few recent records from each repair to all its neighbours, and any neighbour that also missed
+// them does the same.
 
 #include <optional>
 #include <vector>

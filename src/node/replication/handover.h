@@ -1,14 +1,14 @@
 #pragma once
-// Hands this node's data over to a member that stays, for `starling cluster leave` and before a
-// shutdown. Also answers the members that do the same. Rumours and repairs move the records as
-// always: this class only stops the writes, and asks for proof. See "Handover" in ../README.md.
+// Hands this node's data over to a remaining member, for `starling cluster leave` and at shutdown,
+// and serves the same request from other members. Ordinary rumours and repairs transfer the
+// records; this class only stops writes and asks for proof. See "Handover" in ../README.md.
 //
 //   serving ──leave──▶ leaving ──confirmed──▶ awaiting_removal ──a member has done it──▶ removed
 //     │ ▲────timeout────┘ │                   (survives a restart)
 //     └─────shutdown──────┴──▶ stopping ──confirmed, timeout, or nobody to wait for──▶ stopped
 //
-// Invariant: a node confirms only while it is `serving`, and asks only after it has left that
-// state. So its own handover includes all that it has confirmed, and no cycle can lose data.
+// Invariant: a node confirms only while `serving`, and asks only after leaving that state. Its own
+// handover thus includes everything that it confirmed, so a cycle of handovers cannot lose data.
 
 #include <cstdint>
 #include <functional>

@@ -1,6 +1,6 @@
 #pragma once
-// The first step of anti-entropy: sends this node's Merkle root at each cut, and compares the roots
-// of peers with it.
+// The first step of anti-entropy: sends this node's Merkle root at each cut and compares it with
+// its peers' roots.
 //
 //   new cut ──root is durable──▶ heartbeat ──▶ peer: compare_root
 //       equal: the sender holds these records ─▶ frontiers (HorizonTracker), WAIT (RumourTraffic)
@@ -8,9 +8,9 @@
 //       made under another roster ─▶ an introduction (Joining)
 //       its sender is ready ─▶ a target for the first sync (ReadinessTracker)
 //
-// Invariant: a root is sent only when all its records are durable, and a durable clock lease covers
-// its cut. The purge of deletes rests on that.
-// gossip/heartbeats.h chooses the receivers, and remembers the last result for each peer.
+// Invariant: a root is sent only when all its records are durable and a durable clock lease covers
+// its cut. Purging deletes is safe only because of this. gossip/heartbeats.h chooses the receivers
+// and remembers the last result for each peer.
 
 #include <cstdint>
 #include <functional>

@@ -1,7 +1,6 @@
 #pragma once
-// Measures replication lag: the time from the acceptance of a write on another node until it
-// arrives here. Keeps a histogram of the last one to two minutes. The result includes the offset
-// between the two clocks.
+// Measures replication lag, from when another node accepts a write until it arrives here. Keeps a
+// histogram of the last one to two minutes. The result includes any offset between the two clocks.
 
 #include <algorithm>
 #include <array>

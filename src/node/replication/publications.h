@@ -1,8 +1,9 @@
 #pragma once
-// Pub/Sub between members. A message is not stored: it reaches the members that are linked now and
-// have subscribers, at most once, and in the order of its publisher. An application often writes a
-// key and then announces the write. So a message waits until its link has taken all earlier
-// writes. If its publisher lacks a link, it travels to all members, along the tree of the writes.
+// Pub/Sub between members. Messages are not stored. They are delivered at most once, in publisher
+// order, to the connected members that have subscribers. Applications often write a key and then
+// announce it, so a message waits until all earlier writes have been sent on its link. If the
+// publisher is not linked to every member, the message goes to all of them along the same tree as
+// its writes.
 //
 //   application ─Publish─▶ this node ── sync ──▶ rumours, Publication ──▶ linked members with
 //                                                                         subscribers
@@ -33,7 +34,7 @@ class Publications {
   // Sends the message to all linked members with subscribers. If too many messages wait on a link,
   // this one is dropped there and counted: messages never delay records.
   void publish(Publish message);
-  // Sends the messages whose time has come.
+  // Sends the messages that are due.
   void end_turn();
   // Whether applications of this node have subscribed to anything.
   void set_interest(bool is_interested);

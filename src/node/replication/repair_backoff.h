@@ -1,15 +1,15 @@
 #pragma once
-// Keeps a cluster quiet that cannot converge. A repair that meets an obstacle has listed, or even
-// sent, records in vain. The next one with that peer waits until this waste has averaged
-// `bytes_per_second`. The node with the obstacle backs off for both sides, because only it sees the
-// obstacle end.
+// Limits repair traffic in a cluster that cannot converge. A repair that hits an obstacle has
+// wasted bandwidth on listing or sending records, so the next one with that peer waits until the
+// waste averages out to `bytes_per_second`. The node with the obstacle backs off on behalf of both
+// sides, because only it can tell when the obstacle clears.
 //
-//   no room      waits at once if the waste was large, until there is room or keys are deleted;
+//   low disk     after a large waste, waits immediately until space is freed or keys are deleted;
 //                like the others while rumours keep missing changes that a repair can move
-//   all others   often pass by themselves: waits a quarter of the time that they have lasted
+//   all others   often clear by themselves, so the wait is a quarter of their duration so far
 //
-// When an obstacle may have ended, one repair runs without a wait. Its probe tells the peer, which
-// may be backing off, too.
+// When an obstacle may have cleared, one repair runs immediately. Its probe informs the peer, which
+// may also be backing off.
 
 #include <cstdint>
 #include <optional>
@@ -22,10 +22,10 @@ namespace starling::node {
 
 class RepairBackoff {
  public:
-  // A link that carries one write a second has about four times as much.
+  // About a quarter of the traffic of a link that carries one write per second.
   static constexpr std::int64_t bytes_per_second = 200;
 
-  // What a repair could move although this node has no room.
+  // The changes that a repair could transfer even though this node is low on disk space.
   struct Changes {
     std::uint64_t count = 0;    // The deletes and own writes of this node.
     core::Hlc newest_missed{};  // See RumourTraffic::newest_missed.
@@ -40,12 +40,12 @@ class RepairBackoff {
   void on_peer_stalled(core::Instant now) { refused_at_ = now; }
   // The obstacle may have ended. If the next repair meets it again, the waits continue.
   void retry() { is_retrying_ = true; }
-  // Only the node that opens a repair sees whether a backlog is smaller than the data that it
-  // replaces. So a node without room opens one itself before it waits.
+  // Only the initiator can tell whether a backlog is smaller than the data that it replaces, so a
+  // node that is low on disk space opens one repair itself before backing off.
   bool must_open() const { return obstacle_ == Obstacle::no_room && !has_opened_; }
   void set_opened(bool has_opened) { has_opened_ = has_opened; }
   bool is_retrying() const { return is_retrying_; }
-  // Like retry(), but the waits begin anew.
+  // Like retry(), but also resets the backoff.
   void reset() { *this = {}; }
 
   // How long the next repair must still wait. Changes shorten that, since they can move.

@@ -1,12 +1,12 @@
 #pragma once
-// Push replication: sends this node's writes to the members as rumours, and merges the rumours of
-// peers. Acknowledges these when they are durable. Also decides whether a peer's differing root
-// needs a repair, or whether rumours in flight may close the gap.
+// Push replication. Sends local writes to other members as rumours, merges incoming rumours, and
+// acknowledges them once they are durable. Also decides whether a root mismatch needs a repair, or
+// whether rumours in transit may resolve it.
 //
 //   RumourLog ──take──▶ Rumours ──▶ peer ──merge, sync──▶ RumourAck ──▶ RumourLog ──▶ Waits
 //
-// Own and forwarded rumours share the send window of a link in equal parts. On a metered link,
-// rumours and acknowledgements are delayed to save packets (gossip/batching.h).
+// Local and forwarded rumours share a link's send window equally. On a metered link, rumours and
+// acknowledgements are delayed to save packets (gossip/batching.h).
 
 #include <cstdint>
 #include <deque>
@@ -54,8 +54,8 @@ class RumourTraffic {
   void on_link_down(core::NodeId peer);
   // The link's queue was full, and has room again.
   void on_frames_dropped(core::NodeId peer);
-  // The newest change that only a repair with this peer can move, even if this node's disk is
-  // tight: an own write that the peer has missed, or a delete that this node may have missed.
+  // The latest change that only a repair with this peer can transfer, even if this node is low on
+  // disk space: a local write that the peer missed, or a delete that this node may have missed.
   core::Hlc newest_missed(core::NodeId peer) const;
   core::Result<void> on_rumours(core::NodeId peer, gossip::Rumours rumours);
   core::Result<void> on_ack(core::NodeId peer, const gossip::RumourAck& ack);
@@ -87,8 +87,8 @@ class RumourTraffic {
   bool is_left_to_repair(core::NodeId peer) const;
   // Ends that state.
   void resume(core::NodeId peer);
-  // Whether only a repair can make the two equal again, because no rumours on their way will. Both
-  // nodes may still be catching up with delayed rumours.
+  // Whether a repair is needed because no rumours in transit will bring the two nodes back in sync.
+  // Either node may still be catching up on delayed rumours.
   bool needs_repair(core::NodeId peer, bool is_peer_catching_up) const;
   // The "catching up" flag of this node's heartbeats: for all peers, and for one peer.
   bool is_catching_up() const { return catch_up_.is_on(clock_.instant()); }
@@ -142,8 +142,8 @@ class RumourTraffic {
     core::Hlc missed_delete{};      // See newest_missed().
   };
 
-  // The peer lacks writes of this node that rumours will bring, however slow the link is. If it
-  // carries nothing, poll() ends that.
+  // The peer is missing local writes that rumours will eventually deliver, however slow the link.
+  // If the link stalls completely, poll() drops it.
   bool is_bringing(core::NodeId peer) const;
   // The link is saturated, but may catch up if no repair disturbs it.
   bool is_draining(core::NodeId peer) const;

@@ -1,6 +1,6 @@
 #pragma once
-// Runs anti-entropy: connects the sessions of reconcile/ with the rest of the node. Performs their
-// listings, reads and merges on the replica, and sends their messages.
+// Runs anti-entropy by connecting the sessions in reconcile/ to the rest of the node. Executes
+// their listings, reads and merges on the replica, and sends their messages.
 
 #include <cstdint>
 #include <functional>

@@ -1,14 +1,12 @@
 #pragma once
-// Decides whether applications may rely on the data of this node.
+// Decides whether applications can rely on this node's data.
 //
-//   starting ──is empty or was salvaged─▶ loading ──has caught up, or `adopt`──▶ ready ◀─▶
-//   forgotten
-//       └──has data──▶ searching ◀─▶ catching_up ──has caught up, or cannot────────▲
+//   starting ──empty or salvaged──▶ loading ──caught up, or `adopt`──▶ ready ◀─▶ forgotten
+//       └──has data──▶ searching ◀─▶ catching_up ──caught up, or cannot──▲
 //
-// A node is `forgotten` when a member says so, until the roster changes or that member accepts a
-// link. A node that is in contact with most members stays ready, whatever one member says.
-// Both `loading` and `forgotten` survive a restart. See "The first sync" and "The catch-up after a
-// start" in ../README.md.
+// A node is `forgotten` from when a member says so until the roster changes or that member accepts
+// a link. A node in contact with a majority stays ready regardless. Both `loading` and `forgotten`
+// survive a restart. See "The first sync" and "Catching up after startup" in ../README.md.
 
 #include <algorithm>
 #include <cstdint>
@@ -54,7 +52,7 @@ class ReadinessTracker {
   }
   // Ends the first sync when this turn's batch is durable. Returns false if none was running.
   bool end_first_sync();
-  // Returns a member from which this node should try to inherit currency now; zero: none.
+  // Returns a member through which this node should now try to become current, or zero.
   [[nodiscard]] core::NodeId end_turn(Repairs repairs);
 
   Readiness readiness() const;

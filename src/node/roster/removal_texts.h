@@ -1,5 +1,5 @@
 #pragma once
-// Sentences for operators about members that are forgotten.
+// Operator messages about forgotten members.
 
 #include <string>
 
@@ -7,13 +7,13 @@
 
 namespace starling::node {
 
-// Says who has forgotten `member`. `roster` is the one after that.
+// Says who forgot `member`. `roster` is the roster after the removal.
 std::string removal_text(const membership::Contact& member, const membership::Roster& roster);
-// Says that the invitation of an expelled member ends, and names its other users. Begins with the
-// full stop of the sentence before; empty if that member has used no invitation.
+// Says that an expelled member's invitation is revoked, and lists who else used it. Begins with ".
+// ", or is empty if the member did not use an invitation.
 std::string invitation_text(const membership::Contact& expelled, const membership::Roster& roster);
-// Names the removals of `ours` that a join of `there` would undo, but not that of the inviter, and
-// says how to keep them. Ends with a space; empty if there are none.
+// Lists the removals in `ours` that joining `there` would undo, except the inviter's own, and
+// explains how to preserve them. Ends with a space, or is empty if there are none.
 std::string missed_removals_text(const membership::Roster& ours, const membership::Roster& there,
                                  core::BytesView inviter_key);
 

@@ -1,11 +1,12 @@
 #pragma once
-// Stores the roster, the replicated list of the members. A change passes three versions:
+// Stores the roster, the replicated member list. A change goes through three stages:
 //
 //   newest ──commit()──▶ persisted (Meta::roster) ──sync──▶ committed
 //
-// Invariant: only the committed roster is sent to peers and counts for the horizon. If power loss
-// took back a roster that peers know, the horizon could move without its new members. The newest
-// roster decides who may have a link, so a forgotten member or an old key is refused at once.
+// Invariant: only the committed roster is sent to peers or used for the horizon. If a power failure
+// rolled back a roster that peers had seen, the horizon could advance without its new members.
+// Links are checked against the newest roster, so a forgotten member or an old key is refused
+// immediately.
 
 #include <cstdint>
 #include <functional>

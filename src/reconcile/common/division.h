@@ -1,13 +1,13 @@
 #pragma once
-// One step of a descent, the same on both sides: cut a range at our own boundaries, or compare a
+// One step of a descent, used by both sides: splits a range at our own boundaries, or compares a
 // peer's pieces of a range with our tree.
 //
 //   theirs   |-- f1 --|-- f2 --|---- f3 ----|--- f4 ---|
 //   ours     |-----a-----------|--b--|---c--|----d-----|     common boundaries: 2 of 3
 //   compared |  f1 + f2 : a    |  f3 : b + c|  f4 : d  |     fingerprints add up
 //
-// Keys that both sides hold are boundaries on both sides or on neither. So a piece between two
-// common boundaries covers the same part of the key space on both sides.
+// A key that both sides hold is a boundary on both sides or on neither, so a piece between two
+// common boundaries covers the same key range on both.
 
 #include <cstdint>
 #include <optional>

@@ -1,7 +1,7 @@
 #pragma once
-// The effects of sessions: their requests and reports to the node. Each request carries a callback,
-// which the node passes to Reconcile::on_done with the answer. Answers for sessions that have ended
-// are ignored.
+// The requests and reports that sessions send to the node. Each request carries a callback, which
+// the node passes to Reconcile::on_done together with the result. Results for sessions that have
+// ended are ignored.
 
 #include <cstdint>
 #include <functional>

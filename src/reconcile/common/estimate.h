@@ -1,6 +1,5 @@
 #pragma once
-// Estimates in how many records two sets differ, from the tallies of their sketches
-// (merkle/sketch.h).
+// Estimates how many records differ between two sets, using their sketch tallies (merkle/sketch.h).
 
 #include <cstdint>
 

@@ -1,6 +1,6 @@
 #pragma once
-// The records that a session still has to move, and the requests that are open: records to fetch
-// from the peer, and records to push to it. This is the initiator's half of the exchange.
+// The initiator's half of the record exchange. Tracks the records that a session still has to fetch
+// or push, and the outstanding requests.
 
 #include <cstddef>
 #include <cstdint>

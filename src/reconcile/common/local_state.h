@@ -1,6 +1,6 @@
 #pragma once
-// The conditions under which this node's roots can be compared at the moment. Both sides of a
-// repair must have the same roster and horizon.
+// The conditions under which this node's roots can currently be compared. Both sides of a repair
+// must have the same roster and horizon.
 
 #include <cstdint>
 

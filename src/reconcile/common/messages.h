@@ -1,6 +1,6 @@
 #pragma once
-// The messages of a session. The initiator asks, and every request carries all that its answer
-// needs; only a Seek may continue the one before. The specification is schema/reconcile.capnp.
+// The session protocol, specified in schema/reconcile.capnp. The initiator sends all requests. Each
+// is self-contained, except that a Seek may continue the previous one.
 //
 //   Probe ─▶ ◀─ ProbeReply      equal, or the responder's first cells, or its upper fingerprints
 //   MoreCells ─▶ ◀─ CellsReply  after cells: until they can be decoded
@@ -115,7 +115,8 @@ struct ProbeReply {
   bool is_current = false;
   // Asks the initiator to fetch records only: another repair is bringing the responder many.
   bool gives_only = false;
-  // Asks for deletes, and for other records only if they are few: the responder's disk is tight.
+  // The responder is low on disk space, so it wants deletes, and other records only if there are
+  // few.
   bool takes_deletes_only = false;
   std::optional<SketchOpening> sketch{};  // Instead of the opening division.
   std::uint32_t differences = 0;          // Estimated from the tallies; 0 without them.

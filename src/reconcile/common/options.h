@@ -1,6 +1,6 @@
 #pragma once
-// Settings of this node for its sessions. The limits that protect it from peers are in
-// reconcile/limits.h and core/limits.h.
+// This node's session settings. The limits that protect it from peers are in reconcile/limits.h and
+// core/limits.h.
 
 #include <chrono>
 #include <cstddef>
@@ -35,7 +35,7 @@ struct ReconcileOptions {
   // limit. It protects the node's clients. Slow repair is harmless, because no data is lost by
   // waiting.
   std::uint64_t repair_bytes_per_second = 0;
-  // Whether the line of this peer should be spared if another one has the records, too.
+  // Whether to save this peer's bandwidth when another peer has the same records.
   std::function<bool(core::NodeId)> is_costly = [](core::NodeId) { return false; };
   // Whether two peers have lately had equal roots; none: not known.
   std::function<std::optional<bool>(core::NodeId, core::NodeId)> are_alike =

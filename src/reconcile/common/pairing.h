@@ -1,8 +1,8 @@
 #pragma once
-// Compares a peer's list of a range with our own records, which come in chunks, and tells for every
-// key that differs which side is ahead. Items are paired by the low half of the key hash. If
-// several keys share it, the records of both sides count as different. That costs a transfer, never
-// a record.
+// Compares a peer's listing of a range with our own records, which arrive in chunks, and reports
+// which side is ahead for each differing key. Items are matched by the low half of the key hash. On
+// a collision, the records on both sides are treated as different, which may cause an extra
+// transfer but never loses a record.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,12 +1,12 @@
 #pragma once
-// The key space, divided at all our boundaries of one level or above, and a sketch of these pieces.
-// Its members are the pieces: k is the boundary at which a piece begins, x its fingerprint. So the
-// difference of two such sketches names the pieces that differ, in one step and for 24 bytes a
-// cell, where a walk would send all their neighbours, too. It is made from the tree when needed.
+// Divides the key space at all our boundaries at or above a given level, and builds a sketch of the
+// pieces on demand. For each piece, k is its starting boundary and x its fingerprint. Subtracting
+// two such sketches identifies the differing pieces in one step, at 24 bytes per cell, whereas a
+// walk would also send all their neighbours.
 //
-// The fingerprint covers the boundary at which the piece ends. So a piece is equal only if the peer
-// has the same range with the same records, and the other pieces of either side cover every key
-// that differs.
+// The fingerprint includes the piece's end boundary. A piece therefore matches only if the peer has
+// the same range with the same records, and the unmatched pieces of either side cover every
+// differing key.
 
 #include <cstdint>
 #include <optional>

@@ -1,12 +1,12 @@
 #pragma once
-// Decides how a repair finds the differences, from their estimated number:
+// Chooses how a repair finds the differences, based on their estimated number:
 //
 //   up to 48,000, and up to 5 % of the records    decode sketches: about 40 bytes for each
 //   else                                          walk the tree: up to 16 bytes for each record
 //
-// A sketch gives hashes, and there is no index from hashes to keys. So each side searches its store
-// for them. If that would read too many records for each difference, only the pieces of the tree
-// that differ are searched (pieces.h).
+// A sketch yields hashes, and there is no index from hashes to keys, so each side has to scan its
+// store. If that would read too many records per difference, the scan is limited to the pieces of
+// the tree that differ (pieces.h).
 
 #include <algorithm>
 #include <cstddef>

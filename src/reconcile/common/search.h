@@ -1,7 +1,7 @@
 #pragma once
-// Finds the records of our store of which only a hash of the key is known. It reads the heads of
-// the newest records in some ranges once, so it needs no cut. If another key shares a hash, its
-// record is found too: that costs a transfer, never a record.
+// Finds local records by key hash. It scans the heads of the latest records in the given ranges
+// once, so it needs no cut. A colliding key is returned as well, which may cause an extra transfer
+// but never loses a record.
 
 #include <cstdint>
 #include <optional>

@@ -1,7 +1,7 @@
 #pragma once
-// Adapts the batch size of one direction to the bytes that the link carries in a second. So a slow
-// link delivers some records in every short contact, and answers come often enough to show that the
-// peer is alive.
+// Adapts the batch size for one direction to about one second of the link's throughput. This lets a
+// slow link deliver some records even during a brief connection, and keeps replies frequent enough
+// to show that the peer is alive.
 
 #include <algorithm>
 #include <chrono>
@@ -25,7 +25,7 @@ class BatchSize {
     if (in_flight_ > 0) --in_flight_;
     const auto took = std::max<core::Duration>(now - since_, std::chrono::microseconds{1});
     since_ = now;
-    // Several batches may arrive together, so a single time says little.
+    // Several batches may arrive together, so a single measurement is unreliable.
     const auto least = std::max(bytes_ / 2, limits::batch_bytes_least);
     const auto most = std::min(bytes_ * 2, core::limits::batch_bytes_max);
     constexpr core::Duration second = std::chrono::seconds{1};

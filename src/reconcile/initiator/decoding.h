@@ -1,15 +1,15 @@
 #pragma once
-// Finds the hashes of the keys that differ, and the pieces of the tree in which they lie, from the
-// peer's cells. This is the initiator's half of MoreCells.
+// Decodes the peer's cells into the hashes of the differing keys and the pieces of the tree that
+// contain them. This is the initiator's half of MoreCells.
 //
 //   first cells ──▶ peeling ──▶ decoded, or dense: walk the pieces that differ
 //                    ▲   ├────▶ failed: walk the tree
 //                    │   ▼
 //              waiting ◀─ needs_cells
 //
-// Our own cells are taken when a question leaves, so its answer may take longer than the cut is
-// kept. Each question may use another cut: writes that reach both sides do not change the
-// difference. If others do, the decoding fails or misses keys, and the final probe shows that.
+// Our own cells are captured when a request is sent, so the reply may arrive after the cut has been
+// dropped. Each request may use a different cut, because writes that reach both sides cancel out.
+// Other writes can make decoding fail or miss keys, which the final probe detects.
 
 #include <cstddef>
 #include <cstdint>

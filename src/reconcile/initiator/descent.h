@@ -1,14 +1,13 @@
 #pragma once
 // Finds the ranges in which a peer differs from us, and the peer's items in them. This is the
-// initiator's half: it remembers what it has asked, the peer remembers nothing.
+// initiator's half, which tracks the outstanding requests; the peer keeps no state.
 //
 //   opening division ──▶ pieces ──Descend──▶ reply: divisions ──▶ smaller pieces ──▶ …
 //               ▲                        lists ─────▶ Leaf
 //               └──────put_back()── the cut of the question was dropped
 //
-// Every piece continues at a lower level than the piece that it came from, so the walk ends
-// whatever the peer answers. The deepest pieces are asked about first, which keeps the list of
-// pieces short.
+// Each piece continues at a lower level than its parent, so the walk terminates whatever the peer
+// replies. The deepest pieces are requested first, which keeps the work list short.
 
 #include <cstddef>
 #include <cstdint>

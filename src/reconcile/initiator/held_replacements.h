@@ -1,17 +1,17 @@
 #pragma once
-// The replacements (stability/replacement.h) that a repair has fetched from either side, until the
-// other side holds their elements.
+// Holds back the replacements (stability/replacement.h) that a repair has fetched from either side
+// until the other side has their elements.
 //
 //   collecting ──all else has moved──▶ checking ──a second walk has ended──▶ releasing
 //                                         ▲                                      │
 //                                         └────once, if that walk found more─────┘
 //
-// A node that holds a replacement holds its elements, or newer versions. But it may have got them
-// after the session compared their range, and they may be newer than the cut. So the session walks
-// again, at a cut that covers the moment of the last fetch.
+// A node that holds a replacement also holds its elements, or newer versions. However, they may
+// have arrived after the session compared their range, or be newer than the cut. The session
+// therefore walks again, at a cut that covers the time of the last fetch.
 //
-// The cut of the first walk is about two seconds old. So when a fault has just ended, only the
-// second walk finds the last replacements that were missed. A third walk checks these.
+// The first walk uses a cut that is about two seconds old, so just after an outage only the second
+// walk finds the last missed replacements. A third walk checks those.
 
 #include <cstddef>
 #include <set>

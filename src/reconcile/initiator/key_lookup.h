@@ -1,6 +1,6 @@
 #pragma once
-// Turns decoded hashes into records. The side that has changed a key last searches its store for
-// it: we search ours, and ask the peer to search its own. This is the initiator's half of Seek.
+// Resolves decoded hashes to records. The side that changed a key last looks it up: we search our
+// store, and ask the peer to search its own. This is the initiator's half of Seek.
 
 #include <cstddef>
 #include <cstdint>

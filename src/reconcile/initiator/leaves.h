@@ -1,7 +1,7 @@
 #pragma once
-// The last step of a descent: compares the ranges that the peer listed, one after the other, with
-// our own records of the same range as of the same cut. A range that the peer has only outlined is
-// streamed if we have next to nothing there, and listed otherwise.
+// The last step of a descent: compares each range that the peer listed with our own records at the
+// same cut. A range that the peer only outlined is streamed if we have almost nothing in it, and
+// listed otherwise.
 
 #include <cstddef>
 #include <cstdint>

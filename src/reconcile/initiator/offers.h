@@ -1,6 +1,6 @@
 #pragma once
-// Heads of records that this node may not push because it is behind. A current peer decides which
-// of them leave our tree. This is the initiator's half of Offer.
+// Tracks the heads of records that this node may not push because it is behind. A current peer
+// decides which of them we must remove from our tree. This is the initiator's half of Offer.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,10 +1,11 @@
 #pragma once
-// Spares a host on a full link most of its repairs. Its peers often have fast links to each other,
-// so repairs with all of them would move the same records many times, and crowd out the rumours.
-// A peer whose frontier for another peer is ahead of ours is a *proxy* for that peer: the proof of
-// one repair passes that frontier on. The least id wins. In a star no peer is ahead of the hub.
+// Lets a host on a saturated link skip most repairs. Its peers often have fast links to each other,
+// so repairing with all of them would transfer the same records repeatedly and crowd out rumours.
+// If peer A's frontier for peer B is ahead of ours, A is a *proxy* for B, because the proof from
+// one repair with A passes that frontier on to us. The lowest id wins. In a star, no peer is ahead
+// of the hub.
 //
-// This only chooses repairs. It proves nothing, and a proxy that makes no progress is passed over.
+// Proxies only affect which repairs run, and prove nothing. One that makes no progress is bypassed.
 
 #include <optional>
 

@@ -1,11 +1,11 @@
 #pragma once
-// Decides when to open a repair. A different root leads to a session only after a short delay: in
-// that time a late rumour may arrive or the peer may open a session, and none is needed here.
+// Decides when to open a repair. A root mismatch starts a session only after a short delay, during
+// which a late rumour or a session opened by the peer may make it unnecessary.
 //
 //   root received ──▶ candidate ──0.25 to 1 s──▶ due ──▶ (Reconcile checks again, then may open)
 //
-// After a refusal the peer is left alone for 1 to 2 s, after failed sessions for up to 15 s. A peer
-// that could not be reached is tried again as soon as any packet comes from it.
+// The backoff is 1 to 2 s after a refusal, and up to 15 s after failed sessions. An unreachable
+// peer is retried as soon as any packet arrives from it.
 
 #include <map>
 #include <optional>
@@ -37,7 +37,7 @@ class RepairScheduler {
   // The peer refused for the moment; the delay before the next attempt is short.
   void on_refused(core::NodeId peer, core::Instant now);
   void on_failed(core::NodeId peer, bool was_unreachable, core::Instant now);
-  // What made sessions fail has ended on this node: the next ones need not wait.
+  // The local cause of earlier failures has cleared, so new sessions need not back off.
   void forget_failures();
 
   std::vector<Candidate> take_due(core::Instant now);

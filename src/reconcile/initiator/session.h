@@ -7,10 +7,10 @@
 //      └────────────────────────│───not yet / gone──────────────────────────┘             │
 //                               └──equal, refused─────────── any: silence, deadline ──────┘
 //
-// When either side drops a cut during the walk, the session probes again and walks the remaining
-// pieces at the newer cut. A repair that is
-// answered with cells decodes them instead of walking; it walks if that does not make the roots
-// equal. A repair that has found replacements waits and walks again: held_replacements.h.
+// If either side drops a cut during the walk, the session probes again and walks the remaining
+// pieces at the newer cut. If the peer replies with cells, the session decodes them, and walks only
+// if the roots still differ afterwards. If it finds replacements, it waits and walks again (see
+// held_replacements.h).
 
 #include <algorithm>
 #include <cstddef>

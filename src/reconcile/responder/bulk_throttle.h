@@ -1,7 +1,8 @@
 #pragma once
-// Spreads the load of bulk repairs in a large cluster. The first node that has the missing records
-// would send a copy to each of its neighbours, although these soon have other neighbours to ask. So
-// it pauses after three copies. It pauses only once: some hosts can reach no other node.
+// Spreads the load of bulk repairs in a large cluster. Without it, the first node to have the
+// missing records would send a copy to every neighbour, even though they will soon have other
+// sources. The node pauses after three copies, but only once, because some hosts cannot reach any
+// other node.
 
 #include <chrono>
 #include <cstddef>

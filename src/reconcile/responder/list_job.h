@@ -1,6 +1,6 @@
 #pragma once
-// Answers one Descend: compares its divisions at once, and lists ranges from the store. It
-// outlines a large range from the tree instead, if the peer allows that.
+// Serves one Descend. Compares its divisions immediately and lists ranges from the store. If the
+// peer allows it, a large range is outlined from the tree instead.
 
 #include <cstddef>
 #include <cstdint>

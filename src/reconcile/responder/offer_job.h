@@ -1,8 +1,9 @@
 #pragma once
-// Answers one Offer of a peer that is behind: this node is current and decides which of the offered
-// records leave the peer's tree. Records that our tree leaves out count as absent, because every
-// member knows of their deletion. An element or sibling stays if a record from above the horizon
-// has removed it here: the peer will get that record, and needs no rescue list.
+// Serves one Offer from a peer that is behind. This node is current, and decides which of the
+// offered records the peer must remove from its tree. Records excluded from our tree count as
+// absent, because every member knows that they were deleted. An element or sibling is kept if a
+// record above the horizon removed it here, since the peer will receive that record and has nothing
+// to rescue.
 
 #include <cstddef>
 #include <cstdint>

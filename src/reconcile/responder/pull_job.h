@@ -1,6 +1,6 @@
 #pragma once
-// Answers one Pull. It lists the wanted ranges and picks the wanted keys by their hash. It then
-// fetches the records, as many as fit into one batch.
+// Serves one Pull. Lists the requested ranges, selects the requested keys by hash, and fetches as
+// many records as fit in one batch.
 
 #include <cstddef>
 #include <cstdint>

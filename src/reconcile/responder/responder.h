@@ -1,8 +1,8 @@
 #pragma once
-// Answers the sessions that peers open. For each admitted session it keeps only the terms, a record
-// count and the time of the last question; every question carries all else that its answer needs.
-// Questions that need the store are jobs, a bounded number for each session. Only the job of a
-// search lives on between two questions.
+// Serves sessions opened by peers. For each admitted session it keeps only the terms, a record
+// count and the time of the last request, because requests are otherwise self-contained. Requests
+// that need the store run as jobs, with a per-session limit. Only a search job persists between
+// requests.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
-// Answers the Seeks of one search, in their order. It lives from the first of them until the search
-// is complete, and reads ahead until it has found one batch.
+// Serves the Seeks of one search, in order. The job lives from the first Seek until the search is
+// complete, and reads up to one batch ahead.
 
 #include <cstddef>
 #include <cstdint>

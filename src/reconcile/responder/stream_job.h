@@ -1,7 +1,7 @@
 #pragma once
-// Answers one Pull for whole ranges. It reads the records with their values in key order, as many
-// as fit into one batch. If it meets anything unusual, such as a corrupt record, it withholds the
-// batch. The peer then compares these ranges key by key.
+// Serves one Pull for whole ranges. Reads as many records as fit in one batch, with their values
+// and in key order. If it encounters anything unusual, such as a corrupt record, it withholds the
+// batch, and the peer compares those ranges key by key instead.
 
 #include <cstddef>
 #include <deque>
