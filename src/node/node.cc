@@ -237,7 +237,7 @@ void Node::on(AddressChanged&& event) {
   if (event.address != members_.self().address) {
     dial_tests_.on_address_changed();
     out_.at_once(core::Notice{core::Severity::info, "address",
-                              "other nodes reach this one at " + event.address});
+                              "this node now advertises the address " + event.address});
   }
   membership::Effects effects;
   members_.move(event.address, effects);
@@ -408,11 +408,11 @@ void Node::on(DiskMeasured&& event) {
           core::Notice{core::Severity::info, "disk", used + "all data is accepted again"});
     case replica::DiskWatch::State::tight:
       return out_.at_once(core::Notice{core::Severity::warning, "disk",
-                                       used + "repair brings only deletes until space is freed"});
+                                       used + "repair fetches only deletes until space is freed"});
     case replica::DiskWatch::State::full:
-      return out_.at_once(
-          core::Notice{core::Severity::alarm, "disk",
-                       used + "writes are refused until space is freed; reads and deletes go on"});
+      return out_.at_once(core::Notice{
+          core::Severity::alarm, "disk",
+          used + "writes are refused until space is freed; reads and deletes still work"});
   }
 }
 

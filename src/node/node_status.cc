@@ -23,7 +23,7 @@ const char* reason_of(Refusal refusal) {
     case Refusal::first_sync:
       return "its first sync is running";
     case Refusal::no_roster:
-      return "waiting for a first answer of its cluster";
+      return "waiting for the first response from its cluster";
     case Refusal::new_id:
       return "taking a new id, then restarting";
     case Refusal::disk_full:
@@ -326,8 +326,9 @@ void Node::watch_conflicts() {
   if (!conflict_watch_.take_due(now)) return;
   out_.notice(core::Severity::warning, "conflict",
               std::to_string(conflict_watch_.last_hour()) +
-                  " writes were lost within an hour, because members changed the same keys at "
-                  "once. They are kept: starling conflicts list --since 1h");
+                  " writes were lost to conflicts in the last hour because members changed the "
+                  "same keys concurrently. The losing versions are kept; to see them, run starling "
+                  "conflicts list --since 1h");
 }
 
 void Node::watch_paths() {
@@ -341,10 +342,10 @@ void Node::watch_paths() {
   if (blocked.size() > named_max) {
     names += " and " + std::to_string(blocked.size() - named_max) + " others";
   }
-  out_.at_once(core::Notice{core::Severity::info, "udp",
-                            "datagrams (UDP) do not pass to " + names +
-                                ": the links (TCP) carry their contents, which costs about 200 "
-                                "bytes a second more"});
+  out_.at_once(
+      core::Notice{core::Severity::info, "udp",
+                   "UDP datagrams are not reaching " + names +
+                       "; falling back to TCP, which costs about 200 extra bytes per second"});
 }
 
 bool Node::is_unlinked_member(core::NodeId peer) const {
@@ -388,9 +389,9 @@ void Node::watch_horizon() {
   const auto& held = *horizon_watch_.held();
   const auto minutes = std::chrono::duration_cast<std::chrono::minutes>(now - held.since).count();
   out_.notice(core::Severity::warning, "horizon",
-              "held back by " + name_of(held.by) + " for " + std::to_string(minutes) +
-                  " min: " + std::to_string(storage_.records.tombstones()) +
-                  " tombstones cannot be purged; what helps: starling doctor");
+              "held back by " + name_of(held.by) + " for " + std::to_string(minutes) + " min, so " +
+                  std::to_string(storage_.records.tombstones()) +
+                  " tombstones cannot be purged; run starling doctor for advice");
 }
 
 PairHindrance Node::hindrance_of(const membership::Member& member) const {

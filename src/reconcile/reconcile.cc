@@ -66,8 +66,10 @@ void Reconcile::set_local_state(const LocalState& local_state, core::Instant now
   local_state_ = local_state;
   if (ends) {
     for (auto& [id, session] : sessions_) {
-      session->give_up("the roster, horizon, currency, disk or freeze of this node has changed",
-                       now, effects);
+      session->give_up(
+          "this node's roster, horizon, disk state or freeze state changed, or it caught up or "
+          "fell behind",
+          now, effects);
     }
     responder_.close_repairs(effects);
     reap(now);
@@ -264,7 +266,7 @@ void Reconcile::on_messages_lost(core::NodeId peer, core::Instant now, Effects& 
   responder_.close_repairs(effects, peer);
   for (auto& [id, session] : sessions_) {
     if (session->options().peer == peer)
-      session->give_up("the link has dropped messages", now, effects);
+      session->give_up("the link dropped messages", now, effects);
   }
   reap(now);
 }

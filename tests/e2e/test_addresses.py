@@ -74,7 +74,7 @@ def run(hosts, checks):
             for number, host in enumerate(hosts, 1):
                 move(host, None)
                 host.run("ip", "address", "add", f"fd00::{number}/64", "dev", "eth0", "nodad")
-            wait_until(lambda: all("this one at [fd00:" in host.log_tail() for host in hosts), 10, "the announcements", 0.1)
+            wait_until(lambda: all("advertises the address [fd00:" in host.log_tail() for host in hosts), 10, "the announcements", 0.1)
             for host in rest:
                 host.cli("meet", "[fd00::1]:7381", "--yes", check=True)
             wait_until(lambda: all(one["address"].startswith("[fd00:") for one in first.others()), FOUND_WITHIN, "the new addresses")

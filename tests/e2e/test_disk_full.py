@@ -101,7 +101,7 @@ def play(cluster, disk):
     equal(missing(b, before), [], "what edge-b serves on a full disk")
     equal(b.http("/readyz")[0], 200, "readiness on a full disk")
     equal(b.metrics()["starling_disk_full"], 1, "starling_disk_full")
-    contains(b.log(), "writes are refused until space is freed; reads and deletes go on")
+    contains(b.log(), "writes are refused until space is freed; reads and deletes still work")
 
     def has_refused_peers():
         """They are accepted a little longer than clients. The process may restart meanwhile: see src/store/README.md."""

@@ -24,8 +24,8 @@ def invited_meanwhile(cluster):
         cluster.unite(["edge-c", "edge-b", "edge-d"])
         a.start().wait_ready()
         wait_until(lambda: set(a.members()) == {"edge-b"} and set(b.members()) == {"edge-a"}, 20, "two members")
-        wait_until(lambda: "this node forgets edge-d" in a.log() + b.log(), 20, "the warning")
-        contains(a.log() + b.log(), "starling invite here, and starling join --keep-data INVITATION there")
+        wait_until(lambda: "this node is forgetting edge-d" in a.log() + b.log(), 20, "the warning")
+        contains(a.log() + b.log(), "starling invite here, then starling join --keep-data INVITATION there")
         a.redis("SET", "after:expulsion", "1")
         wait_until(lambda: b.redis("GET", "after:expulsion") == b"1", 20, "the key on edge-b")
         wait_until(lambda: any("was forgotten" in peer["reason"] for peer in d.status()["refused_peers"]), 20,

@@ -100,7 +100,7 @@ def scale_down(cluster):
         equal(a.redis("GET", "late"), b"1")
 
     with checks.case("after forget, a store that was handed over returns"):
-        contains(a.cli("forget", old[b], "--yes", check=True).stdout, "is forgotten now")
+        contains(a.cli("forget", old[b], "--yes", check=True).stdout, "is now forgotten")
         wait_for_return(b.start(), old[b])
 
 
@@ -133,7 +133,7 @@ def by_operator(cluster):
         a.kill()
         equal(b.redis("DEL", "late"), 1)
         b.stop()
-        contains(b.log_tail(5), "edge-c holds all data")
+        contains(b.log_tail(5), "edge-c holds all of this node's data")
         c.kill()
         a.start().wait_ready()
         for node in (b, c):

@@ -59,7 +59,7 @@ def run(site):
         contains(office.cli("invite").stderr, "restored from a backup", "starling invite on a member")
         contains(office.cli("doctor").stdout, "starling join --keep-data INVITATION here")
         refusals = wait_until(lambda: shop.status()["refused_peers"], 60, "a refusal", 0.1)
-        contains(refusals[0]["reason"], "starling invite here, and starling join there")
+        contains(refusals[0]["reason"], "starling invite here, then starling join there")
         equal([member["name"] for member in office.others() if member["linked"]], [])
         destroy(office)
     with checks.case("it joins a shop that it cannot dial, and no delete comes back"):

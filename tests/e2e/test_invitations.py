@@ -74,7 +74,7 @@ def run(cluster):
         a.stop()
         c.stop()
         b.start().wait_running().redis("SET", "written:alone", 1)
-        wait_until(lambda: "if one of the two hosts reaches no member at all" in d.cli("doctor").stdout, 30, "the advice", 0.2)
+        wait_until(lambda: "if one of the two hosts cannot reach any member" in d.cli("doctor").stdout, 30, "the advice", 0.2)
         b.cli("join", "--keep-data", d.invitation(), check=True)
         wait_until(lambda: d.redis("GET", "written:alone"), 30, "the key on edge-d")
     with checks.case("a host that was forgotten first can be expelled later"):
@@ -83,7 +83,7 @@ def run(cluster):
         stolen = a.status()["id"]
         a.stop()
         wait_until(lambda: d.cli("forget", stolen, "--yes").returncode == 0, 60, "forget", 0.5)
-        contains(d.cli("forget", stolen, "--expel", "--yes", check=True).stdout, "expelled now")
+        contains(d.cli("forget", stolen, "--expel", "--yes", check=True).stdout, "now expelled")
         contains(wiped(a).cli("join", line).stderr, "was expelled")
     with checks.case("a join stops if its inviter has missed an expulsion, and goes on after the advice"):
         for node in cluster.nodes:

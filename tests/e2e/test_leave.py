@@ -95,7 +95,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         cluster.wait_equal([a.name, b.name, c.name])
     with checks.case("a shutdown hands over, and the node refuses writes if it was forgotten meanwhile"):
         c.redis("SET", "last", 1)
-        contains(log_of_stop(c), "holds all data of this node")
+        contains(log_of_stop(c), "holds all of this node's data")
         assert a.redis("EXISTS", "last") or b.redis("EXISTS", "last")
         wait_until(lambda: a.members()[c.name]["state"] == "left", 30, "edge-a has seen the shutdown")
         follow(hosts, "removing-hosts.md", "Remove a host that no longer runs")
@@ -116,7 +116,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
         done = a.cli("leave", "--yes", "--timeout", "2s")
         equal(done.returncode, 1)
         contains(done.stderr, "handing over: ")
-        contains(done.stdout, "has not left", "edge-b has not answered")
+        contains(done.stdout, "has not left", "edge-b has not responded")
         a.redis("SET", "unsent", 1)
     with checks.case("a shutdown warns of unsent writes, also of those from an earlier run, until they are sent"):
         b.kill()
@@ -126,7 +126,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder, Cluster(folder, 
             node.start().wait_ready()
         wait_until(lambda: b.redis("EXISTS", "unsent"), 60, "the write is sent")
         assert WARNING not in log_of_stop(a) + log_of_stop(b)
-        contains(b.log_tail(10), "has taken over the data of edge-a")
+        contains(b.log_tail(10), "took over the data of edge-a")
     with checks.case("if all members leave at once, one at least stays and has all data"):
         for node in a, b:
             node.start().wait_ready()

@@ -31,7 +31,7 @@ def sees_refusal(node, other, reason):
 
 
 def refusals(folder):
-    reason = "it belongs to another cluster, or to none; if this host should be in a cluster, type starling invite"
+    reason = "it belongs to another cluster, or to none; if this host should be in a cluster, run starling invite"
     cluster = Cluster(folder, 2)
     a, b = checks.nodes = cluster.nodes
     try:

@@ -203,7 +203,7 @@ def settings(cluster):
         for _ in range(3):
             a.redis("INCR", "alone")
         equal(figures(a)["answered_alone"], 3)
-        wait_until(lambda: "answered without it" in a.log(), 10, "the alarm")
+        wait_until(lambda: "acknowledged without it" in a.log(), 10, "the alarm")
 
 
 def long_waits(cluster):

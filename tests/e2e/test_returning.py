@@ -81,7 +81,7 @@ def forgotten(cluster):
         contains(cli(a, "forget", "edge-c", "--expel", "--yes"), "edge-c", "is forgotten")
         wait_until(lambda: b.status()["roster_members"] == 2, 20, "the roster of edge-b without edge-c")
         c.start()
-        wait_for_log(c, "it says that this node was forgotten; to let this node return, type starling invite there")
+        wait_for_log(c, "it says that this node was forgotten; to rejoin, run starling invite there")
         invite(a, c)
         wait_for_new_id(c, old)
         assert c.pid() != process and c.is_running()

@@ -102,7 +102,7 @@ def lifecycle(a, b, c, d):
         equal(start_empty(c, b, first).wait_ready().redis("GET", "price"), b"7")
         [old] = tokens(b, "valid")
         equal(old["hosts"], [c.name])
-        await_log(b, f"has joined through this node with the token {old['id']}")
+        await_log(b, f"joined through this node with the token {old['id']}")
     with checks.case("a wrong token is refused"):
         expect_refused(start_empty(d, a, new_token(a)), "does not know the token")
     with checks.case("a rotation ends no connection, and the old token stays revoked on a member whose settings have it"):

@@ -7,7 +7,7 @@ from kube import CONTAINER, scenario, wait_for
 from resp import ReplyError
 from witness import Witness, check_readiness_stays, wait_for_members
 
-HANDED_OVER = "holds all data of this node"
+HANDED_OVER = "holds all of this node's data"
 
 
 def scale_away(release, ordinal):
@@ -130,7 +130,7 @@ def last_writes(space):
     assert count_arrived("order:") < 3000, "the link was not slow"
     assert HANDED_OVER not in log, log
     warnings = "\n".join(line for line in log.splitlines() if "level=warning" in line)
-    contains(warnings, "this node stops with writes that no other host has confirmed")
+    contains(warnings, "this node is stopping with writes that no other host has confirmed")
     shop.scale(2)
     shop.wait_equal()
     equal(count_arrived("order:"), 3000, "orders after the pod has returned")

@@ -306,9 +306,9 @@ void World::forget_retired() {
 
 // A node tells who has joined with its key. The operator knows the hosts that were invited.
 void World::look_for_intruder(const std::string& notice) {
-  constexpr std::string_view advice = "type starling cluster forget ";
+  constexpr std::string_view advice = "run starling cluster forget ";
   const auto at = notice.find(advice);
-  if (at == notice.npos || !notice.contains("has joined with a key of this node")) return;
+  if (at == notice.npos || !notice.contains("joined with a key of this node")) return;
   const auto id = core::from_hex(notice.substr(at + advice.size(), 16));
   if (!id || is_held({*id})) return;
   retire({*id});

@@ -197,7 +197,7 @@ class Node:
     def is_in_service(self):
         with contextlib.suppress(OSError, http.client.HTTPException):
             code, reason = self.http("/readyz")
-            return code == 200 or "catching up after its start" in reason
+            return code == 200 or "catching up after" in reason
         return False
 
     def is_ready(self):

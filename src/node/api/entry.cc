@@ -35,7 +35,8 @@ core::Result<std::vector<MetaFact>> facts_of_entry(StoredIdentity identity, Entr
   auto roster = core::holds(Guard::entry_keeps_roster) ? entry.roster : membership::Roster{};
   auto history = roster.membership_history();
   if (history.is_forgotten(entry.id)) {
-    return core::fail(core::Errc::refused, "the cluster has forgotten this node's next id already");
+    return core::fail(core::Errc::refused,
+                      "the cluster has already forgotten the new id of this node");
   }
   // A restored store has had an id in between, which the members have never seen.
   if (history.find(identity.id) || !history.find(identity.former_id))

@@ -17,8 +17,9 @@ std::string Status::first_sync_text() const {
   if (awaits_cluster()) return "waiting for a cluster: " + join_obstacle;
   const auto text = progress_text(first_sync.value());
   if (forgotten_by) return text + "; a member has forgotten this node";
-  if (roster_members == 1) return text + "; this node is alone: type starling join INVITATION";
-  if (is_disk_tight) return text + "; this node is short of disk space";
+  if (roster_members == 1)
+    return text + "; this node is not in a cluster, run starling join INVITATION";
+  if (is_disk_tight) return text + "; this node is low on disk space";
   for (const auto& member : members) {
     if (!member.is_self && !member.is_linked) continue;
     if (member.is_frozen) return text + "; " + member.name + " is frozen";
@@ -32,14 +33,14 @@ std::string Status::first_sync_text() const {
 std::string Status::why_not_ready() const {
   switch (readiness) {
     case Readiness::starting:
-      return "no member has answered yet";
+      return "no member has responded yet";
     case Readiness::loading:
       if (awaits_cluster()) return "it is " + first_sync_text();
       return "its first sync is running: " + first_sync_text();
     case Readiness::searching:
-      return "it is catching up after its start, and looks for a member that is ready";
+      return "it is catching up after startup and looking for a member that is ready";
     case Readiness::catching_up:
-      return "it is catching up after its start";
+      return "it is catching up after startup";
     case Readiness::ready:
       break;
     case Readiness::forgotten:
@@ -59,26 +60,26 @@ std::string_view text_of(Obstacle obstacle) {
     case Obstacle::none:
       break;
     case Obstacle::no_room:
-      return "the disk of this node is too full for its records";
+      return "this node's disk is too full for its records";
     case Obstacle::no_room_there:
-      return "its disk is too full for the records of this node";
+      return "its disk is too full for this node's records";
     case Obstacle::refused:
-      return "this node refuses records of it that are damaged, stamped ahead, or beyond a maximum "
-             "TTL";
+      return "this node rejects some of its records because they are corrupt, have future "
+             "timestamps or exceed a maximum TTL";
     case Obstacle::refused_there:
-      return "it cannot take some records of this node";
+      return "it cannot accept some of this node's records";
     case Obstacle::both_behind:
-      return "both nodes are behind, and need a member that is current";
+      return "both nodes are behind and need an up-to-date member";
     case Obstacle::unknown:
-      return "repairs end, but the roots still differ";
+      return "repairs finish, but the data still differs";
     case Obstacle::other_roster:
-      return "it has another roster";
+      return "it has a different roster";
     case Obstacle::other_horizon:
-      return "it has another horizon";
+      return "it has a different horizon";
     case Obstacle::other_clock:
-      return "its stamps follow another clock";
+      return "its clock differs too much from this node's";
     case Obstacle::no_roots:
-      return "its roots do not arrive in time, or this node has none";
+      return "its root hashes do not arrive in time, or this node has none to compare";
   }
   return {};
 }

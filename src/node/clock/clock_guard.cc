@@ -102,10 +102,10 @@ void ClockGuard::on_introduced(core::Hlc reading) {
 
 void ClockGuard::follow(core::NodeId peer, core::Hlc reading) {
   if (const auto ahead_ms = difference_ms(reading, clock_.hlc()); is_jump(ahead_ms)) {
-    auto text = "this node follows the clock of " + name_of(peer) + ", " + seconds_text(ahead_ms) +
-                " ahead";
+    auto text = "this node now follows the clock of " + name_of(peer) + ", which is " +
+                seconds_text(ahead_ms) + " ahead";
     const bool is_wrong = is_wall_synchronised() && !are_near(reading, clock_.hlc());
-    if (is_wrong) text += ", although NTP disagrees: running TTLs end early by as much";
+    if (is_wrong) text += ", although NTP disagrees; existing TTLs will expire that much earlier";
     shared_.out.at_once(core::Notice{is_wrong ? core::Severity::warning : core::Severity::info,
                                      "clock", std::move(text)});
   }
@@ -132,28 +132,29 @@ AdminResult ClockGuard::follow_by_command(const std::string& member) {
   if (named.empty()) return {false, "no member is called " + member};
   std::erase_if(named, [this](core::NodeId id) { return !heard_.contains(id); });
   if (named.empty()) {
-    return {false, "this node has had no message from " + member +
-                       " in the last minute; choose a linked member from starling members"};
+    return {false, "this node has not heard from " + member +
+                       " in the last minute; choose a connected member from starling members"};
   }
   if (named.size() > 1) return {false, "several members are called " + member + "; use the id"};
 
   const auto theirs = heard_.at(named.front()).reading_at(clock_.instant());
-  if (are_near(clock_.hlc(), theirs)) return {true, "this node already has the time of " + member};
+  if (are_near(clock_.hlc(), theirs))
+    return {true, "this node's clock already agrees with " + member};
   const auto distance = seconds_text(difference_ms(theirs, clock_.hlc()));
   if (theirs > clock_.hlc()) {
     follow(named.front(), theirs);
-    return {true, "this node has moved its time " + distance + " forward, to that of " + member};
+    return {true, "this node moved its clock " + distance + " forward to match " + member};
   }
   const auto wall = core::hlc_of(clock_.present().wall);
   if (wall > theirs && !are_near(wall, theirs)) {
     return {false,
             "this host's date is " + seconds_text(difference_ms(wall, theirs)) + " ahead of " +
                 member +
-                ", and a node's time is never behind its host's; set this host's date first"};
+                ", and a node's clock cannot run behind its host's; set this host's date first"};
   }
   go_back_to(theirs);
-  return {true, "this node moves its time " + distance + " back, to that of " + member +
-                    ", and restarts under a new id; for the writes that it stamped ahead, see "
+  return {true, "this node is moving its clock " + distance + " back to match " + member +
+                    " and restarting under a new id; to see its writes with future timestamps, run "
                     "starling conflicts rescue list"};
 }
 
@@ -174,15 +175,14 @@ void ClockGuard::poll() {
   has_alarm_ = !has_alarm_;
   if (!has_alarm_) {
     return shared_.out.at_once(core::Notice{
-        core::Severity::info, "clock", "no member's clock is apart from this node's any more"});
+        core::Severity::info, "clock", "this node's clock no longer disagrees with any member's"});
   }
   const auto ms = *apart_ms(apart->first);
-  shared_.out.at_once(
-      core::Notice{core::Severity::alarm, "clock",
-                   "this node's time is " + seconds_text(ms) + (ms < 0 ? " ahead of" : " behind") +
-                       " that of " + name_of(apart->first) +
-                       ": their data differs until the wrong date is corrected; see "
-                       "starling doctor"});
+  shared_.out.at_once(core::Notice{
+      core::Severity::alarm, "clock",
+      "this node's time is " + seconds_text(ms) + (ms < 0 ? " ahead of" : " behind") + " that of " +
+          name_of(apart->first) +
+          "; their data will differ until the wrong date is corrected; run starling doctor"});
 }
 
 void ClockGuard::fill_state(Effects& effects) const {

@@ -250,12 +250,14 @@ void SecondHolders::set_fails_clients(Lane& lane, bool fails) {
   if (std::exchange(lane.fails_clients, fails) == fails) return;
   const std::string second = lane.ack == Ack::two_sites ? "second site" : "second host";
   if (!fails) {
-    return shared_.out.notice(core::Severity::info, "pairs", "writes reach a " + second + " again");
+    return shared_.out.notice(core::Severity::info, "pairs",
+                              "writes are reaching a " + second + " again");
   }
-  shared_.out.notice(
-      options_.answers_alone ? core::Severity::alarm : core::Severity::warning, "pairs",
-      "no " + second + " confirms writes, so those that ask for one are " +
-          (options_.answers_alone ? "answered without it" : "refused") + ": see starling doctor");
+  shared_.out.notice(options_.answers_alone ? core::Severity::alarm : core::Severity::warning,
+                     "pairs",
+                     "no " + second + " is confirming writes, so writes that require one are " +
+                         (options_.answers_alone ? "acknowledged without it" : "refused") +
+                         "; run starling doctor");
 }
 
 std::optional<core::Instant> SecondHolders::next_deadline() const {

@@ -1,6 +1,6 @@
 #pragma once
-// The objects that all parts of a node share: the clock, the storage engine, the outgoing effects,
-// the log of rumours and the counters.
+// The state that all of a node's components share: the clock, the storage engine, the outgoing
+// effects, the rumour log and the counters.
 
 #include <utility>
 #include <variant>
@@ -58,7 +58,9 @@ struct Shared {
     if (std::exchange(is_frozen_, frozen) == frozen) return;
     replica.storage.records.write_meta(ports::Meta::frozen, core::Bytes(1, frozen ? '\1' : '\0'));
     out.notice(core::Severity::info, "freeze",
-               frozen ? "frozen: no repair and no rumours until `starling node thaw`" : "thawed");
+               frozen
+                   ? "frozen: replication and repair are paused until you run `starling node thaw`"
+                   : "thawed");
   }
 
   // Answers a call of a client with the reason why it is refused.

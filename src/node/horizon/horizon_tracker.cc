@@ -77,8 +77,8 @@ bool HorizonTracker::adopt() {
   if (storage_.stability.is_current()) return false;
   declare_complete(storage_.stability.must_be_complete_to());
   out_.notice(core::Severity::warning, "adopt",
-              "the operator has declared this node complete: keys that were deleted and purged "
-              "elsewhere while it was away may reappear");
+              "an operator declared this node's data complete; keys that were deleted and purged "
+              "elsewhere while it was offline may reappear");
   return true;
 }
 

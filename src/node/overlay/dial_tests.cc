@@ -95,8 +95,9 @@ void DialTests::poll(membership::Effects& effects) {
   shared_.out.at_once(core::Notice{
       core::Severity::info, "role",
       role == Role::hub
-          ? "other members can dial this node: it is a hub, and forwards for spokes"
-          : "a member cannot dial this node: it is a spoke, and reaches other sites through hubs"});
+          ? "other members can connect to this node, so it is a hub and forwards writes for spokes"
+          : "a member could not connect to this node, so it is a spoke and reaches other sites "
+            "through hubs"});
 }
 
 // ---- tests for peers ----------------------------------------------------------------------------

@@ -18,7 +18,7 @@ using Fit = membership::Rings::Fit;
 // A neighbour whose link is lost is probed this long, and by then suspected if it does not answer.
 constexpr core::Duration watched_without_link = 15s;
 constexpr core::Duration trees_move_within = 4s;
-constexpr auto unwanted_link = "neither side has a use for the link";
+constexpr auto unwanted_link = "neither side needs the link";
 
 }
 

@@ -19,10 +19,10 @@ constexpr core::Duration remembered_for = 2min;  // Several times the pause betw
 // Both sides print this, and both texts move the host that is alone.
 std::string advice_about_stranger(bool is_alone) {
   return is_alone
-             ? "if this host should be in a cluster, type starling invite on one of your members, "
-               "and starling join here, with --keep-data if it holds keys"
-             : "if that host is yours, and starling members there lists no other host, type "
-               "starling invite here, and starling join there, with --keep-data if it holds keys";
+             ? "if this host should be in a cluster, run starling invite on one of your members, "
+               "then starling join here (with --keep-data if it holds keys)"
+             : "if that host is yours and starling members there lists no other host, run starling "
+               "invite here, then starling join there (with --keep-data if it holds keys)";
 }
 
 }
@@ -35,38 +35,39 @@ std::string text_of(const PeerRefused& refused, bool is_alone) {
     case LinkRefusal::other_cluster:
       return "it belongs to another cluster, or to none; " + advice_about_stranger(is_alone);
     case LinkRefusal::other_version:
-      return "it speaks another protocol version; run the same release of starlingd on both nodes";
+      return "it uses a different protocol version; run the same release of starlingd on both "
+             "nodes";
     case LinkRefusal::not_encrypted:
-      return "it takes no encrypted connection; check that starlingd of the same release listens "
-             "there";
+      return "it does not accept encrypted connections; check that a starlingd of the same release "
+             "is listening there";
     case LinkRefusal::stranger:
       if (!is_by_peer) return "its key is not in the roster; " + advice_about_stranger(is_alone);
-      return is_alone ? "it does not know this node's key; to join, type starling invite there, "
-                        "and starling join here, with --keep-data if it holds keys"
-                      : "it does not know this node's key yet; if one of the two hosts reaches no "
-                        "member at all, type starling invite on the other, and starling join "
-                        "--keep-data on that one";
+      return is_alone ? "it does not know this node's key; to join, run starling invite there, "
+                        "then starling join here (with --keep-data if this node holds keys)"
+                      : "it does not know this node's key yet; if one of the two hosts cannot "
+                        "reach any member, run starling invite on the other, then starling join "
+                        "--keep-data on the isolated host";
     case LinkRefusal::other_key:
       // Which of the two is behind cannot always be proved.
-      return is_by_peer
-                 ? "it knows another key of this node, because an old disk was put back "
-                   "here, or a copy of this node has changed the key; type starling cluster forget "
-                   "--expel and starling invite there, and starling join here, with "
-                   "--keep-data"
-                 : "its key is not the one that this node knows for its id: it is a copy, "
-                   "or one of the two hosts has an old disk; if both are yours, type "
-                   "starling invite on the one that other members accept, and starling "
-                   "join on the other, with --keep-data";
+      return is_by_peer ? "it has a different key on record for this node, because an old disk was "
+                          "restored here or a copy of this node changed the key; run starling "
+                          "cluster forget --expel and starling invite there, then starling join "
+                          "here with --keep-data"
+                        : "its key does not match the one on record for its id, so either it is a "
+                          "copy or one of the two hosts is running from an old disk; if both are "
+                          "yours, run starling invite on the one that other members accept, then "
+                          "starling join on the other with --keep-data";
     case LinkRefusal::forgotten:
-      return is_by_peer ? "it says that this node was forgotten; to let this node return, type "
-                          "starling invite there, and starling join here, with --keep-data"
-                        : "it claims an id that was forgotten; if that host is yours and should "
-                          "return, type starling invite here, and "
-                          "starling join there, with --keep-data";
+      return is_by_peer
+                 ? "it says that this node was forgotten; to rejoin, run starling invite there, "
+                   "then starling join here with --keep-data"
+                 : "it claims an id that was forgotten; if that host is yours and should rejoin, "
+                   "run starling invite here, then starling join there with --keep-data";
     case LinkRefusal::copied:
-      return "two hosts run copies of its data directory; both take new ids by themselves";
+      return "two hosts are running copies of its data directory; both will take new ids "
+             "automatically";
   }
-  return "it gives no reason";
+  return "it gave no reason";
 }
 
 std::optional<core::Notice> RefusedPeers::on_refused(const PeerRefused& refused,

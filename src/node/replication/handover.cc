@@ -17,7 +17,7 @@ using HandoverResult = HandoverReply::Result;
 using Availability = HandoverReply::Availability;
 
 const char* clause_of(const std::optional<HandoverReply>& reply) {
-  if (!reply) return " has not answered";
+  if (!reply) return " has not responded";
   switch (reply->availability) {
     case Availability::ready:
       break;
@@ -74,7 +74,7 @@ void Handover::end_turn() {
     case State::leaving:
       if (auto why = objection(); !why.empty()) return fail_leave(std::move(why));
       if (now >= attempt_->ends_at)
-        return fail_leave("no member has taken over its data in time: " + obstacle());
+        return fail_leave("no member took over its data in time: " + obstacle());
       break;
     case State::awaiting_removal:
       if (parts_.readiness.forgotten_by()) return finish_leave();
@@ -190,7 +190,7 @@ void Handover::on_reply(core::NodeId peer, const HandoverReply& reply) {
 
 std::string Handover::obstacle() const {
   if (shared_.is_frozen()) return "this node is frozen";
-  if (!storage_.is_loaded()) return "this node is still reading its store";
+  if (!storage_.is_loaded()) return "this node is still loading its store";
   auto peers = candidates();
   std::ranges::sort(peers);
   const auto is_ready = [this](core::NodeId peer) {
@@ -199,7 +199,7 @@ std::string Handover::obstacle() const {
   };
   // A comparison proves nothing while either side refuses records.
   if (storage_.disk.is_full() && std::ranges::any_of(peers, is_ready))
-    return "this node's disk is full, and it still differs from its peers";
+    return "this node's disk is full, and it is not yet in sync with its peers";
   std::string text;
   for (const auto peer : peers)
     text += (text.empty() ? "" : "; ") + name_of(peer) + clause_of(asked_of(peer).reply);
@@ -227,8 +227,9 @@ void Handover::on_leave(const LocalLeave& request) {
     if (failure_.empty()) {
       enter(State::leaving);
       begin(HandoverPurpose::leave, ends_at);
-      out_.notice(core::Severity::info, "leave",
-                  "this node is leaving the cluster: it refuses writes, and hands over its data");
+      out_.notice(
+          core::Severity::info, "leave",
+          "this node is leaving the cluster; it now refuses writes and is handing over its data");
     }
   }
   out_.at_once(Reply{request.reply_to.answer, Done{}});
@@ -242,7 +243,8 @@ std::string Handover::objection() const {
     return "it is the only member, so no other host can take over its data; to keep the data, run "
            "starling backup create";
   if (parts_.readiness.is_forgotten())
-    return "it was forgotten, so no member accepts its data; starling doctor shows how it returns";
+    return "it was forgotten, so no member accepts its data; starling doctor explains how to "
+           "rejoin";
   if (shared_.is_frozen()) return "it is frozen; run starling node thaw";
   if (parts_.calls.has_split_call()) return "a large command is still running; try again";
   if (storage_.records.rescued().total() > 0)
@@ -250,7 +252,7 @@ std::string Handover::objection() const {
            "and apply "
            "or discard them";
   if (roster.forgotten_count() >= membership::forgotten_max_for(stability::RemovalReason::left))
-    return "the cluster has no room for another removed id; see starling doctor";
+    return "the cluster's list of removed ids is full; run starling doctor";
   return {};
 }
 
@@ -363,27 +365,27 @@ void Handover::finish_shutdown(core::NodeId receiver) {
   if (has_members && storage_.records.rescued().unsent > 0) {
     // The store gets no mark, but the node may give up its vote, or nobody could remove it.
     log(core::Severity::warning,
-        "this node stops with unsent writes on its rescue list, which no member can take over. "
-        "Keep its data directory");
+        "this node is stopping with unsent writes on its rescue list, which no member can take "
+        "over. Keep its data directory");
   } else if (receiver) {
     writer_.set_handed_over_to(receiver);
-    log(core::Severity::info, name_of(receiver) + " holds all data of this node");
+    log(core::Severity::info, name_of(receiver) + " holds all of this node's data");
   } else if (has_members && has_unsent_writes()) {
     log(core::Severity::warning,
-        "this node stops with writes that no other host has confirmed (" + obstacle() +
-            "). Keep its data directory: the writes are sent after its next start");
+        "this node is stopping with writes that no other host has confirmed (" + obstacle() +
+            "). Keep its data directory so that it can send them the next time it starts");
   } else if (has_members && has_unsent_inheritance()) {
-    const auto taken = "this node has taken over the data of " + inheritance_->name;
+    const auto taken = "this node took over the data of " + inheritance_->name;
     if (parts_.joining.roster().contains(inheritance_->from)) {
       // A member that was only shut down still has its disk, as on any evening.
-      log(core::Severity::info, taken + ", and has not passed it on (" + obstacle() +
-                                    "). Keep the data directory of one of the two");
+      log(core::Severity::info, taken + " and has not passed it on (" + obstacle() +
+                                    "). Keep the data directory of at least one of the two nodes");
     } else {
-      log(core::Severity::warning, taken + ", and stops with what may be the only copy (" +
+      log(core::Severity::warning, taken + " and is stopping with what may be the only copy (" +
                                        obstacle() + "). Keep its data directory");
     }
   } else if (has_members) {
-    log(core::Severity::info, "no member has taken over this node's data (" + obstacle() +
+    log(core::Severity::info, "no member took over this node's data (" + obstacle() +
                                   "), but its own writes have reached another host");
   }
   enter(State::stopped);
@@ -481,9 +483,10 @@ void Handover::warn_of_stranded_writes() {
       !parts_.readiness.is_forgotten())
     return;
   may_warn_at_ = clock_.instant() + limits::stranded_writes_warned_every;
-  out_.notice(core::Severity::warning, "handover",
-              "clients write to this node although it was forgotten. These writes do not reach the "
-              "cluster until it joins again: keep its data directory, and run starling doctor");
+  out_.notice(
+      core::Severity::warning, "handover",
+      "clients are writing to this node even though it was forgotten. These writes will not reach "
+      "the cluster until it rejoins. Keep its data directory and run starling doctor");
 }
 
 }

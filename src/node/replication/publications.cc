@@ -220,7 +220,7 @@ core::Result<void> Publications::on_ack(core::NodeId id, const PublicationAck& a
   if (found == peers_.end()) return {};
   auto& peer = found->second;
   if (ack.bytes < peer.bytes_taken) {
-    return core::fail(core::Errc::unexpected, "it has taken fewer messages than before");
+    return core::fail(core::Errc::unexpected, "it acknowledged fewer Pub/Sub messages than before");
   }
   peer.bytes_taken = ack.bytes;
   // Some were on their way when the link drained.

@@ -424,9 +424,10 @@ void RumourTraffic::warn_of_backlog(core::NodeId peer, Link& link) {
   const auto old = core::Hlc::from_ms(clock_.hlc().ms() - limits::backlog_warned_after.count());
   if (!log_.is_behind(peer, old) && !forwarding_.log().is_behind(peer, old)) return;
   link.may_warn_at = now + limits::backlog_warned_every;
-  out_.notice(core::Severity::warning, "rumours",
-              "writes have waited for more than a minute for the link to " + core::to_text(peer) +
-                  ": it carries less than is written, even without overwritten versions");
+  out_.notice(
+      core::Severity::warning, "rumours",
+      "writes have been queued for more than a minute on the link to " + core::to_text(peer) +
+          "; the link is too slow for the write rate, even when overwritten versions are skipped");
 }
 
 std::optional<core::Instant> RumourTraffic::next_deadline() const {

@@ -215,8 +215,8 @@ void Sessions::mark_caught_up_from_peer(const reconcile::Ended& ended) {
     return;
   tracker_.declare_complete(needed);
   out_.notice(core::Severity::info, "session",
-              "this node equals the current member " + core::to_text(ended.peer) +
-                  ", and now gives all its records to peers that are behind");
+              "this node is in sync with the up-to-date member " + core::to_text(ended.peer) +
+                  " and can now send all of its records to peers that are behind");
 }
 
 // The session has ended while these records were on the link. Its terms no longer hold, so they
@@ -538,7 +538,7 @@ void Sessions::log_repair(const reconcile::Ended& ended, bool is_warning) {
                   " records sent, " + std::to_string(stats.records_received) + " received, " +
                   std::to_string(stats.round_trips) + " round trips, " +
                   std::to_string(stats.descent_sent + stats.descent_received) +
-                  " bytes of descent" +
+                  " bytes to find the differences" +
                   (untold == 0 ? "" : ", after " + std::to_string(untold) + " other sessions") +
                   (is_warning ? "; " + ended.failure : ""));
 }

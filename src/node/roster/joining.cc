@@ -297,10 +297,10 @@ core::Result<std::optional<membership::Roster>> Joining::roster_of(core::NodeId 
 core::Result<void> Joining::on_introduction(core::NodeId peer, const Introduction& theirs,
                                             membership::Effects& effects) {
   if (theirs.self.id != peer) {
-    return core::fail(core::Errc::unexpected, "an introduction in the name of another node");
+    return core::fail(core::Errc::unexpected, "an introduction on behalf of another node");
   }
   if (!rosters_.newest().contains(peer) && is_forgotten(links_.inviter_of(peer))) {
-    return core::fail(core::Errc::refused, "the member that has let it in was forgotten");
+    return core::fail(core::Errc::refused, "the member that admitted it was forgotten");
   }
   if (!has_all_parts(peer, theirs)) return {};
   const auto other = roster_of(peer, theirs);
@@ -310,7 +310,8 @@ core::Result<void> Joining::on_introduction(core::NodeId peer, const Introductio
   if (std::max(theirs.horizon, theirs.reach) > clock_.hlc()) return {};
   if (storage_.is_renewing()) return {};
   if (has_gone_back_in_time(theirs.seen)) {
-    renew("its store is an older copy: peers hold records of it that it does not remember");
+    renew(
+        "its store is an older copy (peers hold writes from this node that the store is missing)");
     return {};
   }
   const auto hash_before = rosters_.newest().hash();
@@ -349,8 +350,8 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
   // Every check has passed. From here on nothing can fail.
   if (met.relation == Relation::we_renew) {
     out_.notice(core::Severity::alarm, "roster",
-                "this node was forgotten by the other members; to let it return, type starling "
-                "invite on one of them, and starling join --keep-data INVITATION here");
+                "this node was forgotten by the other members; to rejoin, run starling invite on "
+                "one of them, then starling join --keep-data INVITATION here");
     return {};
   }
   if (met.relation == Relation::separate) log_separate(peer);
@@ -364,8 +365,8 @@ core::Result<void> Joining::merge_roster(const Introduction& theirs,
     } else if (apart_.insert(peer).second) {
       out_.notice(core::Severity::alarm, "roster",
                   "cannot join yet: this node's clock is too far behind the time at which it was "
-                  "admitted. Correct its date. If the date is right, run starling invite on a "
-                  "member, and starling join --keep-data INVITATION here");
+                  "admitted. Correct this host's date. If the date is already correct, run "
+                  "starling invite on a member, then starling join --keep-data INVITATION here");
     }
     const bool is_united = rosters_.newest().membership_history() == met.membership_history;
     if (identity_.phase == Phase::entered && is_united && roster.contains(options_.id)) {
@@ -399,9 +400,9 @@ void Joining::log_separate(core::NodeId peer) {
                                       : core::to_text(peer) + " at " + links_.met_at(peer);
   out_.notice(core::Severity::alarm, "roster",
               "this node and " + whom +
-                  " belong to separate rosters and exchange no data. To unite them, run starling "
-                  "invite on the side whose data counts, and starling join --keep-data INVITATION "
-                  "on each node of the other side");
+                  " belong to separate rosters and do not exchange data. To merge them, run "
+                  "starling invite on the side whose data is authoritative, then starling join "
+                  "--keep-data INVITATION on each node of the other side");
 }
 
 // Two members with the same name usually mean that a host lost its disk and joined again. Its old
@@ -410,9 +411,9 @@ void Joining::log_namesakes() {
   for (const auto& [id, member] : rosters_.newest().contacts()) {
     if (id == options_.id || member.name != options_.name) continue;
     out_.notice(core::Severity::warning, "roster",
-                "this node joins as " + membership::called(rosters_.self()) + ", but " +
+                "this node is joining as " + membership::called(rosters_.self()) + ", but " +
                     membership::called(member) +
-                    " is already a member. If no host runs under that id any more, type: starling "
+                    " is already a member. If no host uses that id any more, run: starling cluster "
                     "forget " +
                     core::to_text(id));
   }
@@ -428,14 +429,14 @@ void Joining::log_vouched_for(const membership::Roster& next) {
     if (!member.inviter || !is_by_us || !is_new || id == options_.id) continue;
     if (is_present && next.tokens().find(member.invitation) != nullptr) {
       out_.notice(core::Severity::info, "roster",
-                  membership::called(member) + " has joined through this node with the token " +
+                  membership::called(member) + " joined through this node with the token " +
                       core::to_hex(member.invitation));
       continue;
     }
     out_.notice(is_present ? core::Severity::info : core::Severity::warning, "roster",
                 membership::called(member) +
-                    " has joined with a key of this node, as an invited host or as a copy; if it "
-                    "is neither of yours, type starling cluster forget " +
+                    " joined with a key of this node, either as an invited host or as a copy; if "
+                    "you do not recognise it, run starling cluster forget " +
                     core::to_text(id) + " --expel" +
                     (is_present ? ", and then starling node rotate-key here" : ""));
   }
@@ -467,12 +468,12 @@ core::Result<void> Joining::forget_invitees(const membership::Roster& theirs) {
     rosters_.newest().add_removal({id, options_.id});
     drop_member(id);
   }
-  out_.notice(core::Severity::warning, "roster",
-              "this node forgets " + whom +
-                  ": the key, the invitation or a token of an expelled node was used to join. If "
-                  "such a host is yours, run starling invite here, and starling join --keep-data "
-                  "INVITATION there" +
-                  revoked);
+  out_.notice(
+      core::Severity::warning, "roster",
+      "this node is forgetting " + whom +
+          ", which joined with the key, invitation or token of an expelled node. If such a host is "
+          "yours, run starling invite here, then starling join --keep-data INVITATION there" +
+          revoked);
   return {};
 }
 
@@ -587,7 +588,7 @@ void Joining::on_time() {
   const auto now = clock_.instant();
   if (dial_places_at_ && now >= *dial_places_at_) dial_places_met();
   if (meeting_ && now >= meeting_->until)
-    give_up_meeting("no node answers at " + meeting_->request.address);
+    give_up_meeting("no node responded at " + meeting_->request.address);
   if (const auto next = discovery_.next_deadline(); next && now >= *next) {
     discovery_.on_time(misses_member(), now);
   }

@@ -1,7 +1,7 @@
 #pragma once
-// Maintains the roster: the replicated list of the members. Nodes that get a link exchange
-// introductions with their rosters. One pure rule (stability/history_merge.h) decides how the
-// rosters combine. The result is persisted before it is sent to other nodes.
+// Maintains the roster, the replicated member list. When a link comes up, the two nodes exchange
+// introductions that contain their rosters, and a pure function (stability/history_merge.h) merges
+// them. The result is persisted before it is sent to other nodes.
 //
 // roster_store.h stores the roster. node/api/entry.h describes how a store gets a new id.
 
@@ -50,7 +50,7 @@ class Joining {
   void on_changed(const membership::Changed& change);
   // Another process uses a copy of this store, and with it our id. Both take a new id, because one
   // may lack records that the other has acknowledged.
-  void on_copy_found() { renew("another process uses a copy of its data directory"); }
+  void on_copy_found() { renew("another process is using a copy of its data directory"); }
   // A member knows a newer key of ours. This store may be older than stamps that have been issued
   // under our id. The old key must not vouch for the next id, since it may have been stolen: an
   // operator has to let this node in.
@@ -60,9 +60,9 @@ class Joining {
   // Commands of an operator. Answered by AdminResult when they are carried out.
   void on_forget(const LocalForget& request);
   void on_invitation_revoked(InvitationRevoked&& event);
-  // Removes other members from the roster, ends their links, and logs that. An id that is removed
-  // already only gets the stricter reason. The change is durable with this turn's batch. Fails and
-  // changes nothing if the list of forgotten ids has no room.
+  // Removes other members from the roster, closes their links and logs the removal. For an id that
+  // was already removed, only the stricter reason is recorded. The change is persisted in this
+  // turn's batch. Fails without changing anything if the list of forgotten ids is full.
   core::Result<void> remove_members(std::span<const core::NodeId> ids,
                                     stability::RemovalReason reason);
   // Merges these into the roster, and commits it if that is a change.
@@ -92,7 +92,7 @@ class Joining {
   PeerTrust trust_of(core::NodeId id, core::BytesView key) const;
   // Whether there is a link to the member with this key.
   bool is_linked_to(core::BytesView key) const;
-  // The error is a sentence for people.
+  // The error text is shown to the user.
   core::Result<void> may_rotate_key() const;
   // All messages of a forgotten node are ignored.
   bool is_forgotten(core::NodeId id) const { return rosters_.is_forgotten(id); }

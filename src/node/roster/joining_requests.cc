@@ -26,7 +26,7 @@ constexpr core::Duration meeting_timeout = 10s;
 void Joining::on_newer_key_known() {
   if (storage_.is_renewing()) return;
   identity_.key.clear();
-  renew("members know a newer key of it: an old disk was put back, or a copy is in use");
+  renew("members know a newer key for it (an old disk was restored, or a copy is in use)");
 }
 
 void Joining::save_identity() {
@@ -36,7 +36,7 @@ void Joining::save_identity() {
 
 void Joining::set_clock_back(core::Hlc bound) {
   if (storage_.is_renewing()) return;
-  renew("its clock was far ahead, and is right now");
+  renew("its clock was far ahead and has been corrected");
   if (!core::holds(core::Guard::stamps_ahead)) return;
   storage_.records.write_meta(ports::Meta::stamped_up_to, core::little_endian(bound.value));
 }
@@ -50,10 +50,10 @@ void Joining::renew(const std::string& why) {
   // Its commit may have been deferred.
   storage_.records.write_meta(ports::Meta::roster, rosters_.newest().encode());
   std::string text =
-      options_.name + " rejoins under a new id because " + why + "; it keeps its data";
+      options_.name + " is rejoining under a new id because " + why + "; it keeps its data";
   if (!rosters_.newest().membership_history().is_forgotten(old)) {
-    text += "; when no other host runs under " + core::to_text(old) + ": starling cluster forget " +
-            core::to_text(old);
+    text += "; once no other host uses the id " + core::to_text(old) +
+            ", run: starling cluster forget " + core::to_text(old);
   }
   out_.after_synced(RestartProcess{std::move(text)});
 }
@@ -103,13 +103,11 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
                    reason);
   }
   if (members > 0 && before.forgotten_count() + members > membership::forgotten_max_for(reason)) {
-    return core::fail(
-        core::Errc::over_limit,
-        "this cluster has forgotten " + std::to_string(before.forgotten_count()) +
-            " nodes, and has no room for more: it remembers them for ever, because they could "
-            "return. To go on, start a "
-            "new node, and move the others there with starling invite and starling join "
-            "--keep-data");
+    return core::fail(core::Errc::over_limit,
+                      "this cluster has forgotten " + std::to_string(before.forgotten_count()) +
+                          " nodes and cannot forget any more: it keeps their ids permanently "
+                          "because they could return. To continue, start a new node and move the "
+                          "others to it with starling invite and starling join --keep-data");
   }
   if (auto fine = rosters_.newest().follow(std::move(history)); !fine) return fine;
 
@@ -134,7 +132,7 @@ core::Result<void> Joining::remove_members(std::span<const core::NodeId> ids,
 // A host that was given up may turn out to be stolen.
 void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
   if (rosters_.newest().membership_history().find(id)->is_expelled())
-    return reply(reply_to, true, core::to_text(id) + " was expelled already; nothing has changed");
+    return reply(reply_to, true, core::to_text(id) + " was expelled earlier; nothing has changed");
   const auto revoked = revoked_tokens_text(rosters_.newest());
   std::vector ids{id};
   std::string successors;
@@ -143,16 +141,17 @@ void Joining::expel_forgotten(core::NodeId id, const ReplyTo& reply_to) {
     const bool goes =
         member.id != options_.id && rosters_.newest().tokens().find(member.invitation) != nullptr;
     if (goes) ids.push_back(member.id);
-    successors += goes ? ". It has rejoined with a token as " + membership::called(member) +
-                             ", which is expelled, too"
-                       : ". " + membership::called(member) + " has its store or a copy, and stays";
+    successors += goes ? ". It rejoined with a token as " + membership::called(member) +
+                             ", which is also expelled"
+                       : ". " + membership::called(member) +
+                             " uses its store or a copy of it, and remains a member";
   }
   if (auto fine = remove_members(ids, RemovalReason::expelled); !fine)
     return reply(reply_to, false, fine.error().detail);
   const auto text =
-      core::to_text(id) + " was forgotten already, and is expelled now" + successors +
-      ". Its invitation ends when its inviter hears of "
-      "this. Other hosts that have joined meanwhile stay: look for them in starling members" +
+      core::to_text(id) + " was already forgotten and is now expelled" + successors +
+      ". Its invitation is revoked as soon as its inviter learns of this. Other hosts that joined "
+      "in the meantime remain members; check them with starling members" +
       revoked;
   out_.notice(core::Severity::info, "roster", text);
   reply(reply_to, true, text);
@@ -167,50 +166,50 @@ void Joining::on_forget(const LocalForget& request) {
     if (id && rosters_.newest().membership_history().is_forgotten({*id})) {
       if (request.is_expulsion) return expel_forgotten({*id}, request.reply_to);
       if (rosters_.newest().membership_history().removal_reason({*id}) != RemovalReason::absent)
-        return refuse(request.member + " is forgotten already");
+        return refuse(request.member + " was already forgotten");
       const auto fine = remove_members(std::array{core::NodeId{*id}}, RemovalReason::forgotten);
       if (!fine) return refuse(fine.error().detail);
       return reply(request.reply_to, true,
                    request.member +
-                       " was removed by forget_after, and is forgotten now: its host no longer "
-                       "rejoins by itself with writes of its own");
+                       " was removed by forget_after and is now forgotten, so its host will no "
+                       "longer rejoin automatically with its own writes");
     }
     return refuse("no member is called " + request.member);
   }
   if (named.size() > 1) {
     std::string ids;
     for (const auto id : named) ids += " " + core::to_text(id);
-    return refuse("several members are called " + request.member + ", say which by its id:" + ids);
+    return refuse("several members are called " + request.member + "; specify one by id:" + ids);
   }
   const auto id = named.front();
   if (id == options_.id) {
-    return refuse("a node cannot forget itself; type this on another member");
+    return refuse("a node cannot forget itself; run this command on another member");
   }
   const auto contact = *rosters_.newest().find(id);
   const auto whom = membership::called(contact);
   if (!request.is_expulsion && may_be_alive(id)) {
-    return refuse(
-        whom +
-        " is alive. If it is forgotten, its links end at once, and what is written there "
-        "reaches no other host until it joins again. If it was switched off just now, "
-        "try again in a minute; if it must be thrown out, type: starling cluster forget " +
-        core::to_text(id) + " --expel");
+    return refuse(whom +
+                  " is alive. Forgetting it would close its links immediately, and its writes "
+                  "would not reach any other host until it rejoins. If it was just switched off, "
+                  "try again in a minute; to remove it anyway, run: starling cluster forget " +
+                  core::to_text(id) + " --expel");
   }
   const auto revoked = revoked_tokens_text(rosters_.newest());
   const auto reason = request.is_expulsion ? RemovalReason::expelled : RemovalReason::forgotten;
   if (auto fine = remove_members({&id, 1}, reason); !fine) return refuse(fine.error().detail);
-  auto text = whom +
-              " is forgotten: every member that learns of this stops waiting for it; its links "
-              "end. To let it return, type starling invite here, and starling join --keep-data "
-              "INVITATION there";
+  auto text =
+      whom +
+      " is forgotten. As members learn of this, they disconnect from it and stop waiting for it. "
+      "To let it rejoin, run starling invite here, then starling join --keep-data INVITATION there";
   if (!request.is_expulsion) text += ". Writes that it has not handed over exist only on its disk";
   const auto invitees =
       std::ranges::count_if(rosters_.newest().contacts(), [&](const auto& member) {
         return member.second.inviter == id && member.first != options_.id;
       });
   if (request.is_expulsion && invitees > 0) {
-    text += ". Other members that have joined with its key stay (" + std::to_string(invitees) +
-            "): starling members shows who has invited each, so expel those that are not yours";
+    text += ". Other members that joined with its key (" + std::to_string(invitees) +
+            ") remain in the cluster; starling members shows who invited each one, so expel any "
+            "that are not yours";
   }
   if (request.is_expulsion) text += invitation_text(contact, rosters_.newest()) + revoked;
   out_.notice(core::Severity::info, "roster", text);
@@ -224,17 +223,18 @@ void Joining::on_invitation_revoked(InvitationRevoked&& event) {
   std::erase_if(hosts, [&](core::NodeId id) { return history.find(id) != nullptr; });
   auto text = "the invitation " + core::to_hex(event.invitation) + " is revoked; ";
   if (hosts.empty())
-    return reply(event.reply_to, true, text + "hosts that have used it stay members");
+    return reply(event.reply_to, true, text + "hosts that already used it remain members");
   const auto refuse = [&](const char* why) {
-    reply(event.reply_to, false, text + "hosts that have used it can still join, because " + why);
+    reply(event.reply_to, false,
+          text + "hosts that already used it can still join, because " + why);
   };
   if (!replica_.has_begun() || storage_.is_renewing())
-    return refuse("this node is starting: try again");
+    return refuse("this node is starting; try again");
   // This node has never heard of them, so no horizon has passed a record of theirs.
   for (const auto id : hosts) history.forget(id, {}, RemovalReason::forgotten);
   if (roster.forgotten_count() + hosts.size() > membership::forgotten_max ||
       !roster.follow(std::move(history)))
-    return refuse("the list of forgotten ids is full: run starling node rotate-key");
+    return refuse("the list of forgotten ids is full; run starling node rotate-key");
 
   // Every check has passed. From here on nothing can fail.
   for (const auto id : hosts) {
@@ -242,7 +242,7 @@ void Joining::on_invitation_revoked(InvitationRevoked&& event) {
     drop_member(id);
   }
   commit();
-  text += "hosts that have used it, but are not listed by starling members here, are forgotten (" +
+  text += "hosts that used it but are not listed by starling members here are forgotten (" +
           std::to_string(hosts.size()) + "). If such a host is yours, invite it again";
   out_.notice(core::Severity::info, "roster", text);
   reply(event.reply_to, true, text);
@@ -264,8 +264,8 @@ std::string Joining::objections_to(const Welcomed& join, const membership::Roste
   const auto removals = missed_removals_text(rosters_.newest(), there, join.inviter_key);
   if (removals.empty() || join.is_return) return removals;
   return removals +
-         "A cluster that began from a backup has forgotten all members of that backup, and may let "
-         "the healthy ones in. ";
+         "A cluster that was restored from a backup has forgotten all members in that backup, and "
+         "may readmit the healthy ones. ";
 }
 
 void Joining::on_welcomed(Welcomed&& event) {
@@ -289,7 +289,7 @@ void Joining::on_welcomed(Welcomed&& event) {
   auto facts = facts_of_entry(identity_, std::move(entry));
   if (!facts) return reply(event.reply_to, false, facts.error().detail);
   if (!replica_.begin_renewing()) {
-    return reply(event.reply_to, false, "this node is restarting already, try again");
+    return reply(event.reply_to, false, "this node is already restarting, try again");
   }
   log_vouched_for(there);
   std::string doubts;
@@ -300,17 +300,19 @@ void Joining::on_welcomed(Welcomed&& event) {
     }
     if (!doubts.empty()) {
       doubts +=
-          ", which counts there: if it must stay out, type starling cluster forget --expel again";
+          ", which the inviter still counts as a member; to keep it out, run starling cluster "
+          "forget --expel again";
       out_.notice(core::Severity::warning, "roster", doubts.substr(2));
     }
   }
   readiness_.on_join();
   for (auto& [name, value] : *facts) storage_.records.write_meta(name, std::move(value));
   reply(event.reply_to, true,
-        "the member at " + event.address + " has accepted this node, which restarts as " +
+        "the member at " + event.address + " has accepted this node, which is restarting as " +
             core::to_text(event.id) + doubts);
   out_.after_synced(RestartProcess{options_.name + " was invited by the member at " +
-                                       event.address + " and joins as " + core::to_text(event.id),
+                                       event.address + " and is joining as " +
+                                       core::to_text(event.id),
                                    core::Severity::info});
 }
 
@@ -321,20 +323,20 @@ core::Result<void> Joining::may_rotate_key() const {
   const auto* const us = rosters_.newest().find(options_.id);
   if (us->key != rosters_.own_key()) {
     return core::fail(core::Errc::refused,
-                      "the other members know a newer key of this node, so another host has a copy "
-                      "of its old key; type starling cluster forget " +
+                      "the other members know a newer key for this node, so another host has a "
+                      "copy of its old key; run starling cluster forget " +
                           core::to_text(options_.id) +
-                          " --expel and starling invite on a member, and starling join --keep-data "
-                          "INVITATION here");
+                          " --expel and starling invite on a member, then starling join "
+                          "--keep-data INVITATION here");
   }
   if (us->key_changes.size() < core::limits::key_changes_max) return {};
   return core::fail(
       core::Errc::refused,
       "this node has changed its key " + std::to_string(core::limits::key_changes_max) +
-          " times, which is the limit; to get a new key and id, type starling cluster forget " +
+          " times, which is the limit; to get a new key and id, run starling cluster forget " +
           core::to_text(options_.id) +
-          " --expel and starling invite on a member, and starling join --keep-data "
-          "INVITATION here");
+          " --expel and starling invite on a member, then starling join --keep-data INVITATION "
+          "here");
 }
 
 void Joining::on_key_rotated(KeyRotated&& event) {
@@ -352,7 +354,7 @@ void Joining::on_key_rotated(KeyRotated&& event) {
   out_.after_synced(KeyInForce{});
   commit();
   reply(event.reply_to, true,
-        options_.name + " has a new key; its id stays, and members refuse the old key");
+        options_.name + " has a new key; its id is unchanged, and members will reject the old key");
 }
 
 void Joining::give_up_meeting(std::string why) {
@@ -366,11 +368,11 @@ void Joining::meet_with(core::NodeId peer) {
   if (apart_.contains(peer)) {
     return give_up_meeting(whom +
                            " belongs to a separate roster; to join it, run starling invite there, "
-                           "and starling join --keep-data INVITATION here");
+                           "then starling join --keep-data INVITATION here");
   }
   const auto request = std::exchange(meeting_, {})->request;
   links_.stop_looking(request.address);
-  reply(request.reply_to, true, "this node has a link to " + whom);
+  reply(request.reply_to, true, "this node is connected to " + whom);
 }
 
 void Joining::on_meet(const LocalMeet& request) {
@@ -380,7 +382,7 @@ void Joining::on_meet(const LocalMeet& request) {
            links_.met_at(linked) == request.address;
   });
   if (storage_.is_renewing() || meeting_) {
-    return reply(request.reply_to, false, "this node is joining already");
+    return reply(request.reply_to, false, "this node is already joining");
   }
   meeting_ = Meeting{request, clock_.instant() + meeting_timeout};
   peer == links_.up().end() ? links_.look_at(request.address) : meet_with(*peer);

@@ -16,9 +16,10 @@ core::Result<membership::TokenTable> tokens_after(LocalToken request,
   // The expelled host may have received the same settings before any member read them.
   if (request.act == LocalToken::Act::offer && has_expelled && tokens.find(id) == nullptr) {
     return core::fail(core::Errc::refused,
-                      "this cluster has expelled a host or began from a backup, so a former member "
-                      "may know the token " +
-                          core::to_hex(id) + ". If none can, run starling cluster token add FILE");
+                      "this cluster has expelled a host or was restored from a backup, so a former "
+                      "member may know the token " +
+                          core::to_hex(id) +
+                          ". If you are sure that none does, run starling cluster token add FILE");
   }
   if (request.act == LocalToken::Act::offer) request.token.answer_key.clear();
   const auto done =
@@ -61,8 +62,8 @@ void Joining::on_token(const LocalToken& request) {
   reply(request.reply_to, true,
         "the token " + core::to_hex(request.token.id) +
             (request.act == LocalToken::Act::revoke
-                 ? " is revoked on every member that learns of this; hosts that have used it stay "
-                   "members"
+                 ? " is revoked on each member as it learns of this; hosts that already used it "
+                   "remain members"
              : tokens->find(request.token.id)->answer_key.empty()
                  ? " is valid: hosts can join through the members that have it in their settings"
                  : " is valid: hosts can join with it through any member"));

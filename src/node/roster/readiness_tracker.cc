@@ -137,11 +137,13 @@ void ReadinessTracker::continue_catch_up(Repairs repairs) {
   if (has_received || !storage_.is_loaded()) catch_up_->stalled_for = {};
   if (has_received || expects_records()) catch_up_->expected_at = now;
   if (now >= catch_up_->expected_at + catch_up_idle_timeout)
-    return end_catch_up(info, "no member can send more now: this node goes on with its own data");
+    return end_catch_up(info,
+                        "no member has more data to send right now, so this node is continuing "
+                        "with the data it has");
   if (catch_up_->stalled_for >= catch_up_stall_timeout ||
       now >= repairs.backlog_moved_at + catch_up_timeout)
     end_catch_up(warning,
-                 "this node cannot catch up, and its data may be stale: run starling doctor");
+                 "this node cannot catch up and its data may be stale; run starling doctor");
 }
 
 bool ReadinessTracker::expects_records() const {

@@ -20,7 +20,7 @@ std::string removal_text(const membership::Contact& member, const membership::Ro
     case forgotten:
       return who + " has forgotten " + whom;
     case expelled:
-      return who + " has forgotten " + whom + ", and expelled it";
+      return who + " has forgotten " + whom + " and expelled it";
   }
   std::unreachable();
 }
@@ -36,9 +36,9 @@ std::string invitation_text(const membership::Contact& expelled, const membershi
   }
   if (count > named_max) names += " and " + std::to_string(count - named_max) + " more";
   return ". Its invitation " + core::to_hex(expelled.invitation) +
-         " ends when the inviting member hears of this. " +
+         " is revoked as soon as the inviting member learns of this. " +
          (count == 0 ? "No other member has used it"
-                     : "These members have used it too, and stay: " + names);
+                     : "These members have used it too, and remain in the cluster: " + names);
 }
 
 // The inviter may have missed a removal, or this node may have forgotten healthy members while it
@@ -62,14 +62,15 @@ std::string missed_removals_text(const membership::Roster& ours, const membershi
   }
   std::string text;
   if (!members.empty())
-    text += "The inviting member counts hosts that this node has forgotten: " + members + ". ";
+    text += "The inviting member still lists hosts that this node has forgotten: " + members + ". ";
   if (!unexpelled.empty())
-    text += "The inviting member has not heard of the expulsion of " + unexpelled + ". ";
+    text += "The inviting member does not know about the expulsion of " + unexpelled + ". ";
   if (text.empty()) return text;
   return text +
-         "Use the invitation of a member that is up to date. If there is none, type starling "
-         "forget ID there for a lost host. Only for a stolen host add --expel there, which also "
-         "removes the invitees that this member does not know. ";
+         "Use an invitation from a member that is up to date. If there is none, run starling "
+         "cluster forget ID on the inviting member for each lost host. Add --expel there only if "
+         "the host was stolen, because that also removes any hosts it invited that the member does "
+         "not know. ";
 }
 
 std::string revoked_tokens_text(const membership::Roster& before) {
@@ -77,9 +78,9 @@ std::string revoked_tokens_text(const membership::Roster& before) {
   for (const auto id : before.tokens().valid()) ids += (ids.empty() ? "" : ", ") + core::to_hex(id);
   if (ids.empty()) return {};
   return ". All join tokens are revoked, because an expelled host could know them: " + ids +
-         ". Members that have used them stay: check them in starling cluster token list. For new "
-         "hosts, "
-         "run starling cluster token create > FILE and starling cluster token add FILE";
+         ". Members that joined with them remain in the cluster; check them with starling cluster "
+         "token list. For new hosts, run starling cluster token create > FILE and starling cluster "
+         "token add FILE";
 }
 
 }

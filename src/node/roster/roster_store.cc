@@ -93,7 +93,7 @@ void RosterStore::drop_old_keys() {
   const auto drop_if_old = [this](core::NodeId id, const core::Bytes& key) {
     const auto* const member = newest_.find(id);
     if (id == options_.id || member == nullptr || member->key == key) return;
-    shared_.out.at_once(DropLink{id, "it uses an old key of that member", true});
+    shared_.out.at_once(DropLink{id, "it is using an old key of that member", true});
   };
   for (const auto id : shared_.links.up()) {
     if (const auto keys = shared_.links.keys_of(id); !keys.empty()) drop_if_old(id, keys.back());

@@ -55,7 +55,8 @@ bool is_equal(merkle::Fingerprint a, merkle::Fingerprint b, Width width) {
 }
 
 core::Result<void> check(const Division& division) {
-  if (division.range.is_empty()) return core::fail(core::Errc::malformed, "an empty range is cut");
+  if (division.range.is_empty())
+    return core::fail(core::Errc::malformed, "a division of an empty range");
   if (division.fingerprints.size() != division.boundaries.size() + 1) {
     return core::fail(core::Errc::malformed,
                       "a division needs one more fingerprint than boundaries");

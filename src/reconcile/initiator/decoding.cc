@@ -127,7 +127,7 @@ core::Result<void> Decoding::on_reply(const CellsReply& reply) {
     return fail(Errc::unexpected, "more cells than requested");
   }
   if (reply.gone != (of_keys.empty() && of_pieces.empty())) {
-    return fail(Errc::malformed, "an answer must have cells, or say that they are gone");
+    return fail(Errc::malformed, "a reply must either contain cells or report that they are gone");
   }
 
   // Every check has passed. From here on nothing can fail.

@@ -221,7 +221,8 @@ core::Result<std::vector<Piece>> Descent::pieces_of(const Question& question,
     return pieces;
   }
   // Without this check a peer could keep the walk going for ever.
-  if (theirs.level >= asked->level) return fail(Errc::malformed, "an answer at no lower level");
+  if (theirs.level >= asked->level)
+    return fail(Errc::malformed, "a reply that does not descend to a lower level");
   return differing(index_, theirs, theirs.level, question.basis, Width::whole);
 }
 
@@ -243,7 +244,7 @@ core::Result<std::vector<core::Range>> Descent::unlisted_of(
     rest.begin = list->range.end;
     has_progress = true;
   }
-  if (!has_progress) return fail(Errc::malformed, "an answer without any list that was asked for");
+  if (!has_progress) return fail(Errc::malformed, "a reply without any of the requested lists");
   std::erase_if(unlisted, [](const core::Range& range) { return range.is_empty(); });
   return unlisted;
 }

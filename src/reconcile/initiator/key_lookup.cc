@@ -98,7 +98,7 @@ core::Result<void> KeyLookup::on_reply(const SeekReply& reply) {
     return fail(Errc::unexpected, "unrequested records");
   }
   if (received_ + reply.records.size() > 2 * theirs_.size() + unsought_records_max) {
-    return fail(Errc::over_limit, "many more records than were sought");
+    return fail(Errc::over_limit, "many more records than were requested");
   }
   std::size_t bytes = 0;
   for (const auto& one : reply.records) {

@@ -29,15 +29,15 @@ const char* text_of(Verdict verdict) {
     case Verdict::busy:
       return "the peer has too many sessions";
     case Verdict::crossed:
-      return "the peer has its own session with this node open";
+      return "the peer has already opened a session with this node";
     case Verdict::frozen:
       return "the peer is frozen";
     case Verdict::starting:
       return "the peer is starting";
     case Verdict::foreign:
-      return "the digest version, horizon or roster of the peer differs: try again in a moment";
+      return "the peer has a different digest version, horizon or roster; try again in a moment";
     default:
-      return "the peer does not have the cut";
+      return "the peer has no snapshot for the requested time";
   }
 }
 
@@ -94,7 +94,7 @@ void Session::probe(State next, core::Instant now, Effects& effects) {
   }
   const auto cut = cut_to_probe(next);
   if (++probes_ > probes_max) {
-    end(Outcome::failed, "cuts were dropped faster than they could be compared", SendAbort::yes,
+    end(Outcome::failed, "snapshots expired faster than they could be compared", SendAbort::yes,
         now, effects);
     return;
   }
@@ -136,7 +136,7 @@ void Session::on_wait_over(core::Instant now, Effects& effects) {
     if (probes_ == 0) wait_ends_at_ = now + cut_timeout;  // The peer gets the full time as well.
     probe(after_wait_, now, effects);
   } else if (now >= wait_ends_at_) {
-    const auto* why = context_.local_state.is_ready ? "this node did not reach the cut in time"
+    const auto* why = context_.local_state.is_ready ? "timed out waiting for this node's snapshot"
                                                     : "this node has no root to compare yet";
     end(Outcome::refused, why, SendAbort::yes, now, effects);
   } else {
@@ -187,7 +187,7 @@ std::optional<std::string> Session::failure_with(const ProbeReply& reply) const 
   if (!core::meets(core::Guard::session_horizon, is_same)) return "horizon or roster differs";
   if (local_state.is_current && !reply.is_current) return "";
   if (method_ != Method::none && terms_.is_peer_current != reply.is_current)
-    return "the peer has become current or has fallen behind";
+    return "the peer caught up or fell behind during the repair";
   return std::nullopt;
 }
 
@@ -332,11 +332,11 @@ void Session::on_time(core::Instant now, Effects& effects) {
   if (now >= moved_at_ + limits::session_deadline) {
     end(Outcome::failed, "the session exceeded its time limit", SendAbort::yes, now, effects);
   } else if (!is_paused_ && now >= progress_due_at_) {
-    end(Outcome::failed, "the link works, but the repair makes no progress", SendAbort::yes, now,
-        effects);
+    end(Outcome::failed, "the link is up, but the repair is making no progress", SendAbort::yes,
+        now, effects);
   } else if (awaits_answer() && now >= heard_at_ + core::limits::session_timeout) {
     was_unreachable_ = true;
-    end(Outcome::failed, "the peer does not answer", SendAbort::yes, now, effects);
+    end(Outcome::failed, "the peer is not responding", SendAbort::yes, now, effects);
   } else if (state_ == State::waiting && now >= wake_at_) {
     on_wait_over(now, effects);
   } else if (paced_until_ && now >= *paced_until_) {

@@ -26,7 +26,7 @@ std::vector<core::Range> ranges_to_search(const merkle::Index& index, const Seek
 core::Result<void> SeekJob::check(const Seek& seek) {
   if (seek.keys.size() > core::limits::sketch_cells_max ||
       seek.pieces.size() > core::limits::piece_cells_max) {
-    return fail(Errc::over_limit, "a search for more than a sketch can tell");
+    return fail(Errc::over_limit, "a search for more entries than a sketch can hold");
   }
   return {};
 }

@@ -53,7 +53,7 @@ TEST_CASE("the probes distinguish alive from ready") {
   Fixture fixture;
   CHECK(fixture.get("/livez").first == "200");
   CHECK(fixture.get("/readyz") ==
-        std::pair<std::string, std::string>{"503", "no member has answered yet\n"});
+        std::pair<std::string, std::string>{"503", "no member has responded yet\n"});
   fixture.status.readiness = node::Readiness::loading;
   fixture.status.first_sync = node::FirstSyncProgress{5, 20};
   CHECK(fixture.get("/readyz").second ==

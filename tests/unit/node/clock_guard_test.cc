@@ -266,7 +266,7 @@ TEST_CASE("frames that have waited through a suspend raise no alarm, and silence
   host.keep_hearing(-9h);
   CHECK(host.has_alarm());
   host.pass(1min);
-  CHECK(host.has_noticed("no member's clock is apart"));
+  CHECK(host.has_noticed("clock no longer disagrees"));
 }
 
 TEST_CASE("a node that starts with a lead goes back only when its wall clock is synchronised") {

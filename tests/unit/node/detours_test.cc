@@ -54,7 +54,7 @@ TEST_CASE_FIXTURE(Trio, "where UDP is blocked, the links carry heartbeats and si
   pass(60s);
   for (auto* host : all) {
     CHECK(host->notices.size() == 1);
-    CHECK(host->has_noticed("(UDP) do not pass to"));
+    CHECK(host->has_noticed("UDP datagrams are not reaching"));
   }
 
   // As soon as UDP passes again, the links carry nothing but data.

@@ -132,7 +132,7 @@ TEST_CASE_FIXTURE(Members, "leave: the receiver is responsible for the writes th
   send_away(a);
   SUBCASE("when it shuts down") {
     shut_down(b);
-    CHECK(b.has_noticed("has taken over the data of n1, and stops with what may be the only"));
+    CHECK(b.has_noticed("took over the data of n1 and is stopping with what may be the only"));
   }
   SUBCASE("when it leaves") {
     leave(b);
@@ -191,7 +191,7 @@ TEST_CASE_FIXTURE(Members, "shutdown: idle nodes stop one after another without 
     carry();
     CHECK(may_stop(*host));
     CHECK(!host->node.handed_over_to() == (host == &c));
-    CHECK(host->has_noticed("has taken over the data of n2") == (host == &c));
+    CHECK(host->has_noticed("took over the data of n2") == (host == &c));
     CHECK_FALSE(host->has_noticed("only copy"));
     CHECK_FALSE(has_warned(*host));
     send_away(*host);
@@ -233,9 +233,9 @@ TEST_CASE_FIXTURE(Members, "shutdown: a node that is forgotten afterwards starts
     REQUIRE_FALSE(try_write(host));
     CHECK(decode_meta_number(host.store.meta.at(ports::Meta::handed_over)) == 0);
     host.deliver(verdict);
-    CHECK_FALSE(host.has_noticed("clients write to this node"));
+    CHECK_FALSE(host.has_noticed("clients are writing to this node"));
     CHECK_FALSE(try_write(host));
-    CHECK(host.has_noticed("clients write to this node"));
+    CHECK(host.has_noticed("clients are writing to this node"));
   }
 }
 

@@ -88,7 +88,7 @@ TEST_CASE("a member that is alive is only forgotten if the operator says that th
   CHECK(pair.a.node.status(pair.a.now).roster_members == 2);
 
   SUBCASE("with the words of the refusal") {
-    constexpr std::string_view command = "type: starling cluster forget ";
+    constexpr std::string_view command = "run: starling cluster forget ";
     const auto advice = refusal.substr(refusal.find(command) + command.size());
     REQUIRE(advice == "0000000000000002 --expel");
     CHECK(said(pair.a, "0000000000000002", true).contains("is forgotten"));
@@ -184,13 +184,13 @@ using Ids = std::vector<core::NodeId>;
 TEST_CASE("hosts that an expelled node has let in are forgotten, unless they were known before") {
   FakeHost host{1, {}, with_members({entry(1), entry(2), entry(3), invitee(4, 3)})};
   host.start();
-  CHECK(said(host, "n3").contains("joined with its key stay (1)"));
+  CHECK(said(host, "n3").contains("joined with its key (1) remain"));
   const std::vector theirs{entry(1),      entry(2),      entry(3),     invitee(4, 3),
                            invitee(5, 6), invitee(6, 3), invitee(7, 4)};
   hear(host, introduction(2, {theirs}, moved));
   CHECK(stored_members(host) == Ids{{1}, {2}, {4}, {7}});
   CHECK(std::ranges::any_of(host.notices, [](const core::Notice& notice) {
-    return notice.text.contains("forgets n5 (0000000000000005) and 1 more");
+    return notice.text.contains("is forgetting n5 (0000000000000005) and 1 more");
   }));
 }
 
@@ -369,7 +369,7 @@ TEST_CASE_FIXTURE(Keyed,
   host.start();
   host.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::other_key, true, {}});
   REQUIRE(host.starts_anew.size() == 1);
-  CHECK(host.starts_anew[0].reason.contains("members know a newer key of it"));
+  CHECK(host.starts_anew[0].reason.contains("members know a newer key for it"));
   CHECK(host.identity().key.empty());
 }
 
@@ -394,7 +394,7 @@ TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of thi
   SUBCASE("from a member") {
     const auto theirs = introduction(2, roster, moved);
     hear(host, theirs);
-    CHECK(host.has_noticed("type starling cluster forget 0000000000000005"));
+    CHECK(host.has_noticed("run starling cluster forget 0000000000000005"));
     host.notices.clear();
     hear(host, theirs);
     CHECK_FALSE(host.has_noticed("forget 0000000000000005"));
@@ -408,7 +408,7 @@ TEST_CASE_FIXTURE(Keyed, "the operator learns who has joined with the key of thi
                           .address = "host-2:1",
                           .is_return = true,
                           .is_forced = true});
-    CHECK(host.has_noticed("type starling cluster forget 0000000000000005"));
+    CHECK(host.has_noticed("run starling cluster forget 0000000000000005"));
   }
   CHECK_FALSE(host.has_noticed("forget 0000000000000006"));
 }
@@ -550,7 +550,7 @@ TEST_CASE("meet only dials") {
     CHECK(std::get<AdminResult>(*host.reply_to(77)).is_done);
     CHECK(std::ranges::contains(host.dialled, "host-8:1"));
   }
-  SUBCASE("no node answers") {
+  SUBCASE("no node responded") {
     host.pass(10s);
     CHECK_FALSE(std::get<AdminResult>(*host.reply_to(77)).is_done);
     CHECK(host.starts_anew.empty());
@@ -572,7 +572,8 @@ TEST_CASE("a node whose data directory was copied takes a new id at once, and ac
   CHECK(answer(host.set("k", "v")) == "OK");
   host.deliver(CopyFound{});
   REQUIRE(host.starts_anew.size() == 1);
-  CHECK(host.starts_anew[0].reason.contains("another process uses a copy of its data directory"));
+  CHECK(
+      host.starts_anew[0].reason.contains("another process is using a copy of its data directory"));
   CHECK(host.identity().phase == StoredIdentity::Phase::retired);
   CHECK(answer(host.set("k", "w")).starts_with("refused"));
   host.deliver(CopyFound{});
@@ -586,7 +587,7 @@ TEST_CASE_FIXTURE(Keyed, "a node whose key is old, as a member knows, takes a ne
   CHECK(host.starts_anew.empty());
   host.deliver(PeerRefused{"host-2:1", {2}, LinkRefusal::other_key, true});
   REQUIRE(host.starts_anew.size() == 1);
-  CHECK(host.starts_anew[0].reason.contains("an old disk was put back"));
+  CHECK(host.starts_anew[0].reason.contains("an old disk was restored"));
   CHECK(host.identity().phase == StoredIdentity::Phase::retired);
   CHECK(answer(host.set("k", "w")).starts_with("refused"));
 }

@@ -44,15 +44,15 @@ TEST_CASE("each reason has a text that names the remedy, for both sides") {
     peers.on_refused({"10.0.0.2:7381", {}, reason, is_by_peer}, "", noon);
     return peers.list(noon)[0].reason;
   };
-  CHECK(text(LinkRefusal::other_cluster, false).contains("type starling invite here"));
+  CHECK(text(LinkRefusal::other_cluster, false).contains("run starling invite here"));
   CHECK(text(LinkRefusal::other_version, false).contains("the same release of starlingd"));
   CHECK(text(LinkRefusal::not_encrypted, false).contains("of the same release"));
-  CHECK(text(LinkRefusal::stranger, false).contains("type starling invite here"));
-  CHECK(text(LinkRefusal::stranger, true).contains("reaches no member at all"));
-  CHECK(text(LinkRefusal::other_key, false).contains("type starling invite on the one"));
-  CHECK(text(LinkRefusal::other_key, true).contains("type starling cluster forget"));
-  CHECK(text(LinkRefusal::forgotten, false).contains("type starling invite here"));
-  CHECK(text(LinkRefusal::forgotten, true).contains("type starling invite there"));
+  CHECK(text(LinkRefusal::stranger, false).contains("run starling invite here"));
+  CHECK(text(LinkRefusal::stranger, true).contains("cannot reach any member"));
+  CHECK(text(LinkRefusal::other_key, false).contains("run starling invite on the one"));
+  CHECK(text(LinkRefusal::other_key, true).contains("run starling cluster forget"));
+  CHECK(text(LinkRefusal::forgotten, false).contains("run starling invite here"));
+  CHECK(text(LinkRefusal::forgotten, true).contains("run starling invite there"));
 }
 
 TEST_CASE("no stranger can make a node advise to join it") {

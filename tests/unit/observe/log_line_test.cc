@@ -63,7 +63,7 @@ TEST_CASE("an id becomes a name, unless the operator needs the id") {
   const MemberLookup members{.name_of = [](core::NodeId id) { return id.value == 11 ? "b" : ""; }};
   CHECK(with_names("with 000000000000000b: failed", members) == "with b: failed");
   for (const std::string text : {"with 000000000000000c: failed", "b (000000000000000b) has left",
-                                 "type starling cluster forget 000000000000000b"}) {
+                                 "run starling cluster forget 000000000000000b"}) {
     CHECK(with_names(text, members) == text);
   }
 }
