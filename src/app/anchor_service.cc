@@ -19,7 +19,7 @@ namespace {
 constexpr net::WorkerOptions anchor_workers{.threads = 3, .jobs_max = 8, .niceness = 5};
 constexpr std::chrono::microseconds pass_sleep_max{200'000};  // A stop waits for it.
 constexpr auto anchors_halted =
-    "this node verifies no anchors while its disk is full or its clock in doubt";
+    "this node does not verify anchors while its disk is full or its clock is unreliable";
 
 // Sleeps as long as the work is ahead of its pace.
 class PassPacer {
@@ -163,7 +163,8 @@ void AnchorService::follow(const policy::Enforcer& enforcer) {
     if (first != nullptr) ignored_ = id;
     if (first == nullptr) first = &standing.specification;
   }
-  if (first == nullptr && followed_) note_now("the anchors under " + followed_->id + " have ended");
+  if (first == nullptr && followed_)
+    note_now("anchoring under specification " + followed_->id + " stopped");
   if (first == nullptr) return followed_.reset();
   if (followed_ == *first) return;
   followed_ = *first;
@@ -173,8 +174,8 @@ void AnchorService::follow(const policy::Enforcer& enforcer) {
   are_recent_hours_stale_ = true;
   std::string keys;
   for (const auto& key : terms().witnesses) keys += " " + key.substr(0, 16);
-  note_now("anchors run under " + followed_->id + " version " + std::to_string(followed_->version) +
-           "; the keys of the witnesses:" + keys);
+  note_now("anchoring is enabled by specification " + followed_->id + " version " +
+           std::to_string(followed_->version) + "; witness keys:" + keys);
 }
 
 // ---- the pass -----------------------------------------------------------------------------------
@@ -208,7 +209,7 @@ void AnchorService::on_pass(core::Cut hour, const core::Result<policy::Anchor>& 
     own_ = *anchor;
     skipped_because_.clear();
     if (failed_passes_ > 0)
-      note(hour, "anchor-pass", "this node has computed the root of this hour late");
+      note(hour, "anchor-pass", "this node computed the root for this hour late");
     are_all_hours_stale_ = true;
     whole_tally_rests_until_ = {};
     if (followed_ && !is_tallying_) begin_tally(true);
@@ -219,7 +220,8 @@ void AnchorService::on_pass(core::Cut hour, const core::Result<policy::Anchor>& 
   // Most causes end within seconds, as when the links are not up yet.
   ++failed_passes_;
   pass_rests_until_ = parts_.loop.now().instant + pause() / 12 * failed_passes_ * failed_passes_;
-  note(hour, "anchor-pass", "this node has computed no root for this hour: " + skipped_because_);
+  note(hour, "anchor-pass",
+       "this node could not compute the root for this hour: " + skipped_because_);
 }
 
 // Only age removes the leaves of a former witness. Any member may be able to end the anchors, and
@@ -283,7 +285,7 @@ void AnchorService::on_tally(Tally& tally) {
   for (const auto cut : tally.changed) {
     const auto found = hours_->find(cut);
     if (found != hours_->end() && found->second.is_disputed())
-      note(cut, "anchor-dispute", "the witnesses have signed different data for this hour");
+      note(cut, "anchor-dispute", "the witnesses signed different data for this hour");
   }
   for (auto& [hour, document] : tally.unpublished) publish(hour, std::move(document));
 }
@@ -329,23 +331,23 @@ void AnchorService::find_problem() {
   };
   if (is_halted()) return say(anchors_halted, "starling status");
   if (!ignored_.empty())
-    return say(
-        "the [anchors] of " + ignored_ + " are ignored, because " + followed_->id + " has some",
-        "starling policy spec remove " + ignored_);
+    return say("the [anchors] section of " + ignored_ + " is ignored because " + followed_->id +
+                   " also has one",
+               "starling policy spec remove " + ignored_);
   if (parts_.settings.history_bytes == 0 && computes_roots())
-    return say("this node computes no roots, because it keeps no history",
+    return say("this node cannot compute roots because it keeps no history",
                "remove history = \"0\" from its configuration, and restart it");
   for (const auto& key : terms().witnesses) {
     if (views::member_with_key(parts_.node.roster(), key) != nullptr) continue;
     return say(
-        "the witness with the key " + key.substr(0, 16) + " has left, or has another key now",
+        "the witness with key " + key.substr(0, 16) + " has left the cluster or changed its key",
         "starling audit anchors start");
   }
   if (!skipped_because_.empty())
     return say("this node has no root for the last hour: " + skipped_because_,
-               "wait for the next hour; if it stays so: starling node verify");
+               "wait for the next hour; if the problem persists, run: starling node verify");
   if (metrics_.missed_in_a_row.value_or(0) > 0)
-    return say("hours in a row without a confirmed root, or with another root here: " +
+    return say("consecutive hours in which no root was confirmed or this node's root differed: " +
                    std::to_string(*metrics_.missed_in_a_row),
                "starling check --all, and starling doctor on each witness");
   for (const auto& key : terms().witnesses) {
@@ -369,7 +371,7 @@ void AnchorService::measure(views::Daemon& daemon) const {
     check.about = anchors_halted;
   } else {
     check = {metrics_.missed_in_a_row,
-             metrics_.missed_in_a_row ? "hours missed in a row" : "no hour can be judged yet"};
+             metrics_.missed_in_a_row ? "hours missed in a row" : "no hour can be evaluated yet"};
   }
 }
 
@@ -384,8 +386,8 @@ void AnchorService::answer(const node::OnReply& reply, const policy::AnchorReque
                                   parts_.node.circumstances().now)});
   }
   if (std::exchange(is_proving_, true))
-    return reply(
-        node::AdminResult{false, "other evidence is being made, try again when that has ended"});
+    return reply(node::AdminResult{
+        false, "another evidence request is in progress; try again when it finishes"});
   auto lines = std::make_shared<core::Result<std::string>>();  // Filled by the worker.
   run(
       [=, this, source = make_source(), seconds = parts_.settings.anchor_seconds] {

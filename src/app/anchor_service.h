@@ -1,6 +1,6 @@
 #pragma once
-// Runs anchors/ in the daemon: the hourly pass, the tally of all witnesses, and evidence. Each of
-// the three has at most one job on a worker. A node that uses none of them starts no thread.
+// Runs anchors/ inside the daemon: the hourly pass, the tally of witness signatures, and evidence
+// generation. Each has at most one worker job at a time. Threads are only started when needed.
 
 #include <atomic>
 #include <functional>
@@ -55,10 +55,11 @@ class AnchorService {
   policy::AnchorSchedule schedule() const {
     return {{terms().since}, parts_.settings.anchor_seconds};
   }
-  // For retries, and between two tallies of all hours.
+  // The delay between retries, and between full tallies.
   core::Duration pause() const;
   bool is_witness() const;
-  // A witness signs rising hours only, so one hour of a clock that is ahead would stop it for long.
+  // A witness only signs hours in increasing order. Signing one while the clock is ahead would
+  // block it until real time caught up.
   bool is_halted() const { return !parts_.node.is_clock_trusted() || parts_.node.disk().is_full(); }
   bool computes_roots() const { return is_witness() || terms().is_verified_by_all; }
 

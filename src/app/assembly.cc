@@ -384,8 +384,8 @@ void Assembly::Impl::give_up(const core::Error& error) {
     return restart_process(
         "store", "the store is damaged and will be repaired after a restart: " + error.detail);
   }
-  log.write(core::Severity::alarm, "the store has failed; the process exits",
-            {{"err", error.detail}}, loop.now().wall);
+  log.write(core::Severity::alarm, "the store failed; exiting", {{"err", error.detail}},
+            loop.now().wall);
   log.close();  // Writes the queued lines: _Exit() would lose them.
   std::_Exit(EXIT_FAILURE);
 }
@@ -403,7 +403,7 @@ void Assembly::Impl::introduce() {
             loop.now().wall);
   if (store::is_rocksdb_debug_build()) {
     log.write(core::Severity::warning,
-              "RocksDB is a debug build, so writes are slower; use a release of Starling in "
+              "RocksDB is a debug build, so writes are slower; use a Starling release build in "
               "production",
               {}, loop.now().wall);
   }
@@ -412,8 +412,8 @@ void Assembly::Impl::introduce() {
     notice({core::Severity::warning, "start",
             std::string{"this node was restored from a backup: "} + views::restored_advice});
     audit->add({policy::AuditKind::event, loop.now().wall, "restore",
-                "this node was restored from a backup: the entries up to that backup are those of "
-                "the node that made it"});
+                "this node was restored from a backup; earlier entries come from the node that "
+                "created the backup"});
   }
   if (auto begun = auditor->begin(*data_dir.store().snapshot(), loop.now().wall); !begun)
     give_up(begun.error());
@@ -424,10 +424,11 @@ void Assembly::Impl::introduce() {
 
 core::Result<void> Assembly::Impl::reload_users() {
   if (settings.resp.acl_file.empty())
-    return core::fail(core::Errc::bad_setting, "there is no file; set [resp] acl_file and reload");
+    return core::fail(core::Errc::bad_setting,
+                      "no ACL file is configured; set [resp] acl_file and reload");
   if (auto loaded = configuration.load_users(); !loaded) return loaded;
   clients->reload(configuration.resp_settings());
-  notice({core::Severity::info, "reload", "the users have been reloaded"});
+  notice({core::Severity::info, "reload", "users reloaded"});
   return {};
 }
 
@@ -438,7 +439,7 @@ void Assembly::Impl::reload() {
   const auto changes = configuration.read_again();
   if (!changes) {
     notice({core::Severity::warning, "reload",
-            "the configuration is not valid and nothing has changed: " + changes.error().detail});
+            "the configuration is invalid, so no changes were applied: " + changes.error().detail});
   } else {
     const auto& [applied, need_restart] = *changes;
     clients->reload(configuration.resp_settings());
@@ -452,7 +453,7 @@ void Assembly::Impl::reload() {
     // Also shown if the log becomes quieter or was quiet before.
     log.set_least(std::min(level, settings.log.level));
     log.write(need_restart.empty() ? core::Severity::info : core::Severity::warning,
-              "the configuration has been reloaded",
+              "configuration reloaded",
               {{"changed", listed(applied)}, {"need_restart", listed(need_restart)}},
               loop.now().wall);
     log.set_least(settings.log.level);
@@ -468,7 +469,7 @@ void Assembly::Impl::on_signal() {
   supervisor.stopping();
   auditor->note_hour();
   notice({core::Severity::info, "stop",
-          "stopping after the running commands; a second signal stops at once"});
+          "stopping after running commands finish; send a second signal to stop immediately"});
   shutdown->stop();
 }
 
@@ -514,7 +515,7 @@ void Assembly::Impl::housekeep() {
   anchoring->on_time(rules->enforcer(), status);
   load_meter->on_time();
   supervisor.status(!status.is_ready() ? status.why_not_ready()
-                                       : "equal with " + std::to_string(equal) + " of " +
+                                       : "in sync with " + std::to_string(equal) + " of " +
                                              std::to_string(status.members.size() - 1) + " peers");
   if (disk->is_alive()) {
     was_serving ? supervisor.alive() : supervisor.still_starting(status.why_not_ready());

@@ -1,6 +1,6 @@
 #pragma once
-// Builds all parts of the daemon from its settings, connects them, and shuts them down in order.
-// Contains no protocol logic.
+// Builds the daemon's components from its settings, wires them together, and shuts them down in
+// order. Contains no protocol logic.
 
 #include <memory>
 
@@ -29,7 +29,7 @@ class Assembly {
     // Execute the program again: the node has a new id, or the next start must repair the store.
     restart_process
   };
-  // Runs until the daemon stops. A second signal ends the process at once.
+  // Runs until the daemon stops. A second signal terminates the process immediately.
   End run();
 
  private:

@@ -43,7 +43,7 @@ class BackupReader final : public resp::World, public resp::Administration {
   bool has_caught_up() const override { return false; }
 
   void carry_out(const node::ReplyTo& reply_to, const resp::AdminRequest&) override {
-    reply_to.answer(node::AdminResult{false, "this process only reads a backup"});
+    reply_to.answer(node::AdminResult{false, "this process only provides read access to a backup"});
   }
   std::string show(View) override { return "{}"; }
   core::Result<void> load_users() override { return {}; }

@@ -1,6 +1,6 @@
 #pragma once
-// A node that only serves the data of a backup to `starling diff`. It has no peers, no admin port
-// and no log.
+// A minimal node that serves the contents of a backup to `starling diff`. It has no peers, admin
+// port or log.
 
 #include <functional>
 #include <string>

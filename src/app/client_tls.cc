@@ -32,8 +32,8 @@ core::Result<identity::Certificate> ClientTls::certificate_for(
   for (const auto& address : addresses) names.push_back(host_of(address));
   for (const auto& address : settings_.resp.listen) names.push_back(host_of(address.to_text()));
   notice_({core::Severity::info, "start",
-           "clients beyond loopback need TLS and the certificate " + settings_.data_dir +
-               "/clients.crt"});
+           "clients on non-loopback addresses must use TLS and trust the certificate " +
+               settings_.data_dir + "/clients.crt"});
   return recall_client_certificate(settings_.data_dir, settings_.name, names);
 }
 

@@ -1,5 +1,6 @@
 #pragma once
-// TLS for clients beyond loopback, with the operator's certificate or one that this node makes.
+// TLS for clients on non-loopback addresses, using either the operator's certificate or a
+// self-signed one.
 
 #include <functional>
 #include <memory>

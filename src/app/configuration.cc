@@ -108,24 +108,24 @@ std::vector<core::Notice> Configuration::check_against_host() const {
   std::vector<core::Notice> advice;
   if (descriptors_.clients_served() < settings_.resp.clients_max) {
     advice.push_back({core::Severity::warning, "start",
-                      "this process may open few files, so it accepts only " +
+                      "the open file limit is low, so this node accepts only " +
                           std::to_string(descriptors_.clients_served()) + " clients instead of " +
                           std::to_string(settings_.resp.clients_max) +
-                          ": raise the limit, for instance LimitNOFILE in the unit file"});
+                          "; raise the limit, for example with LimitNOFILE in the unit file"});
   }
   if (!net::is_bbr_offered()) {
     advice.push_back(
         {core::Severity::info, "start",
-         "links that lose packets would be several times faster with BBR; to allow it: modprobe "
-         "tcp_bbr, then sysctl -w net.ipv4.tcp_allowed_congestion_control=\"reno cubic bbr\""});
+         "lossy links would be several times faster with BBR; to enable it, run modprobe tcp_bbr, "
+         "then sysctl -w net.ipv4.tcp_allowed_congestion_control=\"reno cubic bbr\""});
   }
   auto listened_on = settings_.resp.listen;
   listened_on.push_back(settings_.peers.listen);
   for (const auto& address : listened_on) {
     if (net::is_on_this_host(address)) continue;
     advice.push_back({core::Severity::warning, "start",
-                      "this host has no address " + address.to_text() +
-                          " yet: connections will work when an interface gets it"});
+                      "this host does not have the address " + address.to_text() +
+                          " yet; connections will work once it is assigned to an interface"});
   }
   return advice;
 }

@@ -1,5 +1,5 @@
 #pragma once
-// The daemon's current settings and users, and the options of its parts that follow from them.
+// The daemon's current settings and users, and the component options derived from them.
 
 #include <string>
 #include <utility>
@@ -36,7 +36,7 @@ class Configuration {
   node::NodeOptions node_options(const Credentials& credentials) const;
   resp::RespSettings resp_settings() const;
   std::size_t silent_connections_max() const;
-  // Advice for the log, where the host does not suit the settings.
+  // Returns notices to log about mismatches between the settings and this host.
   std::vector<core::Notice> check_against_host() const;
 
  private:

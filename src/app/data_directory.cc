@@ -53,20 +53,19 @@ bool DataDirectory::schedule_repair(const core::Error& error) {
 core::Result<void> DataDirectory::note_salvage(const store::Salvage& salvage) {
   std::string names;
   for (const auto& name : salvage.damaged) names += (names.empty() ? "" : " ") + name;
-  log_.write(
-      core::Severity::alarm,
-      "the store was damaged and has been repaired; peers will send the records that are missing",
-      {{"set_aside", names},
-       {"quarantine", settings_.data_dir + "/quarantine"},
-       {"records_kept", std::to_string(salvage.records)},
-       {"values_unreadable", std::to_string(salvage.lost_values)}},
-      loop_.now().wall);
+  log_.write(core::Severity::alarm,
+             "the store was damaged and has been repaired; peers will send the missing records",
+             {{"set_aside", names},
+              {"quarantine", settings_.data_dir + "/quarantine"},
+              {"records_kept", std::to_string(salvage.records)},
+              {"values_unreadable", std::to_string(salvage.lost_values)}},
+             loop_.now().wall);
   is_mended_ = true;
   const auto recovered = recover_identity(*store_, settings_.data_dir);
   if (!recovered) return std::unexpected(recovered.error());
   if (*recovered) {
     notice({core::Severity::alarm, "identity",
-            "the damage has hit this node's own metadata: it rejoins its cluster under a new id"});
+            "this node's own metadata was damaged, so it will rejoin its cluster under a new id"});
   }
   if (auto noted = note_loss(*store_); !noted) return noted;
   return store::unmark_damaged(settings_.data_dir);
@@ -87,7 +86,9 @@ core::Result<void> DataDirectory::prepare_identity() {
       if (read_number(*store_, ports::Meta::left_as).value_or(0) == stored->id.value)
         return core::Result<void>{};
       notice({core::Severity::warning, "identity",
-              evidence + ", so this node takes a new id. If the original no longer runs: " +
+              evidence +
+                  ", so this node is taking a new id. If the original node is no longer running, "
+                  "run: " +
                   "starling cluster forget " + core::to_text(stored->id)});
     }
     return renew_identity(*store_);

@@ -1,6 +1,6 @@
 #pragma once
-// Owns the store of a member: opens it, repairs it if it is damaged, and keeps the copy of the
-// identity beside it.
+// Owns a member's store: opens it, repairs it if it is damaged, and keeps the identity copy next to
+// it up to date.
 
 #include <functional>
 #include <memory>

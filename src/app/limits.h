@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only app/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by app/, with the reason for each. See core/limits.h for shared limits.
 
 #include <cstddef>
 
@@ -15,7 +15,7 @@ inline constexpr std::size_t worker_jobs_max = 2 * core::limits::pending_operati
 // Vouchers in one hello, see core::limits::hello_bytes_max.
 inline constexpr std::size_t vouchers_max = 4;
 
-// Seeds that are asked at the same time: each question costs a handshake.
+// Seeds probed concurrently. Each probe costs a handshake.
 inline constexpr std::size_t seed_probes_max = 8;
 // Addresses in one round. A DNS answer has 64 KiB at most, which is room for about this many.
 inline constexpr std::size_t seed_addresses_max = 4096;

@@ -1,5 +1,5 @@
 #pragma once
-// Measures how long the turns of the loop take, so that repairs and passes for anchors can yield to
+// Measures the duration of event loop turns, so that repairs and anchor passes can yield to
 // clients.
 
 #include <optional>

@@ -1,9 +1,9 @@
 #pragma once
-// Collects what the web page and `starling top` show beyond the metrics of this moment: where
-// members differ, the newest lost writes, and the last 24 hours.
+// Collects the data that the web page and `starling top` show in addition to current metrics: where
+// members differ, the most recent lost writes, and the last 24 hours.
 //
-// While a live view is open, the monitor compares this node in turn with each member that is known
-// to differ, as `starling diff` does. Otherwise it only takes one sample a minute.
+// While a live view is open, the monitor runs the equivalent of `starling diff` against each member
+// that is known to differ, one at a time. Otherwise it only takes one sample a minute.
 
 #include <functional>
 #include <optional>

@@ -107,7 +107,7 @@ void OperatorService::end_restore(node::LocalAdmin request) {
       return parts_.give_up(begun.error());
     parts_.notice(
         {core::Severity::warning, "adopt",
-         "the operator has declared all other members lost: this node begins a new cluster"});
+         "an operator declared all other members lost, so this node is starting a new cluster"});
     answer(node::Adopted{true});
   };
   parts_.rules.remove_unapproved(true, [this, request, answer](const node::AdminResult& said) {
@@ -153,7 +153,7 @@ bool OperatorService::lacks_permit(const node::Event& event) const {
 void OperatorService::on(const node::ReplyTo& reply_to, const resp::BackupRequest& request) {
   if (is_backing_up_)
     return reply_to.answer(
-        node::AdminResult{false, "another backup is running, try again when it has ended"});
+        node::AdminResult{false, "another backup is running; try again when it finishes"});
   const auto status = parts_.node.status(parts_.loop.now());
   Manifest manifest{.cluster = parts_.secure_peers.cluster_of_data(),
                     .node = parts_.id,
@@ -180,7 +180,7 @@ void OperatorService::on(const node::ReplyTo& reply_to, const resp::BackupReques
                       : node::AdminResult{false, made.error().detail};
         }
         const auto made = back_up(parts_.store, folder, manifest);
-        return made ? node::AdminResult{true, "backed up into " + folder}
+        return made ? node::AdminResult{true, "backed up to " + folder}
                     : node::AdminResult{false, made.error().detail};
       });
 }
@@ -194,7 +194,8 @@ void OperatorService::remove_unclaimed_backup() {
 
 void OperatorService::on(const node::ReplyTo& reply_to, const resp::ReportRequest& request) {
   if (is_reporting_)
-    return reply_to.answer(node::AdminResult{false, "another report is being made, try again"});
+    return reply_to.answer(
+        node::AdminResult{false, "another report is being generated; try again"});
   const auto minutes = request.minutes;
   const bool is_full = request.is_full;
   const auto measured = parts_.measure();

@@ -1,6 +1,6 @@
 #pragma once
-// Carries out the operator's commands that the node cannot: backups, reports, invitations and
-// changes of key. Passes the others to their services, and checks the voters' permits.
+// Handles the operator commands that node::Node cannot: backups, reports, invitations and key
+// rotation. Routes other commands to their services and checks permits for guarded commands.
 
 #include <functional>
 #include <string>
@@ -71,7 +71,7 @@ class OperatorService final : public resp::Administration {
   void remove_unclaimed_backup();
   std::string monitor(views::KeyNames names);
   void end_restore(node::LocalAdmin request);
-  // These answer a guarded command that lacks its permit, and then return true.
+  // If the command is guarded and has no permit, these reply with an error and return true.
   bool lacks_permit(const std::string& command, const node::OnReply& answer) const;
   bool lacks_permit(const node::Event& event) const;
   // `is_busy` is true until the job has ended.

@@ -1,7 +1,7 @@
 #pragma once
-// Notices when the path of the clients' password, users, certificate or key leads to another file.
-// Kubernetes and certbot replace secrets by switching a symbolic link. A file that is edited in
-// place does not count, because it may be half written.
+// Detects when the path of the client password, ACL, certificate or key file resolves to a
+// different file. Kubernetes and certbot replace secrets by switching a symbolic link. In-place
+// edits are ignored, because the file may be only partly written.
 
 #include <functional>
 #include <map>

@@ -1,6 +1,6 @@
 #pragma once
-// Ends the loop in order: drains the clients, hands over, stops the node (which syncs and tells its
-// peers), and waits until the last frames are sent.
+// Shuts the daemon down in order: drains the clients, hands data over to peers, stops the node
+// (which syncs and notifies its peers), and waits for the last frames to be sent.
 
 #include <functional>
 #include <utility>

@@ -71,7 +71,7 @@ int restore(int argc, char** argv) {
   namespace app = starling::app;
   const bool is_archive = argc >= 3 && std::string_view{argv[2]} == "-";
   if (is_archive && isatty(STDIN_FILENO) != 0) {
-    return complain("restore does not read an archive from a terminal", exit_bad_configuration);
+    return complain("restore cannot read an archive from a terminal", exit_bad_configuration);
   }
   if (argc < 3 || (argv[2][0] == '-' && !is_archive)) {
     return complain("no backup given; usage: starlingd restore DIR [--data-dir D] [--config FILE]",
@@ -95,10 +95,11 @@ int restore(int argc, char** argv) {
     std::fputs("the backup has no checksum, so it was not verified\n", stderr);
   std::fprintf(
       stderr,
-      "restored the data of %s (%s) into %s\nthe node will join under a new id. If it had other "
-      "members, type starling invite on one of them, and starling join --keep-data INVITATION "
-      "here; only if all are lost: starling node adopt\n"
-      "after the join, if no other host runs under the old id: starling cluster forget %s\n",
+      "restored the data of %s (%s) into %s\n"
+      "the node will join under a new id. If its cluster had other members, run starling invite on "
+      "one of them and starling join --keep-data INVITATION here; only if all of them are lost, "
+      "run: starling node adopt\n"
+      "after joining, if no other host is using the old id, run: starling cluster forget %s\n",
       restored->name.c_str(), starling::core::to_text(restored->node).c_str(), data_dir.c_str(),
       starling::core::to_text(restored->node).c_str());
   return 0;

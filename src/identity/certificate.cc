@@ -119,7 +119,8 @@ core::Result<Certificate> make_certificate(const std::string& title,
       X509_sign(certificate, key.get(), EVP_sha256()) != 0;
   if (!is_made) {
     ERR_clear_error();
-    return core::fail(core::Errc::unavailable, "OpenSSL cannot make a certificate for " + title);
+    return core::fail(core::Errc::unavailable,
+                      "OpenSSL could not create a certificate for " + title);
   }
   return Certificate{
       to_pem([&](BIO* to) { return PEM_write_bio_X509(to, certificate); }), to_pem([&](BIO* to) {

@@ -1,6 +1,6 @@
 #pragma once
-// A hint at who has dialled, which costs the receiver one HMAC instead of a handshake. It travels
-// as the server name of TLS (SNI), in the first packet:
+// A hint about who is connecting, which the receiver can check with one HMAC instead of a full
+// handshake. It is sent in the first packet as the TLS server name (SNI):
 //
 //   nonce | HMAC with the cluster's secret | HMAC with the hash of the sender's key | ".starling"
 //

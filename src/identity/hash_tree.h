@@ -14,7 +14,8 @@ using Digest = std::array<char, 32>;
 
 inline core::BytesView bytes_of(const Digest& digest) { return {digest.data(), digest.size()}; }
 
-// Keeps its contexts, which cost more to set up than a short input does to hash. For one thread.
+// Reuses its OpenSSL contexts, because setup costs more than hashing a short input. Not
+// thread-safe.
 class Hasher {
  public:
   explicit Hasher(core::BytesView hmac_key);
@@ -28,7 +29,7 @@ class Hasher {
   std::unique_ptr<Impl> impl_;
 };
 
-// Takes the hashes of the leaves in order, and holds one hash for each bit of their number.
+// Takes leaf hashes in order, and stores one hash per set bit of the leaf count.
 class HashTree {
  public:
   // `hasher` outlives this.

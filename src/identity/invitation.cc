@@ -66,7 +66,8 @@ std::string to_line(const Invitation& invitation) {
 
 core::Result<Invitation> parse_invitation(std::string_view line) {
   const auto damaged = fail(
-      Errc::malformed, "this is no complete invitation: copy the whole line of starling invite");
+      Errc::malformed,
+      "the invitation is incomplete or invalid; copy the whole line printed by starling invite");
   const auto at = line.find('@');
   if (line.size() > line_bytes_max || !line.starts_with(line_head) || at == line.npos) {
     return damaged;
@@ -144,25 +145,26 @@ core::Result<void> Passes::use(core::BytesView pass, core::BytesView joiner_key,
   const auto terms = pass.substr(0, terms_bytes);
   // This comparison need not take constant time: every try costs a handshake.
   if (pass.size() != pass_bytes || pass.substr(terms_bytes) != code_of(terms)) {
-    return fail(Errc::refused, "this member has not made that invitation, or has a new key since");
+    return fail(Errc::refused,
+                "this member did not create that invitation, or has changed its key since");
   }
   const core::WallTime until{
       static_cast<std::int64_t>(core::from_little_endian(terms.substr(8, 6)))};
-  if (until < now) return fail(Errc::refused, "the invitation has expired: make a new one");
+  if (until < now) return fail(Errc::refused, "the invitation has expired; create a new one");
   const auto found = entries_.find(id_of_pass(pass));
   if (found == entries_.end() || found->second.state == State::revoked) {
-    return fail(Errc::refused, "the invitation was revoked: make a new one");
+    return fail(Errc::refused, "the invitation was revoked; create a new one");
   }
   auto& entry = found->second;
   if (entry.state != State::open) {
-    return fail(
-        Errc::refused,
-        "the invitation has ended, because a host that used it was expelled: make a new one");
+    return fail(Errc::refused,
+                "the invitation is no longer valid because a host that used it was expelled; "
+                "create a new one");
   }
   const auto joiner = id_of_key(joiner_key);
   if (entry.hosts.contains(joiner)) return {};
   if (entry.uses_left == 0) {
-    return fail(Errc::refused, "the invitation was used already: make a new one");
+    return fail(Errc::refused, "the invitation has already been used; create a new one");
   }
   --entry.uses_left;
   entry.hosts.insert(joiner);

@@ -1,7 +1,7 @@
 #pragma once
-// How a host becomes a member. `starling invite` on a member prints an invitation; the new host
-// connects to that member, checks its key against the invitation, and shows the pass. In return it
-// gets a voucher (identity/voucher.h), which all other members accept.
+// Invitations let new hosts join. `starling invite` on a member prints one. The new host connects
+// to that member, checks its key against the invitation, and presents the pass. In return it
+// receives a voucher (identity/voucher.h) that all other members accept.
 
 #include <cstdint>
 #include <functional>
@@ -56,8 +56,8 @@ class Passes {
 
   // `uses`: how many hosts may join with it, 1 to passes_uses_max.
   core::Bytes make(std::uint16_t uses, core::WallTime until);
-  // Uses the pass for the host with this key. The same host may repeat it, since an answer can get
-  // lost. Store encode() before you answer the host. The error is a sentence for people.
+  // Redeems the pass for the host with this key. The same host may retry, because the response can
+  // be lost. Persist encode() before responding to the host. Errors are human-readable.
   core::Result<void> use(core::BytesView pass, core::BytesView joiner_key, core::WallTime now);
   // False if there is no such pass.
   bool revoke(std::uint64_t id);

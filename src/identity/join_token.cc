@@ -13,7 +13,7 @@ constexpr auto token_proof_use = "starling/token-proof/v1";
 
 std::unexpected<core::Error> bad_token(const std::string& rule) {
   return core::fail(core::Errc::malformed,
-                    "a token must " + rule + ": make one with starling cluster token create");
+                    "a token must " + rule + "; generate one with starling cluster token create");
 }
 
 }

@@ -1,11 +1,11 @@
 #pragma once
-// A join token: a random secret that lets hosts join through any member. It is never sent to a
+// A join token is a random secret that lets hosts join through any member. It is never sent to a
 // peer. Two keys are derived from it:
 //
 //   an ML-DSA-65 key pair   the host signs the session; members store the hash of the public key
 //   the answer key          the member answers with an HMAC of the session; members store this key
 //
-// So a roster or a backup cannot be used to join, not even together with a captured proof. Both
+// This means that a roster or a backup is not enough to join, even with a captured proof. Both
 // proofs cover TlsSession::binding(), so they cannot be replayed or relayed.
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only identity/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by identity/, with the reason for each. See core/limits.h for shared limits.
 
 #include <cstddef>
 

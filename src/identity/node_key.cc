@@ -76,7 +76,7 @@ core::Result<NodeKey> NodeKey::make() {
   if (key == nullptr) {
     ERR_clear_error();
     return core::fail(core::Errc::unavailable,
-                      "OpenSSL cannot make an ML-DSA-65 key; version 3.5 or later is needed");
+                      "OpenSSL cannot generate an ML-DSA-65 key; version 3.5 or later is required");
   }
   return NodeKey{key};
 }
@@ -86,7 +86,7 @@ core::Result<NodeKey> NodeKey::from_stored(core::BytesView stored) {
   auto* const key = d2i_AutoPrivateKey(
       nullptr, &at, static_cast<long>(stored.size()));  // NOLINT: OpenSSL's type.
   ERR_clear_error();
-  if (key == nullptr) return core::fail(core::Errc::malformed, "it holds no private key");
+  if (key == nullptr) return core::fail(core::Errc::malformed, "it does not contain a private key");
   if (EVP_PKEY_is_a(key, algorithm) != 1) {
     EVP_PKEY_free(key);
     return core::fail(core::Errc::malformed, "its key is not an ML-DSA-65 key");
@@ -111,7 +111,7 @@ core::Result<core::Bytes> NodeKey::sign(core::BytesView message, const char* use
                             parameters.data()) != 1 ||
       EVP_DigestSign(context.get(), raw(signature), &size, raw(message), message.size()) != 1) {
     ERR_clear_error();
-    return core::fail(core::Errc::unavailable, "OpenSSL cannot sign");
+    return core::fail(core::Errc::unavailable, "OpenSSL could not create a signature");
   }
   signature.resize(size);
   return signature;

@@ -1,6 +1,6 @@
 #pragma once
-// The key pair of a node: ML-DSA-65 (FIPS 204). Other nodes know the key by the SHA-256 of its
-// public part, and the node id is the beginning of that hash.
+// A node's ML-DSA-65 key pair (FIPS 204). Other nodes identify it by the SHA-256 hash of the public
+// key, and the node id is a prefix of that hash.
 
 #include <cstddef>
 #include <memory>
@@ -21,7 +21,7 @@ inline constexpr std::size_t stored_key_bytes = 54;
 
 class NodeKey {
  public:
-  // Draws a new key. Fails only when OpenSSL does.
+  // Generates a new key. Fails only if OpenSSL does.
   static core::Result<NodeKey> make();
   // `stored` is the result of stored().
   static core::Result<NodeKey> from_stored(core::BytesView stored);
@@ -60,7 +60,7 @@ bool is_signed_by(core::BytesView public_key, core::BytesView message, const cha
                   core::BytesView signature);
 
 core::Bytes sha256(core::BytesView bytes);
-// In 40 lower-case digits. SHA-1 proves nothing any more; Redis names scripts by it.
+// Returns 40 lower-case hex digits. SHA-1 is insecure, but Redis uses it to identify scripts.
 std::string sha1_in_hex(core::BytesView bytes);
 core::Bytes hmac_sha256(core::BytesView key, core::BytesView message);
 // From the system's random generator. Ends the process if there are none.

@@ -97,7 +97,7 @@ void SecureStream::shake_hands(core::Bytes received) {
       [this, step, alive = std::weak_ptr{alive_}] {
         if (!alive.expired() && stream_) on_step(*step);
       });
-  if (!is_taken) end("too many handshakes at the same time");
+  if (!is_taken) end("too many concurrent handshakes");
 }
 
 void SecureStream::on_step(HandshakeStep& step) {
@@ -112,7 +112,7 @@ void SecureStream::on_step(HandshakeStep& step) {
   if (!tls_->is_established()) {
     handshake_bytes_ += step.size;
     if (handshake_bytes_ > limits::handshake_bytes_max) {
-      end("the handshake is too long");
+      end("the handshake exceeded the size limit");
     }
     return;
   }

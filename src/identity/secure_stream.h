@@ -1,9 +1,9 @@
 #pragma once
-// A connection to a peer or to an application whose owner sees plain bytes: encrypted with TLS, or
-// in clear.
+// A connection to a peer or an application, with optional TLS. The owner always reads and writes
+// plaintext.
 //
-//   in clear:   ready from the start
-//   encrypted:  shaking hands, each step on a worker ──▶ on_ready ──▶ ready
+//   plaintext:  ready from the start
+//   encrypted:  handshake, each step on a worker ──▶ on_ready ──▶ ready
 
 #include <cstdint>
 #include <functional>

@@ -23,13 +23,13 @@ core::BytesView text_of_signed(core::BytesView bytes) {
 
 core::Result<SignedText> read_signed_text(core::BytesView bytes, const char* use) {
   if (!bytes.starts_with(mark) || bytes.size() < before_text) {
-    return core::fail(core::Errc::malformed, "no signed text");
+    return core::fail(core::Errc::malformed, "the text is not signed");
   }
   const auto key = bytes.substr(1, public_key_bytes);
   const auto signature = bytes.substr(1 + public_key_bytes, signature_bytes);
   const auto text = bytes.substr(before_text);
   if (!is_signed_by(key, text, use, signature)) {
-    return core::fail(core::Errc::malformed, "the signature does not belong to the text");
+    return core::fail(core::Errc::malformed, "the signature does not match the text");
   }
   return SignedText{hash_of_key(key), core::Bytes{text}};
 }

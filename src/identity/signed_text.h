@@ -1,7 +1,7 @@
 #pragma once
-// A text with the signature of a node, as documents of the fleet are replicated. It carries the
-// public key of its signer, so its bytes alone show that they are unaltered. It does not say
-// whether the signer is a member.
+// Text signed by a node, which is the form in which policy documents are replicated. It includes
+// the signer's public key, so its integrity can be checked without other data. A valid signature
+// does not imply that the signer is a member.
 
 #include "core/bytes.h"
 #include "core/result.h"

@@ -258,7 +258,7 @@ core::Result<void> TlsSession::shake_hands() {
   }
   impl_->peer_key = hash_of_key(SSL_get0_peer_rpk(ssl));
   if (impl_->peer_key.empty() && !impl_->is_with_application) {
-    return core::fail(core::Errc::refused, "the peer has shown no ML-DSA-65 key");
+    return core::fail(core::Errc::refused, "the peer did not present an ML-DSA-65 key");
   }
   impl_->is_established = true;
   if (impl_->resumption) impl_->resumption->keep(ssl, impl_->address);
@@ -356,7 +356,7 @@ core::Result<void> ServerTls::use(const Certificate& certificate) {
   if (SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1 ||
       !use_chain(context, certificate.chain) || !use_key(context, certificate.key) ||
       SSL_CTX_check_private_key(context) != 1) {
-    return std::unexpected{take_error("certificate and key cannot be used")};
+    return std::unexpected{take_error("the certificate and key cannot be used")};
   }
   impl_ = std::move(fresh);
   return {};
@@ -396,7 +396,7 @@ core::Result<std::unique_ptr<Tls>> Tls::make(const NodeKey& key) {
   auto* const connecting = impl->connecting.get();
   if (accepting == nullptr || connecting == nullptr || !configure(accepting, key) ||
       !configure(connecting, key)) {
-    return std::unexpected{take_error("OpenSSL 3.5 or later is needed")};
+    return std::unexpected{take_error("OpenSSL 3.5 or later is required")};
   }
   SSL_CTX_set_psk_find_session_callback(accepting, Resumption::find);
   SSL_CTX_set_psk_use_session_callback(connecting, Resumption::use);

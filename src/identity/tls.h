@@ -1,17 +1,17 @@
 #pragma once
 // TLS 1.3.
 //
-// Between two nodes (Tls) both prove the possession of their key, and no certificate is sent (RFC
-// 7250). Key exchange is X25519MLKEM768, signatures are ML-DSA-65; nothing else is accepted.
-// Whether the peer's key is welcome is decided by the owner of the link, after the handshake.
+// Between nodes (Tls), each side proves that it holds its key, and no certificates are sent (RFC
+// 7250). Only X25519MLKEM768 key exchange and ML-DSA-65 signatures are accepted. The owner of the
+// link decides after the handshake whether to trust the peer's key.
 //
-// To applications (ServerTls) a node shows an ordinary certificate, since that is what Redis
-// clients can check. They prove themselves by a password.
+// For applications (ServerTls), a node presents an ordinary certificate, because that is what Redis
+// clients can verify. Clients authenticate with a password.
 //
-// A session works on memory: the owner moves the encrypted bytes. A handshake takes 2 to 3 ms of
-// processor time on each side, so its steps run on a worker. Each connection leaves a secret at
-// both ends, with which either of them can open the next one (session resumption). That costs a
-// fifth of the time and a quarter of the bytes, and still exchanges new keys.
+// A session does no I/O; its owner transfers the encrypted bytes. A handshake takes 2 to 3 ms of
+// CPU time on each side, so it runs on a worker. Each connection leaves both ends with a secret
+// that either can use to open the next one (session resumption). Resuming takes a fifth of the time
+// and a quarter of the bytes, and still exchanges fresh keys.
 
 #include <functional>
 #include <memory>
@@ -37,8 +37,7 @@ class TlsSession {
   // Encrypted bytes for the peer. Send them also after an error: they tell the peer the reason.
   core::Bytes take_output();
 
-  // Goes on with the handshake as far as the received bytes allow. The error is a sentence for
-  // people.
+  // Advances the handshake as far as the received bytes allow. Errors are human-readable.
   core::Result<void> shake_hands();
   bool is_established() const;
 
@@ -74,8 +73,8 @@ struct Certificate {
   friend bool operator==(const Certificate&, const Certificate&) = default;
 };
 
-// A new key, and a certificate for it that signs itself and does not expire. Its key is of a kind
-// that all clients know (ECDSA with P-256). `names`: host names and IP addresses.
+// Generates a key and a self-signed certificate that never expires. Uses ECDSA with P-256, which
+// all clients support. `names` lists host names and IP addresses.
 core::Result<Certificate> make_certificate(const std::string& title,
                                            const std::vector<std::string>& names);
 

@@ -1,6 +1,6 @@
 #pragma once
-// A voucher is a member's signature under a key that other members do not know yet. judge() alone
-// decides what a voucher proves. README.md has its rules as a table.
+// A voucher is a member's signature over a key that other members do not know yet. Only judge()
+// decides what a voucher proves. See README.md for a table of the rules.
 
 #include <cstdint>
 #include <functional>

@@ -34,17 +34,17 @@ core::Result<HostPort> parse_host_port(std::string_view text) {
   };
   if (text.size() > core::limits::address_bytes_max) return wrong("… is too long for an address");
   const auto colon = text.rfind(':');
-  if (colon == text.npos) return wrong("has no port: write HOST:PORT");
+  if (colon == text.npos) return wrong("has no port; use HOST:PORT");
   const auto port = parse_port(text.substr(colon + 1));
   if (!port) return wrong("does not end in a port from 0 to 65535");
   auto host = text.substr(0, colon);
-  if (host.starts_with('[') != host.ends_with(']')) return wrong("has only one of two brackets");
+  if (host.starts_with('[') != host.ends_with(']')) return wrong("has an unmatched bracket");
   if (host.starts_with('[')) {
     host = host.substr(1, host.size() - 2);
   } else if (host.contains(':')) {
-    return wrong("is ambiguous: write IPv6 addresses as [ADDRESS]:PORT");
+    return wrong("is ambiguous; write IPv6 addresses as [ADDRESS]:PORT");
   }
-  if (host.empty()) return wrong("has no host: write HOST:PORT");
+  if (host.empty()) return wrong("has no host; use HOST:PORT");
   if (host.contains('\0')) return wrong("contains a zero byte");
   return HostPort{std::string{host}, *port};
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Numeric addresses as values, and "host:port" as people and members write it.
+// Value types for numeric socket addresses and for addresses written as "host:port".
 //
 //   "10.0.0.2:7381"   "[::1]:7381"   numeric: SocketAddress
 //   "edge-b:7381"                    a name: NameLookup, looked up again on every try

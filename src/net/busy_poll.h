@@ -1,9 +1,9 @@
 #pragma once
-// Adaptive busy polling: decides whether an event loop polls for a moment before it sleeps. A
-// client that sends its next request as soon as it has an answer needs some 20 µs for that; putting
-// the processor to sleep and waking it again costs as much, and more in a virtual machine. So the
-// loop polls while its waits are as short as that. The idea is that of adaptive halt polling in
-// hypervisors.
+// Adaptive busy polling: decides whether the event loop should poll briefly before it sleeps. A
+// client that sends requests back to back takes about 20 µs to follow a reply with the next
+// request. Putting the CPU to sleep and waking it costs about the same, and more in a virtual
+// machine, so the loop polls for as long as its waits are that short. Hypervisors use the same idea
+// in adaptive halt polling.
 
 #include <algorithm>
 

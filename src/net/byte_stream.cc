@@ -135,7 +135,7 @@ struct ByteStream::Impl final : Polled {
                             flush();
                             update_interest();
                           }},
-        timeout{on, [this] { report_closed("closed by this side"); }} {}
+        timeout{on, [this] { report_closed("closed locally"); }} {}
 
   // None for unix sockets.
   std::optional<KernelView> ask_kernel() const {

@@ -1,15 +1,15 @@
 #pragma once
-// A connected TCP or unix socket: bytes in order, in both directions.
+// An ordered, bidirectional byte stream over a connected TCP or unix socket.
 //
 //   open ──finish()──▶ finishing: queued bytes are sent, then our end is closed
 //     │                    │ peer closes, or the timeout expires
 //     └──peer, error──▶ closed: on_closed was called, once
 //
-// A peer may close only its sending side, and still read. With a handler for that (on_ended), the
-// stream stays open until its owner finishes it; otherwise it is closed then.
+// A peer can close its sending side and keep reading. If an on_ended handler is set, the stream
+// then stays open until its owner finishes it. Otherwise the stream is closed.
 //
-// All bytes written in one turn of the loop are sent at its end, in as few system calls as the
-// kernel allows.
+// Writes are buffered until the end of the event loop turn, and then sent in as few system calls as
+// possible.
 
 #include <cstddef>
 #include <functional>
@@ -108,8 +108,8 @@ class ByteStream {
   bool has_lost_packets() const;
   // The kernel accepts no more data while it holds this many unsent bytes.
   void limit_unsent(std::size_t bytes);
-  // The kernel no longer ends the connection because data is not acknowledged: the owner decides.
-  // The kernel would count from the first lost packet, however much has arrived since.
+  // Stops the kernel from timing the connection out over unacknowledged data, leaving that to the
+  // owner. The kernel's timeout runs from the first lost packet, even if more have arrived since.
   void outlive_outages();
   // Switches to the congestion control BBR, which keeps its speed when packets are lost. False: the
   // kernel does not offer it to this process.

@@ -48,7 +48,8 @@ void Connecting::request_tunnel() {
   watch_.reset();  // A descriptor can have only one watch.
   watch_ = std::make_unique<DescriptorWatch>(loop_, socket_.number(), Ready{.readable = true},
                                              [this](Ready) { read_reply(); });
-  timeout_reason_ = "no reply to CONNECT in time; the proxy may be unable to reach this address";
+  timeout_reason_ =
+      "no reply to CONNECT before the timeout; the proxy may be unable to reach this address";
   timeout_.arm(loop_.now().instant + tunnel_->timeout);
 }
 
@@ -56,7 +57,7 @@ void Connecting::read_reply() {
   const auto buffer = loop_.read_buffer();
   const auto count = ::recv(socket_.number(), buffer.data(), buffer.size(), 0);
   if (count < 0 && (errno == EINTR || errno == EAGAIN)) return;
-  if (count <= 0) return end_with(std::unexpected{failed("the proxy has closed the connection")});
+  if (count <= 0) return end_with(std::unexpected{failed("the proxy closed the connection")});
   reply_.append(buffer.data(), static_cast<std::size_t>(count));
   const auto is_open = parse_tunnel_reply(reply_);
   if (!is_open) return end_with(std::unexpected{failed(is_open.error().detail)});

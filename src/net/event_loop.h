@@ -1,14 +1,13 @@
 #pragma once
-// The event loop of one thread. It works in turns: it waits until something happens, runs the
-// callbacks for it, then ends the turn. All changes of one turn form one batch, and what callbacks
-// write to a stream in one turn is sent in one system call, because both happen at the end of the
-// turn.
+// A single-threaded event loop. Each iteration, called a turn, waits for events, runs their
+// callbacks, and then runs the end-of-turn work. Output is deferred to that last step, so all
+// changes in a turn form one batch, and all writes to a stream are sent in one system call.
 //
 //   wait ──▶ descriptors, timers, signals, posts ──▶ turn-end hook (the driver's) ──▶ AtTurnEnd
 //    └───────────────────────────────────────────────────────────────────────────────────┘
 //
-// Callbacks run only in the middle part, never from inside a call of their owner and never at the
-// end of a turn. A callback may destroy its owner. An exception that leaves a callback ends the
+// Callbacks only run in the middle step, never from inside a call to their owner or at the end of a
+// turn. A callback may destroy its owner. An exception that escapes from a callback terminates the
 // process.
 
 #include <functional>

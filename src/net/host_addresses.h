@@ -1,6 +1,6 @@
 #pragma once
-// The addresses of this host, asked in ways that work in a sandbox without netlink sockets, such as
-// that of the package's unit file.
+// Discovers this host's addresses without using netlink sockets, which are unavailable in sandboxes
+// such as the packaged systemd unit.
 
 #include <cstdint>
 #include <vector>

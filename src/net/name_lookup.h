@@ -1,5 +1,5 @@
 #pragma once
-// Asks the system for the addresses of a host name. This may take seconds. Destroying the object
+// Resolves a host name with the system resolver, which can take seconds. Destroying the object
 // cancels the callback.
 
 #include <functional>

@@ -1,5 +1,5 @@
 #pragma once
-// Converts between SocketAddress and the address structs of system calls. Not for headers.
+// Converts between SocketAddress and the sockaddr structs. Do not include this from a header.
 
 #include <sys/socket.h>
 

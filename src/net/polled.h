@@ -1,7 +1,7 @@
 #pragma once
-// Base of streams, listeners and UDP sockets: a descriptor that the loop polls. After retire() the
-// object exists until libuv's close callback, so a callback may destroy its owner and still return
-// safely.
+// Base class for streams, listeners and UDP sockets: a descriptor that the event loop polls. After
+// retire(), the object lives until libuv's close callback, so a callback can destroy its owner and
+// still return safely.
 
 #include <memory>
 

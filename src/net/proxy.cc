@@ -84,12 +84,12 @@ bool matches_exception(const HostPort& target, const std::string& entry) {
 
 std::string explain_proxy_status(unsigned status) {
   if (status == 401 || status == 407) {
-    return "authentication failed; check the user and the password in the proxy's URL";
+    return "authentication failed; check the user name and password in the proxy URL";
   }
   if (status == 403) {
     return "access denied; ask the proxy's administrator to allow CONNECT to this host and port";
   }
-  return status >= 500 ? "the proxy cannot reach this address" : "the proxy has refused CONNECT";
+  return status >= 500 ? "the proxy cannot reach this address" : "the proxy refused CONNECT";
 }
 
 }
@@ -146,7 +146,7 @@ core::Result<bool> parse_tunnel_reply(std::string_view reply) {
   if (end == reply.npos) return false;
   // A node that accepts a connection never sends first.
   if (reply.find('\n', end + 1) + 1 != reply.size()) {
-    return core::fail(core::Errc::malformed, "a program other than Starling has answered");
+    return core::fail(core::Errc::malformed, "a program other than Starling responded");
   }
   return true;
 }

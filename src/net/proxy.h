@@ -1,6 +1,6 @@
 #pragma once
-// An HTTP proxy: its URL, the addresses that it is used for, and the messages that open a tunnel
-// through it (CONNECT, RFC 9110, 9.3.6). connecting.h sends and receives them.
+// HTTP proxy support: the proxy URL, the addresses it applies to, and the CONNECT messages that
+// open a tunnel (RFC 9110, 9.3.6). connecting.h sends and receives the messages.
 
 #include <optional>
 #include <string>

@@ -34,9 +34,10 @@ std::unexpected<core::Error> cannot_bind(const std::string& where, int error) {
   };
   switch (error) {
     case EADDRINUSE:
-      return because("it is in use by another process; stop that one or choose another address");
+      return because(
+          "it is in use by another process; stop that process or choose another address");
     case EACCES:
-      return because("no permission; choose a port above 1023 or a writable directory");
+      return because("permission denied; choose a port above 1023 or a writable directory");
     default:
       return because(std::strerror(error));
   }
@@ -47,7 +48,7 @@ core::Result<sockaddr_un> unix_address(const std::string& path) {
   address.sun_family = AF_UNIX;
   if (path.empty() || path.size() >= sizeof address.sun_path) {
     return core::fail(core::Errc::bad_setting,
-                      "the path of a unix socket has 1 to 107 bytes: '" + path + "'");
+                      "a unix socket path must be 1 to 107 bytes long: '" + path + "'");
   }
   std::memcpy(address.sun_path, path.data(), path.size());
   return address;

@@ -1,5 +1,5 @@
 #pragma once
-// Opens sockets; errors explain the failure in words. Only for sources of this folder.
+// Helpers that open sockets and return human-readable errors. Internal to net/.
 
 #include <string>
 

@@ -1,6 +1,6 @@
 #pragma once
-// A bound UDP socket. Sending never waits: a datagram that the kernel does not accept at once is
-// lost.
+// A bound UDP socket. Sending never blocks: a datagram is dropped if the kernel cannot accept it
+// immediately.
 
 #include <cstdint>
 #include <functional>

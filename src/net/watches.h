@@ -1,7 +1,7 @@
 #pragma once
-// Events other than sockets: a point in time, a signal, another thread, a descriptor owned by a
-// foreign library. Each object may be destroyed at any time, also by its own callback; after that
-// the callback is not called again.
+// Event sources other than sockets: timers, signals, wakeups from other threads, and descriptors
+// owned by third-party libraries. Each object can be destroyed at any time, even by its own
+// callback, and the callback is never called afterwards.
 
 #include <functional>
 #include <memory>

@@ -13,7 +13,7 @@ namespace starling::net {
 struct WorkerOptions {
   std::size_t threads;
   std::size_t jobs_max;  // Waiting or running. Bounds the memory that jobs hold.
-  int niceness = 0;      // Above 0: the threads leave the processor to others (setpriority(2)).
+  int niceness = 0;      // Above 0, lowers the threads' CPU priority (setpriority(2)).
 };
 
 class WorkerPool {

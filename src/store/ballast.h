@@ -1,7 +1,7 @@
 #pragma once
-// A file that reserves some disk space, so that a write, a flush or a start can finish on a full
-// disk. Another program may take every byte that becomes free. So the store borrows only what its
-// next write needs, and returns the space of the files that it deletes.
+// A file that reserves disk space, so that a write, a flush or startup can complete on a full disk.
+// Another program may consume any space that is freed, so the store borrows only what its next
+// write needs, and returns the space from deleted files to the ballast.
 
 #include <cstdint>
 #include <memory>
@@ -20,7 +20,7 @@ struct DiskUse {
   std::uint64_t free_bytes = 0;   // For us, without the superuser's reserve.
   std::uint64_t total_bytes = 0;  // 0: unknown.
   bool is_out_of_room = false;    // The disk has refused a write, a flush or a compaction.
-  // There is space again, but RocksDB does not go on. Only a restart of the process helps.
+  // Space is available again, but RocksDB has not resumed. The process must be restarted.
   bool is_stuck = false;
   // The free space that the store needs to flush, compact and delete.
   std::uint64_t needed_bytes = 0;

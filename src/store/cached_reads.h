@@ -1,8 +1,8 @@
 #pragma once
-// Lets the loop read blocks that RocksDB's small cache lacks, but the kernel's page cache has. Such
-// a read takes a few microseconds. Asking a worker for it takes several times as much processor
-// time, and the command must run again. The kernel itself refuses a read that would wait for the
-// disk (RWF_NOWAIT). Where a file system cannot do that, all these reads fail.
+// Lets the event loop read blocks that miss RocksDB's small cache but are in the kernel's page
+// cache. Such a read takes a few microseconds, whereas handing it to a worker costs several times
+// the CPU time and forces the command to run again. RWF_NOWAIT makes the kernel reject any read
+// that would wait for the disk. On file systems that do not support it, all of these reads fail.
 
 #include <cstddef>
 #include <memory>

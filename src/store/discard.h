@@ -1,6 +1,7 @@
 #pragma once
-// Removes the dead keys of a store that joins a cluster without its data. Above the horizon every
-// record merges, so their tombstones and expired values would delete the keys of the members.
+// Removes the dead keys from a store that joins a cluster without keeping its data. Every record
+// above the horizon is merged, so its tombstones and expired values would otherwise delete keys on
+// the other members.
 
 #include "core/result.h"
 #include "core/stamp.h"

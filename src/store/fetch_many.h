@@ -1,5 +1,5 @@
 #pragma once
-// Reads the records of many keys, as the driver does for a FetchRecords.
+// Reads the records for a list of keys. Implements the FetchRecords effect.
 
 #include <cstddef>
 #include <utility>

@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only store/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by store/, with the reason for each. See core/limits.h for shared limits.
 
 #include <array>
 #include <cstddef>
@@ -24,12 +24,12 @@ inline constexpr std::size_t fetch_bytes_max = 8 * 1024 * 1024;
 // The keys of one listing of the purge index. Only keys of several hundred bytes reach this.
 inline constexpr std::size_t purge_listing_bytes_max = 512 * 1024;
 
-// The history never takes more of the disk.
+// The maximum share of the disk that the history can use.
 inline constexpr std::uint64_t history_disk_percent = 5;
 // Older rows are not listed (history/limits.h).
 inline constexpr std::uint64_t history_seconds_max = 30 * 86'400;
-// A large mistake must not push out its own beginning. So rows up to this age, by family, stay
-// until the history has this multiple of its size.
+// A large accidental change must not evict its own earliest rows. Rows up to this age (per family)
+// are therefore kept until the history reaches this multiple of its configured size.
 inline constexpr std::array<std::uint64_t, 3> recent_seconds{900, 3600, 86'400};
 inline constexpr std::uint64_t recent_factor = 4;
 // The history is dropped in steps of at most this part of its size.
@@ -39,7 +39,7 @@ inline constexpr std::size_t history_files_max = 48;
 inline constexpr std::uint64_t history_block_bytes = 16 * 1024;
 // A merged file is this many times larger than each of its parts, so a row is seldom rewritten.
 inline constexpr std::uint64_t history_merge_factor = 4;
-// The rows that a listing passes because they are too old: a few milliseconds.
+// The most rows that one listing skips for being too old. Takes a few milliseconds.
 inline constexpr std::size_t rows_passed_max = 16 * 1024;
 // The kept values that one write releases. Clients' writes wait meanwhile.
 inline constexpr std::size_t kept_values_part = 128;

@@ -1,6 +1,6 @@
 #pragma once
-// Build a ports::Listing and a ports::PurgeListing within their limits, so that all stores end a
-// listing at the same key.
+// Builders for ports::Listing and ports::PurgeListing. They apply the size limits, so that every
+// store implementation ends a listing at the same key.
 
 #include <cstddef>
 #include <optional>

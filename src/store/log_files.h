@@ -1,13 +1,13 @@
 #pragma once
-// Makes small synced writes cheap for flash. A sync of a file that has grown also writes its new
-// size: with ext4 that takes 12 kB of the file system's journal, for a record of 100 bytes. So
-// zeros are written ahead of the records, and small writes only replace zeros:
+// Reduces the cost of small synced writes on flash storage. Syncing a file that has grown also
+// writes its new size, which on ext4 costs 12 kB of journal for a 100-byte record. To avoid this,
+// the log is pre-filled with zeros, and small writes overwrite them:
 //
 //   records ── zeros, up to the next multiple of 64 KiB ── end of the file
 //
-// The zeros remain after a crash, and after a power loss perhaps also records behind zeros, because
-// a disk may take later blocks first. These must not be read: they would leave a hole. So for its
-// reader a log ends where the first zeros begin, and its reported size ends there, too.
+// The zeros remain after a crash. After a power loss there may even be records beyond them, because
+// a disk can write blocks out of order. Replaying those records would leave a hole, so readers see
+// both the log and its reported size end at the first run of zeros.
 
 #include <memory>
 

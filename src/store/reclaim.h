@@ -1,13 +1,13 @@
 #pragma once
-// Gives the space of deleted and replaced records back to a disk that is nearly full. RocksDB alone
-// would do that much later: a deleted value stays until a compaction meets both its entry and the
-// delete, and a blob file until such compactions have emptied it, or half of it.
+// Reclaims the space used by deleted and replaced records when the disk is nearly full. RocksDB
+// would do this much later: it keeps a deleted value until one compaction covers both the value and
+// the delete, and keeps a blob file until at least half of it is garbage.
 //
 //   merge:    each level into the next one, a few files at a time. Drops what was deleted or
 //             replaced, and removes blob files that are empty now
-//   rewrite:  the oldest blob files with garbage, as many at a time as there is room for
+//   rewrite:  the oldest blob files with garbage, as many at a time as free space allows
 //
-// CompactRange would do the same, but it also flushes, which begins a new log (rocks_store.cc).
+// CompactRange would do the same, but it also flushes, which starts a new log (rocks_store.cc).
 
 #include <atomic>
 #include <cstdint>

@@ -126,7 +126,7 @@ core::Result<void> erase_journal(const Database& database, core::Hlc up_to) {
   const auto& left = found.levels.front().files;  // The newest first.
   if (old.empty() || left.empty() || left.back().smallest_seqno > old.front().largest_seqno)
     return {};
-  return core::fail(core::Errc::unavailable, "the conflict journal is being merged");
+  return core::fail(core::Errc::unavailable, "the conflict journal is being compacted");
 }
 
 }

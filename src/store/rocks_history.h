@@ -1,6 +1,6 @@
 #pragma once
-// The history's three column families: writes and lists rows, and keeps them within their size.
-// RocksDB neither merges nor drops these files by itself. README.md has the rules.
+// Manages the history's three column families: writes and lists rows, and enforces the size limit.
+// RocksDB never compacts or drops these files automatically. See README.md for the rules.
 //
 //   raise `dropped` ──▶ sync it ──▶ delete the oldest files and the values that end up to there
 
@@ -43,8 +43,8 @@ struct Database {
 //   "kept?" family  end  value key  →            the same, until a worker has measured the value
 //   "kept=" value key               →  family and end of the value's latest entry
 //
-// A record can return to its place and leave it again. So a value is deleted only with its latest
-// entry, and only if the present record does not use it.
+// A replaced record can become current and then be replaced again. A value is therefore deleted
+// only with its latest entry, and only if the current record does not use it.
 class KeptValues {
  public:
   explicit KeptValues(const Database& database) : database_{database} {}

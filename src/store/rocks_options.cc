@@ -263,14 +263,14 @@ std::unexpected<core::Error> failure(const rocksdb::Status& status, const std::s
   const auto text = status.ToString();
   const bool is_lock = text.contains("While lock file") || text.contains("lock hold by current");
   if (is_lock) {
-    return core::fail(core::Errc::locked, "the store at " + path + " is held by another process");
+    return core::fail(core::Errc::locked, "the store at " + path + " is locked by another process");
   }
   if (status.IsNoSpace()) {
-    return core::fail(core::Errc::unavailable, "the disk is full, and the store at " + path +
-                                                   " cannot go on: free space there. " + text);
+    return core::fail(core::Errc::unavailable, "the disk is full, so the store at " + path +
+                                                   " cannot continue; free up disk space. " + text);
   }
   const auto code = status.IsCorruption() ? core::Errc::corrupt : core::Errc::io;
-  return core::fail(code, "the store at " + path + " reports an error: " + text);
+  return core::fail(code, "the store at " + path + " reported an error: " + text);
 }
 
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Reads an open database: one record, or a range of records as of one instant.
+// Reads single records, or consistent ranges of records, from an open database.
 
 #include <functional>
 #include <memory>

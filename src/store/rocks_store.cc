@@ -179,7 +179,7 @@ core::Result<void> check_never_written(const Impl& impl) {
   return core::fail(
       core::Errc::format_unknown,
       "the directory " + impl.path +
-          " holds a RocksDB database that Starling did not create; choose an empty directory");
+          " contains a RocksDB database that Starling did not create; choose an empty directory");
 }
 
 // Opens read-only, because opening for writing replays the WAL into new files.

@@ -1,13 +1,13 @@
 #pragma once
-// The store on RocksDB: one directory, used by one process, with the RocksDB features that
-// README.md lists. Functions that the loop calls never wait for the disk: a read that needs the
-// disk returns not_in_memory, and a write that would stall is refused as a whole.
+// The RocksDB implementation of the store. One process owns the directory, and README.md lists the
+// RocksDB features in use. Functions called from the event loop never wait for the disk: a read
+// that needs it returns not_in_memory, and a write that would stall is rejected as a whole.
 //
-// The operating system has every write before the function returns, so SIGKILL loses nothing. Power
-// loss loses the writes that sync has not covered yet: a suffix without holes.
+// Every write reaches the operating system before the call returns, so SIGKILL loses nothing. A
+// power failure can lose unsynced writes, but only from the end of the log, never leaving holes.
 //
 //   writing ──disk full──▶ waiting ──space available, all flushed──▶ writing
-//      └────────any other failure of the disk───────▶ failed, for good
+//      └────────any other failure of the disk───────▶ failed (permanent)
 
 #include <cstddef>
 #include <memory>
@@ -33,11 +33,11 @@ struct RocksOptions {
   std::size_t memory_bytes = std::size_t{48} * 1024 * 1024;
   rocksdb::Env* env = nullptr;  // For tests that simulate a failing disk. Outlives the store.
   std::size_t files_max = core::limits::store_files_max;
-  // How long RocksDB may need to go on once the disk has space again. See DiskUse::is_stuck.
+  // How long to wait for RocksDB to resume once space is available. See DiskUse::is_stuck.
   core::Duration resume_timeout = std::chrono::seconds{10};
   // The size of the history. With 0, open() drops the history that the store has.
   std::uint64_t history_bytes = std::uint64_t{256} * 1024 * 1024;
-  // The history gives way before less than this is free, or less than the store needs.
+  // The history is trimmed before free space falls below this, or below what the store needs.
   std::uint64_t free_bytes_min = 0;
 };
 
@@ -92,16 +92,14 @@ class RocksStore final : public ports::Store {
 
   // Blocks. Also recreates the ballast file if it is missing; call it regularly.
   DiskUse measure_disk();
-  // Blocks, perhaps for long. Gives the space of deleted and replaced records back to the disk.
-  // Call it again and again while DiskUse::is_short: RocksDB does not compact then. Unless
-  // `is_urgent`, small records are only given back when enough of them have collected. Also call it
-  // when DiskUse::is_out_of_room: it waits for space and ends that state. An error is final.
+  // May block for a long time. Reclaims the space of deleted and replaced records. Call it
+  // repeatedly while DiskUse::is_short is set, because automatic compaction is off then. Unless
+  // `is_urgent`, small records are only reclaimed once enough have accumulated. Also call it when
+  // DiskUse::is_out_of_room is set, to wait for space and resume writing. Errors are fatal.
   core::Result<void> free_space(bool is_urgent);
-  // Blocks. Keeps the history within its size and age, and gives its space to a disk that is nearly
-  // full. Call it regularly; it writes only if there is something to drop or merge. An error is
-  // final.
-  // `is_undoing`: the size does not count, or the rows of an undo would push out those that it
-  // reads.
+  // Blocks. Enforces the history's size and age limits, and shrinks it if the disk is nearly full.
+  // Call it regularly; it only writes if there is something to drop or merge. Errors are fatal.
+  // `is_undoing` suspends the size limit, so that an undo cannot evict the rows that it is reading.
   core::Result<void> trim_history(core::WallTime now, bool is_undoing = false);
   // Blocks. Removes from the disk the rows that have ended up to this time, their values, and the
   // lost writes that were made by then. Meta::history stays, and listings report the rows as

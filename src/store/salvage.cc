@@ -40,9 +40,9 @@ core::BytesView view(const rocksdb::Slice& bytes) { return {bytes.data(), bytes.
 std::unexpected<core::Error> no_room(const std::string& path) {
   return core::fail(core::Errc::unavailable,
                     "the store at " + path +
-                        " is damaged, and there is no space to repair it: that takes as much as "
-                        "the store itself. Free space on its disk, but delete no file of the "
-                        "store; then start again");
+                        " is damaged, and there is no space to repair it. A repair needs as much "
+                        "free space as the store occupies. Free up disk space without deleting any "
+                        "of the store's files, then restart");
 }
 
 std::unexpected<core::Error> failure(const std::string& path, const rocksdb::Status& status) {
@@ -50,14 +50,14 @@ std::unexpected<core::Error> failure(const std::string& path, const rocksdb::Sta
   // Missing files are damage. Other errors of the disk may pass, and nothing must be thrown away.
   if (status.IsIOError() && !status.IsPathNotFound()) {
     return core::fail(core::Errc::io, "the store at " + path +
-                                          " is damaged, and its disk reports " +
+                                          " is damaged, and its disk reported " +
                                           "an error: " + status.ToString());
   }
-  return core::fail(
-      core::Errc::corrupt,
-      "the store at " + path + " is damaged and cannot be repaired (" + status.ToString() +
-          "): move the directory away and start again; then type starling invite on another "
-          "member, and starling join here: the members fill the new store");
+  return core::fail(core::Errc::corrupt,
+                    "the store at " + path + " is damaged and cannot be repaired (" +
+                        status.ToString() +
+                        "). Move the directory aside and restart, then run starling invite on "
+                        "another member and starling join here to copy the data from the cluster");
 }
 
 // ---- one table file ----------------------------------------------------------------------------
@@ -184,9 +184,9 @@ core::Result<void> check_format_of_damaged(const rocksdb::Options& options,
   if (!found.empty()) return check_format_version(path, found);
   return core::fail(core::Errc::format_unknown,
                     "the store at " + path +
-                        " is damaged, and its format is unknown, so it is left unchanged. Start "
-                        "the version that wrote it. If that is this version, run `echo " +
-                        std::string{format_version} + " > " + copy.string() + "` and start again");
+                        " is damaged and its format is unknown, so it was left unchanged. Start "
+                        "the version that wrote it. If this version wrote it, run `echo " +
+                        std::string{format_version} + " > " + copy.string() + "` and restart");
 }
 
 // The damaged store, opened without checks. Opening writes its log into table files; nothing is
@@ -209,7 +209,8 @@ class DamagedStore {
     if (!status.ok()) return failure(options.path, status);
     const bool is_ours =
         std::ranges::contains(names, "records") && std::ranges::contains(names, "meta");
-    const auto no_families = rocksdb::Status::Corruption("its manifest names no data of Starling");
+    const auto no_families =
+        rocksdb::Status::Corruption("its manifest does not list any Starling data");
     if (!is_ours) return failure(options.path, no_families);
     if (auto known = check_format_of_damaged(chosen, options.path); !known)
       return std::unexpected(known.error());
@@ -420,7 +421,7 @@ core::Result<void> take_over_alone(const std::string& path) {
   auto* env = rocksdb::Env::Default();
   rocksdb::FileLock* lock = nullptr;
   if (!env->LockFile(path + "/LOCK", &lock).ok()) {
-    return core::fail(core::Errc::locked, "the store at " + path + " is held by another process");
+    return core::fail(core::Errc::locked, "the store at " + path + " is locked by another process");
   }
   auto taken = take_over(path);
   env->UnlockFile(lock).PermitUncheckedError();

@@ -1,12 +1,12 @@
 #pragma once
-// Repairs a damaged store at the price of the damaged parts. Everything that can still be read is
-// written into a fresh store, which then replaces the old one (takeover.h):
+// Repairs a damaged store by discarding the damaged parts. Everything that is still readable is
+// copied to a fresh store, which then replaces the old one (takeover.h):
 //
 //   table files ──newest entry of each key──▶ records, facts, rescue list ──▶ fresh store
 //        └─ unreadable ──▶ quarantine
 //
-// Of a damaged file, everything before and after the damage is used. A node that loses a file may
-// lose records that it has already acknowledged to peers; the caller must handle this
+// Data before and after the damaged part of a file is recovered. A node that loses a file may lose
+// records that it has already acknowledged to peers, and the caller must handle this
 // (app/data_dir/identity.h).
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
-// Sets aside the records that a node stamped while its clock was far ahead. Such a record would win
-// over every later write until real time has passed its stamp.
+// Sets aside the records that a node stamped while its clock was far ahead. They would otherwise
+// win over every later write until real time caught up with their stamps.
 
 #include <cstdint>
 

@@ -1,6 +1,6 @@
 #pragma once
-// Decides which incoming connections get a TLS handshake, so that strangers cannot keep members
-// out.
+// Decides which incoming connections get a TLS handshake, so that unknown hosts ("strangers")
+// cannot lock members out.
 //
 //   accepted ──▶ SilentConnections ──first bytes──▶ HandshakeLimiter ──▶ handshake, or closed
 
@@ -62,8 +62,8 @@ class HandshakeLimiter {
   bool take_token(core::BytesView first, core::BytesView secret);
   // Whether the connection with this number may begin its handshake. `peer`: "host:port".
   bool begin(std::uint64_t connection, const std::string& peer, bool is_member, core::Instant now);
-  // After begin(): the handshake that must end to make room, if any. It is the oldest one of the
-  // network of strangers that has the most.
+  // Call after begin(). Returns the handshake to evict, if any: the oldest from whichever stranger
+  // network has the most handshakes running.
   std::optional<std::uint64_t> displaced() const;
   void end(std::uint64_t connection);
   // Whether the handshake runs on the budget of members.

@@ -1,11 +1,11 @@
 #pragma once
-// Datagrams to all hosts of a local network, by which members find each other when their addresses
-// have changed (node/overlay/discovery.h).
+// Beacons are broadcast datagrams that let members on a local network find each other after their
+// addresses change (node/overlay/discovery.h).
 //
 //   id of the cluster's beacons (6 bytes) · code (16)
 //
-// The code proves that a member of the cluster was at the address from which the beacon comes. It
-// covers this address, so a recorded beacon is void if it is sent from another one.
+// The code proves that a cluster member was at the beacon's source address. Because it covers that
+// address, a captured beacon cannot be replayed from a different one.
 
 #include <cstddef>
 

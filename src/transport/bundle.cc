@@ -24,11 +24,11 @@ core::Result<std::vector<core::BytesView>> split_bundle(core::BytesView message)
   std::vector<core::BytesView> frames;
   while (!message.empty()) {
     if (frames.size() == limits::bundle_frames_max) {
-      return core::fail(core::Errc::over_limit, "a bundle of too many frames");
+      return core::fail(core::Errc::over_limit, "too many frames in a bundle");
     }
     const auto length = core::from_little_endian(message.substr(0, bundled_length_bytes));
     if (message.size() < bundled_length_bytes + length) {
-      return core::fail(core::Errc::malformed, "a truncated bundle");
+      return core::fail(core::Errc::malformed, "truncated bundle");
     }
     frames.push_back(message.substr(bundled_length_bytes, length));
     message.remove_prefix(bundled_length_bytes + length);

@@ -1,9 +1,9 @@
 #pragma once
-// Several encoded frames in one message of a link, so that they can be compressed together.
+// Packs several encoded frames into one link message, so that they can be compressed together.
 //
 //   marker (4 bytes) │ length (4 bytes) │ frame │ length │ frame │ …
 //
-// No encoding of wire/ begins with the marker, so a single frame needs none.
+// No wire/ encoding starts with the marker, so a single frame can be sent without it.
 
 #include <vector>
 
@@ -14,7 +14,7 @@ namespace starling::transport {
 
 // `bundle` is empty before its first frame.
 void append_to_bundle(core::Bytes& bundle, core::BytesView frame);
-// Accepts any bytes. Returns views of the frames; a message that is no bundle is one frame.
+// Accepts untrusted input. Returns views of the frames, or the whole message if it is not a bundle.
 core::Result<std::vector<core::BytesView>> split_bundle(core::BytesView message);
 
 }

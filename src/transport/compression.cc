@@ -76,14 +76,14 @@ std::optional<core::Bytes> Compressor::compress(core::BytesView plain) {
 
 core::Result<core::Bytes> Compressor::decompress(core::BytesView message) {
   const auto damaged = [] {
-    return core::fail(core::Errc::malformed, "a damaged compressed message");
+    return core::fail(core::Errc::malformed, "corrupt compressed message");
   };
   // This also keeps input away from zstd's decoders of legacy formats.
   if (!is_compressed(message)) return damaged();
   const auto size = ZSTD_getFrameContentSize(message.data(), message.size());
   if (size == ZSTD_CONTENTSIZE_UNKNOWN || size == ZSTD_CONTENTSIZE_ERROR) return damaged();
   if (size > std::min(limits::compressible_bytes_max, limits::expansion_max * message.size())) {
-    return core::fail(core::Errc::over_limit, "a compressed message expands too much");
+    return core::fail(core::Errc::over_limit, "a compressed message exceeds the expansion limit");
   }
   const auto frame_bytes = ZSTD_findFrameCompressedSize(message.data(), message.size());
   if (ZSTD_isError(frame_bytes) != 0) return damaged();

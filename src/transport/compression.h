@@ -1,9 +1,10 @@
 #pragma once
-// Compresses single messages with zstd. No state carries over from one message to the next, so
-// links can share a compressed message, and need no memory of their own for it.
+// Compresses individual messages with zstd. No state carries over between messages, so links can
+// share a compressed message and need no compression memory of their own.
 //
-// A compressed message is one zstd frame that states its plain size, followed by any padding. No
-// encoding of wire/ begins with zstd's magic number, so plain messages need no marker.
+// A compressed message is one zstd frame that declares its uncompressed size, plus optional
+// padding. No wire/ encoding starts with zstd's magic number, so uncompressed messages need no
+// marker.
 
 #include <cstddef>
 #include <memory>

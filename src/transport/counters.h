@@ -1,5 +1,5 @@
 #pragma once
-// Counters of links and datagrams for the metrics page. They only grow.
+// Monotonic link and datagram counters for the metrics page.
 
 #include <cstdint>
 

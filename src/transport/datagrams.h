@@ -1,7 +1,7 @@
 #pragma once
-// Datagrams between nodes: performs SendDatagram and reports DatagramReceived. All are sealed
-// (sealed_channels.h). Those for no channel of this node, and malformed ones, are dropped and
-// counted, and their sender's address is not passed on.
+// Sends and receives datagrams between nodes: performs SendDatagram and reports DatagramReceived.
+// All datagrams are encrypted (sealed_channels.h). A datagram that is malformed or belongs to an
+// unknown channel is dropped and counted, and its source address is not reported.
 
 #include <functional>
 #include <memory>
@@ -29,7 +29,7 @@ struct Sealing {
 
 class Datagrams {
  public:
-  // The error is a sentence for people. `sink` is called only from the loop.
+  // Errors are human-readable. `sink` is only called from the event loop.
   static core::Result<std::unique_ptr<Datagrams>> bind(
       net::EventLoop& loop, const net::SocketAddress& address,
       std::move_only_function<void(node::DatagramReceived)> sink, Sealing sealing);

@@ -1,13 +1,13 @@
 #pragma once
-// Connects to one address and never gives up: resolves the name, connects, hands the stream to the
-// owner, and starts again when the owner reports that the connection was lost.
+// Connects to one address, retrying indefinitely. Resolves the name, connects, hands the stream to
+// the owner, and starts again when the owner reports that the connection was lost.
 //
 //   resting ──try_later()──▶ waiting ──▶ resolving ──▶ connecting ──▶ given (on_connected)
 //      ▲                        ▲             └─failure──────┘           │
 //      └──rest(), from any      └──────────────try_later()───────────────┘
 //
-// With a proxy, a try has two routes. The one through the proxy starts when the direct one fails or
-// is slow. The first connection wins, and the try fails when both routes have failed.
+// With a proxy, each attempt has two routes. The proxy route starts if the direct route fails or is
+// slow. The first connection wins, and the attempt only fails if both routes do.
 
 #include <cstddef>
 #include <functional>
@@ -64,10 +64,10 @@ class Dialler {
   void try_soon();
   // Tries after the backoff, and not before `spacing` has passed.
   void try_later();
-  // Whether to try at least once a second. Short contacts must not pass unused.
+  // If set, retries at least once a second, so as not to miss brief periods of connectivity.
   void set_hurried(bool hurried) { is_hurried_ = hurried; }
-  // For a metered path with this round trip: most tries send one packet, and hurried ones are some
-  // seconds apart. None: packets cost nothing.
+  // Saves traffic on a metered path with this round-trip time: most attempts send a single packet,
+  // and hurried attempts are several seconds apart. Pass nullopt for an unmetered path.
   void set_frugal(std::optional<core::Duration> round_trip);
   // Abandons a try in progress and waits for try_later().
   void rest();

@@ -47,7 +47,7 @@ Enrolment::Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::T
       callback_{std::move(callback)},
       waits_until_{loop.now().instant + wait},
       proxy_{proxy},
-      timeout_{loop, [this] { on_unreachable("no answer in time"); }},
+      timeout_{loop, [this] { on_unreachable("timed out waiting for a response"); }},
       next_try_{loop, [this] { try_address(); }},
       report_{loop, [this] {
                 auto callback_now = std::exchange(callback_, nullptr);
@@ -112,11 +112,11 @@ void Enrolment::on_ready() {
   }
   // An address inside the member's host or network may exist here, too.
   if (is_incoming_ || addresses_.size() > 1 || address() == self_.address) {
-    return on_unreachable("another node is there");
+    return on_unreachable("a different node responded");
   }
   end(core::fail(core::Errc::refused,
                  "the node at " + addresses_[tried_] +
-                     " is not the one that made the invitation, or has a new key since"));
+                     " did not create the invitation, or has changed its key since"));
 }
 
 void Enrolment::show_pass() {
@@ -172,7 +172,7 @@ bool Enrolment::on_hello(core::BytesView payload) {
   const auto theirs = wire::decode_hello(payload, cluster, self_.versions);
   if (!theirs) {
     end(core::fail(theirs.error().code, "the node at " + address() +
-                                            " cannot invite this one: " + theirs.error().detail));
+                                            " cannot invite this node: " + theirs.error().detail));
     return false;
   }
   if (!is_incoming_) invitation() ? show_pass() : prove_token(cluster);
@@ -186,10 +186,10 @@ Enrolment::Outcome Enrolment::judge_answer(core::BytesView payload) const {
   if (const auto* const at = std::get_if<TokenAt>(&credential_);
       at && welcome->token_proof !=
                 identity::token_answer(at->token.answer_key(), stream_->tls()->binding())) {
-    return core::fail(core::Errc::refused,
-                      "the node at " + address() + " does not know the token " +
-                          core::to_hex(at->token.id()) +
-                          ": compare it with starling cluster token list there");
+    return core::fail(core::Errc::refused, "the node at " + address() +
+                                               " does not know the token " +
+                                               core::to_hex(at->token.id()) +
+                                               "; check starling cluster token list on that node");
   }
   if (!welcome->refusal.empty()) return core::fail(core::Errc::refused, welcome->refusal);
   return welcome;

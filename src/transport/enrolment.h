@@ -1,10 +1,10 @@
 #pragma once
-// The new host's side of an invitation: connects to the inviting member, checks its key, shows the
-// pass, and reports the answer once. A member behind a router cannot be dialled, so the
-// same exchange also runs on a connection that the member has dialled.
+// The joining host's side of an invitation. Connects to the inviting member, checks its key,
+// presents the pass, and reports the result once. A member behind NAT cannot accept connections, so
+// the same exchange can also run over a connection that the member opened.
 //
-// With a join token, the member's key is not known beforehand. The host proves the token, which
-// reveals nothing, and believes no part of the answer unless that proves the token, too.
+// With a join token, the member's key is not known in advance. The host proves that it has the
+// token without revealing it, and trusts the response only if that contains a proof too.
 
 #include <functional>
 #include <memory>
@@ -38,11 +38,12 @@ using JoinCredential = std::variant<identity::Invitation, TokenAt>;
 
 class Enrolment {
  public:
-  // The error is a sentence for people; `unavailable` if the member could not be reached.
+  // Errors are human-readable. The code is `unavailable` if the member is unreachable.
   using Outcome = core::Result<wire::Welcome>;
 
-  // `tls` holds the key with which this host will join, and `self` its id. All references outlive
-  // this. `callback` may destroy it. For `wait`, it dials again and again, and waits to be dialled.
+  // `tls` holds the key that this host will join with, and `self` its id. All references must
+  // outlive this object, which `callback` may destroy. Keeps retrying, and accepts a connection
+  // from the member, for up to `wait`.
   Enrolment(net::EventLoop& loop, net::WorkerPool& workers, identity::Tls& tls,
             JoinCredential credential, wire::Hello self, const core::Prng& prng,
             std::move_only_function<void(Outcome)> callback, core::Duration wait = {},

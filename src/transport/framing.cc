@@ -41,7 +41,7 @@ core::Result<void> FrameReader::read_header(core::BytesView& bytes) {
                       "frame too long: " + std::to_string(payload_bytes_) + " bytes");
   }
   if (header_.back() > static_cast<unsigned char>(frame_kind_last)) {
-    return core::fail(core::Errc::malformed, "a frame of an unknown kind");
+    return core::fail(core::Errc::malformed, "unrecognised frame type");
   }
   kind_ = static_cast<FrameKind>(header_.back());
   return {};

@@ -1,6 +1,6 @@
 #pragma once
-// Frames on a stream: a length of three bytes, least significant first, a byte for the kind, then
-// as many bytes as the length says. An empty frame only shows that the sender is alive.
+// Stream framing. A frame consists of a three-byte little-endian length, one byte for the kind, and
+// the payload. An empty frame is a keepalive.
 
 #include <array>
 #include <cstddef>

@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only transport/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by transport/, with the reason for each. See core/limits.h for shared limits.
 
 #include <chrono>
 #include <cstddef>
@@ -24,8 +24,8 @@ inline constexpr std::size_t bundle_frames_max = 256;
 inline constexpr std::size_t compressible_bytes_least = 256;
 // Compression runs on the event loop, and takes about 15 ms for this much text.
 inline constexpr std::size_t compressible_bytes_max = 4 * 1024 * 1024;
-// A peer pays one byte on the link for this many plain bytes, which bounds the memory and the time
-// that one read can cost. The sender pads a message that compresses better.
+// The maximum compression ratio, which bounds the memory and time that one read can cost. The
+// sender pads messages that compress better than this.
 inline constexpr std::size_t expansion_max = 16;
 // The least average of plain bytes in a zstd block. zstd itself makes blocks of 8 KiB or more.
 inline constexpr std::size_t compressed_block_bytes_least = 4 * 1024;
@@ -69,7 +69,7 @@ inline constexpr auto link_metered_extra = 22s;
 // A link that is down keeps its state for this long: the next connection continues it, and nothing
 // is sent twice. Vehicles and ships have contacts of seconds with minutes between them.
 inline constexpr auto link_resume_timeout = 5min;
-// A shorter contact cannot spare the seconds that frugal dialling needs to notice it.
+// Below this contact length, frugal reconnection would waste too much of the contact.
 inline constexpr auto link_short_contact = 30s;
 // From this round trip on, a lost packet delays a write enough to justify follow-up packets.
 inline constexpr auto link_long_round_trip = 20ms;
@@ -85,7 +85,7 @@ inline constexpr std::size_t link_confirm_bytes = 256 * 1024;
 inline constexpr std::size_t link_metered_confirm_bytes = 16 * 1024;
 // Bytes queued between a link and the kernel. A hello with vouchers must fit.
 inline constexpr std::size_t connection_queue_bytes_max = 256 * 1024;
-// A short outage heals at once. A long one costs four attempts a minute.
+// Links recover quickly from a short outage. A long outage costs four attempts a minute.
 inline constexpr auto link_retry_least = 200ms;
 inline constexpr auto link_retry_most = 15s;
 // Least time between two attempts to connect to one address.

@@ -62,7 +62,7 @@ std::size_t LinkBuffer::memory(std::set<const core::Bytes*>& counted) const {
 
 core::Result<void> LinkBuffer::on_confirmed(std::uint64_t frames) {
   if (frames < confirmed_ || frames > confirmed_ + sent_.size()) {
-    return core::fail(core::Errc::unexpected, "a confirmation of frames that were never sent");
+    return core::fail(core::Errc::unexpected, "the peer acknowledged frames that were never sent");
   }
   // The peer may have more of them from an earlier connection. On this one it counts on getting
   // them again.
@@ -72,7 +72,8 @@ core::Result<void> LinkBuffer::on_confirmed(std::uint64_t frames) {
 
 core::Result<std::uint64_t> LinkBuffer::send_again_from(std::uint64_t frames) {
   if (frames > confirmed_ + sent_.size()) {
-    return core::fail(core::Errc::unexpected, "the peer has frames that were never sent");
+    return core::fail(core::Errc::unexpected,
+                      "the peer claims to have frames that were never sent");
   }
   for (std::size_t i = 0; i < written_; ++i) unsent_bytes_ += sent_[i].size;
   written_ = 0;
@@ -102,7 +103,7 @@ void LinkBuffer::forget_before(std::uint64_t frames) {
 
 core::Result<void> LinkBuffer::receive_from(std::uint64_t frames) {
   if (frames > received_) {
-    return core::fail(core::Errc::unexpected, "the peer has left out frames");
+    return core::fail(core::Errc::unexpected, "the peer skipped frames");
   }
   repeated_ = received_ - frames;
   return {};
@@ -121,7 +122,7 @@ core::Result<void> LinkBuffer::on_frame(FrameKind kind, core::BytesView payload,
     return {};
   }
   if (partial_.size() + payload.size() > core::limits::frame_bytes_max) {
-    return core::fail(core::Errc::over_limit, "a message of too many parts");
+    return core::fail(core::Errc::over_limit, "a multi-part message exceeds the size limit");
   }
   partial_ += payload;
   has_repair_moved_ |= kind == FrameKind::repair_part && !payload.empty();

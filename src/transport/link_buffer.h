@@ -1,15 +1,15 @@
 #pragma once
-// Resumable delivery by cumulative acknowledgements. A link keeps this buffer when its connection
-// is lost, so that the next connection resumes at the same place. It holds the messages that the
-// peer has not received yet, and the received part of a message. Both ends count the frames that
-// arrive, and send each other the count from time to time.
+// Resumable delivery with cumulative acknowledgements. A link keeps this buffer when it loses its
+// connection, so that the next connection can resume from the same point. It holds unacknowledged
+// outgoing messages and any partly received message. Each end counts the frames that it receives
+// and periodically sends the count to the other.
 //
 //   push ──▶ waiting ──take_frame, cut into parts──▶ sent ──on_confirmed──▶ forgotten
 //               ▲                                      │
 //               └──────────a new connection────────────┘
 //
-// Urgent messages are small. They pass between the parts of a large one, so that acknowledgements
-// do not wait behind data. All others arrive in the order in which they were pushed.
+// Urgent messages are small and can be sent between the parts of a large message, so that
+// acknowledgements are not stuck behind data. Other messages arrive in the order they were pushed.
 
 #include <array>
 #include <cstddef>

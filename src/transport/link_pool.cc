@@ -371,7 +371,7 @@ struct LinkPool::Impl final : LinkOwner {
   // been accepted on a connection that is not up yet.
   void close_other_links(const PeerLink& refused) {
     const auto peer = refused.peer().node;
-    if (up.contains(peer)) lose(peer, "two processes use copies of its data directory");
+    if (up.contains(peer)) lose(peer, "two processes are using copies of its data directory");
     end(peer);
     for (auto i = greeting.size(); i-- > 0;) {
       const auto& other = *greeting[i];
@@ -543,7 +543,7 @@ struct LinkPool::Impl final : LinkOwner {
     const auto peer = link.peer().node;
     if (is_up(link)) {
       put_to_sleep(peer);
-      sink(node::LinkDown{peer, "nothing received for too long", true});
+      sink(node::LinkDown{peer, "timed out waiting for data", true});
     } else {
       dial_beside(peer);
     }
@@ -893,7 +893,8 @@ void LinkPool::on_datagram(core::NodeId peer) {
     if (!found->second->is_stuck_on_sign()) return;
     found->second->close();
     in.put_to_sleep(peer);
-    in.report_soon(node::LinkDown{peer, "stuck: no data gets through, only datagrams", true});
+    in.report_soon(
+        node::LinkDown{peer, "the connection is stuck, although datagrams still arrive", true});
   } else if (const auto old = in.asleep.find(peer); old != in.asleep.end()) {
     auto& link = *old->second.link;
     if (link.state() == PeerLink::State::up) {
@@ -919,7 +920,7 @@ void LinkPool::move(const membership::Address& address) {
   for (const auto peer : cut_off) {
     in.up.find(peer)->second->close();
     in.put_to_sleep(peer);
-    in.report_soon(node::LinkDown{peer, "this host has another address", true});
+    in.report_soon(node::LinkDown{peer, "this host's address changed", true});
   }
   for (const auto& [peer, old] : in.asleep) {
     if (old.link->state() != PeerLink::State::up || !old.link->stream().is_cut_off()) continue;

@@ -1,18 +1,18 @@
 #pragma once
-// All links of a node: performs Dial, Undial, SendFrame and DropLink, and reports LinkUp, LinkDown,
-// LinkEnded, LinkMoved, FrameReceived and LinkDrained. At most one link per peer is up.
+// Manages a node's links. Performs Dial, Undial, SendFrame and DropLink, and reports LinkUp,
+// LinkDown, LinkEnded, LinkMoved, FrameReceived and LinkDrained. At most one link per peer is up.
 //
 //   greeting ──▶ up ──silence, connection lost──▶ asleep ──▶ ended (by time, by a new link)
 //                 ▲                                 │
 //                 └──heard again, new connection────┘
 //
-// A link that is asleep keeps its messages (link_buffer.h) and, if it was only silent, its
-// connection: the kernel goes on trying. The peer is dialled at least once a second then. A frugal
-// link (PeerLink::is_frugal) gives its connection up instead, and dials less often.
+// A sleeping link keeps its messages (link_buffer.h). If it merely went silent, it also keeps its
+// connection while the kernel retransmits. Meanwhile the pool tries to reconnect at least once a
+// second. A frugal link (PeerLink::is_frugal) closes its connection and retries less often.
 //
-// If two nodes dial each other at once, they keep the connection that the node with the smaller id
-// dialled. A new connection from a peer that is already linked replaces the link: a peer sends its
-// hello only while it has no link to this node, so the old link is dead.
+// If two nodes connect to each other concurrently, they keep the connection opened by the smaller
+// id. A new connection from an already linked peer replaces the link: a peer only sends its hello
+// when it has no link to this node, so the old link must be dead.
 
 #include <bitset>
 #include <functional>
@@ -56,7 +56,7 @@ struct LinkOptions {
   std::function<void(const std::string& text)> on_proxy_error{};
 };
 
-// For people: what `members` and `status` show.
+// Link details shown by `starling members` and `starling status`.
 struct LinkReport {
   core::NodeId peer;
   bool was_dialled;
@@ -79,8 +79,8 @@ class LinkPool {
            const core::Prng& prng, std::move_only_function<void(node::Event)> sink);
   ~LinkPool();
 
-  // Listens at `address`. Connections dialled later leave from the same host, so that a peer sees
-  // this node under one address, whichever side dialled. The error is a sentence for people.
+  // Listens on `address`. Later outgoing connections use the same local address, so peers see one
+  // address for this node whichever side connects. Errors are human-readable.
   core::Result<net::SocketAddress> listen(const net::SocketAddress& address);
   void stop_listening();
   // Before the process exits. Reports nothing, and dials nobody.
@@ -90,8 +90,8 @@ class LinkPool {
   void dial(const membership::Address& address, core::NodeId peer = {});
   // See node::Dial::is_test.
   void test(const membership::Address& address);
-  // Stops trying, unless another peer is looked for there. An established link stays up; drop()
-  // closes links.
+  // Stops connecting to `address`, unless another peer is expected there. An established link stays
+  // up; use drop() to close it.
   void undial(const membership::Address& address, core::NodeId peer = {});
   // False, and counted, if there is no link or its queue is full. After a full queue LinkDrained
   // follows. For a link that is asleep, the frame waits.
@@ -109,8 +109,8 @@ class LinkPool {
   // A datagram from the peer has arrived, so the network works: retries at once where this node or
   // its TCP stack is waiting for a backoff to end.
   void on_datagram(core::NodeId peer);
-  // This host has other addresses, and peers reach this node at `address` from now on. Drops the
-  // links that run from an address which is gone, and retries at once.
+  // Call when this host's addresses change. `address` is where peers can now reach this node. Drops
+  // links whose local address no longer exists, and reconnects immediately.
   void move(const membership::Address& address);
 
   // The bytes of IP packets since the last call, including those of closed connections.

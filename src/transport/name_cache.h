@@ -1,7 +1,7 @@
 #pragma once
-// Provides addresses of peers for datagrams without waiting. Numeric addresses are parsed. Names
-// are looked up in the background and kept for a while; the old address is used while a name is
-// looked up again.
+// Resolves peer addresses for datagrams without blocking. Numeric addresses are parsed directly.
+// Names are resolved in the background and cached, and the old address stays in use during a
+// refresh.
 
 #include <map>
 #include <memory>

@@ -195,7 +195,7 @@ void PeerLink::on_bytes(core::BytesView bytes) {
   if (has_lost_trust()) {
     ++counters_.strangers;
     buffer_.reset();
-    return fail("its key or its voucher is no longer valid");
+    return fail("its key or voucher is no longer valid");
   }
   heard_at_ = loop_.now().instant;
   signs_lasted_ = {};
@@ -244,7 +244,7 @@ bool PeerLink::on_payload(core::BytesView payload) {
       if (is_whole) {
         on_hello(payload);
       } else {
-        fail_by_peer({core::Errc::unexpected, "no hello"});
+        fail_by_peer({core::Errc::unexpected, "expected a hello message"});
       }
       break;
     case State::confirming:
@@ -265,12 +265,12 @@ bool PeerLink::on_payload(core::BytesView payload) {
 }
 
 void PeerLink::on_confirmation(core::BytesView payload) {
-  if (awaits_hello_) return fail_by_peer({core::Errc::unexpected, "no hello"});
-  if (awaits_voucher_) return fail("the peer has shown no voucher");
+  if (awaits_hello_) return fail_by_peer({core::Errc::unexpected, "expected a hello message"});
+  if (awaits_voucher_) return fail("the peer did not present a voucher");
   if (reader_.kind() == FrameKind::received) {
     buffer_ = continues_ == 0 ? nullptr : owner_.take_buffer_for(*this, continues_);
     if (!buffer_ || payload.size() != 2 * count_bytes) {
-      return fail_by_peer({core::Errc::unexpected, "the peer continues another link"});
+      return fail_by_peer({core::Errc::unexpected, "the peer tried to resume a different link"});
     }
     const auto begin = buffer_->send_again_from(core::from_little_endian(payload));
     if (!begin) return fail_by_peer(begin.error());
@@ -278,7 +278,7 @@ void PeerLink::on_confirmation(core::BytesView payload) {
     if (auto good = buffer_->receive_from(theirs); !good) return fail_by_peer(good.error());
     has_continued_ = true;
   } else if (reader_.kind() != FrameKind::whole) {
-    return fail_by_peer({core::Errc::unexpected, "no confirmation"});
+    return fail_by_peer({core::Errc::unexpected, "expected a handshake confirmation"});
   }
   become_up();
 }
@@ -287,7 +287,8 @@ core::Result<void> PeerLink::on_frame(core::BytesView payload) {
   const auto now = loop_.now().instant;
   switch (reader_.kind()) {
     case FrameKind::whole:
-      if (!payload.empty()) return core::fail(core::Errc::unexpected, "a second hello");
+      if (!payload.empty())
+        return core::fail(core::Errc::unexpected, "unexpected second hello message");
       // Our own keepalive, a little early: the same packet acknowledges theirs.
       if (now >= sent_at_ + terms_.times.ping_interval / 2) confirm_frames();
       return {};
@@ -460,7 +461,7 @@ bool PeerLink::is_welcome(bool may_be_asked) {
     case Verdict::Reaction::hang_up:
       ++counters_.foreign_own_id;
       owner_.on_member(*this);
-      fail("this node has dialled itself");
+      fail("this node connected to itself");
       return false;
     case Verdict::Reaction::refuse:
       break;
@@ -533,7 +534,7 @@ void PeerLink::on_refusal() {
   const bool is_by_member =
       is_member() || is_vouched_for(terms_.security.trust_of(peer_.node, tls().peer_key()));
   owner_.on_refused(*this, is_by_member ? peer_.refusal : judge(false).reason, is_by_member);
-  fail("the peer has refused the link");
+  fail("the peer refused the link");
 }
 
 // Sends a last hello, so that the peer's operator learns the reason, too.
@@ -600,7 +601,7 @@ void PeerLink::on_silence() {
     packets_before_silence_ = stream().packets_received();
   } else if (is_frugal() && stream().packets_received() == packets_before_silence_) {
     // The kernel retransmits a whole packet every second. A new handshake soon costs less.
-    return fail("nothing received for too long");
+    return fail("timed out waiting for data");
   } else {
     silence_ = Silence::lasting;
   }

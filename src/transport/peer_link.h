@@ -1,7 +1,7 @@
 #pragma once
-// One connection to a peer. Both ends send a Hello. The end that dialled waits for the other's
-// Hello first, so that it can close the connection silently if it is linked to that peer already.
-// The end that accepted confirms with an empty frame; then both know that this is their only link.
+// One connection to a peer. Both ends send a Hello. The connecting end waits for the peer's Hello
+// first, so that it can close the connection silently if it already has a link to that peer. The
+// accepting end confirms with an empty frame, after which both know that this is their only link.
 //
 //   dialled:   greeting ──valid hello, admitted: send ours──▶ confirming ──any frame──▶ up
 //   accepted:  greeting (ours was sent) ──valid hello, admitted: confirm─────────────▶ up
@@ -9,20 +9,20 @@
 //   any end:   greeting or confirming ──refused: send a last hello with the reason──▶ refusing
 //   any state ──error, refusal or close by the peer──▶ closed: on_closed, once
 //
-// A link that has sent nothing for a while sends an empty frame. The owner learns when a link has
-// received nothing for longer. A metered link waits longer for both, unless the kernel retransmits
-// data in vain.
+// An idle link sends empty frames as keepalives, and notifies its owner if it receives nothing for
+// too long. Both intervals are longer on a metered link, unless the kernel's retransmissions are
+// going unacknowledged.
 //
-// A link outlives its connection: link_buffer.h has what the next one must still carry. The end
-// that dialled names the link in its hello and says how much has arrived there. If the other end
-// knows the link, its confirmation has two counts instead of being empty: the frames that have
-// arrived, and those before the next one that it sends. Then the end that dialled does not wait for
-// the other's hello, because the key has shown already who is there. That saves a round trip.
+// A link outlives its connection; link_buffer.h holds the data still to be delivered. To resume a
+// link, the connecting end identifies it in its hello and says how many frames it has received. If
+// the accepting end knows the link, its confirmation carries two counts: the frames it has
+// received, and the frames that precede the next one it will send. When resuming, the connecting
+// end saves a round trip by not waiting for the peer's hello, since the key identifies the peer.
 //
-// All this is encrypted, and each end knows the key of the other
-// before it reads the hello. An end that does not know that key asks for vouchers in its own hello.
-// The end that dialled answers them with an empty frame, or with a refusal.
-// node/api/greeting.h decides about a hello; README.md says what a peer can cause before that.
+// The whole exchange is encrypted, and each end has the other's key before it reads the hello. An
+// end that does not recognise the key requests vouchers in its own hello. The connecting end
+// responds to vouchers with an empty frame or a refusal. node/api/greeting.h decides whether to
+// accept a hello, and README.md lists what a peer can do before then.
 
 #include <memory>
 #include <optional>
@@ -82,10 +82,10 @@ class LinkOwner {
   virtual void on_member(const PeerLink& link) = 0;
   // There can be no link. `is_by_peer`: the peer, a member, has refused this node.
   virtual void on_refused(const PeerLink& link, node::LinkRefusal reason, bool is_by_peer) = 0;
-  // The handshake has taken handshake_timeout. May it go on for a while? Short contacts end before
-  // it does, and the kernel continues it in the next one.
+  // Called after handshake_timeout. Returns whether to extend the handshake, which may need to span
+  // several brief periods of connectivity.
   virtual bool may_take_longer(const PeerLink& link) = 0;
-  // The peer is no member and shows an invitation or a token. Its owner replies with answer().
+  // The peer is not a member and presented an invitation or token. Reply with answer().
   virtual void on_pass(PeerLink& link) = 0;
   // The last hello of the peer that has proved this key, if its link is asleep; otherwise null.
   virtual const wire::Hello* last_hello_of(const PeerLink& link) = 0;
@@ -168,13 +168,13 @@ class PeerLink {
   core::NodeId inviter() const { return inviter_; }
   // Whether the peers of both links have proved the same key.
   bool has_key_of(const PeerLink& other) const;
-  // Call it at a sign that the network works, such as a datagram from the peer. True if this
-  // connection is stuck nevertheless: retransmitted data is not acknowledged, or an expected empty
-  // frame has not arrived. A kernel that retransmits promptly gets some time first. Only time with
-  // such signs counts, since contacts may be short.
+  // Call on any sign that the network works, such as a datagram from the peer. Returns true if this
+  // connection is still stuck, meaning that retransmissions go unacknowledged or a keepalive is
+  // overdue. A kernel that retransmits promptly gets a grace period, which only runs while such
+  // signs continue, because connectivity may be brief.
   bool is_stuck_on_sign();
-  // Whether an outage should cost little, even if its end is noticed some seconds later. That holds
-  // for a metered link, unless its last contact was short: the next one may be short, too.
+  // Whether to save traffic during an outage, at the cost of reconnecting a few seconds later. True
+  // for a metered link unless its last contact was short, since the next one may be short too.
   bool is_frugal() const;
   // The bytes not written to the network yet.
   std::size_t queued_bytes() const;

@@ -68,18 +68,19 @@ std::optional<core::Bytes> SealedChannels::seal(core::NodeId peer, core::BytesVi
 core::Result<SealedChannels::Opened> SealedChannels::unseal(core::BytesView sealed,
                                                             core::Instant now) {
   if (sealed.size() < added_bytes) {
-    return core::fail(core::Errc::malformed, "shorter than a sealed datagram");
+    return core::fail(core::Errc::malformed, "the datagram is too short");
   }
   const auto found = incoming_.find(core::Bytes{sealed.substr(0, id_bytes)});
   if (found == incoming_.end() || (found->second.until && now >= *found->second.until)) {
-    return core::fail(core::Errc::foreign, "sealed for no channel of this node");
+    return core::fail(core::Errc::foreign, "the datagram belongs to an unknown channel");
   }
   auto& channel = found->second;
   const auto head = sealed.substr(0, id_bytes + number_bytes);
   const auto number = core::from_little_endian(head.substr(id_bytes));
-  if (!channel.window.is_new(number)) return core::fail(core::Errc::malformed, "a repetition");
+  if (!channel.window.is_new(number))
+    return core::fail(core::Errc::malformed, "the datagram was replayed");
   auto plain = channel.cipher.open(number, head, sealed.substr(head.size()));
-  if (!plain) return core::fail(core::Errc::malformed, "altered on its way");
+  if (!plain) return core::fail(core::Errc::malformed, "the datagram was altered in transit");
   channel.window.note(number);
   return Opened{channel.peer, *std::move(plain)};
 }

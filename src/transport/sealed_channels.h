@@ -1,11 +1,11 @@
 #pragma once
-// Encrypts datagrams between nodes. Two nodes share a channel, whose keys come from
-// the newest TLS connection between them. It outlives that connection: while a link is down,
-// datagrams still show whether the peer is alive.
+// Encrypts datagrams between nodes. Each pair of nodes shares a channel, with keys derived from
+// their most recent TLS connection. The channel outlives the connection, so datagrams can still
+// show whether the peer is alive while the link is down.
 //
 //   datagram on the wire: channel (6 bytes) · number (6) · encrypted message · tag (16)
 //
-// A member can neither read nor forge the datagrams of two others.
+// A member can neither read nor forge datagrams between two other members.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,5 +1,5 @@
 #pragma once
-// The dependencies with which a node authenticates its peers.
+// The keys, services and callbacks that the transport needs to authenticate peers.
 
 #include <functional>
 #include <memory>
@@ -16,7 +16,7 @@ namespace starling::transport {
 
 using OnWelcome = std::move_only_function<void(wire::Welcome)>;
 
-// A stranger's claim to know a join token. Nothing of it is verified but `key`.
+// A stranger's claim to know a join token. Only `key` has been verified.
 struct TokenClaim {
   core::Bytes proof;
   core::Bytes binding;  // See identity::TlsSession::binding.
@@ -25,7 +25,7 @@ struct TokenClaim {
   bool is_probe = false;
 };
 
-// All that it refers to outlives the links.
+// Everything referenced here must outlive the links.
 struct Security {
   identity::Tls* tls;        // Links that exist stay when the node changes its key.
   net::WorkerPool& workers;  // For handshakes.

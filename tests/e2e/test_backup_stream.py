@@ -100,7 +100,7 @@ def bad_archives():
         refuse(archive + archive, "other data follows")
     with checks.case("a hostile archive is refused"):
         for entry, reason in (
-                (header("store/../../1.sst"), "leads out"), (header(f"{folder}/1.sst"), "leads out"),
+                (header("store/../../1.sst"), "points outside"), (header(f"{folder}/1.sst"), "points outside"),
                 *((header("store/1.sst", type=kind, linkname="/etc/passwd"), "not a regular file")
                   for kind in (tarfile.SYMTYPE, tarfile.LNKTYPE, tarfile.FIFOTYPE, tarfile.GNUTYPE_LONGNAME)),
                 (header("store/CURRENT"), "twice"), (header("store/1.sst"), "damaged"),
@@ -144,7 +144,7 @@ def interruptions():
             contains(restore(late, TROUBLE), "another restore")
             killed.kill()
             daemon = [cluster.binary("starlingd"), "--config", node.config_path, "--data-dir", volume]
-            contains(subprocess.run(daemon, capture_output=True, text=True, timeout=60).stderr, "half restored")
+            contains(subprocess.run(daemon, capture_output=True, text=True, timeout=60).stderr, "only partly restored")
             restore(late)
         volume.rename(node.folder / "data")
         equal(node.start().wait_running().redis("GET", "photo"), photo)

@@ -136,14 +136,14 @@ def main(folder):
             equal(shown_certificate(own)[0], before)
             node.write_config(**exposed, resp__tls=True, resp__tls_certificate=str(certificate), resp__tls_key=str(key))
             node.kill(signal.SIGHUP)
-            wait_until(lambda: "the configuration has been reloaded" in node.log(), 30, "a reload")
+            wait_until(lambda: "configuration reloaded" in node.log(), 30, "a reload")
             equal(shown_certificate(certificate)[0].split(), certificate.read_text().split())
             levels = {finding["topic"]: finding["level"] for finding in node.json("/api/v1/monitor")["findings"]}
             equal(levels["certificate"], "warning", "a certificate that ends in two days")
             node.write_config(**exposed, resp__tls=True, resp__max_clients=1000)
             node.log_path.write_text("")
             node.kill(signal.SIGHUP)
-            wait_until(lambda: "the configuration has been reloaded" in node.log(), 30, "a reload")
+            wait_until(lambda: "configuration reloaded" in node.log(), 30, "a reload")
             equal(shown_certificate(own)[0], before, "the node's own certificate again")
 
         with checks.case("stalled handshakes take little memory, and leave room for other hosts"), contextlib.ExitStack() as pool:

@@ -82,7 +82,7 @@ def scores(node, folder, clock):
         equal([one for one in report(node, "28d")["violations"] if one["check"] == "disk"], [])
         file = folder / "report.txt"
         file.write_text(node.cli("report", "--period", "30d", "--full", check=True).stdout)
-        contains(file.read_text(), "the daemon stopped", "the daemon has started", "the daemon was not running")
+        contains(file.read_text(), "the daemon stopped", "the daemon started", "the daemon was not running")
         contains(file.read_text(), ": intact.", '"sound":true')
         node.cli("report", "verify", file, check=True)
         equal(node.cli("report", "show", file).stdout, file.read_text())

@@ -76,7 +76,7 @@ def main(folder):
                                 (("add", "prefer", "--prefix", "x"), "PREFER names members"),
                                 (("add", "prefer", "--prefix", "x", "--prefer", "nobody"), "there is no member nobody"),
                                 (("add", "max", "--prefix", "x", "--until", "soon"), "not a day"),
-                                (("revoke", "12"), "there is no precedent 12")]:
+                                (("revoke", "12"), "there is no active conflict rule 12")]:
                 done = a.cli("precedents", *words)
                 equal(done.returncode, 2, done.stdout + done.stderr)
                 contains(done.stderr, said)
@@ -149,7 +149,7 @@ def main(folder):
 
         with checks.case("a rule ends when it is revoked"):
             done = b.cli("precedents", "revoke", precedents(b)[0]["stock:"]["id"], check=True)
-            contains(done.stdout, "has ended")
+            contains(done.stdout, "was revoked")
             wait_until(lambda: all("stock:" not in precedents(node)[0] for node in cluster.nodes), 20, "the end of the rule")
             apart(cluster, [("SET", "stock:3", "7")], [("SET", "stock:3", "5")])
             equal(read_by_all(cluster, "stock:3"), b"5")

@@ -99,7 +99,7 @@ def lose_metadata(cluster):
     a.start().wait_ready()
     b.start().wait_ready(60)
     cluster.wait_linked().wait_equal()
-    contains(b.log(), "rejoins its cluster under a new id")
+    contains(b.log(), "will rejoin its cluster under a new id")
     contains(b.cli("doctor").stdout, f"starling cluster forget {old}")
     b.cli("forget", old, "--yes", check=True)
     equal(a.redis("GET", "unsent"), b"v")

@@ -201,14 +201,14 @@ def four_nodes(cluster):
     with checks.case("a witness with a new key signs again after anchors start"):
         cluster.wait_linked()
         b.cli("rotate-key", check=True)
-        wait_until(lambda: "has another key now" in b.cli("doctor").stdout, 30, "doctor notices")
+        wait_until(lambda: "changed its key" in b.cli("doctor").stdout, 30, "doctor notices")
         b.cli("anchors", "start", "--yes", check=True)
         next_hour(d)
         verify(evidence(b, "figures:21:", first).stdout, 0, keys[b.name])
         assert next(one for one in anchors(d)["hours"] if one["hour_ms"] == away["hour_ms"])["confirmed"]
     with checks.case("the hours in which anchors were off are not hidden"):
         a.cli("spec", "remove", "RULES", "--yes", check=True)
-        wait_until(lambda: "RULES have ended" in a.cli("report").stdout, 30, "the event", 0.3)
+        wait_until(lambda: "RULES stopped" in a.cli("report").stdout, 30, "the event", 0.3)
         time.sleep(HOUR)
         start(a)
         next_hour(a)

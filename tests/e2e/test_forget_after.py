@@ -35,7 +35,7 @@ def wait_for_return(node, old_id):
 def start_refused(node, reason, **settings):
     start = len(node.log())
     node.start(**settings)
-    wait_until(lambda: any("cannot join by itself" in line and reason in line for line in node.log()[start:].splitlines()),
+    wait_until(lambda: any("cannot join automatically" in line and reason in line for line in node.log()[start:].splitlines()),
                60, lambda: f"{reason!r} in the log of {node.name}:\n{node.log_tail()}")
 
 
@@ -111,7 +111,7 @@ def by_operator(cluster):
         b.cli("leave", "--yes", check=True)
         wait_for_members(a, 2)
         equal(b.status()["id"], old)
-        contains(b.cli("invite").stderr, "in no cluster")
+        contains(b.cli("invite").stderr, "not in a cluster")
         b.stop()
         wait_for_return(b.start(), old)
 

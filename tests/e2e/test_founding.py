@@ -96,7 +96,7 @@ def life_of_a_cluster(cluster):
             for command in "status", "health", "doctor":
                 said = node.cli(command)
                 contains(" ".join((said.stdout + said.stderr).split()), "waiting for a cluster", reason)
-            contains(node.cli("invite").stderr, "in no cluster")
+            contains(node.cli("invite").stderr, "not in a cluster")
             equal((node.http("/readyz")[0], node.http("/livez")[0]), (503, 200))
             with node.connect() as client:
                 contains(str(client.pipeline([("SET", "k", "v")])[0]), "LOADING")

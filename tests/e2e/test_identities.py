@@ -43,7 +43,7 @@ def joins(a, b, c):
         wait_until(lambda: b.redis("GET", "greeting") == b"hello", 10, "the key on the new member")
         equal(a.members()["edge-b"]["key_exchange"], "X25519MLKEM768")
         c.start().wait_ready()
-        refused_join(c, line, "the invitation was used already")
+        refused_join(c, line, "the invitation has already been used")
     with checks.case("damaged, expired and foreign invitations are refused by name"):
         refused_join(c, line[:-1], "copy the whole line")
         short = invitation(a, "--valid", "1s")
@@ -144,7 +144,7 @@ def clean_stop(a, b, c):
         b.start().wait_ready()
         cluster.wait_linked(timeout=20)
     with checks.case("a node refuses its own invitation"):
-        refused_join(a, invitation(a), "this node has made that invitation")
+        refused_join(a, invitation(a), "this node created that invitation")
 
 
 def late_members(a, b, c):
@@ -285,7 +285,7 @@ def invited_by_copy(a, c):
         equal(c.status()["id"], a.status()["id"])
         c.redis("SET", "by:copy", "1")
         line = invitation(a)
-        contains(a.cli("join", "--keep-data", line).stderr, "this node has made that invitation")
+        contains(a.cli("join", "--keep-data", line).stderr, "this node created that invitation")
         refused_join(c, line, "add --keep-data")
         c.cli("join", "--keep-data", line, check=True)
         wait_until(lambda: a.redis("GET", "by:copy") == b"1", 20, "the write of the copy")

@@ -27,7 +27,7 @@ def run(cluster):
     with checks.case("an invitation is revoked by its id or its line, and stays so after a crash"):
         lines = a.invitation(), a.invitation()
         for name in (listed(a)[0]["id"], lines[1]):
-            contains(b.cli("invite", "--revoke", name).stderr, "on the member that made it")
+            contains(b.cli("invite", "--revoke", name).stderr, "on the member that created it")
             a.cli("invite", "--revoke", name, check=True)
         a.kill()
         a.start().wait_ready()

@@ -112,7 +112,7 @@ def copies(node, stranger, server, url, folder):
         file.write_bytes(file.read_bytes().replace(b"xxa", b"xxc"))
         for table in backup.rglob("*.sst"):
             table.write_bytes(bytes(table.stat().st_size))
-        for side, reason in ((file, "checksum"), (backup, "damaged"), (folder, "no backup"), (folder / "none", "cannot open")):
+        for side, reason in ((file, "checksum"), (backup, "damaged"), (folder, "not a backup"), (folder / "none", "cannot open")):
             done = node.cli("diff", side, "--prefix", "same:")
             equal((done.returncode, done.stdout), (2, ""), side)
             contains(done.stderr, reason)

@@ -10,7 +10,7 @@ from checks import Checks, contains, equal  # noqa: E402
 from cluster import Cluster, wait_until  # noqa: E402
 
 checks = Checks()
-DROPPED = "dropped the history and the conflict journal"
+DROPPED = "erased the history and the conflict journal"
 
 
 def points(node):
@@ -59,7 +59,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             done = a.cli("points", "add", "release")
             equal(done.returncode, 1)
             contains(done.stdout, "on 2 of 3 members", "edge-c is unreachable")
-            refused(a, "points add release", "exists already")
+            refused(a, "points add release", "already exists")
             a.redis("SET", "k", "third")
             for node in (a, b):
                 equal((points(node)["release"]["here"], value_at(node, "k", "release")), ("exact", "second"))

@@ -42,10 +42,10 @@ def error_of(call, *words):
 
 
 def reload(node, **settings):
-    reloads = node.log().count("has been reloaded")
+    reloads = node.log().count("configuration reloaded")
     node.write_config(**settings)
     node.kill(signal.SIGHUP)
-    wait_until(lambda: node.log().count("has been reloaded") > reloads, 30, "the reload")
+    wait_until(lambda: node.log().count("configuration reloaded") > reloads, 30, "the reload")
 
 
 def doctor(node):

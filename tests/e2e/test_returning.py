@@ -144,7 +144,7 @@ def restored(cluster):
         contains(cli(d, "restore", other, "--data-dir", empty, code=TROUBLE), "its format is 4")
         assert not empty.exists()
         (data(d) / "RESTORING").write_text("")
-        refused(d, "is half restored")
+        refused(d, "is only partly restored")
         (data(d) / "RESTORING").unlink()
 
 

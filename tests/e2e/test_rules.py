@@ -62,7 +62,7 @@ def main(folder):
                        lambda: a.cli("spec", "test", document).stdout)
             done = a.cli("spec", "apply", document, "--yes")
             equal(done.returncode, 0, done.stderr)
-            contains(done.stdout, "edge-c", "would follow it", f"{ID} version 1 is on its way")
+            contains(done.stdout, "edge-c", "would follow it", f"{ID} version 1 is being replicated")
             follow(cluster, 1)
             wait_until(lambda: c.cli("health", "--spec").returncode == 0, 30, lambda: c.cli("health", "--spec").stdout)
             contains(c.cli("health", "--spec").stdout, "staleness", "pass", "100.0 %")
@@ -74,9 +74,9 @@ def main(folder):
             equal(done.returncode, 2)
             contains(done.stderr, "no such check; did you mean clock?")
             document.write_text(sample)
-            contains(a.cli("spec", "apply", document, "--yes", check=True).stdout, "nothing has changed")
+            contains(a.cli("spec", "apply", document, "--yes", check=True).stdout, "nothing changed")
             document.write_text(sample.replace("threshold = 0.8", "threshold = 0.7"))
-            contains(a.cli("spec", "apply", document, "--yes").stderr, "has version 1 already: write version = 2")
+            contains(a.cli("spec", "apply", document, "--yes").stderr, "is already at version 1; set version = 2")
 
         with checks.case("a document that no node can meet is kept out everywhere; nobody stops serving"):
             document.write_text(sample.replace("version = 1", "version = 2").replace('min = "15%"', 'min = "100%"')

@@ -221,12 +221,12 @@ def reloads(node):
         start(node).wait_ready()
         node.write_config(resp__max_clients=7, log__level="warning", memory="128MiB")
         node.kill(signal.SIGHUP)
-        contains(logged("has been reloaded"), 'changed="[resp] max_clients, [log] level"', "need_restart=memory")
+        contains(logged("configuration reloaded"), 'changed="[resp] max_clients, [log] level"', "need_restart=memory")
         equal(node.redis("CONFIG", "GET", "maxclients")[1], b"7")
     with checks.case("SIGHUP with an invalid configuration: the node keeps its settings and says why"):
         node.config_path.write_text("nonsense = 1\n")
         node.kill(signal.SIGHUP)
-        contains(logged("nothing has changed"), "nonsense")
+        contains(logged("no changes were applied"), "nonsense")
         equal(node.redis("CONFIG", "GET", "maxclients")[1], b"7")
         node.stop()
 
@@ -240,7 +240,7 @@ def address_comes_later(cluster):
         cluster.wait_ready().unite()
         b.stop()
         start(b, peers__listen=f"{address}:7381")
-        wait_until(lambda: f"no address {address}:7381 yet" in b.log(), 20, "the warning")
+        wait_until(lambda: f"does not have the address {address}:7381 yet" in b.log(), 20, "the warning")
         subprocess.run(["ip", "address", "add", f"{address}/32", "dev", "lo"], check=True)
         cluster.wait_ready().wait_linked()
         cluster.stop()
@@ -252,7 +252,7 @@ def few_descriptors(cluster):
         cluster.wrapper[:] = ["prlimit", "--nofile=128:128"]
         start(node).wait_ready()
         wait_until(lambda: "LimitNOFILE" in node.log(), 10, "the warning")  # The log is written asynchronously.
-        contains(node.log(), "this process may open few files", "LimitNOFILE")
+        contains(node.log(), "the open file limit is low", "LimitNOFILE")
         client = node.connect()
         idle = [socket.create_connection(("127.0.0.1", node.redis_port)) for _ in range(200)]
         for number in range(200):

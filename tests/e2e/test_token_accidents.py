@@ -116,7 +116,7 @@ def copied(a, b, c, d):
     await_members(b, 4)
     expel(b, d.name)
     wipe(d)
-    await_log(a.start(), "has ended, because a host that used it was expelled")
+    await_log(a.start(), "is no longer valid because a host that used it was expelled")
     contains(d.start().wait_ready().cli("join", line).stderr, "was expelled")
 
 

@@ -66,7 +66,7 @@ def unheard_forget(cluster):
         a.cli("forget", c.name, "--expel", "--yes", check=True)
         a.kill()
         old = c.start().wait_ready().status()["id"]
-        contains(c.cli("join", of_a).stderr, "cannot ask whether it is still a member")
+        contains(c.cli("join", of_a).stderr, "could not check whether this node is still a member")
         contains(c.cli("join", b.start().wait_ready().invitation(), check=True).stderr, "create the invitation on that member")
         c.cli("join", a.start().wait_ready().invitation(), check=True)
         assert c.status()["id"] != old

@@ -219,7 +219,7 @@ def reloads(redis):
             assert "users.acl, line 2: word" in error and "pw-" not in error, (rules, error)
         contains(check_config(), "line 2")
         node.kill(signal.SIGHUP)
-        wait_until(lambda: "nothing has changed" in node.log(), 10, "the refusal in the log")
+        wait_until(lambda: "no changes were applied" in node.log(), 10, "the refusal in the log")
         for text, part in ("user a\n\nuser a\n", "line 3"), ("a on", "line 1"), ("".join(f"user {n}\n" for n in range(256)), "line 256"):
             users_file.write_text(text)
             contains(str(ask(operator, "ACL LOAD")), part)

@@ -38,13 +38,13 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         with checks.case("bad input is refused by name"):
             contains(says(a, "voters", 1), "does not trust any decision")
             contains(says(a, "voters propose edge-a edge-b", 2), "3 to 15")
-            contains(says(a, "voters propose edge-a edge-b edge-b", 2), "edge-b is on the list twice")
+            contains(says(a, "voters propose edge-a edge-b edge-b", 2), "edge-b is listed twice")
             contains(says(a, "voters propose edge-a=4 edge-b edge-c", 2), "1 to 3")
             contains(says(a, "voters trust 12345678", 2), "32")
             lonely = e.cli("redis", "STARLING", "APPROVE", "0" * 32)
-            contains(lonely.stdout + lonely.stderr, "equal with no member")
+            contains(lonely.stdout + lonely.stderr, "not in sync with any member")
             refusal = says(a, f"spec apply {TOP}/deploy/specs/approval.toml --yes", 2)
-            contains(refusal, "not known to trust a decision", "needs a vote", "starling policy voters plan")
+            contains(refusal, "not known to trust a decision", "requires a vote", "starling policy voters plan")
             contains(says(a, "voters plan"), "persons need 4, a decision 8")
         with checks.case("persons sign the first decision, and it takes over the present rules"):
             says(a, f"spec apply {specification('OLD')} --yes")
@@ -67,7 +67,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
                 says(b, line)
             says(b, "invite", 2)
             invitation = c.invitation()
-            contains(says(e, f"join {invitation} --voters {'0' * 32}", 2), "has not joined")
+            contains(says(e, f"join {invitation} --voters {'0' * 32}", 2), "did not join")
             contains(says(e, f"join {invitation} --voters {followed(a)}"), followed(a))
             contains(says(e, "spec remove OLD --yes", 2), "no voter")
         with checks.case("with one voter off, each governed act takes two persons"):
@@ -80,7 +80,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             says(a, "check --within 30s")
             contains(decide("max-ttl 1h --db 1 --yes"), "maximum TTL of database 1: 3600 s")
             contains(decide("history erase --everything --yes"), "erase the history of all keys")
-            wait_until(lambda: "dropped the history" in e.log(), 30, "e erases")
+            wait_until(lambda: "erased the history" in e.log(), 30, "e erases")
             await_rules(e, ["NEW", "OLD"], ["n:"], [1])
         with checks.case("a voter does not sign by itself what it would not follow, and says why"):
             proposed = says(a, "spec apply --yes " + str(specification("BAD", '[check.disk]\nmin = "100%"')), 1)
@@ -94,7 +94,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
                 says(e, line)
             says(e, "max-ttl none --db 1 --yes --within 1s", 1)
             cluster.wait_equal()
-            equal(e.log().count("dropped the history"), 1)  # The decided erasure is not repeated.
+            equal(e.log().count("erased the history"), 1)  # The decided erasure is not repeated.
             d.kill()
             says(d.start().wait_ready(), first)
             for node in (a, d):
@@ -118,7 +118,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             coup = advice(approve(d, says(e, "voters propose --anew edge-e=3 edge-d=3 edge-a=1")))
             cluster.wait_equal()
             equal(coup in says(b, "voters"), False)
-            contains(says(b, coup, 2), "have not agreed")
+            contains(says(b, coup, 2), "have not approved")
             decide("voters propose --guard invite", 0)  # Frees d and e from the list that they have signed.
         with checks.case("voters hand over to other voters"):
             says(d, "rotate-key")

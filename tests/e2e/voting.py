@@ -33,7 +33,7 @@ def approve(node, proposed, code=0):
 
     def attempt():
         done = node.cli(*line.split(), "--yes")
-        return None if "equal with no member" in done.stderr else done
+        return None if "not in sync with any member" in done.stderr else done
     done = wait_until(attempt, 30, "the voter is equal with a member", 0.2)
     equal(done.returncode, code, done.stdout + done.stderr)
     return done.stdout + done.stderr

@@ -55,7 +55,7 @@ def forgotten_with_writes(space):
 
     def is_refused():
         assert not shop[1].is_ready(), "the forgotten pod is ready"
-        return "cannot join by itself" in shop[1].log()
+        return "cannot join automatically" in shop[1].log()
 
     shop.scale(2, wait=False)
     wait_for(is_refused, 180, "shop-1 says why it waits")

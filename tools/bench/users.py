@@ -22,10 +22,10 @@ RULES = "on >secret ~cart:* ~jobs ~key:* db=0 +@read +@write +@connection -@dang
 
 def measure(node, command, requests, users_file):
     """(requests a second, microseconds of processor per request)."""
-    reloads = node.log().count("has been reloaded")
+    reloads = node.log().count("configuration reloaded")
     node.write_config(resp__acl_file=users_file)
     node.kill(signal.SIGHUP)
-    wait_until(lambda: node.log().count("has been reloaded") > reloads, 10, "the reload")
+    wait_until(lambda: node.log().count("configuration reloaded") > reloads, 10, "the reload")
     login = ("--user", "till-200", "-a", "secret") if users_file else ()
     before = processor_seconds(node.pid())
     row = row_of_benchmark(node.redis_port, requests, "-P", "16", "-t", command, *login)

@@ -87,7 +87,8 @@ core::Result<void> copy_files(const fs::path& from, const fs::path& to) {
     if (!entry.is_regular_file()) continue;
     // Root would hand the target of a link to the daemon's user.
     if (entry.is_symlink())
-      return core::fail(core::Errc::malformed, "the backup has a symbolic link: use a plain copy");
+      return core::fail(core::Errc::malformed,
+                        "the backup contains a symbolic link; use a copy without links");
     if (!is_checkpoint_file(entry.path())) continue;
     const auto target = to / entry.path().filename();
     if (!fs::copy_file(entry.path(), target, fs::copy_options::overwrite_existing, error)) {
@@ -160,9 +161,9 @@ core::Result<Manifest> verify_backup(std::string text, const fs::path& store) {
   if (!found) return std::unexpected(found.error());
   if (*found == manifest->checksum) return manifest;
   return core::fail(core::Errc::corrupt,
-                    "it is damaged: one of its files was changed, added or lost. Use another "
-                    "backup. If there is none, change the second line of its manifest to "
-                    "\"checksum none\": writes and deletes may then be missing");
+                    "it is damaged: one of its files was changed, added or removed. Use another "
+                    "backup. If you have no other, change the second line of its manifest to "
+                    "\"checksum none\"; some writes and deletes may then be missing");
 }
 
 // Also verifies the backup.
@@ -177,7 +178,8 @@ core::Result<Manifest> read_manifest(const fs::path& path) {
 core::Result<void> extract_file(TarReader& archive, const fs::path& target) {
   const net::Descriptor file{::open(target.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640)};
   if (!file && errno == EEXIST)
-    return core::fail(core::Errc::malformed, "it has " + target.filename().string() + " twice");
+    return core::fail(core::Errc::malformed,
+                      "it contains " + target.filename().string() + " twice");
   if (!file) return failure(target, last_error());
   for (std::size_t unsynced = 0;;) {
     const auto part = archive.read();
@@ -271,9 +273,8 @@ core::Result<void> clear_for_restore(const fs::path& data_dir) {
   const bool is_incomplete = fs::exists(data_dir / mark_name, error);
   for (const auto& name : *names) {
     if (is_incomplete && is_made_by_restore(name)) continue;
-    return core::fail(
-        core::Errc::bad_setting,
-        data_dir.string() + " is not empty: restore needs an empty or a new directory");
+    return core::fail(core::Errc::bad_setting,
+                      data_dir.string() + " is not empty; restore into an empty or new directory");
   }
   for (const auto& name : *names) {
     if (name != mark_name) fs::remove(data_dir / name, error);
@@ -287,7 +288,7 @@ core::Result<void> begin_restore(const fs::path& data_dir) {
   if (::chmod(data_dir.c_str(), S_IRWXU) != 0 && errno != EPERM)
     return failure(data_dir, last_error());
   if (std::error_code error; fs::is_symlink(data_dir / mark_name, error))
-    return core::fail(core::Errc::bad_setting, data_dir.string() + " has a symbolic link");
+    return core::fail(core::Errc::bad_setting, data_dir.string() + " contains a symbolic link");
   if (auto written =
           write_file(data_dir / mark_name, "the restore into this directory is not complete\n");
       !written) {
@@ -374,19 +375,20 @@ core::Result<Manifest> parse_manifest(const std::string& text) {
     if (space != std::string::npos) words[line.substr(0, space)] = line.substr(space + 1);
   }
   if (words["format"].empty())
-    return core::fail(core::Errc::format_unknown, "it has no manifest, so it is no backup");
+    return core::fail(core::Errc::format_unknown, "it has no manifest, so it is not a backup");
   // The store checks its own format, too, but only after restore() has copied it.
   if (words["format"] != format) {
     return core::fail(core::Errc::format_unknown,
-                      "its format is " + words["format"] + ", this program knows " + format +
-                          ". Restore it with starlingd " + words["version"] +
+                      "its format is " + words["format"] + ", but this version supports format " +
+                          format + ". Restore it with starlingd " + words["version"] +
                           ", which wrote it, and run `starling kv export FILE` there; then run "
                           "`starling kv import FILE` here");
   }
   const auto cluster = core::from_hex(words["cluster"]);
   const auto node = core::from_hex(words["node"]);
   if (!cluster || !node || *node == 0) {
-    return core::fail(core::Errc::malformed, "its manifest does not name the cluster and the node");
+    return core::fail(core::Errc::malformed,
+                      "its manifest does not identify the cluster and the node");
   }
   const auto number = [&](const char* word) {
     return std::strtoull(words[word].c_str(), nullptr, 10);
@@ -405,7 +407,7 @@ core::Result<void> back_up(const store::RocksStore& store, const std::string& fo
   const fs::path path{folder};
   std::error_code error;
   if (!fs::create_directory(path, error)) {
-    if (!error) return core::fail(core::Errc::bad_setting, folder + " exists already");
+    if (!error) return core::fail(core::Errc::bad_setting, folder + " already exists");
     return failure(folder, error);
   }
   fs::permissions(path, fs::perms::owner_all, error);
@@ -503,7 +505,7 @@ core::Result<void> check_whole(const std::string& data_dir) {
   }
   if (!is_half_restored) return {};
   return core::fail(core::Errc::bad_setting,
-                    data_dir + " is half restored: run starling backup restore again");
+                    data_dir + " is only partly restored; run starling backup restore again");
 }
 
 }

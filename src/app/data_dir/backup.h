@@ -1,17 +1,17 @@
 #pragma once
-// Backup and restore. A backup is a directory with a checkpoint of the store and a manifest that
-// says which node it comes from.
+// Backup and restore. A backup is a directory that contains a checkpoint of the store and a
+// manifest identifying the source node.
 //
 //   DIR/manifest      lines "word value": format, checksum, cluster, node, name, cut, time,
 //                     version
 //   DIR/store/        a checkpoint of RocksDB; immutable files may be hard links
 //
-// The daemon may write to its own directories only. So `starling backup create` lets it make the
-// backup inside the data directory, and copies it to its place with the rights of its user.
+// The daemon can only write to its own directories, so it creates the backup inside the data
+// directory. `starling backup create` then copies it out with the calling user's permissions.
 //
-// A restored store gets a new node id, because the original node may have written more under the
-// old one. An incomplete copy never runs: a backup gets its manifest last, and a data directory
-// that is being restored contains a marker file that is removed last.
+// A restored store gets a new node id, because the original node may have kept writing under the
+// old one. An incomplete copy can never be started: a backup's manifest is written last, and a
+// restore leaves a marker file in the data directory until it has finished.
 
 #include <string>
 
@@ -53,13 +53,13 @@ core::Result<std::string> back_up_for_client(const store::RocksStore& store,
 // Removes a backup that a client has left behind: it keeps old files of the store from being
 // deleted.
 void remove_backup_for_client(const std::string& data_dir);
-// Blocks. The same for one folder that back_up_for_client() has returned.
+// Blocks. Removes one directory returned by back_up_for_client().
 void remove_backup(const std::string& folder);
 
-// Blocks. Copies the backup into `data_dir`, which must be empty or not exist, or be the folder of
-// the backup itself. At its next start the node takes a new id. All files get the owner of
-// `data_dir`. Returns the manifest of the backup. A damaged one is refused before the first write.
-// The files of an interrupted restore are removed first, and those of a failed one afterwards.
+// Blocks. Copies the backup into `data_dir`, which must be empty, missing, or the backup directory
+// itself, and returns its manifest. The node takes a new id when it next starts. All files get the
+// same owner as `data_dir`. A damaged backup is rejected before anything is written. Cleans up
+// after an earlier interrupted restore, and after its own failure.
 core::Result<Manifest> restore(const std::string& folder, const std::string& data_dir);
 // The same for a tar archive of a backup, which is verified after it has been written.
 core::Result<Manifest> restore_archive(int descriptor, const std::string& data_dir);

@@ -55,9 +55,9 @@ core::Result<std::optional<identity::NodeKey>> read_key(const fs::path& path) {
   auto key = identity::NodeKey::from_stored(**stored);
   if (!key) {
     return core::fail(core::Errc::bad_setting,
-                      path.string() + " is no key of a node (" + key.error().detail +
-                          "): delete it to start under a new id; then type starling invite on "
-                          "another member, and starling join --keep-data here");
+                      path.string() + " is not a valid node key (" + key.error().detail +
+                          "). Delete it to start under a new id, then run starling invite on "
+                          "another member and starling join --keep-data here");
   }
   return std::move(*key);
 }
@@ -149,8 +149,8 @@ core::Result<core::Bytes> recall_secret(const fs::path& folder, bool may_be_miss
   if (*known || !may_be_missing) {
     return core::fail(core::Errc::bad_setting,
                       (folder / secret_name).string() +
-                          " does not hold the 32 bytes of the cluster's secret: copy it from the "
-                          "data directory of another member");
+                          " does not contain a 32-byte cluster secret; copy the file from another "
+                          "member's data directory");
   }
   auto secret = identity::random_bytes(secret_bytes);
   if (auto written = write_private(folder / secret_name, secret); !written) {
@@ -304,7 +304,7 @@ core::Result<void> bind_next_key(const std::string& data_dir, std::uint64_t invi
 core::Result<void> keep_next_secret(const std::string& data_dir, core::BytesView secret,
                                     std::uint64_t invitation) {
   if (secret.size() != secret_bytes) {
-    return core::fail(core::Errc::malformed, "the member has sent no secret of its cluster");
+    return core::fail(core::Errc::malformed, "the member did not send a valid cluster secret");
   }
   if (auto bound = bind_next_key(data_dir, invitation); !bound) return bound;
   return write_private(fs::path{data_dir} / next_secret_name, secret);
@@ -374,7 +374,8 @@ core::Result<resp::Users> read_users(const config::RespOptions& options) {
   for (const auto& [name, user] : users->all()) {
     if (!user->is_on || user->needs_password) continue;
     return refuse("the user " + name + " has no password, and " + exposed->to_text() +
-                  " is not loopback: give it one, switch it off, or set insecure_clients = true");
+                  " is not a loopback address; set a password, disable the user, or set "
+                  "insecure_clients = true");
   }
   return users;
 }

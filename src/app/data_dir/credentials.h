@@ -1,17 +1,17 @@
 #pragma once
-// The secrets of a node: its key, and the secret of its cluster. They are
-// files in the data directory that only the daemon's user can read:
+// A node's secrets: its private key and the cluster secret. They are stored in the data directory,
+// in files that only the daemon's user can read:
 //
 //   node.key            the key; the store has its hash
 //   cluster.secret      32 bytes, equal on all members; it keys the hashes of the Merkle tree
-//   node.key.next, …    what the node changes to; renamed when the store has the hash of that key
-//   invitations         those that this node has made: invitations.h
+//   node.key.next, …    pending replacements; renamed once the store has the new key's hash
+//   invitations         the invitations that this node created; see invitations.h
 //   joined-with         the id of the invitation that this host has used last
 //   decision.next       the decision of the inviter, until the store has it
 //   restored-from       the id of the cluster that a restored store has yet to join
 //   identity.copy       see identity_copy.h
 //   host, host.birth    see host_check.h
-//   clients.crt, .key   the certificate for applications, if the operator names no other
+//   clients.crt, .key   the certificate for applications, unless another is configured
 //
 // All functions block.
 
@@ -57,9 +57,9 @@ core::Bytes hash_of_key_file(const std::string& data_dir);
 
 using KeyMaker = std::function<core::Result<identity::NodeKey>()>;
 
-// Reads the credentials. Makes those that are missing, and gives the store an id that belongs to
-// the key: a new store, a restored one, and one whose node has asked for a new id.
-// `make_key` draws the key of a store that has had an id before.
+// Reads the credentials and creates any that are missing. If the store is new or restored, or its
+// node requested a new id, assigns it the id derived from the key. `make_key` generates the key for
+// a store that had an id before.
 core::Result<Credentials> recall_credentials(ports::Store& store, const std::string& data_dir,
                                              const KeyMaker& make_key = identity::NodeKey::make);
 
@@ -71,13 +71,13 @@ core::Result<core::Bytes> next_decision(const std::string& data_dir);
 void discard_next_secret(const std::string& data_dir);
 // Removes a next key that an earlier attempt has left. Somebody may have copied it since.
 core::Result<void> discard_next_key(const std::string& data_dir, const Credentials& present);
-// Makes the next key of this node, for which the present one vouches. It is in use when the store
-// has its hash and finish_change() has been called.
+// Generates this node's next key and a voucher for it, signed with the current key. The new key
+// takes effect once the store has its hash and finish_change() has been called.
 core::Result<Credentials> prepare_rotation(const std::string& data_dir, const Credentials& present);
 core::Result<void> finish_change(const std::string& data_dir, core::BytesView key);
 
-// The key for the next id of this node. It is kept, so that an invitation can be shown again when
-// the answer got lost. A restart removes it, unless a member may have accepted it.
+// Returns the key for this node's next id. The key is saved so that an invitation can be presented
+// again if the response is lost. A restart removes it, unless a member may have accepted it.
 core::Result<identity::NodeKey> next_key(const std::string& data_dir);
 // The same, but never a key that was shown with another invitation. Zero stands for a token.
 core::Result<identity::NodeKey> next_key_for(const std::string& data_dir,

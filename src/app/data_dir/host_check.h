@@ -1,11 +1,12 @@
 #pragma once
-// Notices at a start that the data directory is a copy, or is on another host. The original may
-// still write under the same id, so the store must take a new one first.
+// Detects at startup that the data directory was copied or moved to another host. The original node
+// may still be writing under the same id, so the store must take a new id before it is used.
 //
 //   host.birth   an empty file; copying it gives it a new birth time
 //   host         that birth time and the setting `host_id`, as they were at the last start
 //
-// Whatever cannot be read counts as unchanged, because each new id costs the operator a `forget`.
+// Anything unreadable is treated as unchanged, because every new id leaves the operator with an old
+// one to forget.
 
 #include <functional>
 #include <string>

@@ -1,7 +1,7 @@
 #pragma once
-// The identity of this node and the other facts that its store keeps about it. The node id is
-// created with the store and is the origin of every write that the node accepts. It changes when
-// the store enters a cluster: node/api/entry.h.
+// This node's identity and the other node metadata in its store. The node id is created with the
+// store and is the origin of every write that the node accepts. It changes when the store joins a
+// cluster (see node/api/entry.h).
 
 #include "core/ids.h"
 #include "core/result.h"
@@ -23,7 +23,7 @@ core::Result<node::StoredIdentity> read_identity(const ports::Store& store);
 core::Result<void> write_identity(ports::Store& store, const node::StoredIdentity& identity);
 core::Result<membership::Roster> read_roster(const ports::Store& store);
 
-// Blocks. Retires the id of the store, if it has one. recall_credentials() then lets it enter anew.
+// Blocks. Retires the store's id, if it has one. recall_credentials() then assigns a new one.
 core::Result<void> renew_identity(ports::Store& store);
 // Blocks. If the retired id is the only member, forgets it and returns true. Call it only if no
 // other process can meet this store under that id.

@@ -1,7 +1,6 @@
 #pragma once
-// A copy of the store's facts about the node's id and its cluster, in a file beside the store.
-// Peers can replace damaged records, but only for a node that still knows them. All functions
-// block.
+// Keeps a copy of the node's id and cluster metadata in a file next to the store. Peers can replace
+// damaged records, but only if the node still knows who its peers are. All functions block.
 
 #include <string>
 

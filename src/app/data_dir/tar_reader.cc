@@ -54,7 +54,7 @@ core::Result<TarHeader> parse_tar_header(std::string block) {
   auto name = (prefix.empty() ? "" : prefix + "/") + text(0, 100);
   std::ranges::replace_if(name, [](char byte) { return byte < ' ' || byte > '~'; }, '?');
   if (name.starts_with('/') || ("/" + name + "/").contains("/../"))
-    return bad_tar("the path " + name + " leads out of the archive");
+    return bad_tar("the path " + name + " points outside the archive");
   const auto bytes = parse_octal(block.substr(124, 12));
   if (!bytes) return bad_tar(name + " has an invalid size");
   return TarHeader{block[156], {std::filesystem::path{name}.lexically_normal(), *bytes}};
@@ -138,7 +138,7 @@ core::Result<std::string> TarReader::take_up_to(std::size_t bytes) {
   while (filled < bytes) {
     pollfd input{.fd = descriptor_, .events = POLLIN, .revents = 0};
     if (::poll(&input, 1, tar_timeout_ms) == 0)
-      return core::fail(core::Errc::io, "no input has arrived for 10 minutes");
+      return core::fail(core::Errc::io, "no input received for 10 minutes");
     const auto size = ::read(descriptor_, taken.data() + filled, bytes - filled);
     if (size == 0) break;
     if (size > 0) {

@@ -1,7 +1,7 @@
 #pragma once
-// Reads the regular files of a tar archive from a pipe, in constant memory. It accepts what GNU
-// tar, BSD tar and BusyBox write for short names. Unlike these, it refuses an archive without the
-// two blocks that end it, and any padding that is not zero. All functions block.
+// Reads the regular files in a tar archive from a pipe, in constant memory. Accepts archives with
+// short file names from GNU tar, BSD tar and BusyBox. Unlike those tools, it rejects non-zero
+// padding and archives without the two end-of-archive blocks. All functions block.
 
 #include <cstddef>
 #include <cstdint>

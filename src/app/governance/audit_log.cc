@@ -17,9 +17,9 @@ void AuditLog::add(const policy::AuditEntry& entry) {
   if (unwritten_.size() < unwritten_entries_max || unwritten_.contains(key)) {
     unwritten_.insert_or_assign(std::move(key), entry);
   } else if (unwritten_.size() == unwritten_entries_max) {
-    const policy::AuditEntry loss{
-        policy::AuditKind::event, entry.at, "disk",
-        "the audit log lacks entries from here until the disk had room again"};
+    const policy::AuditEntry loss{policy::AuditKind::event, entry.at, "disk",
+                                  "the disk was full, so audit log entries are missing from this "
+                                  "point until space was freed"};
     unwritten_.emplace(change_of(loss).key, loss);
   }
 }

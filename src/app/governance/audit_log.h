@@ -1,5 +1,5 @@
 #pragma once
-// Writes the audit log (policy/audit.h) on a worker, and keeps it within its size and age.
+// Writes the audit log (policy/audit.h) on a worker thread and enforces its size and age limits.
 
 #include <functional>
 #include <map>
@@ -22,7 +22,7 @@ class AuditLog {
   // About once a second. `trusted_now`: zero while the clock may be wrong, so that no entry ages.
   void on_time(core::Instant now, core::WallTime trusted_now, bool is_disk_full);
   bool is_writing() const { return is_writing_; }
-  // The entries that the store may lack, by their keys.
+  // The entries that may not have reached the store yet, by key.
   const std::map<core::Bytes, policy::AuditEntry>& unwritten() const { return unwritten_; }
 
  private:

@@ -37,7 +37,7 @@ constexpr HourlyMetric hourly_metrics[] = {{"rules_score", HourlyMetric::Fold::l
 core::Result<void> Auditor::begin(const ports::Snapshot& store, core::WallTime now) {
   using enum policy::AuditKind;
   first_start_ = now;
-  log_.add({event, now, "start", "the daemon has started"});
+  log_.add({event, now, "start", "the daemon started"});
   policy::Observations past;
   for (const auto kind : {metrics, event}) {
     if (auto read = past.read(store, kind, {}); !read) return read;

@@ -1,6 +1,6 @@
 #pragma once
-// Notes violations, corrections and hourly metrics in the audit log, and keeps the outlook that
-// follows from them.
+// Records violations, corrections and hourly metrics in the audit log, and maintains the forecasts
+// based on them.
 
 #include <map>
 #include <string>
@@ -35,7 +35,7 @@ class Auditor {
   AuditLog& log_;
   const policy::Enforcer& enforcer_;
   core::WallTime first_start_{};
-  std::map<core::Bytes, core::Bytes> noted_;  // The enforcer's entries as the log has got them.
+  std::map<core::Bytes, core::Bytes> noted_;  // The enforcer's entries, as last logged.
   policy::Observations recent_;               // The violations of 24 hours.
   policy::HourMetrics hour_;
   std::map<std::string, std::int64_t> totals_;  // Of counters, at the last sample.

@@ -1,6 +1,6 @@
 #pragma once
-// Keeps the node's hourly coherence metrics in the audit log, so that a restart does not improve
-// them. A change for the worse is saved at once, any other once a minute.
+// Saves the node's hourly coherence metrics in the audit log, so that a restart cannot make them
+// look better. Regressions are saved immediately, other changes once a minute.
 
 #include "app/governance/audit_log.h"
 #include "node/api/pairing.h"

@@ -166,7 +166,7 @@ std::string objection_of(const policy::Enforcer& enforcer, const policy::Facts& 
     const auto trial = policy::judge(document->specification, facts);
     if (enforcer.would_follow(document->specification, trial, facts)) continue;
     const auto failing = policy::answer_of(trial, false).failing;
-    return failing.empty() ? "it cannot make the checks of " + key : failing.front();
+    return failing.empty() ? "it cannot run the checks in " + key : failing.front();
   }
   return "";
 }
@@ -279,7 +279,8 @@ void FleetPolicy::write(policy::DocumentChanges records, Answered done) {
   call.reply_to.answer = [done = std::move(done)](const node::LocalReply& reply) {
     const bool is_done = std::holds_alternative<node::Answer>(reply);
     done(is_done ? node::AdminResult{true, ""}
-                 : node::AdminResult{false, "this node refuses writes now: see starling status"});
+                 : node::AdminResult{
+                       false, "this node is currently refusing writes; see starling status"});
   };
   call.is_write = true;
   call.needs_room = false;
@@ -329,9 +330,8 @@ void FleetPolicy::store_followed() {
         is_storing_ = false;
         followed_ = present;
         if (std::exchange(noted_drop_, drop) == drop) return;
-        callbacks_.notice(
-            {core::Severity::info, "history",
-             "dropped the history and the conflict journal, as an operator has ordered"});
+        callbacks_.notice({core::Severity::info, "history",
+                           "erased the history and the conflict journal at an operator's request"});
       });
 }
 
@@ -485,7 +485,7 @@ void FleetPolicy::carry_out(policy::Action action, const std::string& text, core
 
 void FleetPolicy::approve(const std::string& text, core::Now now, Answered answered) {
   const auto precedent = views::parse_precedent(text);
-  if (!precedent) return answered({false, "this is no precedent"});
+  if (!precedent) return answered({false, "invalid conflict rule"});
   // A tool that sets up hosts again and again adds nothing.
   const auto same =
       policy::same_in_force(documents_.precedents, *precedent, core::hlc_of(now.wall).ms());
@@ -495,9 +495,9 @@ void FleetPolicy::approve(const std::string& text, core::Now now, Answered answe
     // Make room: precedents that have ended are kept for people only.
     const auto ended = policy::first_ended(documents_.precedents, core::hlc_of(now.wall).ms());
     if (!ended) {
-      return answered({false, "there are " + std::to_string(policy::precedents_max) +
-                                  " precedents in force, which is the limit: end one with starling "
-                                  "precedents revoke ID"});
+      return answered({false, "the limit of " + std::to_string(policy::precedents_max) +
+                                  " active conflict rules has been reached; revoke one with "
+                                  "starling conflicts rules revoke ID"});
     }
     changes[policy::key_of_precedent(*ended)] = std::nullopt;
   }
@@ -512,13 +512,13 @@ void FleetPolicy::revoke(const std::string& id, core::Now now, Answered answered
   const auto known = documents_.precedents.find(id);
   if (known == documents_.precedents.end() || known->second.revoked_ms != 0) {
     return answered(
-        {false, "there is no precedent " + id + " in force: see starling conflicts rules"});
+        {false, "there is no active conflict rule " + id + "; see starling conflicts rules"});
   }
   auto precedent = known->second;
   precedent.revoked_ms = static_cast<std::uint64_t>(now.wall.ms);
   const policy::GovernedDocument ended{
       views::precedent_text(precedent), {}, expiry(now.wall, ended_ms)};
-  change({{policy::key_of_precedent(id), ended}}, "precedent " + id + " has ended",
+  change({{policy::key_of_precedent(id), ended}}, "conflict rule " + id + " was revoked",
          std::move(answered));
 }
 
@@ -540,26 +540,26 @@ void FleetPolicy::specify(policy::Action action, const std::string& text, core::
     const auto newest = known->second.rbegin()->first;
     if (known->second.rbegin()->second.specification == *parsed) {
       return answered({true, parsed->id + " version " + std::to_string(newest) +
-                                 " was applied before; nothing has changed"});
+                                 " is already applied; nothing changed"});
     }
     if (parsed->version <= newest) {
       const auto remedy = newest < policy::version_max
-                              ? "write version = " + std::to_string(newest + 1)
-                              : "type starling policy spec remove " + parsed->id +
+                              ? "set version = " + std::to_string(newest + 1)
+                              : "run starling policy spec remove " + parsed->id +
                                     ", then apply it with version = 1";
       return answered(
-          {false, parsed->id + " has version " + std::to_string(newest) + " already: " + remedy});
+          {false, parsed->id + " is already at version " + std::to_string(newest) + "; " + remedy});
     }
   }
   if (action == Action::apply) {
     const auto named = parsed->id + " version " + std::to_string(parsed->version);
     if (parsed->needs_vote && !votes_.followed()) {
-      return answered({false, named + " needs a vote, but this node trusts no decision: begin with "
-                                      "starling policy voters plan"});
+      return answered({false, named + " requires a vote, but this node does not trust any decision "
+                                      "yet; start with starling policy voters plan"});
     }
     return change(
         {{policy::key_of_document(parsed->id, parsed->version), policy::GovernedDocument{text}}},
-        named + " is on its way to all members", std::move(answered));
+        named + " is being replicated to all members", std::move(answered));
   }
   auto document = identity::sign_text(callbacks_.key, text, specification_use);
   if (!document) return answered({false, document.error().detail});
@@ -576,12 +576,12 @@ void FleetPolicy::specify(policy::Action action, const std::string& text, core::
 void FleetPolicy::erase(const std::string& id, Answered answered) {
   const auto known = documents_.specifications.find(id);
   if (known == documents_.specifications.end()) {
-    return answered({false, "there is no specification " + id + ": see starling policy spec list"});
+    return answered({false, "there is no specification " + id + "; see starling policy spec list"});
   }
   policy::DocumentChanges changes;
   for (const auto& [version, document] : known->second)
     changes[policy::key_of_document(id, version)] = std::nullopt;
-  change(std::move(changes), id + " is removed; no member follows it any more",
+  change(std::move(changes), id + " was removed; members will no longer follow it",
          std::move(answered));
 }
 
@@ -589,31 +589,29 @@ void FleetPolicy::erase(const std::string& id, Answered answered) {
 
 void FleetPolicy::add_point(const std::string& text, Answered answered) {
   const auto point = policy::decode_point(text);
-  if (!point) return answered({false, "this is no restore point"});
+  if (!point) return answered({false, "invalid restore point"});
   const auto& name = point->name;
   if (std::ranges::contains(documents_.points, name, &policy::RestorePoint::name)) {
     return answered(
-        {false,
-         "the restore point " + name +
-             " exists already: choose another name, or type starling history points remove " +
-             name});
+        {false, "the restore point " + name +
+                    " already exists; choose another name, or run starling history points remove " +
+                    name});
   }
   if (documents_.points.size() >= policy::points_max) {
     return answered(
-        {false,
-         "there are " + std::to_string(policy::points_max) +
-             " restore points, which is the limit: type starling history points remove NAME"});
+        {false, "the limit of " + std::to_string(policy::points_max) +
+                    " restore points has been reached; run starling history points remove NAME"});
   }
   put(policy::key_of_point(name), text, point->ends_ms,
-      on_success("the restore point " + name + " is added", std::move(answered)));
+      on_success("the restore point " + name + " was added", std::move(answered)));
 }
 
 void FleetPolicy::remove_point(const std::string& name, Answered answered) {
   if (!std::ranges::contains(documents_.points, name, &policy::RestorePoint::name)) {
-    return answered({false, "there is no restore point " + name + ": see starling history points"});
+    return answered({false, "there is no restore point " + name + "; see starling history points"});
   }
   write({{policy::key_of_point(name), std::nullopt}},
-        on_success("the restore point " + name + " is removed", std::move(answered)));
+        on_success("the restore point " + name + " was removed", std::move(answered)));
 }
 
 // A second erasure of one prefix replaces the first.
@@ -622,8 +620,8 @@ void FleetPolicy::erase_past(const core::Bytes& prefix, core::Now now, Answered 
   if (!prefix.empty() && erasures.size() >= policy::erasures_max &&
       !std::ranges::contains(erasures, prefix, &policy::Erasure::prefix)) {
     return answered({false, std::to_string(policy::erasures_max) +
-                                " prefixes were erased within 30 days, which is the limit: wait, "
-                                "or type starling history erase --everything"});
+                                " prefixes were erased in the last 30 days, which is the limit; "
+                                "wait, or run starling history erase --everything"});
   }
   const auto id = core::to_hex(core::from_little_endian(identity::sha256(prefix).substr(0, 8)));
   const auto ends_ms = expiry(now.wall, history::limits::age_seconds_max * 1000);
@@ -650,7 +648,7 @@ void FleetPolicy::watch_history_rules(const node::HistoryStatus& status) {
       continue;
     callbacks_.notice(
         {core::Severity::alarm, "history",
-         "the history of this node no longer reaches back to the restore point " + point.name});
+         "this node's history no longer reaches back to the restore point " + point.name});
   }
 }
 
@@ -660,18 +658,19 @@ void FleetPolicy::drop_erased_files() {
   if (is_dropping_ || all == documents_.erasures.end()) return;
   if (dropped_for_.at >= all->at || dropped_for_.ends_ms == all->ends_ms) return;
   auto result = std::make_shared<core::Result<void>>();  // Filled by the worker, read by the loop.
-  is_dropping_ = workers_.submit(
-      [drop = callbacks_.drop_past, result, at = all->at] { *result = drop(at); },
-      [this, result, drop = DroppedPast{all->at, all->ends_ms}] {
-        if (!*result) {
-          return callbacks_.notice(
-              {core::Severity::alarm, "history",
-               "cannot drop the erased files before the next start: " + result->error().detail});
-        }
-        is_dropping_ = false;
-        dropped_for_ = drop;
-        store_followed();
-      });
+  is_dropping_ =
+      workers_.submit([drop = callbacks_.drop_past, result, at = all->at] { *result = drop(at); },
+                      [this, result, drop = DroppedPast{all->at, all->ends_ms}] {
+                        if (!*result) {
+                          return callbacks_.notice(
+                              {core::Severity::alarm, "history",
+                               "cannot delete the erased history files until the next restart: " +
+                                   result->error().detail});
+                        }
+                        is_dropping_ = false;
+                        dropped_for_ = drop;
+                        store_followed();
+                      });
 }
 
 // ---- trials -------------------------------------------------------------------------------------
@@ -703,7 +702,7 @@ void FleetPolicy::end_trials(const node::Status& status, core::Now now) {
     }
     const auto document = documents_.trials.find(trial.id);
     if (document == documents_.trials.end()) {
-      trial.answered({false, "the trial has expired or was deleted, try again"});
+      trial.answered({false, "the specification test expired or was deleted; try again"});
     } else {
       trial.answered(
           {true, views::trial_json(document->second, documents_.answers[trial.id], status)});

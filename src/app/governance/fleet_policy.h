@@ -1,8 +1,9 @@
 #pragma once
-// Keeps this node within the specifications of the fleet: reads the documents when they change, and
-// lets policy::Corrector judge and correct the node. Publishes the node's compliance, and answers
-// the trials of others. Gives the node the restore points and erasures. While the node trusts a
-// decision, the governed documents come from there, and orders that change them become proposals.
+// Enforces the fleet's specifications on this node. Reloads the policy documents when they change
+// and uses policy::Corrector to check and correct the node. It also publishes the node's
+// compliance, responds to other members' trials, and passes restore points and erasures to the
+// node. While the node trusts a decision, the governed documents come from that decision, and
+// commands that would change them become proposals.
 
 #include <cstdint>
 #include <functional>
@@ -23,8 +24,8 @@
 
 namespace starling::app {
 
-// Identifies an erasure of everything. A decided one is also written as a record, which has a later
-// stamp and the same end.
+// Identifies a full erasure. An erasure decided by vote is also written as a record, with a later
+// stamp and the same end time.
 struct DroppedPast {
   core::Hlc at;
   std::uint64_t ends_ms = 0;
@@ -55,12 +56,12 @@ class FleetPolicy {
   core::Result<void> begin(core::Now now, core::NodeId self, core::BytesView welcomed);
   // About once a second.
   void on_time(const views::Measurements& measured, core::Now now);
-  // Likewise. Writes the document with these rights if it says something else.
+  // Call about once a second. Publishes `rights` if they differ from the stored document.
   void publish_pops(const policy::PopRights& rights, const node::Status& status, core::Now now);
 
   using Answered = std::function<void(node::AdminResult)>;
-  // `text`: a document, or the id of one. Answered by a sentence; `test` by JSON. By then
-  // documents() reflects the action.
+  // `text` is a document or a document id. The reply is a message, or JSON for `test`, and is sent
+  // once documents() reflects the action.
   void carry_out(policy::Action action, const std::string& text, core::Now now, Answered answered);
   void vote(policy::VoteOrder order, Answered answered);
   // Must succeed before this node ceases to trust any decision: see unapproved_records().
@@ -115,7 +116,7 @@ class FleetPolicy {
   policy::Documents documents_;
   policy::Corrector corrector_{callbacks_.submit};
   Votes votes_;
-  // As in Meta::followed. They are no records, because any member could forge those.
+  // Mirrors Meta::followed. Not stored as records, because any member could forge those.
   policy::MemberReport followed_;
   DroppedPast noted_drop_;
   bool is_storing_ = false;
@@ -126,7 +127,7 @@ class FleetPolicy {
   bool is_reading_ = false;
   // Callbacks that wait for a read that has not begun.
   std::vector<std::function<void()>> after_reading_;
-  std::optional<std::uint64_t> next_end_ms_;  // When the next precedent ends.
+  std::optional<std::uint64_t> next_end_ms_;  // When the next conflict rule expires.
   core::Bytes published_;
   core::Instant published_at_{};
   std::optional<policy::PopRights> published_pops_;

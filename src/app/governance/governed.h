@@ -1,6 +1,6 @@
 #pragma once
-// Converts between the documents that voters can govern and the records that hold them without
-// voters: specifications, precedents, erasures and maximum TTLs.
+// Converts between governed documents (specifications, conflict rules, erasures and maximum TTLs)
+// and the records that store them in a cluster without voters.
 
 #include "identity/node_key.h"
 #include "policy/decision.h"
@@ -27,10 +27,11 @@ core::Result<policy::DocumentChanges> as_records(policy::DocumentChanges changes
 
 bool is_max_ttl(const std::string& key);
 
-// Blocks. The removals of the records that the decision does not list. They do nothing while a node
-// follows it, but would count afterwards. Unless the node `is_last`, they may belong to a decision
-// that it lacks: then only maximum TTLs go. Voters write a firm one again, and a retired one stays
-// if the record of any decision names it. The result is bounded: ask again until it is empty.
+// Blocks. Returns deletes for the records that the decision does not list. Such records are ignored
+// while the node follows the decision, but would take effect afterwards. Unless `is_last` is set,
+// they may belong to a decision that this node has not seen, so only maximum TTLs are removed.
+// Voters rewrite a firm maximum TTL, and a retired one is kept if any decision record mentions it.
+// The result is bounded, so call this until it is empty.
 core::Result<policy::DocumentChanges> unapproved_records(const ports::Store& store,
                                                          const policy::Decision& decision,
                                                          bool is_last, std::uint64_t now_ms);

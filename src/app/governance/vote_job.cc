@@ -31,10 +31,10 @@ core::Result<const node::MemberStatus*> member_called(const node::Status& status
            (member.name == name || core::to_text(member.id) == name);
   };
   const auto count = std::ranges::count_if(status.members, is_meant);
-  if (count == 0) return order_refused("there is no member " + name + ": see starling members");
+  if (count == 0) return order_refused("there is no member " + name + "; see starling members");
   if (count > 1)
     return order_refused("several members are called " + name +
-                         ": give its id from starling members");
+                         "; use the id shown by starling members");
   return &*std::ranges::find_if(status.members, is_meant);
 }
 
@@ -54,8 +54,8 @@ std::string harm_of_max_ttl(const std::string& key, const node::Status& status) 
   const auto known = status.max_ttls.find(database);
   const auto firm = known == status.max_ttls.end() ? std::nullopt : known->second.schedule.firm();
   if (status.keys[database] == 0 || (firm && firm->seconds <= number(2))) return "";
-  return "only an empty database can get a maximum TTL, or a shorter one, but database " +
-         std::to_string(database) + " has keys now; use another database";
+  return "a maximum TTL can only be set or shortened on an empty database, but database " +
+         std::to_string(database) + " contains keys; use another database";
 }
 
 // The proposer's clock dates erasures and permits, and drops those that have ended.
@@ -67,8 +67,8 @@ core::Result<void> check_own_clock(const node::Status& status) {
   }
   if (balance <= 0) return {};
   return order_refused(
-      "the clock of this node differs from those of most members: set it, or type the command on "
-      "another voter");
+      "this node's clock disagrees with most members; correct it, or run the command on another "
+      "voter");
 }
 
 // A node that is cut off would show a person the changes against an outdated decision.
@@ -76,8 +76,8 @@ core::Result<void> check_in_touch(const node::Status& status) {
   const auto is_equal = [](const auto& member) { return !member.is_self && member.is_equal(); };
   if (std::ranges::any_of(status.members, is_equal)) return {};
   return order_refused(
-      "this node is equal with no member, so it may lack a decision; wait for that: starling check "
-      "--within 30s");
+      "this node is not in sync with any member, so it may have missed a decision; to wait until "
+      "it is, run: starling check --within 30s");
 }
 
 }
@@ -241,7 +241,7 @@ core::Result<policy::VoterList> VoteJob::voters_for(const policy::VoteOrder& ord
   policy::VoterList list;
   for (const auto& [member, minutes, weight] : voters) {
     if (!list.emplace(member->key, weight).second)
-      return order_refused(member->name + " is on the list twice");
+      return order_refused(member->name + " is listed twice");
   }
   return list;
 }
@@ -253,7 +253,7 @@ core::Result<policy::Decision> VoteJob::draft_for(const policy::VoteOrder& order
     draft = *voting_.followed();
   } else {
     if (!order.documents.empty())
-      return order_refused("this node trusts no decision: see starling policy voters");
+      return order_refused("this node does not trust any decision; see starling policy voters");
     auto documents = read_governed(store_, now_ms());
     if (!documents) return std::unexpected(documents.error());
     draft.documents = *std::move(documents);
@@ -277,7 +277,7 @@ core::Result<policy::Decision> VoteJob::draft_for(const policy::VoteOrder& order
   if (order.permit.empty()) return draft;
   if (draft.allows(order.permit, {}, now_ms()))
     return order_refused(order.permit +
-                         " is not guarded, and needs no permit: see starling policy voters");
+                         " is not guarded and needs no permit; see starling policy voters");
   const auto holder =
       member_called(status, order.permit_on.empty() ? core::to_text(status.id) : order.permit_on);
   if (!holder) return std::unexpected(holder.error());
@@ -318,29 +318,29 @@ core::Result<void> VoteJob::check_trust(const policy::SignedDecision& next, bool
       if (is_firm_max_ttl(key, followed->documents.at(key))) continue;
       return order_refused(
           next.title() +
-          " has a maximum TTL that was raised or lifted since, so values would expire: trust a "
-          "newer decision, or type starling policy voters propose --anew");
+          " contains a maximum TTL that has since been raised or lifted, so values would expire; "
+          "trust a newer decision, or run starling policy voters propose --anew");
     }
     if (!is_forced && read(key) == replica::value_of(stability::TtlMark::retiring)) {
       return order_refused(
-          "that decision has a maximum TTL that was raised or lifted since: type starling policy "
-          "voters "
-          "propose again, or pass --force to bring the limit back");
+          "that decision contains a maximum TTL that has since been raised or lifted; run starling "
+          "policy voters propose again, or pass --force to restore the limit");
     }
   }
   if (is_forced || !followed || next.hash == followed->hash ||
       policy::has_persons(next.signers(), followed->voters) ||
       !policy::has_quorum(alive(), followed->voters))
     return {};
-  return order_refused(
-      "the voters of " + followed->title() + " are alive, and have not agreed to " + next.title() +
-      ": ask them, because any member can make such a decision; if it is meant, pass --force");
+  return order_refused("the voters of " + followed->title() + " are alive and have not approved " +
+                       next.title() +
+                       ". Check with them first, because any member can create such a decision; to "
+                       "trust it anyway, pass --force");
 }
 
 VoteJob::Text VoteJob::trust(const policy::VoteOrder& order) {
   if (order.hash.empty()) {
     voting_.trust_none();
-    return "this node trusts no decision, and follows the documents of any member";
+    return "this node does not trust any decision and accepts policy changes from any member";
   }
   auto trusting = voting_;
   if (auto done = trusting.trust(*this, order.hash, order.is_forced); !done)

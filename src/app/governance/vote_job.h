@@ -1,6 +1,6 @@
 #pragma once
-// One run of policy::Voting against the real store and key, with or without an operator's order.
-// It has copies of all that it needs from the loop, so it can run on a worker. All functions block.
+// Runs policy::Voting once against the real store and key, optionally with an operator's command.
+// The job copies what it needs from the event loop, so it can run on a worker. All functions block.
 
 #include <functional>
 
@@ -52,7 +52,7 @@ class VoteJob final : public policy::VotingPort {
   Text propose(const policy::VoteOrder& order);
   Text approve(const policy::VoteOrder& order);
   Text trust(const policy::VoteOrder& order);
-  // Why not even a person may sign these changes; empty: a person may.
+  // Returns why these changes cannot be signed even manually, or an empty string if they can.
   std::string obstacle_to(const policy::DocumentChanges& changes) const;
   core::Result<void> check_trust(const policy::SignedDecision& next, bool is_forced) const;
   core::Result<policy::Decision> draft_for(const policy::VoteOrder& order) const;

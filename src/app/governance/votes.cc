@@ -82,7 +82,7 @@ void Votes::carry_out(policy::VoteOrder order, Answered answered) {
   if (orders_.size() >= waiting_vote_orders_max)
     return answered({false, "too many operations are waiting, try again"});
   if (!only_looks(order) && !callbacks_.may_store())
-    return answered({false, "this node refuses writes now: see starling status"});
+    return answered({false, "this node is currently refusing writes; see starling status"});
   orders_.push_back({std::move(order), std::move(answered)});
   if (!is_running_) start_run();
 }
@@ -130,7 +130,7 @@ void Votes::end_run(Run& run) {
                        result = std::move(run.result)](const node::AdminResult& written) {
     if (!order) return;
     if (written.is_done || !result.is_done) return order->answered(result);
-    order->answered({false, "that is stored, and will be sent later; " + written.text});
+    order->answered({false, "the change was saved and will be sent later; " + written.text});
   };
   if (run.records->empty()) {
     answer({true, ""});
@@ -164,8 +164,8 @@ std::optional<std::string> Votes::refusal_of(const std::string& command, core::N
       followed_->allows(command, self, core::hlc_of(now).ms()))
     return std::nullopt;
   return followed_->title() +
-         " guards this command, and this node has no permit (if no quorum can give one, see "
-         "\"Guard commands\" in the manual); type on a voter: starling policy voters "
+         " guards this command, and this node has no permit (if no quorum is available to grant "
+         "one, see \"Guard commands\" in the manual); run on a voter: starling policy voters "
          "propose --permit '" +
          command + "' --on " + core::to_text(self);
 }
@@ -202,7 +202,8 @@ void Votes::fill(views::Measurements& measured, const policy::Documents& documen
   measured.daemon.voters = metrics;
   if (metrics.alive >= metrics.needed) return;
   ++*check.value;
-  check.about += (names.empty() ? "" : " ") + std::string{"(no quorum of voters is alive)"};
+  check.about +=
+      (names.empty() ? "" : " ") + std::string{"(too few voters are alive for a quorum)"};
 }
 
 std::string Votes::decisions_json(const node::Status& status) const {

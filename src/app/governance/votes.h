@@ -1,6 +1,6 @@
 #pragma once
-// Decisions by vote, as the loop sees them. Runs one VoteJob at a time on a worker, and keeps a
-// copy of the decision that is durable. A node that takes no part only records attendance.
+// The event loop's side of voting. Runs one VoteJob at a time on a worker and caches the last
+// durable decision. A node that does not take part in voting only records attendance.
 
 #include <deque>
 #include <memory>

@@ -81,7 +81,7 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
   }
   if (addresses.empty()) {
     return done(core::fail(core::Errc::refused,
-                           "this host has no address at which others reach it: connect it to a "
+                           "this host has no address that other hosts can reach; connect it to a "
                            "network, or set [peers] advertise"));
   }
   addresses.resize(std::min(addresses.size(), addresses_max));
@@ -91,9 +91,9 @@ void Invitations::make(std::uint16_t uses, std::chrono::seconds valid_for,
                is_listed = is_listed_in(roster_)](Passes& passes) mutable -> Outcome {
     passes.remove_expired(now, is_listed);
     if (passes.entries().size() >= invitations_max) {
-      return core::fail(
-          core::Errc::over_limit,
-          "this node has too many invitations; starling node rotate-key ends them all");
+      return core::fail(core::Errc::over_limit,
+                        "this node has too many invitations; to invalidate them all, run starling "
+                        "node rotate-key");
     }
     invitation.pass = passes.make(uses, {now.ms + std::chrono::milliseconds{valid_for}.count()});
     return identity::to_line(invitation);
@@ -125,7 +125,7 @@ void Invitations::revoke(std::uint64_t id, std::move_only_function<void(Users)> 
   const auto step = [id, hosts](Passes& passes) -> Outcome {
     if (!passes.revoke(id)) {
       return core::fail(core::Errc::refused, "this node has no invitation " + core::to_hex(id) +
-                                                 ": revoke it on the member that made it");
+                                                 "; revoke it on the member that created it");
     }
     const auto& users = passes.entries().at(id).hosts;
     hosts->assign(users.begin(), users.end());
@@ -160,7 +160,7 @@ void Invitations::run(Step step, Done done) {
     for (const auto id : job->ended) {
       on_notice_({core::Severity::info, "roster",
                   "the invitation " + core::to_hex(id) +
-                      " has ended, because a host that used it was expelled"});
+                      " is no longer valid because a host that used it was expelled"});
     }
     job->done(std::move(job->outcome));
   };

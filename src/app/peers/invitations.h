@@ -1,7 +1,7 @@
 #pragma once
-// The invitations that this node has made: identity::Passes, in a file of the data directory. Each
-// operation runs on a worker, and answers later, when its change is durable. It first ends the
-// invitations that an expelled host has used.
+// The invitations that this node created, stored as identity::Passes in the data directory. Each
+// operation runs on a worker and completes once its change is durable. Every operation starts by
+// invalidating the invitations that an expelled host has used.
 
 #include <chrono>
 #include <functional>
@@ -18,7 +18,7 @@ namespace starling::app {
 
 class Invitations {
  public:
-  using Outcome = core::Result<std::string>;  // An error is a sentence for people.
+  using Outcome = core::Result<std::string>;  // Errors are human-readable.
   using Done = std::move_only_function<void(Outcome)>;
   using OnNotice = std::function<void(const core::Notice&)>;
   // Invitations expire by node time, which does not go back when the host boots with an old date.

@@ -44,7 +44,7 @@ core::Result<SecurePeers::Joined> await_welcome(const StartupJoin& join,
       return core::fail(core::Errc::bad_setting, "[peers] join: " + error.detail);
     }
     join.notice({core::Severity::warning, "join",
-                 error.detail + "; this node tries again, and waits for that member to dial it"});
+                 error.detail + "; retrying, and waiting for that member to connect to this node"});
     join.supervisor.still_starting("waiting for the inviting member");
   }
 }
@@ -65,16 +65,15 @@ void JoinService::finish(bool is_done, std::string text) {
 void JoinService::join(const node::ReplyTo& reply_to, identity::Invitation invitation,
                        resp::JoinOptions options) {
   if (state_ != State::idle) {
-    return reply_to.answer(
-        node::AdminResult{false, "this node is changing its id or its key already"});
+    return reply_to.answer(node::AdminResult{false, "this node is already changing its id or key"});
   }
   request_ = {reply_to, Purpose::invitation, std::move(invitation), std::move(options)};
   // With --keep-data, SecurePeers refuses the invitation if it leads to this very process.
   if (request_.invitation.key == parts_.peers.credentials().key.hash() &&
       !request_.options.keeps_data) {
     return finish(false,
-                  "this node has made that invitation: run starling join on the new host. If a "
-                  "copy of this disk has made it, add --keep-data");
+                  "this node created that invitation; run starling join on the new host. If it was "
+                  "created by a copy of this disk, add --keep-data");
   }
   if (!seems_member()) return enrol();
   move_to(State::asking);
@@ -115,6 +114,7 @@ bool JoinService::is_return() const {
 }
 
 void JoinService::on_membership(const core::Result<bool>& is_member) {
+  // `starling join` recognises this reply by its last word.
   const std::string text = "this node is a member of that cluster already";
   if (is_member) return *is_member ? finish(true, text) : enrol();
   // A script may repeat its join while the inviter is down. A linked member is as good a witness.
@@ -123,7 +123,7 @@ void JoinService::on_membership(const core::Result<bool>& is_member) {
   if (!request_.options.keeps_data && std::ranges::any_of(status.members, is_linked) &&
       std::ranges::none_of(status.refused_peers, &node::RefusedPeer::was_dialled))
     return finish(true, text);
-  finish(false, "this node cannot ask whether it is still a member: " + is_member.error().detail);
+  finish(false, "could not check whether this node is still a member: " + is_member.error().detail);
 }
 
 void JoinService::enrol() {
@@ -140,19 +140,19 @@ core::Result<void> JoinService::check_data() const {
   const auto keys = std::reduce(status.keys.begin(), status.keys.begin() + core::documents + 1);
   if (keys == 0 && status.is_index_loaded && status.pending_sweeps == 0) return {};
   if (keys == 0)
-    return core::fail(core::Errc::refused, "this node is still counting its keys: try again");
+    return core::fail(core::Errc::refused, "this node is still counting its keys; try again");
   if (keys == status.keys[core::documents] && status.tombstones > 0) {
     return core::fail(core::Errc::refused,
-                      "this node has no keys, but still holds rules or reports of its cluster. "
-                      "Stop it, empty its data directory, and join again. With --keep-data, its "
-                      "deletes would remove those keys on every member");
+                      "this node has no keys, but still holds rules or reports from its cluster. "
+                      "Stop it, empty its data directory, and join again. With --keep-data, the "
+                      "keys deleted here would be deleted on every member");
   }
   return core::fail(
       core::Errc::refused,
       "this node holds data (" + std::to_string(keys) +
-          " keys or rules), which would replace older values on every member. If it "
-          "is only an application's defaults, start with an empty data directory; to take it into "
-          "the cluster, type starling join --keep-data INVITATION");
+          " keys or rules), which would replace older values on every member. If the data is only "
+          "an application's defaults, start with an empty data directory; to merge it into the "
+          "cluster, run starling join --keep-data INVITATION");
 }
 
 core::Result<void> JoinService::check_welcome(const SecurePeers::Joined& joined) const {
@@ -174,8 +174,8 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
     return core::fail(
         core::Errc::refused,
         "it does not know the node at " + joined.address +
-            ", which does not have the same token in its settings, or that token has "
-            "not been added here since the last expulsion (see starling cluster token add)");
+            ", and either that node is not configured with the same token, or the token has not "
+            "been added here since the last expulsion (see starling cluster token add)");
   }
   const auto theirs = membership::Roster::decode(joined.welcome.roster);
   if (!theirs) return std::unexpected(theirs.error());
@@ -184,24 +184,25 @@ core::Result<void> JoinService::check_rejoin(const SecurePeers::Joined& joined) 
   if (!membership::may_link_to_inviter(rejoin))
     return core::fail(core::Errc::refused, "only a removed host vouches for " + joined.address);
   parts_.peers.trust_inviter(joined);
-  return core::fail(core::Errc::refused, "it is still a member, and only needs a link");
+  return core::fail(core::Errc::refused, "it is still a member and only needs to reconnect");
 }
 
 core::Result<void> JoinService::check_invited(const wire::Welcome& welcome) const {
   // An application may have stored its defaults while this node waited for the inviter.
   if (auto fine = check_data(); !fine) {
     return core::fail(core::Errc::refused,
-                      fine.error().detail + " (this attempt has used the invitation)");
+                      fine.error().detail + " (this attempt counted as a use of the invitation)");
   }
   const auto hash = parts_.votes.hash_after_join(request_.invitation.cluster, welcome.decision);
   if (hash.starts_with(request_.options.decision)) return {};
   return core::fail(core::Errc::refused,
-                    "this node has not joined, because it would follow " +
+                    "this node did not join because it would follow " +
                         (hash.empty() ? "no decision" : "the decision " + hash) +
                         (is_return() && parts_.votes.followed()
-                             ? ", which it has kept: join without --voters, then type starling "
-                               "voters trust HASH"
-                             : ": compare starling policy voters on a member that you trust"));
+                             ? ", which it already trusts; join without --voters, then run "
+                               "starling policy voters trust HASH"
+                             : "; compare this with the output of starling policy voters on a "
+                               "member that you trust"));
 }
 
 void JoinService::on_enrolled(core::Result<SecurePeers::Joined> joined) {
@@ -237,8 +238,8 @@ core::Result<bool> join_before_start(const StartupJoin& join) {
   if (stored->invitation == hash) return false;
   if (join.peers.cluster_of_data() == invitation->cluster) {
     join.notice({core::Severity::info, "join",
-                 "[peers] join is ignored, because this node belongs to that cluster; if it was "
-                 "forgotten or restored, type: starling join --keep-data INVITATION"});
+                 "[peers] join is ignored because this node already belongs to that cluster; if it "
+                 "was forgotten or restored, run: starling join --keep-data INVITATION"});
     // It must stay ignored when this node is in another cluster, as after `adopt`.
     stored->invitation = hash;
     if (auto done = write_identity(join.store, *stored); !done)
@@ -255,7 +256,7 @@ core::Result<bool> join_before_start(const StartupJoin& join) {
   if (!has_data) return std::unexpected(has_data.error());
   if (*has_data) {
     return core::fail(core::Errc::bad_setting,
-                      "[peers] join: this node holds data. Empty its data directory; or, to take "
+                      "[peers] join: this node holds data. Empty its data directory or, to merge "
                       "its writes and deletes into the cluster, start the node without this "
                       "setting and run: starling join --keep-data INVITATION");
   }

@@ -1,10 +1,10 @@
 #pragma once
-// Takes this node into a cluster. One join runs at a time:
+// Joins this node to a cluster. Only one join runs at a time:
 //
 //   idle ──▶ asking ──not a member──▶ enrolling ──welcome──▶ entering ──▶ the process restarts
 //     └──────not known as a member──────▲
 //
-// Each refusal leads back to `idle`, with the store unchanged.
+// A rejected join returns to `idle` and leaves the store unchanged.
 
 #include <cstdint>
 #include <functional>

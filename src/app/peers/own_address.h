@@ -1,6 +1,6 @@
 #pragma once
-// Where peers reach this node. A host gets its address some time after it has booted, and may get
-// another one at any time.
+// The address at which peers can reach this node. A host may not have an address until some time
+// after it boots, and the address can change at any time.
 
 #include <string>
 #include <vector>
@@ -16,7 +16,7 @@ class OwnAddress {
 
   // Reads the addresses of the host again. True: announced() must be announced again.
   bool refresh();
-  // If the host has no address, only the port: peers see from where this node links.
+  // Just the port if the host has no address. Peers then use the connection's source address.
   const std::string& announced() const { return announced_.text; }
   // The best address first; empty: this host has none yet.
   std::vector<std::string> all() const;

@@ -1,6 +1,6 @@
 #pragma once
-// The links and datagrams to peers: opens them, performs the node's effects on them, and counts
-// their traffic.
+// Sets up the links and the datagram socket, performs the node's network effects on them, and
+// counts their traffic.
 
 #include <functional>
 #include <memory>

@@ -98,13 +98,13 @@ void SecurePeers::welcome(core::Bytes pass, core::Bytes joiner_key,
   }
   if (attempt_ && attempt_->enrolment && attempt_->key && attempt_->key->hash() == joiner_key) {
     return answer(
-        {.refusal = "this node has made that invitation: run starling join on the new host"});
+        {.refusal = "this node created that invitation; run starling join on the new host"});
   }
   // This node is about to give up its id, so the host could be left without a source for its first
   // sync. Two hosts that join each other would only swap their clusters.
   if (is_joining()) {
-    return answer({.refusal = "the inviting node is joining a cluster itself; when that has ended, "
-                              "type starling invite there again"});
+    return answer({.refusal = "the inviting node is joining a cluster itself; when it has "
+                              "finished, run starling invite there again"});
   }
   if (auto fine = check_key_stays(); !fine) return answer({.refusal = fine.error().detail});
   auto on_voucher = [this, answer = std::move(answer)](Invitations::Outcome voucher) mutable {
@@ -134,12 +134,12 @@ void SecurePeers::ask_membership(identity::Invitation invitation, const wire::He
                                  const core::Prng& prng,
                                  std::move_only_function<void(core::Result<bool>)> done) {
   if (attempt_ || has_joined_ || next_) {
-    return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
+    return done(core::fail(core::Errc::refused, "this node is already changing its id or key"));
   }
   invitation.pass = identity::membership_question;
   auto on_answer = [this, done = std::move(done)](transport::Enrolment::Outcome answer) mutable {
     attempt_.reset();
-    const auto said = answer ? core::Error{core::Errc::unexpected, "no answer"} : answer.error();
+    const auto said = answer ? core::Error{core::Errc::unexpected, "no response"} : answer.error();
     if (said.detail == identity::membership_confirmed) return done(true);
     if (said.detail == identity::membership_denied) return done(false);
     done(std::unexpected(said));
@@ -153,7 +153,7 @@ void SecurePeers::ask_membership(identity::Invitation invitation, const wire::He
 void SecurePeers::join(const transport::JoinCredential& credential, const wire::Hello& self,
                        const core::Prng& prng, core::Duration wait, Joining done) {
   if (attempt_ || has_joined_ || next_) {
-    return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
+    return done(core::fail(core::Errc::refused, "this node is already changing its id or key"));
   }
   attempt_ = std::make_unique<Attempt>(credential, self, prng, std::move(done));
   auto failure = std::make_shared<core::Result<void>>();  // Filled by the worker.
@@ -216,7 +216,7 @@ void SecurePeers::end_attempt(core::Result<Joined> outcome) {
 
 void SecurePeers::rotate_key(Rotating done) {
   if (attempt_ || has_joined_ || next_) {
-    return done(core::fail(core::Errc::refused, "this node is changing its id or its key already"));
+    return done(core::fail(core::Errc::refused, "this node is already changing its id or key"));
   }
   next_ = std::make_shared<Credentials>(credentials_);
   auto failure = std::make_shared<core::Result<void>>();  // Filled by the worker.

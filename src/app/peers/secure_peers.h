@@ -1,6 +1,6 @@
 #pragma once
-// Authenticates this node and its peers. Covers the node's key, encrypted links and datagrams,
-// invitations and join tokens, and joining the cluster of another node.
+// Authenticates this node and its peers. Manages the node key, link and datagram encryption,
+// invitations and join tokens, and the exchange by which this node joins another cluster.
 
 #include <chrono>
 #include <functional>
@@ -65,13 +65,13 @@ class SecurePeers {
     core::Bytes inviter_key;  // The hash of that member's key.
   };
   using Joining = std::move_only_function<void(core::Result<Joined>)>;
-  // Shows the invitation to the member that made it. One attempt at a time. Its caller has the
-  // store take over what `done` receives, and restarts. `self`: name and address of this node.
-  // If the member cannot be dialled, waits for `wait` until it dials this host.
+  // Presents the credential to the inviting member. Only one attempt can run at a time. The caller
+  // must store the result passed to `done` and then restart. `self` holds this node's name and
+  // address. If the member is unreachable, waits up to `wait` for it to connect to this host.
   void join(const transport::JoinCredential& credential, const wire::Hello& self,
             const core::Prng& prng, core::Duration wait, Joining done);
-  // The caller does not take over what `done` has received. The next attempt has the same key, so
-  // the invitation is still good for it.
+  // Call this instead of storing the result of join(). The next attempt uses the same key, so the
+  // invitation remains valid for it.
   void abandon_join();
 
   // The join token of this node's settings.

@@ -79,15 +79,15 @@ bool SecurePeers::is_revoked(std::uint64_t token) const {
 
 core::Result<void> SecurePeers::check_not_revoked(std::uint64_t token) const {
   if (!is_revoked(token)) return {};
-  return core::fail(
-      core::Errc::refused,
-      "the token " + core::to_hex(token) +
-          " is revoked: give this host a valid one (see starling cluster token list on a member)");
+  return core::fail(core::Errc::refused, "the token " + core::to_hex(token) +
+                                             " is revoked; configure a valid token on this host "
+                                             "(see starling cluster token list on a member)");
 }
 
 core::Result<void> SecurePeers::check_in_cluster() const {
   if (belonging_ != Belonging::waiting && !node_->has_left()) return {};
-  return core::fail(core::Errc::refused, "this node is in no cluster: run this on a member");
+  return core::fail(core::Errc::refused,
+                    "this node is not in a cluster; run this command on a member");
 }
 
 bool SecurePeers::admits_by_token() const {
@@ -105,13 +105,13 @@ std::optional<membership::TokenEntry> SecurePeers::find_token(core::BytesView ke
 std::string SecurePeers::refusal_of(const transport::TokenClaim& claim, std::uint64_t token) const {
   const auto& roster = node_->roster();
   if (roster.membership_history().removal_reason(claim.node) == stability::RemovalReason::expelled)
-    return "this host was expelled: to let it return, run starling invite on a member";
+    return "this host was expelled; to let it rejoin, run starling invite on a member";
   if (auto fine = check_not_revoked(token); !fine) return fine.error().detail;
-  if (!admits_by_token()) return claim.is_probe ? "" : "that node has yet to join a cluster itself";
+  if (!admits_by_token()) return claim.is_probe ? "" : "that node has not joined a cluster yet";
   if (auto fine = check_key_stays(); !fine && !claim.is_probe) return fine.error().detail;
   if (roster.tokens().is(token, membership::TokenState::valid)) return "";
   return "the token " + core::to_hex(token) +
-         " has not been added to the cluster: run starling cluster token add on a member";
+         " has not been added to the cluster; run starling cluster token add on a member";
 }
 
 // A member remembers nothing about a host that it admits: the host enters the roster with its first

@@ -28,7 +28,7 @@ enum ReportField : std::size_t {
 
 SeedAnswer answer_of_failure(const std::string& address, const core::Error& error) {
   using enum SeedAnswer::Kind;
-  if (error.code == core::Errc::unavailable) return {address, unreachable, {}, "no answer"};
+  if (error.code == core::Errc::unavailable) return {address, unreachable, {}, "no response"};
   if (error.code == core::Errc::io) return {address, inconclusive, {}, "the connection was lost"};
   return {address, refused, {}, error.detail};
 }

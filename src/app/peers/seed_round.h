@@ -1,5 +1,5 @@
 #pragma once
-// One round of questions to the seeds: resolves their names, then asks each address for its report.
+// One round of seed probes: resolves the seed names, then requests a report from each address.
 
 #include <functional>
 #include <map>

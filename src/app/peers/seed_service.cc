@@ -144,7 +144,7 @@ void SeedService::on_status(const node::Status& status) {
   if (may_find_members && status.readiness == node::Readiness::searching)
     parts_.driver.deliver(node::LocalAdmin{{}, node::LocalAdmin::Act::await_members});
   if (std::exchange(need_, need) == need) return;
-  obstacle_ = need == Need::cluster ? "it is asking its seeds" : "";
+  obstacle_ = need == Need::cluster ? "it is contacting its seeds" : "";
   const bool may_be_dialled = need == Need::contact || need == Need::absentees;
   pause_ = need == Need::absentees ? old_addresses_wait : seed_pause_min;
   if (phase_ != Phase::resting) return;
@@ -161,7 +161,7 @@ void SeedService::ask() {
   STARLING_ASSERT(phase_ == Phase::resting);
   if (need_ == Need::none) return;
   const auto& peers = parts_.settings.peers;
-  if (!parts_.peers.has_token()) return rest("its settings contain no usable token");
+  if (!parts_.peers.has_token()) return rest("it has no usable token configured");
   const auto status = parts_.node.status(parts_.loop.now());
   auto seeds = peers.seeds;
   if (need_ != Need::cluster) {
@@ -204,8 +204,8 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
   if (need_ == Need::none || !can_act) return rest(obstacle_);
   if (membership::takes_over_founding(report_for({}), answers)) {
     return found({core::Severity::warning, "founding",
-                  "the first founder has lost its disk before any other node was ready, so this "
-                  "node completes the founding. Writes that only that disk held are lost"});
+                  "the first founder lost its disk before any other node was ready, so this node "
+                  "is creating the cluster instead. Writes stored only on that disk are lost"});
   }
   if (need_ == Need::absentees) return seek_absentees(answers, status);
   need_ == Need::cluster ? seek_cluster(answers) : seek_members(answers);
@@ -213,19 +213,19 @@ void SeedService::on_round(const SeedRound::Answers& answers) {
 
 void SeedService::seek_cluster(const SeedRound::Answers& answers) {
   if (!parts_.node.is_empty())
-    return rest("it holds data, so it needs starling join --keep-data INVITATION");
+    return rest("it holds data, so you must run starling join --keep-data INVITATION");
   const auto step = founding_.on_round(answers);
   if (founding_.state() == Founding::State::confirming) pause_ = seed_pause_min;
   if (const auto* const wait = std::get_if<Founding::Wait>(&step)) return rest(wait->reason);
   if (std::holds_alternative<Founding::Found>(step)) {
-    return found(
-        {core::Severity::info, "founding",
-         "all founders are empty and no seed is a member: this node has founded a cluster"});
+    return found({core::Severity::info, "founding",
+                  "this node founded a cluster because all founders are empty and no seed is a "
+                  "member of one"});
   }
   const auto& address = std::get<Founding::Join>(step).address;
   parts_.joins.join_by_token(address, JoinService::Purpose::first_join,
                              [this, address](const std::string& why) {
-                               rest("the join through " + address + " has failed: " + why);
+                               rest("joining through " + address + " failed: " + why);
                              });
 }
 
@@ -324,7 +324,7 @@ void SeedService::rest(std::string obstacle) {
                       ? core::Notice{core::Severity::info, "seeds",
                                      "this node is waiting for a cluster: " + obstacle}
                       : core::Notice{core::Severity::warning, "seeds",
-                                     "this node cannot join by itself: " + obstacle +
+                                     "this node cannot join automatically: " + obstacle +
                                          "; check its token and seeds, or run starling invite on a "
                                          "member and starling join --keep-data INVITATION here"});
   }

@@ -1,10 +1,10 @@
 #pragma once
-// Uses the join token and the seeds to get this node into its cluster, and back into it. While the
-// node needs its seeds, the service repeats this cycle with growing pauses:
+// Uses the join token and the seeds to join or rejoin the cluster. For as long as the node needs
+// its seeds, the service repeats this cycle with backoff:
 //
 //   resting ──▶ asking (a SeedRound) ──▶ acting (found, join, rejoin or dial) ──▶ resting
 //
-// The rules are pure: membership/founding.h and membership/rejoin_rules.h.
+// The decision logic is pure, and lives in membership/founding.h and membership/rejoin_rules.h.
 
 #include <cstdint>
 #include <functional>
@@ -17,7 +17,7 @@
 
 namespace starling::app {
 
-// A member asks its seeds while it is out of contact, or has absentees.
+// A member probes its seeds while it is out of contact or other members are missing.
 bool is_in_contact(const node::Status& status);
 std::ptrdiff_t count_absentees(const node::Status& status);
 
@@ -79,8 +79,9 @@ class SeedService {
   bool has_tried_stranger_ = false;  // In the last round.
   std::string obstacle_;
   core::Duration pause_{};
-  // On a spoke: the seeds that have answered as hubs of its own group since the last absence began.
-  // A hub behind a router announces another address, and handshakes are costly on a metered link.
+  // On a spoke, the seeds that have responded as hubs of its own group since the last absence
+  // began. A hub behind NAT announces a different address, and handshakes are expensive on a
+  // metered link.
   std::set<std::string> own_hubs_;
   std::ptrdiff_t absentees_ = 0;
   core::Duration absence_began_{};    // The uptime at which that number last rose.

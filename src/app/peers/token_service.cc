@@ -39,7 +39,7 @@ void TokenService::on_read(const core::Result<std::string>& text) {
   if (text && *text == text_) return read_problem_.clear();
   const auto token = text ? identity::JoinToken::parse(*text) : std::unexpected(text.error());
   if (!token) {
-    return warn(read_problem_, "this node keeps its previous token: " + token.error().detail);
+    return warn(read_problem_, "keeping the previous token: " + token.error().detail);
   }
   text_ = *text;
   parts_.peers.use_token(*token);
@@ -57,7 +57,7 @@ void TokenService::offer_configured() {
     const auto* const result = std::get_if<node::AdminResult>(&reply);
     if (result == nullptr || result->is_done || is_valid) return;
     warn(offer_problem_,
-         "no host can join with the token in this node's settings: " + result->text);
+         "hosts cannot join with the token configured on this node: " + result->text);
   };
   is_offering_ = true;
   parts_.submit(std::move(request));
@@ -88,7 +88,7 @@ void TokenService::carry_out(const node::ReplyTo& reply_to, const resp::TokenCom
   }
   if (auto fine = parts_.peers.check_in_cluster(); !fine) return refuse(fine.error().detail);
   if (!parts_.peers.admits_by_token())
-    return refuse("this node has yet to rejoin its cluster: run this on a member");
+    return refuse("this node has not rejoined its cluster yet; run this command on a member");
   if (command.act == Act::revoke)
     return parts_.submit(
         node::LocalToken{reply_to, node::LocalToken::Act::revoke, {.id = command.id}});

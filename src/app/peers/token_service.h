@@ -1,6 +1,6 @@
 #pragma once
-// Manages join tokens: follows the token of the settings, adds it to the roster, carries out
-// `starling cluster token`, and records every change. secure_peers.h uses tokens towards peers.
+// Manages join tokens: watches the configured token, adds it to the roster, implements
+// `starling cluster token`, and logs every change. See secure_peers.h for token authentication.
 
 #include <functional>
 #include <optional>

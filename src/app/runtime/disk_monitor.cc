@@ -54,8 +54,8 @@ void DiskMonitor::probe() {
         if (disk->is_out_of_room) out_of_room_at_ = probed_at_;
         if (disk->is_stuck && !is_stopping_) {
           parts_.restart(
-              "the disk was full and has space again, but RocksDB does not go "
-              "on; a restart helps, and no acknowledged write is lost");
+              "the disk has free space again, but RocksDB did not resume; a restart fixes this "
+              "without losing acknowledged writes");
         }
         report(*disk);
         if (disk->is_short || parts_.node.disk().is_tight()) {

@@ -1,6 +1,6 @@
 #pragma once
-// Watches the disk: reports its free space to the node, notices when it hangs, and lets the store
-// trim its history and reclaim space.
+// Monitors the disk: reports free space to the node, detects hangs, and triggers history trimming
+// and space reclamation in the store.
 
 #include <cstdint>
 #include <functional>

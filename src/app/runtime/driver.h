@@ -1,11 +1,11 @@
 #pragma once
-// Passes events to the node and performs the effects that it returns. Contains no protocol logic;
-// the simulator has a driver of its own that does the same over simulated disks and networks.
+// Passes events to the node and performs the effects that it returns. Contains no protocol logic.
+// The simulator has its own driver, which does the same with simulated disks and networks.
 //
 //   loop turn ──▶ deliver(event)… ──▶ end of turn: node.end_turn() ──▶ perform each ──▶ timer
 //
-// The loop writes small batches itself. A thread of its own writes large ones, and those that the
-// store would delay. Meanwhile the loop goes on, and the node collects changes for the next batch.
+// The event loop writes small batches itself. A dedicated thread writes large batches and any that
+// would stall, while the loop keeps running and the node collects changes for the next batch.
 
 #include <atomic>
 #include <cstddef>

@@ -1,5 +1,5 @@
 #pragma once
-// Divides the setting `memory` among the parts of the daemon.
+// Divides the `memory` setting among the daemon's components.
 //
 //   records   1/4   cache of recently used records
 //   store     1/5   RocksDB; store::budget_of divides it further
@@ -8,7 +8,7 @@
 //                   nearly empty except under a load that also pauses clients
 //   rest      3/10  tree, sessions, links, rumours: each has its limit in a limits.h
 //
-// While clients or their calls use much, records and settling get less (Storage::limit_cache).
+// Records and settling shrink when clients or their calls use a lot (Storage::limit_cache).
 
 #include <cstddef>
 #include <cstdint>

@@ -1,5 +1,5 @@
 #pragma once
-// Queries and restarts this process, and reports its state to systemd.
+// Process utilities: resource usage, restarting, and status notifications for systemd.
 
 #include <cstddef>
 #include <cstdint>

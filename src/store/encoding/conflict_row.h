@@ -1,6 +1,6 @@
 #pragma once
-// How the conflict journal is stored: one row for each loser, the newest loser first. A loser that
-// arrives again replaces its own row.
+// The storage format of the conflict journal: one row per losing write, newest first. If the same
+// write arrives again, it overwrites its own row.
 //
 //   key    ~HLC (8 bytes, big-endian)  origin (8, big-endian)  encoded key
 //   value  HLC at which it was found (8)  length of the next field (1)  head of the winner  loser

@@ -1,5 +1,5 @@
 #pragma once
-// How a row of the history is stored.
+// The storage format of a history row.
 //
 //   key    its position (ports/history.h), which contains the record's key and the row's end
 //   value  ending (1 byte)  length of the value (4)  length of the next field (1)  successor record
@@ -11,9 +11,9 @@
 namespace starling::store {
 
 core::Bytes row_value(const ports::Row& row);
-// Zero for bytes that are no position.
+// Returns zero if the bytes are not a valid position.
 core::Hlc end_at(core::BytesView position);
-// None for bytes that are no position. If only `value` is wrong, the row is `damaged`.
+// Returns nothing if `position` is invalid. If only `value` is invalid, the row is `damaged`.
 std::optional<ports::Row> decode_row(ports::Family family, core::BytesView position,
                                      core::BytesView value);
 

@@ -1,13 +1,13 @@
 #pragma once
-// The keys under which the store keeps records and other entries.
+// The key layout for records and other entries in the store.
 //
 //   'u' … or above                           a record, under its encoded key (core/key.h)
 //   's' 'p' <HLC, 8 bytes, big-endian> <key> the purge index: a PurgeValue
 //   's' 'd' …, 's' 'z' …                     derived entries: key metadata and indexes (core/key.h)
 //
-// The purge index holds one entry for each tombstone and each expiring record, ordered by the
-// horizon from which they may be purged. Purging reads only entries that it may drop, and no
-// records: these lie scattered over the store, and each would cost a block.
+// The purge index has one entry per tombstone or expiring record, ordered by the horizon at which
+// it can be purged. A purge reads only the index entries that it can drop. It never reads the
+// records, which are scattered across the store and would each cost a block read.
 
 #include <optional>
 

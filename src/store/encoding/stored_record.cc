@@ -56,13 +56,13 @@ core::Result<StoredRecord> decode_stored(core::BytesView bytes) {
   auto header = core::decode_record_header(bytes);
   if (!header) return std::unexpected(header.error());
   if (header->is_bare)
-    return core::fail(core::Errc::malformed, "a stored record without its value");
+    return core::fail(core::Errc::malformed, "a stored record is missing its value");
   stored.value = bytes.substr(header->bytes);
   stored.header = *std::move(header);
   if (!stored.is_apart) {
     stored.value_bytes = stored.value.size();
   } else if (!stored.value.empty()) {
-    return core::fail(core::Errc::malformed, "a record with both an inline and a separate value");
+    return core::fail(core::Errc::malformed, "a record has both an inline and a separate value");
   }
   return stored;
 }

@@ -181,12 +181,12 @@ TEST_CASE("a pass admits as many hosts as it says, until it expires") {
   CHECK(passes.use(pass, first, {1000}));  // The answer got lost.
   Passes later{key_a(), passes.encode()};
   CHECK(later.use(pass, sha256("2"), {1000}));
-  CHECK(later.use(pass, sha256("3"), {1000}).error().detail.contains("used already"));
+  CHECK(later.use(pass, sha256("3"), {1000}).error().detail.contains("already been used"));
   CHECK(later.use(pass, first, {1001}).error().detail.contains("expired"));
 
   auto altered = pass;
   altered[14] = 3;  // Its number of uses.
-  CHECK(later.use(altered, sha256("3"), {1000}).error().detail.contains("has not made"));
+  CHECK(later.use(altered, sha256("3"), {1000}).error().detail.contains("did not create"));
   CHECK_FALSE(later.use("", first, {1000}));
   CHECK_FALSE(Passes{key_b(), {}}.use(pass, first, {1000}));
 }

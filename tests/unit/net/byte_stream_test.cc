@@ -253,7 +253,7 @@ TEST_CASE("a finishing stream gives up on a silent peer after its timeout") {
                .on_closed = [&](const auto& why) { reason = why; }});
   left->finish(10ms);
   REQUIRE(run_until(loop, [&] { return !reason.empty(); }));
-  CHECK(reason == "closed by this side");
+  CHECK(reason == "closed locally");
 }
 
 TEST_CASE("a stream may be destroyed by each of its callbacks") {

@@ -83,9 +83,10 @@ TEST_CASE("a TCP port in use gives an error that names the address and a remedy"
   const auto first = Listener::on_tcp(loop, any_port(), limits, into(accepted)).value();
   const auto second = Listener::on_tcp(loop, first->address(), limits, into(accepted));
   REQUIRE_FALSE(second);
-  CHECK(second.error().detail == "cannot listen on " + first->address().to_text() +
-                                     ": it is in use by another process; stop that one or choose "
-                                     "another address");
+  CHECK(second.error().detail ==
+        "cannot listen on " + first->address().to_text() +
+            ": it is in use by another process; stop that process or choose "
+            "another address");
 }
 
 TEST_CASE("without free descriptors the listener pauses without a busy loop, and recovers") {

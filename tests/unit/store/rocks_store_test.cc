@@ -266,7 +266,7 @@ TEST_CASE("a store of an unknown format is refused with its number and left unch
     const auto error = error_of_opening(home.path());
     CHECK(error.code == Errc::format_unknown);
     CHECK(error.detail.contains(said));
-    CHECK(error.detail.contains("knows format 12"));
+    CHECK(error.detail.contains("supports format 12"));
     CHECK(error.detail.contains(home.path()));
     CHECK(files_of(home.path()) == before);
   }
@@ -301,7 +301,7 @@ TEST_CASE("a store that is open cannot be opened again, and the error names its 
   RocksHome home;
   const auto error = error_of_opening(home.path());
   CHECK(error.code == Errc::locked);
-  CHECK(error.detail == "the store at " + home.path() + " is held by another process");
+  CHECK(error.detail == "the store at " + home.path() + " is locked by another process");
   home.close();
   home.open();
 }

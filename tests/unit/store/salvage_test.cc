@@ -158,7 +158,7 @@ TEST_CASE("a repair without enough space names the disk, and succeeds later") {
   const auto opened = damaged.try_open();
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error().detail.contains("there is no space to repair it"));
-  CHECK_FALSE(opened.error().detail.contains("move the directory away"));
+  CHECK_FALSE(opened.error().detail.contains("Move the directory aside"));
   files->orders.set({});
   CHECK(damaged.open().salvage->records == records);
 }

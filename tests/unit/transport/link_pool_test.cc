@@ -517,7 +517,7 @@ TEST_CASE("an idle link stays up through empty frames, a silent link is down unt
   REQUIRE(run_until(loop, [&] { return a.is_linked() && b.is_linked(); }));
   Talker silent{loop, 9, a.text(), hello_of(9)};
   REQUIRE(run_until(loop, [&] { return a.story.contains("down 9"); }));
-  CHECK(a.last_reason == "nothing received for too long");
+  CHECK(a.last_reason == "timed out waiting for data");
   CHECK(silent.heard.ends_with(std::string(8, '\0')));
   CHECK(a.story == "up 2 up 9 down 9 ");
   CHECK(silent.stream->write(make_frame("")));
@@ -659,7 +659,7 @@ TEST_CASE("a link that receives nothing is closed early if datagrams of the peer
     a.pool.on_datagram({9});
     return silent.is_closed && !a.last_reason.empty();
   }));
-  CHECK(a.last_reason == "stuck: no data gets through, only datagrams");
+  CHECK(a.last_reason == "the connection is stuck, although datagrams still arrive");
   CHECK(a.story == "up 9 down 9 ");
 }
 

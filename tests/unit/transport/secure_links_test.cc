@@ -157,7 +157,8 @@ TEST_CASE("members link, exchange large frames, and share a channel for datagram
   REQUIRE(opened);
   CHECK(opened->plain == "datagram");
   CHECK(opened->sender == a.key.id());
-  CHECK(b.channels.unseal(sealed, loop.now().instant).error().detail == "a repetition");
+  CHECK(b.channels.unseal(sealed, loop.now().instant).error().detail ==
+        "the datagram was replayed");
   CHECK_FALSE(a.channels.unseal(sealed, loop.now().instant));  // Comes back to its sender.
 }
 
@@ -592,13 +593,13 @@ TEST_CASE("an invitation is shown to the member that made it, and to no other") 
 
   invitation.key = key_of(2).hash();
   enrol(invitation);
-  CHECK(outcome->error().detail.contains("is not the one that made the invitation"));
+  CHECK(outcome->error().detail.contains("did not create the invitation"));
 
   invitation.key = a.key.hash();
   invitation.cluster = {78};
   enrol(invitation);
   CAPTURE(outcome->error().detail);
-  CHECK(outcome->error().detail.contains("cannot invite this one"));
+  CHECK(outcome->error().detail.contains("cannot invite this node"));
 
   invitation.addresses = {"127.0.0.1:1"};
   enrol(invitation);
