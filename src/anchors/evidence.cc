@@ -103,7 +103,7 @@ class EvidenceMaker {
                           ? "this node is stopping"
                           : "the evidence would exceed " +
                                 std::to_string(request_.bytes_max / 1024) +
-                                " KiB: choose a longer prefix, or pass --no-values");
+                                " KiB; use a longer prefix, or pass --no-values");
   }
 
   // The items next to the range are shown, too: they prove that none is missing.
@@ -133,8 +133,9 @@ class EvidenceMaker {
     add_last(core::keys_end);
     if (!cursor.status()) return cursor.status();
     if (!goes_on_ || proof.finish() == chain_.front().root) return check_size();
-    return core::fail(core::Errc::refused,
-                      "this node has lost hashes of that hour, as after a damage to its store");
+    return core::fail(
+        core::Errc::refused,
+        "this node has lost hashes for that hour, possibly because its store was damaged");
   }
 
   void compare_with_later_hours(const KeptItem& kept) {
@@ -253,12 +254,12 @@ core::Result<std::string> make_evidence(const Source& source, const ports::Store
   const auto refuse = [](const char* why) { return core::fail(core::Errc::refused, why); };
   const auto own = read_own_anchors(*source.store);
   if (!own) return std::unexpected(own.error());
-  if (own->empty()) return refuse("this node has signed no anchor");
+  if (own->empty()) return refuse("this node has not signed any anchors");
   const auto at = request.at.value_or(own->back().hour);
   const auto later = std::ranges::upper_bound(*own, at, {}, &Anchor::hour);
   if (later == own->begin() ||
       std::prev(later)->hour.second / hour_seconds != at.second / hour_seconds)
-    return refuse("this node keeps no anchor of that hour");
+    return refuse("this node has no anchor for that hour");
   const auto first = std::prev(later);
   if (!first->covers(request.database, request.prefix))
     return refuse(

@@ -1,5 +1,5 @@
 #pragma once
-// Makes evidence from the leaves of a witness. tools/starling verifies it, with code of its own.
+// Builds evidence from a witness's stored leaves. tools/starling has an independent verifier.
 
 #include <string>
 

@@ -1,5 +1,5 @@
 #pragma once
-// The hashes of one item. README.md has the formulas.
+// Computes the hashes of one item. See README.md for the formulas.
 
 #include "history/lasting.h"
 #include "identity/hash_tree.h"
@@ -18,7 +18,7 @@ struct ItemName {
 ItemName name_at(core::BytesView position);
 // The name of an element that ItemName has only in part; otherwise empty.
 core::BytesView long_name_of(const history::LastingItem& item);
-// Of a member of a sorted set: its score, in the fewest digits that give it back.
+// For a sorted set member, this is the shortest representation of its score that round-trips.
 core::Bytes value_of(const history::LastingItem& item);
 
 class LeafHasher {

@@ -1,5 +1,6 @@
 #pragma once
-// The limits that only anchors/ uses, each with its reason. Those of documents: policy/anchors.h.
+// Limits specific to anchors/, with the rationale for each. Document limits are in
+// policy/anchors.h.
 
 #include <cstddef>
 #include <cstdint>

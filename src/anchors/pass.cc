@@ -135,8 +135,8 @@ core::Result<void> check_ledger(const history::Circumstances& node, const core::
                                              node.ledger.reach({}, core::cut_of(node.now)));
   if (!obstacle) return {};
   return core::fail(core::Errc::refused, obstacle->kind == gap
-                                             ? "it did not receive every write of that time"
-                                             : "its history has not kept that second");
+                                             ? "it did not receive every write from that period"
+                                             : "its history does not include that point in time");
 }
 
 // A node that has run with its clock ahead gets a new id and key. The hours that its former key has
@@ -184,7 +184,7 @@ core::Result<Anchor> run_pass(const Source& source, core::Cut hour,
     if (!is_whole) return std::unexpected(is_whole.error());
     if (!goes_on) return core::fail(core::Errc::refused, "it was interrupted");
     if (!*is_whole)
-      return core::fail(core::Errc::refused, "its history lacks some values of that time");
+      return core::fail(core::Errc::refused, "its history is missing some values from that period");
   }
   anchor.items = tree.size();
   anchor.root = core::to_hex(identity::bytes_of(tree.root()));
@@ -204,7 +204,7 @@ core::Result<Anchor> sign_anchor(const Source& source, core::Cut hour,
   if (!earlier) return std::unexpected(earlier.error());
   if (!earlier->empty() && earlier->back().hour == hour) return earlier->back();
   if (!earlier->empty() && earlier->back().hour > hour)
-    return core::fail(core::Errc::refused, "it has signed a later hour already");
+    return core::fail(core::Errc::refused, "it has already signed a later hour");
 
   LeafWriter writer{source, witness, *earlier, hour};
   auto anchor = run_pass(source, hour, prefixes, &writer);

@@ -1,6 +1,7 @@
 #pragma once
-// The pass over the items of one hour. Its functions block. They fail with `refused` and the reason
-// if this node cannot read the hour now; other errors are those of the store.
+// Scans the items of one hour to compute or sign an anchor. These functions block. If this node
+// cannot currently read the hour, they fail with `refused` and a reason. All other errors come from
+// the store.
 
 #include <functional>
 #include <memory>
@@ -18,7 +19,7 @@ struct Source {
   history::Circumstances node;
   core::ClusterId cluster;
   core::Bytes secret;
-  // Gets the items since its last call, and may sleep. False cancels the work.
+  // Called with the number of items since the last call. May sleep, or return false to cancel.
   std::function<bool(std::size_t items)> may_go_on = [](std::size_t) { return true; };
 };
 
@@ -38,8 +39,8 @@ core::Result<policy::Anchor> sign_anchor(const Source& source, core::Cut hour,
                                          const std::vector<std::string>& prefixes,
                                          const Witness& witness);
 
-// For a node that signs no more. Removes all its anchors and leaves, unless it has signed an hour
-// from `oldest` on. Returns whether they are gone.
+// Cleans up after a node stops signing. Removes all its anchors and leaves, unless it signed an
+// hour at or after `oldest`. Returns whether they are gone.
 core::Result<bool> drop_expired_anchors(const Source& source, core::Cut oldest,
                                         ports::Store& store);
 

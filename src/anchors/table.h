@@ -1,5 +1,6 @@
 #pragma once
-// The local table `anchored`. Hours are big-endian, so that they sort. All reads block.
+// Layout of the local `anchored` table. Hours are big-endian so that they sort chronologically. All
+// reads block.
 //
 //   'a' hour             an anchor that this node has signed
 //   'h' hour             the anchors that it has verified: policy::AnchoredHour

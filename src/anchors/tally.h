@@ -1,7 +1,7 @@
 #pragma once
-// Verifies the anchors that documents bring, and keeps the result in the local table. Any member
-// can overwrite a document, so nothing that was accepted depends on it afterwards. All of it
-// blocks.
+// Verifies anchors received as documents and stores the results in the local table. Because any
+// member can overwrite a document, an accepted result no longer depends on it. These functions
+// block.
 
 #include <map>
 #include <span>
@@ -18,12 +18,13 @@ namespace starling::anchors {
 // Empty: it is missing, unreadable or too large. It is not verified.
 core::Bytes read_document(const ports::Store& store, core::Cut hour, const std::string& witness);
 
-// The anchor behind a testimony, from its document or the own table. None: both are gone or spoilt.
+// Finds a testimony's anchor in its document or the local table. Returns none if both copies are
+// missing or corrupt.
 std::optional<views::SignedAnchor> find_signed(const ports::Store& store, core::Cut hour,
                                                const std::string& witness,
                                                const std::string& anchor_hash);
 
-// Adds the anchors of the witnesses that `tally` lacks. Returns whether there were any.
+// Adds the witnesses' anchors that are missing from `tally`. Returns whether any were added.
 bool accept_anchors(const ports::Store& store, core::ClusterId cluster,
                     const policy::Anchoring& terms, core::Cut hour, policy::AnchoredHour& tally);
 

@@ -1,6 +1,7 @@
 #pragma once
-// What an anchor says, when anchors are due, and when an hour is confirmed: anchors/README.md.
-// Hashes are texts of 64 hexadecimal digits here. A witness is known by the hash of its key.
+// Defines the contents of an anchor, when anchors are due, and when an hour counts as confirmed
+// (see anchors/README.md). Hashes here are strings of 64 hexadecimal digits. A witness is
+// identified by the hash of its key.
 
 #include <cstdint>
 #include <map>
@@ -16,15 +17,15 @@
 namespace starling::policy {
 
 inline constexpr std::size_t anchored_hours_max = 1000;
-// It takes two to confirm an hour. Each one adds 6 MB of documents to every member.
+// Two witnesses are needed to confirm an hour. Each witness adds 6 MB of documents to every member.
 inline constexpr std::size_t witnesses_min = 2;
 inline constexpr std::size_t witnesses_max = 5;
 // Each anchor repeats the prefixes.
 inline constexpr std::size_t anchored_prefixes_max = 16;
 inline constexpr std::size_t anchored_prefix_bytes_max = 64;
 
-// The pace of a pass, in items a second. At the least, 3,000,000 items take a minute. The most is
-// more than a core does.
+// The rate limit of a pass, in items per second. At the minimum, 3,000,000 items take a minute. The
+// maximum is more than one core can process.
 inline constexpr std::uint64_t anchor_pace_least = 50'000;
 inline constexpr std::uint64_t anchor_pace_start = 400'000;
 inline constexpr std::uint64_t anchor_pace_most = 2'000'000;
@@ -43,7 +44,7 @@ struct Anchor {
 
   bool covers(core::Space database, core::BytesView prefix) const;
   std::string text() const;
-  // None: text() cannot have made it.
+  // Returns none if the input is not valid output of text().
   static std::optional<Anchor> parse(std::string_view text);
 };
 
@@ -54,7 +55,7 @@ struct AnchorSchedule {
   core::Cut since{};
   std::uint64_t hour_seconds = 3600;
 
-  // The newest hour whose writes have had the time to arrive. None: not even the first.
+  // The latest hour whose writes have had time to arrive, or none if the first is not due yet.
   std::optional<core::Cut> due_at(core::Cut present) const;
   // At most `count` hours, from `newest` backwards.
   std::vector<core::Cut> hours_up_to(core::Cut newest, std::size_t count) const;

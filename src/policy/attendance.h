@@ -1,6 +1,6 @@
 #pragma once
-// How often this node has seen each member in order, and the voters and weights that it proposes
-// from that. Weights buy availability, not security.
+// Tracks how often each member was healthy, and uses that to suggest voters and weights. Weights
+// improve availability but do not add security.
 
 #include <map>
 #include <vector>
@@ -38,7 +38,8 @@ struct Candidate {
 
 // Up to seven members that are alive: the most reliable ones, from as many sites as possible.
 std::vector<Candidate> plan_voters(const node::Status& status, const Attendance& attendance);
-// Gives 3 from 99 % in order, 2 from 95 %, else 1. Then lowers weights until none is a third.
+// Assigns weight 3 to voters that were healthy at least 99 % of the time, 2 for at least 95 %, and
+// otherwise 1. Then lowers the weights until no voter has a third of the total.
 void assign_weights(std::vector<Candidate>& voters);
 
 }

@@ -57,7 +57,7 @@ core::Result<std::vector<ports::TableChange>> trim_audit(const ports::Snapshot& 
           change_of({event,
                      {entry.at.ms + 1},
                      "full",
-                     "the audit log was full: some entries before this one were dropped"}));
+                     "the audit log was full, so some earlier entries were dropped"}));
     }
   }
   return changes;

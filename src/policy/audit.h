@@ -1,6 +1,6 @@
 #pragma once
-// The audit log: what a node has observed, kept across restarts in a local table. Each kind of
-// entry has its own share of the size, so that none can push out another.
+// The audit log, which stores a node's observations in a local table that survives restarts. Each
+// kind of entry has its own size quota, so one kind cannot evict another.
 
 #include <chrono>
 #include <string>
@@ -35,8 +35,8 @@ ports::TableChange change_of(const AuditEntry& entry);
 // Blocks. The oldest entry comes first.
 core::Result<std::vector<AuditEntry>> read_audit(const ports::Snapshot& store, AuditKind kind,
                                                  core::WallTime since = {});
-// Blocks. Removes the entries that are too old, and the oldest ones of a kind that exceeds its
-// size. An event tells of the latter.
+// Removes expired entries, and the oldest entries of any kind that is over its quota. Quota
+// evictions are recorded as an event. Blocks.
 core::Result<std::vector<ports::TableChange>> trim_audit(const ports::Snapshot& store,
                                                          core::WallTime now);
 

@@ -83,7 +83,7 @@ Measured measure(Check check, const Facts& facts) {
       if (!facts.damage_last_hour) return {};
       return {static_cast<std::int64_t>(*facts.damage_last_hour)};
     case Check::scrub:
-      if (!node.scrubbed_ago) return {std::nullopt, "no pass has ended since the start"};
+      if (!node.scrubbed_ago) return {std::nullopt, "no scrub has finished since startup"};
       return {ms_of(*node.scrubbed_ago)};
     case Check::horizon:
       if (!node.held_by) return {0};

@@ -1,6 +1,6 @@
 #pragma once
-// Evaluates a node against a specification: the result and evidence of every check, and a score. It
-// also evaluates other members, as far as this node has the facts.
+// Evaluates a node against a specification, producing a score and a result with evidence for each
+// check. Other members can be evaluated too, to the extent that this node has data about them.
 
 #include <cstdint>
 #include <map>

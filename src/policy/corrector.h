@@ -1,6 +1,6 @@
 #pragma once
-// Lets an Enforcer judge its node in every cycle, and turns the corrections into events for that
-// node. The daemon and the simulator both run this.
+// Runs an Enforcer once per cycle and converts its corrections into node events. Shared by the
+// daemon and the simulator.
 
 #include <functional>
 #include <optional>

@@ -93,31 +93,31 @@ core::Result<void> check_limits(const Decision& decision) {
     return core::fail(core::Errc::over_limit, std::move(text));
   };
   if (decision.number == 0 || decision.number > decision_number_max)
-    return over("the number of the decision is out of range");
+    return over("the decision number is out of range");
   if (decision.under.size() > lists_under_max) {
     return over(
-        "more than 8 lists of voters are undecided: approve the last proposal, or type starling "
-        "voters propose --anew");
+        "more than 8 voter lists are undecided; approve the latest proposal, or run starling "
+        "policy voters propose --anew");
   }
   for (const auto& list : decision.lists()) {
     if (list.size() < voters_min || list.size() > voters_max) {
-      return over("a list has 3 to 15 voters, but this one has " + std::to_string(list.size()));
+      return over("a voter list must have 3 to 15 voters, but this one has " +
+                  std::to_string(list.size()));
     }
     for (const auto& [key, weight] : list) {
       if (weight == 0 || weight > voter_weight_max)
-        return over("a voter has a weight of 1 to 3, not " + std::to_string(weight));
+        return over("a voter must have a weight of 1 to 3, not " + std::to_string(weight));
     }
   }
   // Voters write each document as a record.
   for (const auto& [key, document] : decision.documents) {
     if (key.size() > core::limits::key_bytes_max || document.expiry_ms > core::Hlc::ms_max)
-      return over("the key or the end of a document is out of range");
+      return over("a document's key length or expiry time is out of range");
   }
   if (encode(decision).size() > decision_bytes_max) {
     return over(
-        "the documents of a decision take at most 512 KiB: drop old versions with starling policy "
-        "spec "
-        "remove ID");
+        "the documents in a decision are limited to 512 KiB; remove old versions with starling "
+        "policy spec remove ID");
   }
   return {};
 }

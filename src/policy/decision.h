@@ -1,7 +1,7 @@
 #pragma once
-// A decision is the whole state that voters govern: who votes, the documents in force, and the
-// permits for guarded commands. This file has its format and its arithmetic; voting.h has the rules
-// for signing and following it.
+// A decision holds the complete state that voters control: the voter list, the active documents,
+// and the permits for guarded commands. This file defines its format and quorum arithmetic. See
+// voting.h for the rules on signing and following decisions.
 
 #include <array>
 #include <map>
@@ -40,7 +40,7 @@ std::uint64_t weight_of(const Keys& keys, const VoterList& list);
 std::uint64_t quorum_weight(const VoterList& list);
 std::uint64_t persons_weight(const VoterList& list);
 bool has_quorum(const Keys& keys, const VoterList& list);
-// Whether these signatures by hand let other voters sign by themselves.
+// Whether these manual approvals are enough for other voters to sign automatically.
 bool has_persons(const Keys& keys, const VoterList& list);
 
 struct GovernedDocument {
@@ -71,7 +71,7 @@ struct Decision {
   std::vector<Permit> permits{};
   std::string basis{};  // The hash of the decision that its proposer followed; empty: none.
 
-  // Only persons sign such a decision, and a node follows it only when a person says so.
+  // A first decision is only signed manually, and a node follows it only when an operator says so.
   bool is_first() const { return under.empty(); }
   // The decision needs a quorum of each of these: `under` and `voters`.
   std::set<VoterList> lists() const;

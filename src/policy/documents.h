@@ -1,6 +1,6 @@
 #pragma once
-// The documents of the fleet as this node holds them. They are ordinary records in a key space of
-// their own, which clients cannot reach:
+// This node's copy of the fleet's documents. They are ordinary records in a separate key space that
+// clients cannot access:
 //
 //   spec/ID/VERSION       a specification, signed by the member on which it was applied
 //   state/NODE            what a member says about itself; expires after a day
@@ -49,7 +49,7 @@ struct TrialResult {
   std::vector<std::string> failing;  // "clock: 400 ms to edge-d; at most 250 ms"
 };
 
-// A second that the history of every member keeps.
+// A point in time that every member retains in its history.
 struct RestorePoint {
   std::string name;
   core::Cut cut;
@@ -60,7 +60,7 @@ struct Erasure : history::Erasure {
   std::uint64_t ends_ms = 0;
 };
 
-// Each point makes every changed record leave another row.
+// Each restore point adds a history row for every record that changes.
 inline constexpr std::size_t points_max = 16;
 // Time for the document to reach all members.
 inline constexpr std::uint64_t point_ahead_seconds = 5;

@@ -1,14 +1,14 @@
 #pragma once
-// Keeps one node within the specification that it follows. In every cycle it judges the node. If
-// the score is below the threshold, it orders the corrections of the failed checks, and writes a
+// Enforces specifications on one node. The node is evaluated once per cycle. If its score is below
+// the threshold, the enforcer requests corrections for the failed checks and records them in a
 // journal.
 //
 //   follows nothing ──document that the node can meet──▶ follows it ──newer one──▶ tries that first
 //
-// The node refuses a newer version that it would not meet: it keeps the old version and reports
-// which checks would fail. So one bad document cannot stop a fleet. But the node always follows a
-// version that demands no worse correction than the old one does at present. So no document can
-// block the version that corrects it.
+// If the node would fail a newer version, it keeps the old one and reports the failing checks, so
+// one bad document cannot stop a fleet. However, it always accepts a version whose corrections are
+// no more severe than those the old one currently requires, so a document can never block its own
+// fix.
 
 #include <chrono>
 #include <cstdint>

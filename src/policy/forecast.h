@@ -1,6 +1,6 @@
 #pragma once
-// Forecasts a metric from its values at past full hours, and scores that method on the same values.
-// The method is the seasonal naive one, applied to changes. Its score is the relative mean absolute
+// Forecasts a metric from its past hourly values, and backtests the forecast on the same data. It
+// applies the seasonal naive method to hourly changes, and is scored by relative mean absolute
 // error (Hyndman and Koehler 2006).
 
 #include <cstdint>
@@ -40,8 +40,8 @@ struct HoursLeft {
   std::optional<std::int64_t> most{};  // None: only one slope is known, or rises.
 };
 
-// Until the metric reaches `limit`, by the slopes of three and of seven days. None: no known slope
-// rises.
+// Estimates when the metric will reach `limit`, from its three-day and seven-day trends. Returns
+// none if no known trend is rising.
 std::optional<HoursLeft> hours_until(const HourlySeries& series, std::int64_t present,
                                      core::WallTime now, std::int64_t limit);
 

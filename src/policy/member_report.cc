@@ -59,7 +59,7 @@ core::Result<MemberReport> decode_member_report(core::BytesView bytes) {
   for (std::size_t lines = 0; !bytes.empty(); ++lines) {
     const auto end = bytes.find('\n');
     if (end == core::BytesView::npos || lines == lines_max) {
-      return core::fail(core::Errc::malformed, "no state of a member");
+      return core::fail(core::Errc::malformed, "malformed member report");
     }
     auto words = core::split(bytes.substr(0, end), ' ');
     std::erase(words, "");
@@ -72,7 +72,7 @@ core::Result<MemberReport> decode_member_report(core::BytesView bytes) {
     const auto& number = words[2];
     const auto parsed = std::from_chars(number.data(), number.data() + number.size(), one.version);
     if (parsed.ec != std::errc{}) {
-      return core::fail(core::Errc::malformed, "no version in the state of a member");
+      return core::fail(core::Errc::malformed, "invalid version in a member report");
     }
     one.result = words[3] == "complies"   ? Result::pass
                  : words[3] == "violates" ? Result::fail

@@ -1,7 +1,7 @@
 #pragma once
-// The report that a member publishes about itself while specifications exist. It is a short text in
-// a record that expires unless the member renews it. The text changes only with the member's state,
-// so an idle cluster stays idle.
+// The status report that each member publishes while any specification exists. It is a short text
+// record that expires unless renewed. The text changes only when the member's state does, so an
+// idle cluster stays idle.
 
 #include <cstdint>
 #include <string>

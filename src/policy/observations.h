@@ -1,5 +1,5 @@
 #pragma once
-// Violations, corrections and hourly metrics as entries of the audit log.
+// Converts violations, corrections and hourly metrics to and from audit log entries.
 
 #include <map>
 #include <string>

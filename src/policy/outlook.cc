@@ -34,7 +34,7 @@ Compliance judge_in_an_hour(const Enforcer::FollowedDocument& standing, Facts fa
 
 Measured measure_history(const node::Status& node, core::WallTime first_start) {
   constexpr std::int64_t start_ms_max = 10'000;
-  if (!node.history.is_on) return {0, "(the history is off)"};
+  if (!node.history.is_on) return {0, "(history is off)"};
   const auto first_ms = static_cast<std::int64_t>(node.history.reach.back().second) * 1000;
   const auto unreadable_ms = static_cast<std::int64_t>(node.history.unreadable_seconds) * 1000;
   const auto readable_ms = std::max<std::int64_t>(
@@ -44,7 +44,7 @@ Measured measure_history(const node::Status& node, core::WallTime first_start) {
                         unreadable_ms <= readable_ms + start_ms_max;
   return {.value = readable_ms,
           .about = is_whole            ? "(since the first start)"
-                   : unreadable_ms > 0 ? "(without gaps and erased time)"
+                   : unreadable_ms > 0 ? "(excluding gaps and erased periods)"
                                        : "",
           .is_enough = is_whole};
 }

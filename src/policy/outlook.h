@@ -1,6 +1,6 @@
 #pragma once
-// How a node has stood under its specifications, and what it expects. No correction follows from
-// this.
+// Summarises a node's past compliance and forecasts its future compliance. The results are
+// informational and never trigger a correction.
 
 #include <optional>
 #include <string>

@@ -1,6 +1,7 @@
 #pragma once
-// The keys from which one host may pop. Two hosts that pop from one list both get its items, so
-// each member publishes its rights in a document, and compares them with those of the others.
+// Defines which keys a host may pop from. If two hosts pop from the same list, both receive its
+// items, so each member publishes its permissions in a document and checks for overlap with other
+// members.
 
 #include <bitset>
 #include <cstddef>

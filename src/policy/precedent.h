@@ -1,7 +1,7 @@
 #pragma once
-// Precedents: the conflict rules of the fleet, with their history. An operator who has decided a
-// conflict by hand can keep the decision as a rule for a prefix. Decisions are counted, so that a
-// rule can be proposed; none is ever adopted by itself.
+// The fleet's conflict rules (called precedents in the code) and their history. An operator who
+// resolves a conflict manually can save the choice as a rule for a prefix. Manual resolutions are
+// counted so that rules can be suggested, but a rule is never adopted automatically.
 
 #include <cstdint>
 #include <map>
@@ -49,7 +49,7 @@ std::optional<std::string> first_ended(const Precedents& precedents, std::uint64
 struct Verdict {
   core::Space database = 0;
   core::Bytes key;
-  // The rules that would have given the same result, written as for `precedents add`.
+  // The rules that would have given the same result, in the syntax of `conflicts rules add`.
   std::vector<std::string> rules;
 };
 

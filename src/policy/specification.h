@@ -1,6 +1,6 @@
 #pragma once
-// A specification is an operator's definition of a healthy fleet. It chooses from a fixed list of
-// checks, and gives each a bound, a weight and a correction. It is written as TOML
+// A specification is an operator's definition of a healthy fleet. It selects checks from a fixed
+// list and assigns each a bound, a weight and a correction. It is written in TOML
 // (config/specification) and replicated as a document (identity/signed_text).
 
 #include <cstdint>
@@ -81,7 +81,7 @@ struct Anchoring {
 
 inline constexpr std::uint64_t version_max = 1'000'000'000;
 
-// Shares are given per thousand, because pure code has no fractions.
+// Ratios are in thousandths, because the pure layers use only integers.
 struct Specification {
   std::string id;
   std::uint64_t version = 1;

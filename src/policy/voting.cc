@@ -44,8 +44,8 @@ bool has_hash(const VotingPort& port, core::BytesView record, const std::string&
 
 std::string rival_text(const SignedDecision& pending, const SignedDecision& rival) {
   return "this voter has signed " + pending.title() +
-         ", which this one would undo if both pass; to give that one up, type on this voter: "
-         "starling policy approve --force " +
+         ", which this proposal would undo if both passed; to abandon the signed one, run on this "
+         "voter: starling policy approve --force " +
          rival.hash.substr(0, safe_hash_digits);
 }
 
@@ -248,27 +248,28 @@ const SignedDecision* Voting::pending() const {
 core::Result<void> Voting::may_sign(const VotingPort& port, const SignedDecision& proposal) const {
   if (!proposal.counts(port.own_key())) {
     return vote_refusal(
-        "this node is no voter: type the command on a member that starling policy voters lists");
+        "this node is not a voter; run the command on a member listed by starling policy voters");
   }
   if (followed_ && !proposal.is_first() && proposal.basis != followed_->hash) {
     return vote_refusal("that proposal does not build on " + followed_->title() +
-                        ", and could undo it: propose the change again");
+                        " and could undo it; propose the change again");
   }
   if (ballot_ && ballot_->hash == proposal.hash) return {};
   if (ballot_ && !core::meets(Guard::one_vote_per_number, proposal.number > ballot_->number)) {
-    return vote_refusal("this voter has signed " + ballot_->title() +
-                        ", and signs only higher numbers: propose the change again on this voter");
+    return vote_refusal(
+        "this voter has signed " + ballot_->title() +
+        " and can only sign higher-numbered decisions; propose the change again on this voter");
   }
   if (proposal.is_first()) return {};
   if (!followed_)
-    return vote_refusal("this node trusts no decision: type starling policy voters trust HASH");
+    return vote_refusal("this node has no trusted decision; run starling policy voters trust HASH");
   if (!std::ranges::includes(proposal.under, binding_lists())) {
     if (proposal.under.size() == lists_under_max)
       return vote_refusal(
-          "more than 8 lists of voters are undecided: type starling policy voters propose --anew");
+          "more than 8 voter lists are undecided; run starling policy voters propose --anew");
     return vote_refusal(proposal.title() +
-                        " leaves out a list of voters that this voter follows or has signed: "
-                        "propose the change again on this voter");
+                        " omits a voter list that this voter follows or has signed; propose the "
+                        "change again on this voter");
   }
   return {};
 }
@@ -277,7 +278,7 @@ core::Result<void> Voting::sign(const VotingPort& port, SignedDecision& proposal
   if (auto allowed = may_sign(port, proposal); !allowed) return allowed;
   const bool is_new_list = !followed_ || proposal.voters != followed_->voters;
   if (is_new_list && !has_quorum(port.alive(), proposal.voters)) {
-    return vote_refusal("less than two thirds of the new voters are alive: see starling members");
+    return vote_refusal("less than two thirds of the new voters are alive; see starling members");
   }
   auto text = port.sign(vote_text(proposal.hash, is_by_hand));
   if (!text) return std::unexpected(text.error());
@@ -324,8 +325,8 @@ core::Result<SignedDecision> Voting::propose(const VotingPort& port, Decision dr
   is_first |= !followed_;
   if (!is_first && !followed_->voters.contains(port.own_key())) {
     return vote_refusal(
-        "voters decide this, and this node is no voter: type the command on a member that starling "
-        "voters lists");
+        "this change requires a vote, and this node is not a voter; run the command on a member "
+        "listed by starling policy voters");
   }
   draft.cluster = cluster_;
   draft.basis = followed_ ? followed_->hash : "";
@@ -345,7 +346,8 @@ core::Result<SignedDecision> Voting::propose(const VotingPort& port, Decision dr
   draft.number = last + 1;
   if (auto fits = check_limits(draft); !fits) return std::unexpected(fits.error());
   if (!draft.counts(port.own_key()))
-    return vote_refusal("this node is not on that list: type the command on one of the new voters");
+    return vote_refusal(
+        "this node is not on the proposed voter list; run the command on one of the new voters");
   SignedDecision proposal{draft, core::to_hex(port.hash(encode(draft)))};
   if (auto done = sign(port, proposal, true); !done) return std::unexpected(done.error());
   return proposal;
@@ -376,12 +378,12 @@ core::Result<void> Voting::trust(const VotingPort& port, const std::string& hash
   });
   const auto& newest = successor.followed_;
   if (!newest)
-    return vote_refusal("this node holds no decision " + hash +
-                        " that has its quorum: see starling policy voters");
+    return vote_refusal("this node has no decision " + hash +
+                        " that reached a quorum; see starling policy voters");
   if (followed_ && newest->hash == followed_->hash) return {};
   if (newest->number <= followed_number() && !may_go_back) {
     return vote_refusal("this node follows " + followed_->title() + ", and " + newest->title() +
-                        " is not newer: if that is meant, pass --force");
+                        " is not newer; to trust it anyway, pass --force");
   }
   followed_ = newest;
   kept_ = std::move(successor.kept_);
@@ -408,10 +410,9 @@ core::Result<SignedDecision> Voting::find(const VotingPort& port, const std::str
   auto found = proposals(port, hash);
   if (followed_ && followed_->hash.starts_with(hash)) found.emplace(followed_->hash, *followed_);
   if (found.empty())
-    return vote_refusal("this node knows no open proposal " + hash +
-                        ": see starling policy voters");
+    return vote_refusal("this node has no open proposal " + hash + "; see starling policy voters");
   if (found.size() > 1)
-    return vote_refusal(hash + " is ambiguous: type all digits that the proposer has given you");
+    return vote_refusal(hash + " is ambiguous; enter all the digits that the proposer gave you");
   return found.begin()->second;
 }
 

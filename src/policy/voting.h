@@ -1,9 +1,9 @@
 #pragma once
-// One node's part in decisions by vote: what it signs, and which decision it follows. It believes
-// no record without its signatures. The daemon runs it on a worker, because its port blocks; the
-// simulator runs the same class.
+// The voting logic of one node: what it signs and which decision it follows. Records are trusted
+// only if their signatures verify. The daemon runs this class on a worker thread because its port
+// blocks, and the simulator runs the same code.
 //
-//   a person proposes ─▶ persons approve ─▶ other voters sign ─▶ one sees the quorum ─▶ all follow
+//   a person proposes ─▶ people approve ──▶ other voters sign ─▶ one sees the quorum ─▶ all follow
 //   └───────────────────── ballot/KEY ──────────────────────┘    decision/NUMBER
 
 #include <deque>
@@ -17,7 +17,7 @@ std::string key_of_ballot(core::BytesView key);
 std::string key_of_decision(std::uint64_t number);
 std::string key_of_objection(core::BytesView key);
 
-// The cryptography, the records and the circumstances of one node.
+// Provides access to a node's cryptography, records and status.
 class VotingPort {
  public:
   struct Opened {
@@ -70,15 +70,15 @@ class Voting {
   std::optional<core::Instant> next_deadline() const;
   Effects take_effects();
 
-  // Orders of a person. Errors are sentences. A `hash` is the beginning of one.
-  // Gives `draft` its cluster, number, basis and the lists that it is made under, and signs it.
+  // Operator commands. Their errors are shown to the user, and `hash` may be a prefix. propose()
+  // fills in the draft's cluster, number, basis and governing voter lists, then signs it.
   core::Result<SignedDecision> propose(const VotingPort& port, Decision draft, bool is_first);
   core::Result<SignedDecision> approve(const VotingPort& port, const std::string& hash,
                                        bool may_replace = false);
   core::Result<void> trust(const VotingPort& port, const std::string& hash, bool may_go_back);
   void trust_none();
 
-  // The undecided proposals, also those of members that are no voters.
+  // The undecided proposals, including those from members that are not voters.
   Proposals proposals(const VotingPort& port, const std::string& hash = "");
   // One of these, or the followed decision.
   core::Result<SignedDecision> find(const VotingPort& port, const std::string& hash);
@@ -107,8 +107,7 @@ class Voting {
   std::set<VoterList> binding_lists() const;
   core::Result<void> may_sign(const VotingPort& port, const SignedDecision& proposal) const;
   core::Result<void> sign(const VotingPort& port, SignedDecision& proposal, bool is_by_hand);
-  // Returns why this voter does not sign what persons have approved; empty: there is nothing to
-  // say.
+  // Returns this voter's reason for not signing a manually approved proposal, or an empty string.
   std::string sign_if_backed(const VotingPort& port, SignedDecision& proposal);
   void publish_objection(const VotingPort& port, const std::string& hash, const std::string& why,
                          core::Instant now);

@@ -459,7 +459,7 @@ void Connection::refuse_unresolved(const Command* command, const Arguments& argu
   if (!is_command && parser_.was_inline() && session_.via == Via::tcp) {
     session_.is_closing = true;
     ++service_.clients.rejected["protocol"];
-    complaint += "; such an inline command ends the connection";
+    complaint += "; closing the connection because of an invalid inline command";
   } else if (command == nullptr && session_.is_authenticated) {
     service_.note_unsupported(arguments);
   }

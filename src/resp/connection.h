@@ -1,15 +1,15 @@
 #pragma once
-// The protocol of one client, without its socket. Commands run in the order in which they arrive,
-// and replies leave in the same order.
+// Protocol handling for one client, independent of its socket. Commands run in arrival order, and
+// replies are sent in the same order.
 //
 //   receive ─▶ parser ─▶ execute ─▶ slot ──answered──▶ output
 //                 ▲         │ submits to the node, then continues with the next command, unless
 //                 └─────────┘ this one blocks the connection or too much output waits
 //
-// Every unanswered command has a slot; replies are delivered from the front. A command blocks the
-// connection while its records are read from disk, and an operation until it is done: later
-// commands wait, replies to earlier ones still leave.
-// A command that waits for a key (dispatch/waiters.h) has no slot meanwhile, so messages pass it.
+// Each unanswered command has a slot in a queue, and replies are sent from the front. A command
+// blocks the connection while its records are read from disk; an operation blocks it until done.
+// Later commands then wait, but earlier replies are still sent. A command that is waiting for a key
+// (dispatch/waiters.h) has no slot, so pushed messages can overtake it.
 
 #include <chrono>
 #include <cstdint>
@@ -31,47 +31,47 @@ class Connection {
   ~Connection();
   Connection(const Connection&) = delete;
 
-  // Takes what the client sent and executes as many commands as it may. The rest is kept, and
-  // wants_input() turns false.
+  // Executes as many commands from `bytes` as the limits allow. Any remaining input is buffered,
+  // and wants_input() becomes false.
   void receive(core::BytesView bytes);
   // The node's answer to a call of this connection.
   void on_reply(std::uint64_t ticket, node::LocalReply answer);
-  // Continues with what receive() kept. can_resume(): whether there is anything to do.
+  // Processes the input that receive() buffered. can_resume() says whether there is work to do.
   void resume();
   bool can_resume() const {
     return may_ask() || (!backlog_.empty() && can_execute() && !lacks_reservation());
   }
 
-  // While false, do not read from the socket: the bytes would only be kept in memory.
-  // A client that waits for a key is read, so that its end is noticed at once.
+  // While this is false, do not read from the socket, because the input would only be buffered. A
+  // client that is waiting for a key is still read, so that a disconnect is noticed immediately.
   bool wants_input() const {
     return backlog_.empty() && (can_execute() || waits_for_key()) && !lacks_room();
   }
   bool waits_for_key() const { return waiter_ != nullptr; }
-  // Runs that command again, or ends it. Call it when Waiters::take_due() names this client.
+  // Retries or finishes the blocked command. Call when Waiters::take_due() returns this client.
   void serve_waiter();
-  // This client waits only because others use the memory: try again when they need less.
+  // True if this client is only waiting for other clients to release memory.
   bool is_held_up() const;
   // This client will free memory without needing more first.
   bool will_free_memory() const {
     return ((awaits_argument() || reservation_.may_read()) && !lacks_room()) ||
            output_bytes() > 0 || (has_calls_out() && !lacks_room_to_ask());
   }
-  // A large argument is on its way, or waits for memory.
+  // True while a large argument is being received or is waiting for memory.
   bool awaits_argument() const { return parser_.bytes_to_come() > limits::client_free_bytes; }
   // Call it each second.
   void on_tick();
   // The replies that are ready to be sent.
   core::Bytes take_output();
-  // Answers are complete and wait for their writes to be safe: take_output() gives them after the
-  // next node::AnswersDue.
+  // True if finished replies are waiting for their writes to become safe. take_output() returns
+  // them after the next node::AnswersDue.
   bool awaits_safety() const { return !slots_.empty() && slots_.front().turn != 0; }
-  // Replaces the answers that have waited for this turn by errors.
+  // Replaces the replies that were waiting for this turn with errors.
   void on_unconfirmed(const node::AnswersDue& due);
   // How much of the output taken so far still waits in the socket's queue. It counts as output of
   // this connection.
   void set_undelivered(std::size_t bytes);
-  // Adds a message that answers no command, behind the replies to all commands so far.
+  // Queues an unsolicited message after the replies to all commands received so far.
   void push(core::BytesView message);
   // All subscribers wait until this client has read more.
   bool holds_up_messages() const { return output_bytes() > limits::publications_unread_max; }
@@ -80,9 +80,9 @@ class Connection {
     const auto* const last = session_.last_command;
     return last != nullptr && last->has(flag_publishes) && service_.subscriptions.is_full();
   }
-  // Counts the memory that this connection holds. Call again when there is more room: a large
-  // argument may then get its share.
-  // `is_last_resort`: it may also take the memory that is kept for answers.
+  // Recalculates this connection's memory usage. Call again after memory is freed, so that a
+  // pending large argument can reserve it. With `is_last_resort`, the argument may also use the
+  // memory set aside for replies.
   void update_account(bool is_last_resort = false);
   // Every command is answered, and the socket is to be closed once the output is delivered.
   bool is_finished() const {
@@ -93,8 +93,8 @@ class Connection {
   void end_input();
   // Executes no further command; is_finished() turns true when all running ones are answered.
   void finish();
-  // Takes the present rights of its user, after a reload. False: it executes no further command,
-  // and must be closed.
+  // Applies the user's current permissions after a reload. If this returns false, the connection
+  // executes no more commands and must be closed.
   bool renew_user();
   // The ticket of the command that holds up all later ones; 0: none.
   std::uint64_t blocked_by() const { return blocked_by_; }
@@ -127,8 +127,8 @@ class Connection {
     return must_ask_ && !lacks_room_to_ask() &&
            (slots_.front().ticket == blocked_by_ || !operation_->waits_for_peers());
   }
-  // The operation has not begun, and there is no memory for what it will gather. Once it has begun,
-  // it goes on: only its end frees memory.
+  // True if the operation cannot start because there is no memory for its results. A running
+  // operation is never paused, because it frees memory only when it finishes.
   bool lacks_room_to_ask() const;
   void ask();
   // There was no memory to reserve for a large argument or a long command, so nothing more is read.
@@ -175,7 +175,8 @@ class Connection {
   void run_command(Request& request, const Caller& caller);
   void run_call(node::LocalCall call, const Caller& caller);
   void run_waiter();
-  // Takes the result of the waiter's call; null: it was refused. True: the command goes on waiting.
+  // Handles the result of the waiter's call (null if it was refused). Returns true if the command
+  // remains blocked.
   bool keeps_waiting(const node::Answer* answer);
   void drop_waiter();
   void block_for(node::LocalCall& call, const Caller& caller);

@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only resp/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits specific to resp/, with the rationale for each. Shared limits are in core/limits.h.
 
 #include <chrono>
 #include <cstddef>
@@ -24,28 +24,28 @@ inline constexpr auto conflicts_kept_for = std::chrono::days{7};
 // that lasts longer than the timeout below.
 inline constexpr std::size_t publications_unread_max = 1024 * 1024;
 inline constexpr auto publications_unread_timeout = 250ms;
-// Bytes of messages that wait for all subscribers. Above the first limit publishers wait, and
-// messages of peers are dropped. The second one leaves room for what cannot wait: the events of a
-// turn.
+// Total size of the messages queued for subscribers. Above the soft limit, publishers wait and
+// messages from peers are dropped. The hard limit leaves headroom for one turn's keyspace events,
+// which cannot be delayed.
 inline constexpr std::size_t publications_queued_soft = 1024 * 1024;
 inline constexpr std::size_t publications_queued_max = 4 * 1024 * 1024;
 // Names and patterns of one client. Each message is compared with all patterns of all clients.
 inline constexpr std::size_t subscriptions_max = 10'000;
 // Patterns of all clients together. As many again are reserved for each client's first pattern.
 inline constexpr std::size_t patterns_max = 1'000;
-// Subscribers that get messages in one turn, and what they get together, with the overhead of each
-// message: either takes some two milliseconds.
+// The number of subscribers served per turn, and the total bytes sent to them, including
+// per-message overhead. Each limit corresponds to about two milliseconds.
 inline constexpr std::size_t subscribers_per_turn = 256;
 inline constexpr std::size_t delivered_bytes_per_turn = 1024 * 1024;
 
-// MONITOR shortens what is longer, so that large values do not fill the queue of messages.
+// MONITOR truncates longer arguments, so that large values do not fill the message queue.
 inline constexpr std::size_t monitored_word_bytes_max = 1024;
 inline constexpr std::size_t monitored_line_bytes_max = 8 * 1024;
 
 // ---- client-side caching ------------------------------------------------------------------------
-// Different prefixes of all clients. Each changed key is compared with all of them.
+// Distinct prefixes across all clients. Every changed key is compared with each of them.
 inline constexpr std::size_t tracked_prefixes_max = 1'000;
-inline constexpr std::size_t tracked_prefix_bytes_max = 4 * 1024;  // Of one client: some eighty.
+inline constexpr std::size_t tracked_prefix_bytes_max = 4 * 1024;  // Per client: about 80.
 // Writes of clients with NOLOOP that the store has not taken yet. Older ones are reported to them.
 inline constexpr std::size_t tracked_own_writes_max = 8 * 1024;
 
@@ -67,7 +67,7 @@ inline constexpr std::size_t turn_cost_least = 64;
 // it did little the last time, or has waited for more than `turns_waited_max` turns.
 inline constexpr std::size_t turn_cost_late = 8;
 inline constexpr std::uint64_t turns_waited_max = 10;
-// About a second. Then no client runs any more, so that peers and the watchdog are served.
+// About a second of work. Beyond this, all clients pause so that peers and the watchdog are served.
 inline constexpr std::size_t turn_cost_stalled = 300 * turn_cost_max;
 // Memory that the node needs for each key of a call besides the bytes of the request: a call that
 // reads holds the records, one that writes also the changes of store and tree. Measured.
@@ -79,11 +79,12 @@ inline constexpr std::size_t client_free_bytes = 16 * 1024;
 // time. One that waits for a reservation is read without it if no such command makes progress.
 inline constexpr int reservation_sending_seconds = 2;
 inline constexpr int reservation_waiting_seconds = 3;
-// A client that stops within a large argument holds memory, and is disconnected after this time.
+// A client that stalls in the middle of a large argument ties up memory, so it is disconnected
+// after this time.
 inline constexpr auto argument_timeout = 10s;
 // The longest wait for that memory while other clients make progress. The client may have gone.
 inline constexpr auto argument_queue_timeout = 60s;
-// A write pauses for seconds under load. A client that has closed its sending side gets this time.
+// How long a half-closed client may wait for a reply. Writes can stall for seconds under load.
 inline constexpr auto half_closed_timeout = 10s;
 // The memory of OpenSSL for one client, during its handshake and afterwards. Estimated for peers
 // that stop in the middle of their largest message.
@@ -96,11 +97,10 @@ inline constexpr std::size_t watched_key_bytes = 256;
 // Above this limit of unsent replies, no further command of that client is read. The largest reply
 // follows from the memory budget (RespSettings::reply_bytes_max).
 inline constexpr std::size_t output_soft_bytes = 256 * 1024;
-// A client that must send the password, and does not, is disconnected after this time. Otherwise
-// strangers could take the places of all clients.
+// Clients that do not authenticate within this time are disconnected, so that they cannot occupy
+// all connection slots.
 inline constexpr auto proof_timeout = 10s;
-// Places for clients of the unix socket beyond `max_clients`, so that an operator can always
-// connect.
+// Extra slots beyond `max_clients` for the unix socket, so that an operator can always connect.
 inline constexpr std::size_t operators_max = 8;
 // A client that reads nothing for this long is disconnected.
 inline constexpr auto output_timeout = 60s;
@@ -122,14 +122,15 @@ inline constexpr std::size_t element_bytes_max = core::limits::value_bytes_max -
 inline constexpr std::size_t groups_max = 64;
 inline constexpr std::size_t consumers_max = 1024;
 inline constexpr std::size_t group_name_bytes_max = 1'000;  // Also of a consumer. It is in keys.
-// One XREAD, or XREADGROUP, returns no more entries. So it fits into one call, whatever the
-// backlog.
+// The most entries that XREAD or XREADGROUP returns, so that it fits in one call however large the
+// backlog is.
 inline constexpr std::size_t entries_read_max = 10'000;
 inline constexpr std::size_t entries_delivered_max = 2'000;
 inline constexpr std::size_t entries_bytes_max = 2 * 1024 * 1024;  // Also for ~ in a script.
-// A consumer that waits in vain is stored as seen only this often. So its timeouts spare the disk.
+// How often an idle consumer's last-seen time is stored, to avoid a disk write on every timeout.
 inline constexpr std::uint64_t waiting_consumer_seen_ms = 60'000;
-// A trim with ~ removes whole hundreds, and no more than Redis does. A script cannot run in parts.
+// An approximate trim (~) removes multiples of 100 entries, and no more than Redis would, because a
+// script cannot run in parts.
 inline constexpr std::uint64_t trimmed_together = 100;
 inline constexpr std::uint64_t trimmed_max = 10'000;
 inline constexpr std::uint64_t trimmed_in_script_max = 1'000;
@@ -166,7 +167,7 @@ inline constexpr std::uint64_t script_steps_default = 5'000'000;
 // One script runs at a time. Never more than a sixth of the memory budget.
 inline constexpr std::size_t script_memory_bytes_max = 16 * 1024 * 1024;
 inline constexpr std::size_t script_text_bytes_max = 1024 * 1024;
-// Scripts that EVALSHA finds. Clients send the text of others again.
+// The size of the EVALSHA cache. Clients must resend evicted scripts.
 inline constexpr std::size_t scripts_max = 1024;
 inline constexpr std::size_t scripts_bytes_max = 4 * 1024 * 1024;
 // A script counts as longer if compiling it takes more memory than this.
@@ -189,7 +190,8 @@ inline constexpr std::size_t denied_name_bytes_max = 128;
 // ordinary clock skew cause such leads, and they vary from one command to the next.
 inline constexpr std::int64_t ignored_lead_ms_max = 1000;
 
-// The maximum TTLs that one database may get in its life. All stay, and each write looks at them.
+// How often a database's maximum TTL can be set. Every past value is kept and checked on each
+// write.
 inline constexpr std::size_t max_ttls_per_database_max = 64;
 
 }

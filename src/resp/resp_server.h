@@ -1,8 +1,9 @@
 #pragma once
-// The Redis protocol on sockets: accepts clients, passes bytes between each socket and its
-// Connection, and closes clients that exceed their limits.
+// The Redis protocol server. It accepts clients, moves data between each socket and its Connection,
+// and disconnects clients that exceed their limits.
 //
 // In one turn of the event loop:
+//
 //   bytes ─▶ Connection ─▶ node │ driver: replies ─▶ Connection │ end of turn: one write per client
 
 #include <cstdint>
@@ -31,7 +32,7 @@ class RespServer {
              Administration& administration);
   ~RespServer();
 
-  // Both may be called several times. Without `encryption`, clients are served in clear.
+  // Both may be called several times. Without `encryption`, connections use plain text.
   core::Result<void> listen_on(const net::SocketAddress& address,
                                std::optional<Encryption> encryption = {});
   core::Result<void> listen_on(const net::UnixSocket& socket);
@@ -52,8 +53,8 @@ class RespServer {
   void on_published(const node::Published& message);
   void on_keys_changed(const node::KeysChanged& changed);
 
-  // Accepts no further client and no further command. Closes each client as soon as its running
-  // commands are answered.
+  // Stops accepting clients and commands, and closes each connection once its running commands have
+  // been answered.
   void drain();
   // No client is owed a reply. Idle clients may still be connected: they notice the end of the
   // connection only when they use it again.

@@ -118,7 +118,7 @@ def python(node, protocol):
                 write()
                 raise AssertionError("more was taken than there is memory for")
             except redis.ResponseError as error:
-                contains(str(error), "like these", "send several")
+                contains(str(error), "of this size", "split it into several")
         equal(client.get(names[0]), names[0].encode())
         equal(client.delete(*names), 70_000)
 

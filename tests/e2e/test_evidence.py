@@ -153,8 +153,8 @@ def four_nodes(cluster):
         contains(d.cli("anchors").stdout, "confirmed by edge-a, edge-b, edge-c")
         contains(a.cli("anchors", "start").stdout, "nothing was changed")
     with checks.case("evidence is for witnesses, their hours and their prefixes"):
-        refused(d, "evidence --prefix figures:", "signed no anchor", "edge-a")
-        refused(a, "evidence --prefix figures: --at yesterday", "no anchor of that hour", "hours: ")
+        refused(d, "evidence --prefix figures:", "not signed any anchors", "edge-a")
+        refused(a, "evidence --prefix figures: --at yesterday", "no anchor for that hour", "hours: ")
         refused(a, "evidence --prefix other", "outside the prefixes", "figures:")
         for prefix, items in (("0", 0), ("10", 1), ("1", 10), ("17", 1), ("17x", 0), ("3", 1), ("9", 0), ("", 26)):
             verify(evidence(b, "figures:" + prefix, first).stdout, 0, f"had {items} item")
@@ -248,7 +248,7 @@ def wrong_clock(cluster):
         a.start().wait_ready()
         evidence(a, "k", first)
         clock.set_ahead(DAY_NS)
-        wait_until(lambda: "signed no anchor" in a.cli("evidence", "--prefix", "k").stderr, 60, "the removal", 0.5)
+        wait_until(lambda: "not signed any anchors" in a.cli("evidence", "--prefix", "k").stderr, 60, "the removal", 0.5)
 
 
 def p99_ms(node, seconds):

@@ -33,7 +33,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         with checks.case("only an empty database gets a maximum TTL, and database 0 only with a flag"):
             client(a, 0).set("kept", "v")
             contains(a.cli("max-ttl", "1s", "--db", "0", "--yes").stderr, "--allow-db-0")
-            contains(a.cli("max-ttl", "1s", "--db", "0", "--allow-db-0", "--yes").stderr, "only an empty database")
+            contains(a.cli("max-ttl", "1s", "--db", "0", "--allow-db-0", "--yes").stderr, "only on an empty database")
             contains(a.cli("max-ttl", "1s", "--yes").stderr, "name the database")
             contains(a.cli("max-ttl", "1s", "--db", "1").stderr, "--yes")
             a.cli("max-ttl", "1s", "--db", "1", "--yes", check=True)
@@ -65,7 +65,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
         with checks.case("it allows FLUSHDB, but no shorter limit while it has keys"):
             cluster.wait_equal(timeout=30)
             # Until edge-b itself has compared its data, it refuses for that reason.
-            wait_until(lambda: "only an empty database" in b.cli("max-ttl", "1d", "--db", "2", "--yes").stderr, 30, "the refusal")
+            wait_until(lambda: "only on an empty database" in b.cli("max-ttl", "1d", "--db", "2", "--yes").stderr, 30, "the refusal")
             contains(refusal(client(b, 2).flushall), "FLUSHALL is disabled")
             contains(refusal(client(b, 0).flushdb), "FLUSHDB is disabled")
             client(b, 2).flushdb()

@@ -269,7 +269,7 @@ def hindrances(cluster, clock, disk):
         cluster.wait_equal()
         (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - (1 << 20)))
         wait_until(lambda: b.status()["refuses_writes"], 90, "a full disk", interval=0.2)
-        wait_refusing(a, "second host is short of disk space", ("SET", "image", os.urandom(1 << 20)))
+        wait_refusing(a, "second node is low on disk space", ("SET", "image", os.urandom(1 << 20)))
         equal(codes(a, ("GETDEL", "job"), ("DEL", "old"), ("DEL", "old")), ["NOREPLICAS", "UNCONFIRMED", "UNCONFIRMED"])
         wait_until(lambda: b.redis("GET", "old") is None, 60, "the delete")
     (disk / "filler").unlink()
@@ -279,7 +279,7 @@ def hindrances(cluster, clock, disk):
         wait_confirming(a)
         cluster.wait_equal()
         clock.set_ahead(DAY_NS)
-        wait_refusing(a, "ahead of the second host's", ("SET", "k", 1))
+        wait_refusing(a, "ahead of the second node's", ("SET", "k", 1))
 
 
 @contextlib.contextmanager

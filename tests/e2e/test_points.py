@@ -39,7 +39,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
     with Cluster(pathlib.Path(folder, "c"), 3) as cluster:
         a, b, c = checks.nodes = cluster.nodes
         with checks.case("bad input writes nothing"):
-            refused(a, "points add 10m", "begins with a letter")
+            refused(a, "points add 10m", "must start with a letter")
             refused(a, "points add p --for 31d", "30d")
             refused(a, "points remove p", "no restore point p")
             refused(a, "history erase --yes", "--prefix P or --everything")

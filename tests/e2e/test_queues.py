@@ -164,15 +164,15 @@ def outages(cluster):
         office.cli("forget", far.name, "--expel", "--yes", check=True)
         near.stop()
         far.start(resp__allow_pops=[""]).wait_running()
-        wait_until(lambda: "has to join its cluster again" in error_of(far.redis, "RPOP", "work"), 60, "the refusal", 0.1)
+        wait_until(lambda: "needs to rejoin its cluster" in error_of(far.redis, "RPOP", "work"), 60, "the refusal", 0.1)
         far.stop()
     with checks.case("a restored backup does not pop, delivers to no group, and does not call itself equal"):
         office.cli("backup", office.folder / "backup", check=True)
         office.stop()
         office.cli("restore", office.folder / "backup", "--data-dir", office.folder / "restored", check=True)
         office.start(data_dir=str(office.folder / "restored"), resp__allow_pops=[""]).wait_ready()
-        contains(error_of(office.redis, "RPOP", "work"), "has to join its cluster again")
-        contains(error_of(office.redis, *"XREADGROUP GROUP g c STREAMS s >".split()), "has to join its cluster again")
+        contains(error_of(office.redis, "RPOP", "work"), "needs to rejoin its cluster")
+        contains(error_of(office.redis, *"XREADGROUP GROUP g c STREAMS s >".split()), "needs to rejoin its cluster")
         contains(office.cli("check", "--all", "--within", "1s").stdout, "not in sync", "must rejoin it")
 
 

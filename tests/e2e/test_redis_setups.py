@@ -58,7 +58,7 @@ def operators(node):
         answer_of(node, "pasted-password")
         answer_of(node, "EVAL", "redis.pcall('pfadd', 'k', 'v')", 0)
         contains(node.cli("doctor").stdout, "in the last hour: pfadd (2 times), unknown commands (1 time)\n", "starling redis CONFIG RESETSTAT")
-        contains(node.cli("redis", "pfadd").stderr, "no such type")
+        contains(node.cli("redis", "pfadd").stderr, "does not have this data type")
         node.cli("redis", "CONFIG", "RESETSTAT", check=True)
         assert "pfadd" not in node.cli("doctor").stdout
     with checks.case("the plain lines of a health check run, and no line of another protocol does"):
@@ -97,11 +97,11 @@ def scripts(node):
             script = "redis.call('DEL', 's:gone'); redis.call('SADD', 's:set', 1); redis.call('SET', 's:new', 1);" + KEYS
             equal(client.command("EVAL", script, 0, "s:*"), [b"s:counter", b"s:hash", b"s:new", b"s:set"])
         with checks.case("a script that lists too many keys changes nothing"):
-            contains(answer_of(node, "EVAL", "redis.call('DEL', 's:new');" + KEYS, 0, "*"), "one step of SCAN in each script")
+            contains(answer_of(node, "EVAL", "redis.call('DEL', 's:new');" + KEYS, 0, "*"), "one SCAN step per script")
             equal(client.command("EXISTS", "s:new"), 1)
         with checks.case("a script deletes thousands of keys from the disk by SCAN"):
             equal(client.command("EVAL", DELETE_BY_SCAN, 0, "many:*0"), 6000)
-        with checks.case("one step of SCAN in each script reaches all keys"):
+        with checks.case("one SCAN step per script reaches all keys"):
             cursor, found = 0, 0
             while cursor != b"0":
                 cursor, keys = client.command("EVAL_RO", "return redis.call('SCAN', ARGV[1], 'MATCH', 'many:*', 'COUNT', 1000)", 0, cursor)

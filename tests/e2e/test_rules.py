@@ -138,7 +138,7 @@ def main(folder):
             c.cli("thaw", check=True)
 
             def refusing():  # Those that have found the lost write.
-                return [node for node in cluster.nodes if "violates the rules" in node.cli("set", "k", "v").stderr]
+                return [node for node in cluster.nodes if "violates the fleet's rules" in node.cli("set", "k", "v").stderr]
 
             wait_until(refusing, 60, "a node that refuses writes")
             equal(refusing()[0].cli("spec", "remove", ID, "--yes").returncode, 0)

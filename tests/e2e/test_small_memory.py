@@ -66,7 +66,7 @@ def main():
                        "the values have arrived")
             with concurrent.futures.ThreadPoolExecutor(options.clients) as pool:
                 seen = sum(pool.map(read, [small] * options.clients, [size] * options.clients), collections.Counter())
-            answer = size if mebibytes <= 5 else "ERR the reply exceeds the output limit of a connection"
+            answer = size if mebibytes <= 5 else "ERR the reply exceeds the output limit for a connection"
             equal(seen, {answer: VALUES * options.clients}, f"{options.clients} clients that read values of {mebibytes} MiB")
         stop_before_the_end(large, 10 * MIB, clients=7)  # With more, the node closes the first ones.
     print("all clients were served")

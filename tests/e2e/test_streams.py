@@ -93,7 +93,7 @@ def two_hosts(cluster):
     office, shop = cluster.nodes[0], cluster.nodes[2]
     read = ("XREADGROUP", "GROUP", "mail", "w", "BLOCK", 60_000, "STREAMS", "s", ">")
     with checks.case("ids cannot be chosen, and a group answers only on the host of its first consumer"):
-        contains(refusal(shop, "XADD", "s", "5-1", "f", "v"), "ids belong to a host")
+        contains(refusal(shop, "XADD", "s", "5-1", "f", "v"), "each host assigns its own stream IDs")
         shop.redis("XGROUP", "CREATE", "s", "mail", "$", "MKSTREAM")
         wait_until(lambda: office.redis("EXISTS", "s") and office.redis("XINFO", "GROUPS", "s"), 60, "the group on the office")
         contains(refusal(office, "XGROUP", "CREATE", "s", "mail", "$"), "BUSYGROUP")
@@ -136,7 +136,7 @@ def two_hosts(cluster):
         shop.stop()
         shutil.rmtree(shop.folder)
         shop.start().wait_ready().cli("join", office.invitation(), check=True)
-        advice = wait_until(lambda: refusal(shop, *read).partition("type starling ")[2], 60, "the advice")
+        advice = wait_until(lambda: refusal(shop, *read).partition("run starling ")[2], 60, "the advice")
         wait_until(lambda: shop.cli(*advice.split(), "--yes").returncode == 0, 60, advice, 0.5)
         wait_until(lambda: "ERR" not in refusal(shop, *read), 60, "a delivery")
 

@@ -146,10 +146,10 @@ def large_keys(checks, node):
     with checks.case("what is too large for one call is refused by name, and changes nothing"):
         contains(refusal("HGETALL", "wide"), "exceeds the output limit", "HSCAN")
         contains(refusal("HGETDEL", "wide", "FIELDS", 40, *range(40)), "exceeds the output limit")
-        contains(refusal("EVAL", "redis.call('RENAME', 'wide', 'other')", 0), "for copies of elements")
+        contains(refusal("EVAL", "redis.call('RENAME', 'wide', 'other')", 0), "to copy elements")
         contains(refusal("SPOP", "many", 50_000), "would change 50000 elements")
         contains(refusal("SRANDMEMBER", "many", -2 ** 62), "would look up more than")
-        contains(refusal("HRANDFIELD", "wide", -1000, "WITHVALUES"), "for copies of elements")
+        contains(refusal("HRANDFIELD", "wide", -1000, "WITHVALUES"), "to copy elements")
         contains(refusal("EVAL", "redis.call('DEL', 'wide') redis.pcall('COPY', 'many', 'other')", 0), "would change 60000")
         contains(refusal("EVAL", "for i = 1, 200 do redis.call('SINTERCARD', 1, 'many', 'LIMIT', 5000) end", 0),
                  "script was stopped")

@@ -280,7 +280,7 @@ def refusals():
             subprocess.run(["fallocate", "-l", "135M", cluster.folder / "filler"], check=True)
             wait_until(lambda: node.status()["refuses_writes"], 60, "a refusal of writes")
             stopped = run(node, f"undo k --since {since} --yes", 2)
-            contains(stopped, "not complete", "rules of the fleet")
+            contains(stopped, "not complete", "fleet's rules")
             run(node, "spec remove ROOM --yes")
             wait_until(lambda: not node.status()["refuses_writes"], 30, "the end of the rule")
             follow(node, stopped, "try")

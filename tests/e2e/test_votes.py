@@ -69,12 +69,12 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             invitation = c.invitation()
             contains(says(e, f"join {invitation} --voters {'0' * 32}", 2), "did not join")
             contains(says(e, f"join {invitation} --voters {followed(a)}"), followed(a))
-            contains(says(e, "spec remove OLD --yes", 2), "no voter")
+            contains(says(e, "spec remove OLD --yes", 2), "not a voter")
         with checks.case("with one voter off, each governed act takes two persons"):
             d.stop()
             decide("spec apply --yes " + str(specification("NEW", 'approval = "vote"\n[check.encryption]')))
             proposed = says(a, "precedents add max --prefix n:", 1)
-            contains(approve(e, proposed, 2), "no voter")
+            contains(approve(e, proposed, 2), "not a voter")
             equal(rules(a)[1], [])
             contains(approve(b, proposed), "the keys under n:", "is in force: 9 of 12")
             says(a, "check --within 30s")
@@ -124,7 +124,7 @@ with tempfile.TemporaryDirectory(prefix="starling-") as folder:
             says(d, "rotate-key")
             wait_until(lambda: "lost the vote" in a.cli("doctor").stdout, 30, "doctor names the new key", 0.5)
             decide("voters propose edge-a edge-d edge-e", 0)
-            contains(says(b, "spec remove OLD --yes", 2), "no voter")
+            contains(says(b, "spec remove OLD --yes", 2), "not a voter")
         with checks.case("a full report has the decisions with their signatures"):
             last = json.loads(a.redis("STARLING", "REPORT", 60, "FULL").splitlines()[0])["decisions"][-1]
             equal(hashlib.sha256(base64.b64decode(last["encoded_b64"])).hexdigest(), followed(a))

@@ -93,7 +93,7 @@ def full_volumes(space):
                 photos.append(f"photo:{len(photos)}")
                 pod.redis("SET", photos[-1], os.urandom(500_000))
         except ReplyError as refusal:
-            contains(str(refusal), "full, writes are refused")
+            contains(str(refusal), "full, so writes are refused")
         return pod.metrics()["starling_disk_full"] == 1
 
     def fill_and_watch():

@@ -29,47 +29,47 @@ GROUPS = {"string": "Strings and counters", "generic": "Keys", "hash": "Hashes",
           "geo": "Geospatial indexes", "transactions": "Transactions", "scripting": "Scripts", "pubsub": "Publish and subscribe",
           "connection": "Connection", "server": "Server", "list": "Lists", "stream": "Streams", "bitmap": "Bitmaps",
           "hyperloglog": "HyperLogLogs", "cluster": "Redis Cluster", "sentinel": "Redis Sentinel",
-          "starling": "Commands of Starling"}
+          "starling": "Starling commands"}
 
 COMMANDS = """\
-Every command of Redis 8.0, without those of modules. A command **works** as in Redis, works but **differs** in the way that
-its row says, or is **refused** with an error. Try one with `starling redis COMMAND`.
+This page lists every Redis 8.0 command except module commands. Each one either **works** as in Redis, works but **differs** as
+described in its notes, or is **refused** with an error. To try a command, run `starling redis COMMAND`.
 
 {contents}
 
 ## Differences that apply to all commands
 
-- A command runs on the data of its own host. Writes reach the other hosts later, and
-  [merge with theirs](../applications/data-types.md).
+- Commands run against the local copy of the data. Writes reach the other hosts later and are
+  [merged with the writes made there](../applications/data-types.md).
 - *Decided per host* marks commands that can read before they write. They are atomic on one node only: two hosts may both
-  succeed with `SET NX`, or pop the same member. So a lock holds only among the clients of one host.
-- A key has at most 4 KiB. A value has at most 1 MiB, or up to 16 MiB with the [setting](settings.md) `value_max`.
-- One call changes at most 32,768 records, and fewer if their names are long or `memory` is small. A member of a sorted set
-  or an item of a list takes two records. With `memory = "96MiB"`, a call reads about 100,000 small elements; the values of a hash count even for
-  `HKEYS`. A larger command is refused as a whole: use `HSCAN`, `SSCAN` or `ZSCAN`. Range removals and copies
+  succeed with `SET NX`, or pop the same member. A lock therefore works only between clients of the same host.
+- Keys are limited to 4 KiB and values to 1 MiB. The `value_max` [setting](settings.md) raises the value limit to as much as 16 MiB.
+- A single call can change at most 32,768 records, or fewer if their names are long or `memory` is small. Each sorted set member
+  or list item counts as two records. With `memory = "96MiB"`, a call can read about 100,000 small elements; hash values count towards this limit even for
+  `HKEYS`. A larger command is refused and has no effect; use `HSCAN`, `SSCAN` or `ZSCAN` instead. Range removals and copies
   [have no such limit](limits.md#commands-that-run-in-parts).
-- A database with a [maximum TTL](../applications/expiry.md) limits every TTL.
-- A node refuses writes while its disk is almost full, or a rule of the fleet forbids them.
-- Fields and members come in the byte order of their names, not in the order of insertion or of numbers.
-- Numbers cannot be hexadecimal. Where Redis leaves the choice open, as with `COUNT … ANY`, a node may return other members.
-- An expiry must lie before the year 10889.
-- Over TCP, an inline command ends the connection if it is unknown, has the wrong number of arguments, or has control bytes.
-- The commands of Sentinel and Cluster exist only [with their settings](../applications/clients.md#sentinel-cluster-and-health-checks).
+- In a database with a [maximum TTL](../applications/expiry.md), every TTL is capped at that maximum.
+- A node refuses writes while its disk is almost full, or while one of the fleet's rules forbids them.
+- Fields and members are returned in byte order, not in insertion or numeric order.
+- Hexadecimal numbers are not accepted. Where Redis leaves the result unspecified, as with `COUNT … ANY`, Starling might return different members.
+- Expiry times must be before the year 10889.
+- Over TCP, the connection is closed if an inline command is unknown, has the wrong number of arguments, or contains control bytes.
+- Sentinel and Cluster commands are available only [when enabled](../applications/clients.md#sentinel-cluster-and-health-checks).
 """
 SETTINGS = """\
 `starlingd` reads its settings from the file given with `--config`, from the environment, and from flags. Flags override the
-environment, and the environment overrides the file. `ack` under `[resp]` is also `STARLING_RESP_ACK` and `--resp-ack`; all
+environment, and the environment overrides the file. For example, `ack` under `[resp]` can also be set with `STARLING_RESP_ACK` or `--resp-ack`; all
 settings follow this pattern. [`starling.toml`](../../starling.toml) is a sample file.
 
-`starlingd --print-config` shows each value and its origin, and `starlingd check-config` finds mistakes.
-`systemctl reload starlingd` applies the settings marked *reload*, except that removing the password needs a restart.
-The daemon also reloads by itself when a symbolic link in the path of `password_file`, `acl_file`, `tls_certificate` or `tls_key` changes its target, as with Kubernetes Secrets and certbot.
+`starlingd --print-config` shows each value and where it came from, and `starlingd check-config` validates the configuration.
+`systemctl reload starlingd` applies the settings marked *reload*, except that removing the password requires a restart.
+The daemon also reloads automatically when a symbolic link in the path of `password_file`, `acl_file`, `tls_certificate` or `tls_key` changes its target, as happens when Kubernetes updates a Secret or certbot renews a certificate.
 """
 METRICS = """\
-Prometheus reads the metrics from `/metrics` on the admin port, by default <http://127.0.0.1:7380/metrics>.
+Prometheus metrics are served at `/metrics` on the admin port, by default <http://127.0.0.1:7380/metrics>.
 `starling node metrics` and `starling status --json` show them under the names in the second column, with durations in milliseconds.
-A name that ends in `_total` is a counter, which starts at zero with the process. The others are gauges. `/metrics` leaves out
-a metric whose value is unknown. See also [monitoring](../operations/monitoring.md) and [concepts](../concepts.md).
+Names that end in `_total` are counters, which reset to zero when the daemon restarts. All others are gauges. `/metrics` omits
+any metric whose value is unknown. See also [monitoring](../operations/monitoring.md) and [concepts](../concepts.md).
 """
 
 Command = collections.namedtuple("Command", "group summary flags")
@@ -107,7 +107,7 @@ def why_refused(node, name):
     except ReplyError as error:
         reason = str(error).removeprefix("ERR ").split(" is not supported: ")[-1]
         if "STARLING HELP types" in reason:
-            return "Starling does not have this type: it would need its own rules to merge concurrent writes."
+            return "Starling does not support this type, because it would need its own rules to merge concurrent writes."
         return "Not implemented." if reason.startswith("unknown ") else reason[0].upper() + reason[1:] + "."
     sys.exit(f"{name} works, but COMMAND does not list it")
 

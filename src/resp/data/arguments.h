@@ -1,5 +1,6 @@
 #pragma once
-// Parses single arguments of a data command. A function that returns none has written the error.
+// Parsers for individual arguments of data commands. On failure they write the error reply and
+// return std::nullopt.
 
 #include <cstdint>
 #include <optional>

@@ -105,8 +105,8 @@ bool copy_key(DataCall& call, const node::KeyState& state, core::BytesView targe
   if (is_copying(call)) return copy_next_part(call, state, target);
   if (state.type == Type::stream) {
     call.reply.error("ERR '" + std::string{call.request.command->name} +
-                     "' is not supported for a stream: readers would get its entries again; use "
-                     "XRANGE and XADD");
+                     "' is not supported for a stream, because readers would receive its entries "
+                     "again; use XRANGE and XADD");
     return false;
   }
   if (state.type == Type::string) {
@@ -193,12 +193,12 @@ void move(DataCall& call) {
 Rows copy_rows() {
   constexpr auto flags = flags_stores | flag_copies | flag_isolates;
   return {
-      {"rename", 3, flags, two_keys, "generic", "1.0.0", "Gives a key another name.", rename},
+      {"rename", 3, flags, two_keys, "generic", "1.0.0", "Renames a key.", rename},
       {"renamenx", 3, flags | flag_fast, two_keys, "generic", "1.0.0",
-       "Gives a key another name, if no key has that name.", renamenx},
+       "Renames a key, unless the new name is already in use.", renamenx},
       {"copy", -3, flags, two_keys, "generic", "6.2.0", "Copies a key. Options: DB REPLACE.", copy},
       {"move", 3, flags | flag_fast | flag_moves, one_key, "generic", "1.0.0",
-       "Moves a key to another database, if it has no such key.", move},
+       "Moves a key to another database, unless it already exists there.", move},
   };
 }
 

@@ -117,13 +117,16 @@ Rows counter_rows() {
   return {
       {"incr", 2, flags, one_key, "string", "1.0.0", "Adds 1 to an integer.", incr},
       {"decr", 2, flags, one_key, "string", "1.0.0", "Subtracts 1 from an integer.", decr},
-      {"incrby", 3, flags, one_key, "string", "1.0.0", "Adds to an integer.", incrby},
-      {"decrby", 3, flags, one_key, "string", "1.0.0", "Subtracts from an integer.", decrby},
+      {"incrby", 3, flags, one_key, "string", "1.0.0", "Increments an integer by the given amount.",
+       incrby},
+      {"decrby", 3, flags, one_key, "string", "1.0.0", "Decrements an integer by the given amount.",
+       decrby},
       {"incrbyfloat", 3, flags, one_key, "string", "2.6.0",
-       "Adds to a number with up to 17 decimal places.", incrbyfloat},
-      {"hincrby", 4, flags, one_key, "hash", "2.0.0", "Adds to the integer in a field.", hincrby},
+       "Increments a number by an amount with up to 17 decimal places.", incrbyfloat},
+      {"hincrby", 4, flags, one_key, "hash", "2.0.0",
+       "Increments the integer in a field by the given amount.", hincrby},
       {"hincrbyfloat", 4, flags, one_key, "hash", "2.6.0",
-       "Adds to the number in a field, with up to 17 decimal places.", hincrbyfloat},
+       "Increments the number in a field by an amount with up to 17 decimal places.", hincrbyfloat},
   };
 }
 

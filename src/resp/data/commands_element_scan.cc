@@ -80,7 +80,9 @@ std::optional<core::Bytes> scan_step(DataCall& call, node::Collection& collectio
     call.records.spend((steps_max - left) / limits::match_steps_per_work);
     if (matches) return !*matches || writer.add(element);
     call.reply.cut_back(begin);
-    stop_call(call, "ERR the pattern takes too long on a name of this key; use a simpler one");
+    stop_call(call,
+              "ERR the pattern takes too long to match against an element of this key; use a "
+              "simpler pattern");
     return false;
   });
   if (!call.is_stopped) writer.finish();
@@ -118,11 +120,12 @@ void zscan(DataCall& call) { scan_elements(call, Type::zset); }
 Rows element_scan_rows() {
   return {
       {"hscan", -3, flags_looks, one_key, "hash", "2.8.0",
-       "Returns some fields and a cursor for the next call. Options: MATCH COUNT NOVALUES.", hscan},
+       "Returns a batch of fields and a cursor for the next call. Options: MATCH COUNT NOVALUES.",
+       hscan},
       {"sscan", -3, flags_looks, one_key, "set", "2.8.0",
-       "Returns some members and a cursor for the next call. Options: MATCH COUNT.", sscan},
+       "Returns a batch of members and a cursor for the next call. Options: MATCH COUNT.", sscan},
       {"zscan", -3, flags_looks, one_key, "sorted-set", "2.8.0",
-       "Returns some members and a cursor for the next call. Options: MATCH COUNT NOSCORES.",
+       "Returns a batch of members and a cursor for the next call. Options: MATCH COUNT NOSCORES.",
        zscan},
   };
 }

@@ -343,7 +343,7 @@ void geosearchstore(DataCall& call) { search_by_options(call, 2); }
 Rows geo_rows() {
   return {
       {"geoadd", -5, flags_adds | flag_per_node, one_key, "geo", "3.2.0",
-       "Sets the places of members. Options: NX XX, CH.", geoadd},
+       "Adds members or updates their coordinates. Options: NX XX, CH.", geoadd},
       {"geopos", -2, flags_looks, one_key, "geo", "3.2.0",
        "Returns the longitude and latitude of members.", geopos},
       {"geohash", -2, flags_looks, one_key, "geo", "3.2.0", "Returns the geohashes of members.",
@@ -351,17 +351,18 @@ Rows geo_rows() {
       {"geodist", -4, flags_looks, one_key, "geo", "3.2.0",
        "Returns the distance between two members.", geodist},
       {"georadius", -6, flags_stores, one_key, "geo", "3.2.0",
-       "Returns or stores the members around a place.", georadius},
+       "Returns or stores the members within a given distance of a point.", georadius},
       {"georadius_ro", -6, flags_looks, one_key, "geo", "3.2.10",
-       "Returns the members around a place.", georadius},
+       "Returns the members within a given distance of a point.", georadius},
       {"georadiusbymember", -5, flags_stores, one_key, "geo", "3.2.0",
-       "Returns or stores the members around a member.", georadiusbymember},
+       "Returns or stores the members within a given distance of another member.",
+       georadiusbymember},
       {"georadiusbymember_ro", -5, flags_looks, one_key, "geo", "3.2.10",
-       "Returns the members around a member.", georadiusbymember},
+       "Returns the members within a given distance of another member.", georadiusbymember},
       {"geosearch", -7, flags_looks, one_key, "geo", "6.2.0",
        "Returns the members in a circle or box.", geosearch},
       {"geosearchstore", -8, flags_stores, two_keys, "geo", "6.2.0",
-       "Stores the result of GEOSEARCH under the first key.", geosearchstore},
+       "Stores the result of GEOSEARCH in a destination key.", geosearchstore},
   };
 }
 

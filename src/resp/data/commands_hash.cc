@@ -75,7 +75,8 @@ Rows hash_rows() {
   return {
       {"hset", -4, flags_adds | flag_fast, one_key, "hash", "2.0.0",
        "Sets fields, and returns how many are new.", hset},
-      {"hmset", -4, flags_adds | flag_fast, one_key, "hash", "2.0.0", "Sets fields.", hmset},
+      {"hmset", -4, flags_adds | flag_fast, one_key, "hash", "2.0.0", "Sets one or more fields.",
+       hmset},
       {"hsetnx", 4, flags_adds | flag_fast | flag_per_node, one_key, "hash", "2.0.0",
        "Sets a field if it does not exist.", hsetnx},
       {"hget", 3, flags_looks | flag_fast, one_key, "hash", "2.0.0",
@@ -85,7 +86,7 @@ Rows hash_rows() {
       {"hexists", 3, flags_looks | flag_fast, one_key, "hash", "2.0.0",
        "Returns whether a field exists.", hexists},
       {"hstrlen", 3, flags_looks | flag_fast, one_key, "hash", "3.2.0",
-       "Returns the length of the value of a field.", hstrlen},
+       "Returns the length of a field's value.", hstrlen},
       {"hdel", -3, flags_removes | flag_fast, one_key, "hash", "2.0.0", "Deletes fields.", hdel},
       {"hlen", 2, flags_looks | flag_fast, one_key, "hash", "2.0.0",
        "Returns the number of fields.", hlen},

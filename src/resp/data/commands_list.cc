@@ -24,8 +24,8 @@ using replica::List;
 using ListEnd = List::End;
 
 constexpr std::string_view no_position_left =
-    "ERR too many items were inserted at this place of the list: a position may have 1 KiB; write "
-    "the list anew with DEL and RPUSH";
+    "ERR too many items were inserted at the same point in the list (internal positions are "
+    "limited to 1 KiB); rebuild the list with DEL and RPUSH";
 
 std::optional<List> open_list(DataCall& call, std::size_t index = 1) {
   auto* const collection = call.open(index, Type::list);
@@ -407,14 +407,14 @@ void lmpop(DataCall& call) {
 
 Rows list_rows() {
   return {
-      {"lpush", -3, flags_adds | flag_fast, one_key, "list", "1.0.0", "Adds items at the left end.",
-       lpush},
+      {"lpush", -3, flags_adds | flag_fast, one_key, "list", "1.0.0",
+       "Adds items to the head of a list.", lpush},
       {"rpush", -3, flags_adds | flag_fast, one_key, "list", "1.0.0",
-       "Adds items at the right end.", rpush},
+       "Adds items to the tail of a list.", rpush},
       {"lpushx", -3, flags_stores | flag_fast, one_key, "list", "2.2.0",
-       "The same as LPUSH, if the list exists.", lpushx},
+       "Like LPUSH, but only if the list exists.", lpushx},
       {"rpushx", -3, flags_stores | flag_fast, one_key, "list", "2.2.0",
-       "The same as RPUSH, if the list exists.", rpushx},
+       "Like RPUSH, but only if the list exists.", rpushx},
       {"llen", 2, flags_looks | flag_fast | flag_isolates, one_key, "list", "1.0.0",
        "Returns the number of items.", llen},
       {"lindex", 3, flags_looks | flag_isolates, one_key, "list", "1.0.0",
@@ -429,8 +429,8 @@ Rows list_rows() {
        "Adds an item BEFORE or AFTER another one.", linsert},
       {"ltrim", 4, flags_takes | flag_isolates, one_key, "list", "1.0.0",
        "Removes the items outside a range of indexes.", ltrim},
-      {"lrem", 4, flags_takes, one_key, "list", "1.0.0", "Removes items that have this value.",
-       lrem},
+      {"lrem", 4, flags_takes, one_key, "list", "1.0.0",
+       "Removes items that equal the given value.", lrem},
   };
 }
 
@@ -438,26 +438,26 @@ Rows pop_rows() {
   constexpr auto waits = flags_takes | flag_blocking | flag_isolates;
   return {
       {"lpop", -2, flags_takes | flag_fast | flag_isolates, one_key, "list", "1.0.0",
-       "Removes and returns items at the left end. Needs allow_pops.", lpop},
+       "Removes and returns items from the head of a list. Requires allow_pops.", lpop},
       {"rpop", -2, flags_takes | flag_fast | flag_isolates, one_key, "list", "1.0.0",
-       "Removes and returns items at the right end. Needs allow_pops.", rpop},
+       "Removes and returns items from the tail of a list. Requires allow_pops.", rpop},
       {"lmpop", -4, flags_takes | flag_isolates, counted_keys, "list", "7.0.0",
-       "Pops from the first key that has items. Options: LEFT RIGHT, COUNT. Needs allow_pops.",
+       "Pops from the first non-empty list. Options: LEFT RIGHT, COUNT. Requires allow_pops.",
        lmpop},
       {"lmove", 5, flags_stores | flag_isolates, two_keys, "list", "6.2.0",
-       "Pops an item, and pushes it to the second key. Needs allow_pops.", lmove},
+       "Pops an item from one list and pushes it onto another. Requires allow_pops.", lmove},
       {"rpoplpush", 3, flags_stores | flag_isolates, two_keys, "list", "1.2.0",
-       "The same as LMOVE with RIGHT LEFT.", rpoplpush},
+       "Equivalent to LMOVE with RIGHT LEFT.", rpoplpush},
       {"blpop", -3, waits, keys_and_timeout, "list", "2.0.0",
-       "The same as LPOP, but waits for an item in one of the keys.", blpop},
+       "Like LPOP, but blocks until one of the lists has an item.", blpop},
       {"brpop", -3, waits, keys_and_timeout, "list", "2.0.0",
-       "The same as RPOP, but waits for an item in one of the keys.", brpop},
+       "Like RPOP, but blocks until one of the lists has an item.", brpop},
       {"blmpop", -5, waits, timeout_and_counted_keys, "list", "7.0.0",
-       "The same as LMPOP, but waits for an item.", lmpop},
+       "Like LMPOP, but blocks until an item is available.", lmpop},
       {"blmove", 6, waits | flag_denyoom, two_keys, "list", "6.2.0",
-       "The same as LMOVE, but waits for an item.", lmove},
+       "Like LMOVE, but blocks until an item is available.", lmove},
       {"brpoplpush", 4, waits | flag_denyoom, two_keys, "list", "2.2.0",
-       "The same as BLMOVE with RIGHT LEFT.", rpoplpush},
+       "Equivalent to BLMOVE with RIGHT LEFT.", rpoplpush},
   };
 }
 

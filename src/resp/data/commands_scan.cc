@@ -323,8 +323,8 @@ bool take_key_page(DataCall& call, ScanOptions& options, std::vector<core::Bytes
   if (page->has_too_many) {
     call.is_stopped = true;
     call.reply.error(
-        "ERR the script lists too many keys, and has changed nothing; let the client call SCAN, or "
-        "make one step of SCAN in each script");
+        "ERR the script lists too many keys, so nothing was changed; call SCAN from the client, or "
+        "run one SCAN step per script");
     return false;
   }
   for (auto& key : page->keys) found.push_back(std::move(key));
@@ -410,10 +410,11 @@ std::unique_ptr<Operation> flush(Caller caller, Request& request, Reply& reply, 
                                                   core::equals_ignoring_case(words[1], "async")));
   if (!is_known) return refuse(reply, texts::syntax);
   if (!caller.service.settings.allow_flush) {
-    if (!is_one) return refuse(reply, "ERR FLUSHALL is disabled, set resp.allow_flush");
+    if (!is_one)
+      return refuse(reply, "ERR FLUSHALL is disabled; set resp.allow_flush to enable it");
     if (caller.service.world.status().max_ttl_seconds[request.database] == 0) {
       return refuse(reply,
-                    "ERR FLUSHDB is disabled in a database without a maximum TTL; see starling "
+                    "ERR FLUSHDB is disabled in a database without a maximum TTL; see starling kv "
                     "max-ttl --help, or set resp.allow_flush");
     }
   }
@@ -434,18 +435,17 @@ Rows scan_rows() {
       {"scan", -2,
        flag_readonly | flags_steps | flag_in_scripts | flag_lists_keys | flag_has_cursor, no_keys,
        "generic", "2.8.0",
-       "Returns some keys and a cursor for the next call. Options: MATCH COUNT TYPE.", scan},
+       "Returns a batch of keys and a cursor for the next call. Options: MATCH COUNT TYPE.", scan},
       {"keys", 2, flag_readonly | flags_steps | flag_in_scripts | flag_lists_keys, no_keys,
        "generic", "1.0.0",
        "Returns all keys that match a pattern; fails if there are too many keys.", keys},
       {"randomkey", 1, flag_readonly | flags_steps, no_keys, "generic", "1.0.0",
-       "Returns some key. Repeated calls return keys from all parts of the database.", randomkey},
+       "Returns an arbitrary key. Repeated calls return keys from across the database.", randomkey},
       {"flushall", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
-       "Deletes every key of all databases on all nodes, if the setting allow_flush permits it.",
-       flushall},
+       "Deletes every key in every database, on all nodes. Requires allow_flush.", flushall},
       {"flushdb", -1, flag_write | flags_steps, no_keys, "server", "1.0.0",
-       "Deletes every key of this database on all nodes, if it has a maximum TTL or the setting "
-       "allow_flush permits it.",
+       "Deletes every key in the selected database, on all nodes. Requires allow_flush unless the "
+       "database has a maximum TTL.",
        flushdb},
   };
 }

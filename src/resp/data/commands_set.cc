@@ -62,7 +62,7 @@ Rows set_rows() {
       {"sismember", 3, flags_looks | flag_fast, one_key, "set", "1.0.0",
        "Returns whether a member exists.", sismember},
       {"smismember", -3, flags_looks | flag_fast, one_key, "set", "6.2.0",
-       "Returns for each of the given members whether it exists.", smismember},
+       "Returns whether each of the given members exists.", smismember},
       {"smove", 4, flags_adds | flag_fast | flag_per_node, two_keys, "set", "1.0.0",
        "Moves a member to another set.", smove},
   };

@@ -153,7 +153,9 @@ std::optional<StreamId> chosen_id(DataCall& call, const Stream& stream, core::By
   if (id == StreamId{} && !counts_on) {
     return complain(call, "ERR The ID specified in XADD must be greater than 0-0");
   }
-  if (!stream.takes_ids()) return complain(call, "ERR ids belong to a host here: use *");
+  if (!stream.takes_ids())
+    return complain(call,
+                    "ERR each host assigns its own stream IDs; use * instead of an explicit ID");
   const auto last = stream.state().last_id;
   if (counts_on && id->ms == last.ms) id->sequence = last.sequence + 1;
   if (id > last) return id;
@@ -166,13 +168,13 @@ bool fit_one_entry(DataCall& call, std::span<const core::Bytes> fields) {
   std::size_t bytes = 0;
   for (const auto& field : fields) bytes += field.size();
   if (fields.size() > 2 * types::entry_fields_max) {
-    stop_call(call, "ERR the entry has too many fields: it may have 65,536");
+    stop_call(call, "ERR the entry has too many fields: the limit is 65,536");
   } else if (bytes > call.request.value_bytes_max) {
     stop_call(call, texts::value_too_large(call.request.value_bytes_max));
   } else if (bytes + 5 * fields.size() > limits::element_bytes_max) {
     stop_call(call,
-              "ERR the entry is too large: with the lengths of its fields it must stay 1 KiB below "
-              "16 MiB");
+              "ERR the entry is too large: the limit is 16 MiB minus 1 KiB, including the encoded "
+              "field lengths");
   }
   return !call.is_stopped;
 }
@@ -333,7 +335,8 @@ void xackdel(DataCall& call) {
 std::string_view objection_to_ids(Stream& stream, const types::StreamState& ids) {
   if (!stream.exists()) return "ERR no such key";
   if (!stream.takes_ids())
-    return "ERR ids belong to a host here: XSETID works only on a node without other members";
+    return "ERR each host assigns its own stream IDs, so XSETID works only in a single-node "
+           "cluster";
   if (ids.last_id < stream.state().max_deleted_id)
     return "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id";
   if (ids.last_id < stream.first_id(core::Direction::backwards))
@@ -385,17 +388,18 @@ Rows stream_rows() {
       {"xrange", -4, flags_looks | flag_isolates, one_key, "stream", "5.0.0",
        "Returns the entries in a range of ids.", xrange},
       {"xrevrange", -4, flags_looks | flag_isolates, one_key, "stream", "5.0.0",
-       "Returns the entries in a range of ids, the newest first.", xrevrange},
+       "Returns the entries in a range of ids, newest first.", xrevrange},
       {"xdel", -3, flags_removes | flag_fast, one_key, "stream", "5.0.0",
        "Removes entries from all nodes.", xdel},
       {"xdelex", -5, flags_removes | flag_fast, one_key, "stream", "8.2.0",
-       "Removes entries, with a rule for the groups that still need them.", xdelex},
+       "Removes entries, with a choice of how to treat consumer groups that still need them.",
+       xdelex},
       {"xackdel", -6, flags_removes | flag_fast, one_key, "stream", "8.2.0",
        "Acknowledges entries, and removes them.", xackdel},
       {"xtrim", -4, flags_removes, one_key, "stream", "5.0.0",
-       "Removes the oldest entries that this node shows, from all nodes.", xtrim},
+       "Trims the oldest entries visible on this node, and removes them from all nodes.", xtrim},
       {"xsetid", -3, flags_adds | flag_fast, one_key, "stream", "5.0.0",
-       "Sets the last id, on a node without other members.", xsetid},
+       "Sets the last id of a stream. Works only in a single-node cluster.", xsetid},
   };
 }
 

@@ -74,13 +74,13 @@ void xgroup_create(DataCall& call) {
   if (!position) return;
   const auto& name = call.argument(3);
   if (name.size() > limits::group_name_bytes_max) {
-    return stop_call(call, "ERR the name of the group is too long: it may have 1,000 bytes");
+    return stop_call(call, "ERR the group name is too long: the limit is 1,000 bytes");
   }
   if (stream->group(name)) return call.reply.error("BUSYGROUP Consumer Group name already exists");
   if (stream->groups().size() >= limits::groups_max) {
     return stop_call(call,
-                     "ERR the stream has 64 groups on all hosts together, and takes no further "
-                     "one; use XREAD, or XGROUP DESTROY");
+                     "ERR the stream has reached the limit of 64 groups across all hosts; use "
+                     "XREAD, or remove a group with XGROUP DESTROY");
   }
   auto group = stream->create_group(name);
   // An id has a meaning only on this node.
@@ -350,24 +350,25 @@ Rows stream_group_rows() {
       {"xack", -4, flags_removes | flag_fast, one_key, "stream", "5.0.0",
        "Acknowledges pending entries. They stay in the stream.", xack},
       {"xpending", -3, flags_looks, one_key, "stream", "5.0.0",
-       "Returns the entries that a group has delivered, and that nobody has acknowledged.",
-       xpending},
-      {"xgroup", -2, flag_container, no_keys, "stream", "5.0.0", "Commands about consumer groups."},
+       "Returns a group's entries that have been delivered but not yet acknowledged.", xpending},
+      {"xgroup", -2, flag_container, no_keys, "stream", "5.0.0",
+       "Commands for managing consumer groups."},
       {"xgroup|create", -5, flags_stores, after_subcommand, "stream", "5.0.0",
-       "Creates a group. It will belong to the node of its first consumer.", xgroup_create},
+       "Creates a consumer group. The node that serves its first consumer becomes its owner.",
+       xgroup_create},
       {"xgroup|setid", -5, flags_removes, after_subcommand, "stream", "5.0.0",
        "Sets the position of a group.", xgroup_setid},
       {"xgroup|destroy", 4, flags_removes, after_subcommand, "stream", "5.0.0",
-       "Removes a group, also one of another node.", xgroup_destroy},
+       "Removes a group, even if it belongs to another node.", xgroup_destroy},
       {"xgroup|createconsumer", 5, flags_adds, after_subcommand, "stream", "6.2.0",
        "Adds a consumer to a group.", xgroup_createconsumer},
       {"xgroup|delconsumer", 5, flags_removes, after_subcommand, "stream", "5.0.0",
-       "Removes a consumer, and forgets its pending entries.", xgroup_delconsumer},
+       "Removes a consumer and discards its list of pending entries.", xgroup_delconsumer},
       {"xgroup|help", 2, flags_anytime, no_keys, "stream", "5.0.0", "Lists the subcommands.",
        container_help},
       {"xinfo", -2, flag_container, no_keys, "stream", "5.0.0", "Commands that describe a stream."},
       {"xinfo|stream", -3, flags_looks, after_subcommand, "stream", "5.0.0",
-       "Describes a stream as this node shows it.", xinfo_stream},
+       "Describes a stream as seen from this node.", xinfo_stream},
       {"xinfo|groups", 3, flags_looks, after_subcommand, "stream", "5.0.0",
        "Lists the groups that belong to this node.", xinfo_groups},
       {"xinfo|consumers", 4, flags_looks, after_subcommand, "stream", "5.0.0",

@@ -212,9 +212,10 @@ struct Receiver {
 std::optional<Receiver> open_receiver(DataCall& call, std::size_t key, std::size_t name,
                                       std::string_view context = {}) {
   if (!call.service.world.has_caught_up()) {
-    stop_call(call,
-              "ERR this host delivers nothing to groups while it is behind or has to join its "
-              "cluster again: it may hold entries that are finished; see starling doctor");
+    stop_call(
+        call,
+        "ERR this host cannot deliver to consumer groups while it is behind or needs to rejoin its "
+        "cluster, because it might hold entries that were already processed; see starling doctor");
     return std::nullopt;
   }
   if (call.records.has_rescued_pops()) {
@@ -442,13 +443,15 @@ Rows stream_read_rows() {
   constexpr Flags reads_streams = flag_blocking | flag_streams | flag_isolates;
   return {
       {"xread", -4, flags_looks | reads_streams, no_keys, "stream", "5.0.0",
-       "Returns the entries that this node has shown after an id. It may wait for them.", xread},
+       "Returns the entries that follow an id on this node, optionally blocking until one arrives.",
+       xread},
       {"xreadgroup", -7, flags_takes | reads_streams, no_keys, "stream", "5.0.0",
-       "Delivers new or pending entries to a consumer. It may wait for them.", xreadgroup},
+       "Delivers new or pending entries to a consumer, optionally blocking until one arrives.",
+       xreadgroup},
       {"xclaim", -6, flags_takes | flag_fast, one_key, "stream", "5.0.0",
-       "Moves the given pending entries to a consumer.", xclaim},
+       "Transfers the given pending entries to a consumer.", xclaim},
       {"xautoclaim", -6, flags_takes | flag_fast, one_key, "stream", "6.2.0",
-       "Moves entries that have been pending for long to a consumer.", xautoclaim},
+       "Transfers pending entries that have been idle for a given time to a consumer.", xautoclaim},
   };
 }
 

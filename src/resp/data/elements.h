@@ -1,6 +1,6 @@
 #pragma once
-// Helpers for the commands on keys that have elements: elements in replies, copies of elements
-// within a limit of memory, and stored results.
+// Helpers for collection commands: writing elements to a reply, copying them within a memory limit,
+// and storing results.
 
 #include <cstdint>
 #include <optional>
@@ -14,7 +14,7 @@ namespace starling::resp {
 using replica::Element;
 using types::Type;
 
-// Writes a list of elements whose number is known only at its end.
+// Writes a list of elements whose length is not known in advance.
 class ElementWriter {
  public:
   enum class Shape : std::uint8_t {
@@ -55,7 +55,8 @@ struct ElementCopy {
   Element view() const { return {name, value, score, expiry_ms}; }
 };
 
-// A visit must not change records, so a command that changes what it visits copies it first.
+// Copies of elements. Records must not change during iteration, so commands copy the elements first
+// and modify them afterwards.
 class Gathered {
  public:
   explicit Gathered(DataCall& call) : call_{call} {}
@@ -73,12 +74,12 @@ class Gathered {
   std::size_t bytes_ = 0;
 };
 
-// Takes the room for changing this element from DataCall::room. False: there is none left in this
-// run. The first element of a run always fits.
+// Charges the cost of changing this element to DataCall::room. Returns false if the run's budget is
+// used up. The first element of a run always fits.
 bool take_room(DataCall& call, Type type, const Element& element);
 // The same for an element that a search only reads.
 bool take_room_to_read(DataCall& call, const Element& element);
-// Ends the call at a limit. The handler has written no reply yet.
+// Aborts the call because it hit a limit. The handler must not have written a reply yet.
 void stop_call(DataCall& call, core::BytesView error);
 // False: one call cannot change this many elements, and is stopped.
 bool may_change(DataCall& call, std::size_t elements);
@@ -87,7 +88,7 @@ void reply_elements(DataCall& call, Type type, Shape shape, std::span<const Elem
 // Replaces the key, which is encoded, as a whole. False: the call is stopped.
 bool replace_key(DataCall& call, core::BytesView key, Type type,
                  std::span<const ElementCopy> elements);
-// The same, and replies the number of elements.
+// Like replace_key(), but also replies with the number of elements.
 void store_result(DataCall& call, core::BytesView key, Type type,
                   std::span<const ElementCopy> elements);
 // False: the call is stopped.

@@ -1,5 +1,5 @@
 #pragma once
-// Expiry times as clients give them: seconds or milliseconds, from now or since 1970.
+// Converts the expiry times that clients send: seconds or milliseconds, relative or absolute.
 
 #include <cstdint>
 #include <optional>

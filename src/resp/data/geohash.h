@@ -1,7 +1,7 @@
 #pragma once
-// Geohash: encodes places on the earth as scores of a sorted set, with the numbers that Redis uses.
-// Longitude and latitude have 26 bits each. A score has these bits in turn, so each cell of a
-// coarser grid is one range of scores.
+// Encodes coordinates as sorted set scores, using the same values as Redis. A score interleaves 26
+// bits of longitude with 26 bits of latitude, so each cell of a coarser grid corresponds to one
+// contiguous range of scores.
 
 #include <cstdint>
 #include <optional>
@@ -20,7 +20,7 @@ struct Place {  // In degrees.
 
 // Requires is_on_map().
 std::uint64_t hash_of(Place place);
-// Any score is taken: ZADD may have written it.
+// Accepts any score, because ZADD can store arbitrary values.
 std::uint64_t hash_of_score(double score);
 // The middle of the smallest cell.
 Place place_of(std::uint64_t hash);

@@ -11,14 +11,14 @@ namespace starling::resp {
 namespace {
 
 constexpr std::string_view no_pops_here =
-    "ERR this host may not pop from lists: if two hosts do, each job runs twice. Run the workers "
-    "on one host, and set [resp] allow_pops = [\"\"] there";
+    "ERR this host may not pop from lists, because jobs would run twice if two hosts did. Run the "
+    "workers on one host, and set [resp] allow_pops = [\"\"] there";
 constexpr std::string_view no_pops_while_behind =
-    "ERR this host may not pop while it is behind or has to join its cluster again: it may hold "
-    "jobs that have run already; see starling doctor";
+    "ERR this host may not pop while it is behind or needs to rejoin its cluster, because it might "
+    "hold jobs that have already run; see starling doctor";
 constexpr std::string_view no_pops_without_space =
-    "ERR this host may not pop while its disk is almost full: the worker could not record the job, "
-    "and would lose it. Free disk space; DEL, UNLINK and trims are accepted";
+    "ERR this host may not pop while its disk is almost full, because the worker could not record "
+    "the job and would lose it. Free up disk space; DEL, UNLINK and trims are accepted";
 
 void refuse_pop(DataCall& call, core::BytesView error) {
   if (!call.records.lacks_records()) ++call.service.clients.rejected["pops"];
@@ -36,8 +36,8 @@ void refuse_pop_from(DataCall& call, core::BytesView key) {
   if (service.settings.pops.prefixes.empty()) return refuse_pop(call, no_pops_here);
   refuse_pop(call, "ERR this host may not pop from '" + shown + "' in database " +
                        std::to_string(database) +
-                       ": if two hosts do, each job runs twice. If no other host does, extend "
-                       "[resp] allow_pops or pop_databases");
+                       ", because jobs would run twice if two hosts did. If no other host pops "
+                       "from this key, extend [resp] allow_pops or pop_databases");
 }
 
 }

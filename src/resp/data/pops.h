@@ -1,6 +1,6 @@
 #pragma once
-// The common parts of the commands that take items from lists or sorted sets: the permission of the
-// operator, the choice among several keys, and blocking.
+// Code shared by the commands that pop from lists and sorted sets: checking allow_pops, choosing
+// among several keys, and blocking.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,8 +13,9 @@
 namespace starling::resp {
 
 inline constexpr std::string_view no_jobs_before_rescue =
-    "ERR this host delivers no jobs while its rescue list has removals from queues: finished jobs "
-    "would run again. Apply or discard them; see starling conflicts rescue list";
+    "ERR this host cannot deliver jobs while its rescue list contains queue removals, because "
+    "finished jobs would run again. Apply or discard the removals; see starling conflicts rescue "
+    "list";
 
 struct PopOptions {
   std::size_t first_key = 1;  // Indexes of arguments.

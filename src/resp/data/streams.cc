@@ -68,7 +68,7 @@ bool check_owner(DataCall& call, const Stream& stream, const ConsumerGroup& grou
   const auto [id, name] = group.owner();
   const auto advice =
       name == call.service.settings.node_name
-          ? ", but with another id; if that was this host, type starling cluster forget " +
+          ? ", but under a different node id; if that was this host, run starling cluster forget " +
                 core::to_text(id)
           : "; to move it, stop its consumers, then run XGROUP DESTROY and XGROUP CREATE here";
   call.reply.error("ERR group '" + group.name() + "' belongs to " + std::string{name} + advice);
@@ -98,7 +98,7 @@ std::optional<ConsumerGroup> claim_group(DataCall& call, std::size_t key, Consum
 std::optional<ConsumerGroup::Consumer> open_consumer(DataCall& call, ConsumerGroup& group,
                                                      core::BytesView name) {
   if (name.size() > limits::group_name_bytes_max) {
-    stop_call(call, "ERR the name of the consumer is too long: it may have 1,000 bytes");
+    stop_call(call, "ERR the consumer name is too long: the limit is 1,000 bytes");
     return std::nullopt;
   }
   if (auto known = group.consumer(name)) return known;
@@ -113,8 +113,8 @@ std::optional<ConsumerGroup::Consumer> open_consumer(DataCall& call, ConsumerGro
     group.erase_consumer(unused->name);
   } else if (all.size() >= limits::consumers_max) {
     stop_call(call,
-              "ERR the group has 1,024 consumers with pending entries, and takes no further one; "
-              "move their entries with XAUTOCLAIM, or use XGROUP DELCONSUMER");
+              "ERR the group has reached the limit of 1,024 consumers with pending entries; move "
+              "their entries with XAUTOCLAIM, or use XGROUP DELCONSUMER");
     return std::nullopt;
   }
   return ConsumerGroup::Consumer{core::Bytes{name}};

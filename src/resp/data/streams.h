@@ -1,6 +1,6 @@
 #pragma once
-// Helpers for the commands on streams and on their groups: ids, entries in replies, and finding a
-// group. A function that returns none has written the error.
+// Helpers for stream and consumer group commands: parsing ids, writing entries and looking up
+// groups. Unless noted otherwise, a function that returns std::nullopt has written the error reply.
 
 #include <cstddef>
 #include <cstdint>
@@ -29,10 +29,11 @@ std::optional<IdRange> id_range_of(DataCall& call, core::BytesView first, core::
 std::optional<Stream> open_stream(DataCall& call, std::size_t index);
 // False: the group belongs to another node, and the error is written.
 bool check_owner(DataCall& call, const Stream& stream, const ConsumerGroup& group);
-// A group of this node, or a free one. `context` ends the error for a group that does not exist.
+// Opens a group that is unowned or owned by this node. If the group does not exist, `context` is
+// appended to the error.
 std::optional<ConsumerGroup> open_group(DataCall& call, std::size_t key, std::size_t name,
                                         std::string_view context = {});
-// Makes this node the owner of a group from open_group(). None: records are lacking.
+// Makes this node the owner of a group from open_group(). Returns none on a cache miss.
 std::optional<ConsumerGroup> claim_group(DataCall& call, std::size_t key, ConsumerGroup group);
 // The stored consumer, or a new one that is not stored yet and was never seen.
 std::optional<ConsumerGroup::Consumer> open_consumer(DataCall& call, ConsumerGroup& group,
@@ -44,8 +45,8 @@ void reply_entries(Reply& reply, Stream& stream, const IdRange& range, core::Dir
 // Makes an array of the `count` items that were written after the first `begin` bytes.
 void wrap_in_array(Reply& reply, std::size_t begin, std::size_t count);
 
-// How many entries a group has read, and how many it has left, as Redis reckons it: from the
-// counters of the stream. None: deletes in between make that unknown.
+// Derives a group's read count and lag from the stream's counters, as Redis does. Returns none if
+// deleted entries make the result unknown.
 class ReadCounter {
  public:
   explicit ReadCounter(Stream& stream) : state_{stream.state()}, first_{stream.first_id()} {}

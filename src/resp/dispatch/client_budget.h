@@ -1,5 +1,5 @@
 #pragma once
-// The memory for the buffers of all clients, and the share of it that each use may take.
+// The memory budget for client buffers, and how it is divided among their uses.
 
 #include <cstddef>
 
@@ -9,7 +9,8 @@ struct ClientBudget {
   std::size_t total = 0;
 
   // ---- one client
-  // The most that one command, transaction or answer may reserve. It would wait for ever for more.
+  // The most that one command, transaction or reply may reserve. A larger reservation would never
+  // be granted.
   std::size_t one_client() const { return total / 4 * 3; }
   // The arguments of a command; its reply; the changes of a transaction or script. RespSettings
   // raises these three if the largest value needs more.
@@ -24,7 +25,8 @@ struct ClientBudget {
   std::size_t long_transaction() const { return total / 12; }
 
   // ---- all clients together
-  // Commands with many arguments that are being read, and so also the keys of one of them.
+  // The limit for all commands with many arguments that are being read concurrently. It therefore
+  // also limits the keys of a single command.
   std::size_t long_commands() const { return total / 4; }
   // Above this, new large arguments wait. The rest is for the answers of earlier commands.
   std::size_t large_arguments() const { return total / 3 * 2; }

@@ -1,5 +1,5 @@
 #pragma once
-// A row of the command table, and the four kinds of handler that a command can have.
+// Defines a command table entry and the four kinds of command handler.
 
 #include <cstdint>
 #include <memory>
@@ -19,7 +19,7 @@ namespace starling::resp {
 
 // ---- what a handler is given --------------------------------------------------------------------
 
-// The room of the commands that can run in parts, in one run of a call: see parts.h.
+// The per-run budget for commands that can be split into parts. See parts.h.
 struct PartRoom {
   std::size_t bytes_max = 0;  // The memory that their changes may take.
   bool is_alone = false;      // The call consists of one command.
@@ -42,8 +42,8 @@ struct DataCall {
   PartRoom* room = nullptr;          // Null: the command must run as a whole, as in a script.
   // The handler has reached a limit. Its reply is an error, and none of its changes may count.
   bool is_stopped = false;
-  // The handler has met a key of another type. The reply becomes WRONGTYPE, whatever the handler
-  // writes, and the functions below change nothing any more.
+  // Set when the handler encounters a key of the wrong type. The reply becomes WRONGTYPE regardless
+  // of what the handler writes, and the functions below make no further changes.
   bool has_wrong_type = false;
 
   // For random choices. The same in each run.
@@ -67,10 +67,11 @@ struct DataCall {
   void put(std::size_t index, core::Bytes value, std::uint64_t expiry_ms);
   bool amend(std::size_t index, std::uint64_t expiry_ms);
   bool erase(std::size_t index);
-  // With flag_blocking: the handler has found nothing, and has written the reply for a timeout. In
-  // a transaction or script that reply stands. Otherwise the changes of this run count, and the
-  // handler runs again when one of its keys changes. It gets the same request, whose arguments it
-  // may have rewritten, except for the keys. `timeout_ms` 0: for ever; only the first one counts.
+  // Blocks the client; requires flag_blocking. Call this after finding nothing and writing the
+  // timeout reply. In a transaction or script, that reply is final. Otherwise this run's changes
+  // are applied, and the handler runs again when one of its keys changes. It receives the same
+  // request, and may rewrite any arguments except keys. A `timeout_ms` of 0 means no timeout. Only
+  // the first run's timeout is used.
   void block(std::uint64_t timeout_ms) { request.timeout_ms = timeout_ms; }
 
  private:
@@ -105,12 +106,12 @@ class Operation {
   // The memory of the data gathered so far, including what the operation will hold after the next
   // answer. The first ask() waits until that much is free.
   virtual std::size_t held_bytes() const = 0;
-  // True: it waits for other nodes, perhaps for ever. So it ends when this node stops, and the
-  // first ask() waits until all earlier commands of the connection are answered.
+  // True if the operation waits for other nodes, possibly indefinitely. It is then cancelled at
+  // shutdown, and its first ask() waits until the connection's earlier commands are answered.
   virtual bool waits_for_peers() const { return false; }
   // Submits the next call, with the ReplyTo of the command.
   virtual void ask() = 0;
-  // What this writes to `reply` is sent at once, not only when the operation is done.
+  // Anything written to `reply` is sent immediately, even if the operation is not done yet.
   virtual Step on_reply(node::LocalReply answer, Reply& reply) = 0;
 };
 
@@ -153,8 +154,9 @@ enum Flag : Flags {
   flag_cluster = 1 << 21,    // Exists only with the setting answer_cluster.
   flag_blocking = 1 << 22,   // May call DataCall::block.
   flag_streams = 1 << 23,    // Its keys are the first half of the arguments after STREAMS.
-  // While its transaction runs in parts, its keys take no records of peers. Their items would shift
-  // the indexes of a list, and a trim could remove entries that the transaction has not read.
+  // While the transaction runs in parts, records from peers are refused for this command's keys.
+  // They would shift list indexes, and a trim could remove entries that the transaction has not
+  // read.
   flag_isolates = 1 << 24,
   flag_names_script = 1 << 25,       // Its first argument is the SHA-1 of a script.
   flag_publishes = 1 << 26,          // Its client pauses while subscribers are behind.

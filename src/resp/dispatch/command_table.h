@@ -1,5 +1,5 @@
 #pragma once
-// The table of all commands. Dispatch, the check of arity, COMMAND and every HELP read it.
+// The command table, which drives dispatch, arity checks, COMMAND and the HELP subcommands.
 
 #include <span>
 #include <string>
@@ -22,7 +22,7 @@ std::string unknown_subcommand(const Command& container, core::BytesView subcomm
 
 // Added to the summary of every command that reads before it writes.
 inline constexpr std::string_view per_node_note =
-    " Decided on this node alone: two nodes may both succeed, then the larger stamp wins.";
+    " Decided on this node alone: it can succeed on two nodes, in which case the later write wins.";
 std::string summary_of(const Command& command);
 
 }

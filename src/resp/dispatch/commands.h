@@ -1,6 +1,6 @@
 #pragma once
-// The groups of commands. Each file commands_GROUP.cc has the handlers of a group, and at its end
-// their rows of the command table.
+// Declares the command groups. Each commands_GROUP.cc file contains one group's handlers, followed
+// by their command table entries.
 
 #include <vector>
 
@@ -22,7 +22,7 @@ Group stream_rows, stream_read_rows, stream_group_rows;
 // The handler of every subcommand HELP.
 void container_help(Caller caller, const Request& request, Reply& reply);
 void always_ok(Caller caller, const Request& request, Reply& reply);
-// SCAN and KEYS within one run of a script. The reply may be empty if records are lacking.
+// Runs SCAN or KEYS inside a script. The reply may be empty after a cache miss.
 void scan_in_script(DataCall& call);
 
 // Frequent flags and positions of keys.

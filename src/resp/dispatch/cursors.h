@@ -1,8 +1,8 @@
 #pragma once
-// Remembers where SCAN and VERIFY continue: Redis clients expect an unsigned 64-bit cursor, but an
-// ordered store resumes at a key. The table is bounded and drops the oldest entry first. Without an
-// entry, the node searches its leaves for the cursor of a SCAN, and finds most, also those of other
-// nodes (node::LocalScan).
+// Maps SCAN and VERIFY cursors to resume positions. Redis clients expect an unsigned 64-bit cursor,
+// but an ordered store resumes from a key. The table is bounded and evicts its oldest entry first.
+// For an unknown SCAN cursor, the node searches its Merkle leaves instead. This resolves most
+// cursors, including those issued by other nodes (node::LocalScan).
 
 #include <cstdint>
 #include <deque>

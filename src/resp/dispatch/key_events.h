@@ -1,7 +1,6 @@
 #pragma once
-// Turns changes of records into the keyspace events of Redis. An event is a message on two
-// channels:
-// "__keyspace@0__:KEY" says what happened, "__keyevent@0__:EVENT" to which key.
+// Translates record changes into Redis keyspace events. Each event is published on two channels:
+// "__keyspace@0__:KEY" carries the event name, and "__keyevent@0__:EVENT" carries the key.
 
 #include <cstdint>
 #include <string>
@@ -16,9 +15,9 @@ class KeyEvents {
  public:
   explicit KeyEvents(Subscriptions& subscriptions) : subscriptions_{subscriptions} {}
 
-  // As in notify-keyspace-events of Redis. Clients that subscribe to a channel or pattern which
-  // begins with "__key" get events in any case; others, for instance of "*", only those chosen
-  // here. False: an unknown letter.
+  // Selects event classes, like notify-keyspace-events in Redis. Subscriptions that start with
+  // "__key" always receive events; others, such as "*", receive only the selected classes. Returns
+  // false if a letter is not recognised.
   bool choose(core::BytesView classes);
   std::string chosen() const;
 

@@ -1,6 +1,6 @@
 #pragma once
-// The lines of MONITOR. They travel as messages (subscriptions.h), so the same limits hold, and a
-// script that runs several times shows its commands once.
+// Produces MONITOR output. Lines are delivered as pub/sub messages (subscriptions.h), so the same
+// limits apply, and a script that is retried shows its commands only once.
 
 #include <string_view>
 

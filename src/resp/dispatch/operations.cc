@@ -11,9 +11,9 @@ namespace {
 std::string advice_for(node::PairHindrance hindrance) {
   switch (hindrance) {
     case node::PairHindrance::clock:
-      return "this host's clock is ahead of the second host's; see starling doctor";
+      return "this host's clock is ahead of the second node's; see starling doctor";
     case node::PairHindrance::no_room:
-      return "the second host is short of disk space; DEL and UNLINK still take effect";
+      return "the second node is low on disk space; DEL and UNLINK still take effect";
     case node::PairHindrance::none:
       break;
   }
@@ -34,7 +34,7 @@ core::Hlc AskingOperation::now() {
 std::string AskingOperation::failure_of(const node::LocalReply& answer) const {
   if (const auto* result = std::get_if<node::AdminResult>(&answer)) return "ERR " + result->text;
   const auto* refused = std::get_if<node::Refused>(&answer);
-  if (refused == nullptr) return "ERR the node gave an unexpected answer";
+  if (refused == nullptr) return "ERR the node returned an unexpected reply";
   return text_of(*refused);
 }
 
@@ -56,34 +56,34 @@ std::string text_of(const node::Refused& refused) {
     case node::Refusal::first_sync:
       return "LOADING starling has not finished its first sync with the cluster";
     case node::Refusal::no_roster:
-      return "LOADING starling is waiting for a first answer of its cluster";
+      return "LOADING starling is waiting for its cluster to respond";
     case node::Refusal::new_id:
-      return "LOADING starling is taking a new id, then restarting";
+      return "LOADING starling is switching to a new node id and will restart";
     case node::Refusal::record_ahead:
-      return "ERR the stored record is stamped too far in the future to be overwritten";
+      return "ERR the stored record has a timestamp too far in the future to be overwritten";
     case node::Refusal::value_in_transit:
       return "TRYAGAIN the TTL cannot be changed yet: this host has received increments, but not "
              "the value that they were added to. Nothing was changed; retry, or overwrite the "
              "value";
     case node::Refusal::corrupt:
-      return "ERR the stored record is corrupt; repair replaces it with the copy of a peer";
+      return "ERR the stored record is corrupt; repair will replace it with a peer's copy";
     case node::Refusal::disk_full:
       return "ERR disk is " + amount +
-             " % full, writes are refused until space is freed: DEL, UNLINK and trims are "
+             " % full, so writes are refused until space is freed. DEL, UNLINK and trims are "
              "accepted; see starling doctor";
     case node::Refusal::rules:
-      return "ERR this node violates the rules of the fleet, writes are refused: see starling "
+      return "ERR writes are refused because this node violates the fleet's rules; see starling "
              "health --spec";
     case node::Refusal::too_large:
-      return "ERR one call may read 8 MiB of values; ask for less at once";
+      return "ERR a single call can read at most 8 MiB of values; request less data at a time";
     case node::Refusal::too_many_elements:
-      return "ERR the command reads or changes too many elements at once, and has changed nothing; "
-             "work in parts, for instance with HSCAN, SSCAN or ZSCAN";
+      return "ERR the command reads or changes too many elements, so nothing was changed; use "
+             "smaller batches, for example with HSCAN, SSCAN or ZSCAN";
     case node::Refusal::too_many_runs:
-      return "ERR the command had to wait for the disk too often, and has changed nothing; try "
-             "again, or work in parts";
+      return "ERR the command had to wait for the disk too often, so nothing was changed; try "
+             "again, or use smaller batches";
     case node::Refusal::overloaded:
-      return "ERR too many calls wait for the disk, try again";
+      return "ERR too many commands are waiting for the disk; try again";
     case node::Refusal::not_running:
       return "ERR starling is stopping";
     case node::Refusal::leaving:
@@ -95,10 +95,10 @@ std::string text_of(const node::Refused& refused) {
              "starling doctor";
     case node::Refusal::alone:
       if (refused.amount > 0) {
-        return "NOREPLICAS the write has timed out behind " + amount +
-               " bytes of unconfirmed writes, so it was not made: try again, or raise ack_timeout";
+        return "NOREPLICAS the write timed out behind " + amount +
+               " bytes of unconfirmed writes and was not applied; try again, or raise ack_timeout";
       }
-      return "NOREPLICAS no second host can confirm the write, so it was not made: " +
+      return "NOREPLICAS no second node can confirm the write, so it was not applied: " +
              advice_for(refused.hindrance);
     case node::Refusal::unconfirmed:
       return "UNCONFIRMED stored on this host only: " + advice_for(refused.hindrance);

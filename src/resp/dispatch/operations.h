@@ -1,5 +1,5 @@
 #pragma once
-// The common base of operations, and the error texts for calls that the node refused.
+// The base class for operations, and the error messages for calls that the node refuses.
 
 #include <algorithm>
 #include <cstddef>
@@ -40,7 +40,7 @@ class AskingOperation : public Operation {
   std::optional<std::uint64_t> clock_lead_ms_;  // Cached after the first query.
 };
 
-// Writes the error with which a maker of operations refuses the request, and returns null.
+// Writes an error reply and returns null, for use in an OperationMaker.
 std::nullptr_t refuse(Reply& reply, core::BytesView text);
 
 // The error text for a refusal: "LOADING starling is opening its store", …

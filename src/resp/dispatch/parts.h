@@ -1,11 +1,11 @@
 #pragma once
-// Runs a command or a transaction in parts, if a removal or copy in it is too large for one run.
-// The node locks the keys and finishes the parts after a crash: see node/calls/split_call.h. So
-// unlike slices.h, this is atomic for other clients.
+// Splits a command or transaction into parts when it removes or copies too much for a single run.
+// The node locks the keys and completes the remaining parts after a crash
+// (node/calls/split_call.h), so unlike slices.h, this appears atomic to other clients.
 //
-// A part runs as many commands as fit, but ends with a command that has taken several. If it
-// exceeds a limit, it is tried again with one command, then with less room. If that fails, too, the
-// command's reply is the error.
+// Each part runs as many commands as fit, but stops after a command that spanned several parts. A
+// part that exceeds a limit is retried with a single command, then with a smaller budget. If that
+// also fails, the command replies with the error.
 
 #include <span>
 #include <vector>
@@ -24,15 +24,15 @@ bool touches_records(const Request& request);
 // The KEYS of a script; empty for other commands.
 std::span<const core::Bytes> declared_keys(const Request& request);
 
-// Whether the call must run in parts, after a run that had this room. Elements with many shares
-// take more than their room shows.
+// Whether the call must be split, given the budget left after a run. Elements with many counter
+// shares cost more than the budget accounts for.
 inline bool needs_split(const PartRoom& room, node::RecordAccess& records) {
   return room.has_more || (room.bytes > limits::part_bytes && records.is_too_large());
 }
 
 node::SplitPlan plan_parts(Service& service, Request request);
 node::SplitPlan plan_parts(Service& service, std::vector<QueuedCommand> transaction);
-// The body of the plan with this description. Its answer has no use.
+// Rebuilds the body of a split call from its stored description. Its reply is discarded.
 node::PartBody body_of_parts(Service& service, core::BytesView description);
 
 }

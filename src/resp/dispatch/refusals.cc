@@ -31,21 +31,22 @@ struct Alternative {
 };
 constexpr Alternative alternatives[] = {
     {" bgrewriteaof bgsave lastsave save ",
-     "every write is on disk already; for a copy of the store use STARLING BACKUP DIRECTORY"},
+     "every write already goes to disk; to copy the store, use STARLING BACKUP DIRECTORY"},
     {" failover psync replicaof slaveof sync ",
-     "there is no primary; to join a cluster, use STARLING INVITE there and STARLING JOIN here"},
+     "there is no primary; to join a cluster, send STARLING INVITE to a member, then STARLING JOIN "
+     "to this node"},
     {" config|rewrite ", "settings are read from starling.toml when the node starts"},
     {" memory|doctor memory|malloc-stats memory|stats ", "use INFO memory"},
-    {" shutdown ", "stop the service, for instance with systemctl stop starlingd"},
+    {" shutdown ", "stop the service instead, for example with systemctl stop starlingd"},
     {" fcall fcall_ro function|delete function|dump function|load function|restore function|stats ",
-     "functions are not kept; send scripts with EVAL or SCRIPT LOAD"},
+     "functions cannot be stored; send scripts with EVAL or SCRIPT LOAD"},
     {" acl|deluser acl|save acl|setuser ",
-     "users are read from the file that [resp] acl_file names; edit it, and send ACL LOAD"},
+     "users are defined in the file set by [resp] acl_file; edit that file and send ACL LOAD"},
     {" dump migrate restore ",
      "copy keys with starling kv export and starling kv import, or the whole store with STARLING "
      "BACKUP "
      "DIRECTORY"},
-    {" swapdb ", "databases cannot change places on all nodes at once; use MOVE for each key"},
+    {" swapdb ", "databases cannot be swapped atomically across nodes; use MOVE for each key"},
 };
 
 // The remaining commands of Redis 8.0 and Valkey 8.1, which a file of users may name.
@@ -80,7 +81,7 @@ std::optional<std::string> why_unsupported(core::BytesView name) {
   if (is_among(cluster_commands, lower)) return "ERR This instance has cluster support disabled";
   if (is_among(other_types, lower)) {
     return "ERR '" + lower +
-           "' is not supported: there is no such type here; see STARLING HELP types";
+           "' is not supported: Starling does not have this data type; see STARLING HELP types";
   }
   for (const auto& [commands, text] : alternatives) {
     if (is_among(commands, lower))

@@ -1,6 +1,6 @@
 #pragma once
-// Error texts for commands of Redis that Starling does not support. They give the reason, or name
-// what to use instead.
+// Error messages for Redis commands that Starling does not support. Each gives a reason or suggests
+// an alternative.
 
 #include <cstdint>
 #include <map>
@@ -23,12 +23,12 @@ bool is_missing_command(std::string_view name);
 // `names` has a space before and after each name.
 bool is_among(std::string_view names, std::string_view name);
 
-// The commands that clients have sent in vain, for `starling doctor`.
+// Counts the unsupported commands that clients have sent, for `starling doctor`.
 class UnsupportedCommands {
  public:
   // `command`: a name, or "container|subcommand".
   void note(core::BytesView command, core::Instant now);
-  // Those of the last hour. A count begins again after an hour without that command.
+  // Returns the commands seen in the last hour. A command's count resets after an hour without it.
   views::Named recent(core::Instant now) const;
 
  private:

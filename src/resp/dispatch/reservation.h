@@ -1,7 +1,7 @@
 #pragma once
-// Admission control: lets only a few long commands be read at one time, in order of arrival. The
-// node runs them one after another. If all were read at once, they would exceed the memory of
-// clients together, and their connections would be closed. A Reservation belongs to one connection.
+// Admission control for long commands: only a few are read at a time, in arrival order. The node
+// runs them sequentially anyway, and reading them all concurrently would exceed the client memory
+// budget and force their connections to be closed. Each connection has one Reservation.
 //
 //   unused ──ask──▶ waits ──its turn──▶ taken ──the command has run──▶ unused
 //                     │                   └──the client sends for over a second──▶ exempt
@@ -35,8 +35,8 @@ class Reservation {
   // The memory that is reserved for the command.
   std::size_t bytes() const { return bytes_; }
 
-  // Takes the reservation if it is the next, and `bytes` are `free`. Reservations that are taken
-  // together have at most `together_max`. Otherwise it waits: ask again. Requires !may_read().
+  // Grants the reservation if it is first in the queue, `bytes` fits in `free`, and concurrent
+  // reservations stay within `together_max`. Otherwise, call again later. Requires !may_read().
   void ask(std::size_t bytes, std::size_t free, std::size_t together_max) {
     if (state_ == State::unused) {
       become(State::waits);

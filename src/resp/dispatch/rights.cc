@@ -272,7 +272,7 @@ std::string Denial::text(const User& user) const {
   if (reason == Reason::channel) return begin + "access the '" + object + "' channel";
   if (reason == Reason::database) return begin + "access database " + object;
   return begin + "run the '" + object + "' command" +
-         (reason == Reason::all_keys ? ": it reaches all keys, so it needs the rule ~*" : "");
+         (reason == Reason::all_keys ? ": it can access any key, so it needs the rule ~*" : "");
 }
 
 Lookup look_up(std::span<const core::Bytes> words, const RespSettings& settings, const User* user,

@@ -1,9 +1,10 @@
 #pragma once
-// Finds the row of a command, and decides whether a user may run it. Connections, scripts and
-// ACL DRYRUN all call look_up().
+// Looks up a command and checks whether a user may run it. Connections, scripts and ACL DRYRUN all
+// go through look_up().
 //
-// The needs of a command follow from its row. So a new command is safe before anyone has thought of
-// users: one that writes needs both rights on each key, and one of STARLING is for administrators.
+// Required permissions are derived from the command table, so new commands are safe by default: a
+// write command needs read and write access to each key, and a STARLING subcommand is restricted to
+// administrators.
 
 #include <cstdint>
 #include <deque>

@@ -1,5 +1,5 @@
 #pragma once
-// Turns a request into a call on the node: the keys that it names, and the body that the node runs.
+// Converts a request into a node call, which consists of a list of keys and a body to run.
 
 #include <cstdint>
 #include <functional>
@@ -35,10 +35,10 @@ node::LocalCall make_call(Service& service, const Session& session, std::shared_
 // Whether the request looks at stored values.
 ports::Want want_of(const Request& request);
 
-// Runs a data command on records, and may move arguments out of the request, but not out of one
-// with flag_script. False: the reply is too large, or a script was stopped at a limit. The reply is
-// an error then, and nothing that the call has changed takes effect: a GETDEL must not delete what
-// it cannot return. `key`: the encoded key of a command that names one; else null.
+// Runs a data command against `records`. It may move arguments out of the request, unless the
+// command has flag_script. Returns false if the reply is too large or a script hit a limit. The
+// reply is then an error and the call's changes are discarded, so that GETDEL never deletes a value
+// it cannot return. `key` is the encoded key of a single-key command, otherwise null.
 bool run(Request& request, node::RecordAccess& records, Service& service, Reply& reply,
          const core::Bytes* key = nullptr, PartRoom* room = nullptr);
 

@@ -1,6 +1,6 @@
 #pragma once
-// The state that all clients share: settings, access to the node, cursors and statistics. Must
-// outlive every call that was submitted through it.
+// State shared by all clients: settings, access to the node, cursors and statistics. The Service
+// must outlive every call submitted through it.
 
 #include <algorithm>
 #include <array>
@@ -146,8 +146,8 @@ class Service {
   // The client waits for this much memory for an answer. It keeps the place of an earlier claim.
   void claim(node::ClientId client, std::size_t bytes);
   void drop_claim(node::ClientId client);
-  // Reserves memory for the answer to the command that blocks this client. False: there is too
-  // little now. The client then has a claim, and is asked again when there is more.
+  // Reserves memory for the reply to this client's blocking command. If too little is free, records
+  // a claim and returns false; the client is retried when memory is released.
   bool await_answer(node::ClientId client, std::size_t bytes);
   // The same for a command that fails instead of waiting. It ignores claims, and makes none.
   bool reserve_answer(node::ClientId client, std::size_t bytes);
@@ -187,8 +187,8 @@ class Service {
   std::uint64_t& due(node::Ack ack) { return due_[std::to_underlying(ack)]; }
   Subscriptions subscriptions;
   KeyEvents key_events{subscriptions};
-  // It shrinks only when keys change, so it is no part of `buffered_bytes`, for which commands
-  // wait. The caches of the node make room for it.
+  // Not counted in `buffered_bytes`: the table shrinks only when keys change, so commands must not
+  // wait for it to free memory. The node's caches shrink to compensate.
   Tracking tracking{settings.budget().tracking()};
   // For Request::tracked_for.
   node::ClientId tracker_of(const Session& session) const {
@@ -208,7 +208,7 @@ class Service {
   void report_interest();
   // Passes the messages that clients have published to the node.
   void release_publications();
-  // Made for the first script.
+  // Created on first use.
   ScriptEngine& scripts();
   std::size_t scripts_kept() const;
 

@@ -1,5 +1,5 @@
 #pragma once
-// The state of one client that commands read and change. connection.h handles its input and output.
+// Per-client state that commands can read and modify. See connection.h for input and output.
 
 #include <algorithm>
 #include <cstdint>
@@ -122,7 +122,7 @@ struct Session : Choices {
   // The part of `held_bytes` that becomes free once its large answers are delivered.
   std::size_t answer_bytes = 0;
 
-  // Takes the rights of a client that has not sent AUTH.
+  // Resets the session to the permissions of a client that has not sent AUTH.
   void log_out(const Users& users) {
     user = via == Via::tcp ? users.anonymous() : nullptr;
     is_authenticated = via == Via::unix_socket || user != nullptr;

@@ -1,7 +1,7 @@
 #pragma once
-// Runs a command with many keys as several calls, a part of the keys in each, so that the loop
-// serves other clients in between. So it is not atomic: a write of another client may come between
-// two parts.
+// Splits a command with many keys into several calls, so that the event loop can serve other
+// clients in between. The command is not atomic, because another client can write between two
+// slices.
 
 #include <cstdint>
 #include <memory>

@@ -1,10 +1,10 @@
 #pragma once
-// Publish/subscribe: the subscriptions of all clients, and the messages that are on their way to
-// them. A waiting message is in memory once, however many clients it is for.
+// Publish/subscribe: tracks all subscriptions and queues messages for delivery. A queued message is
+// stored once, regardless of how many clients will receive it.
 //
 //   publish ──▶ waiting ──next round──▶ one group of clients after another ──▶ gone
 //
-// All messages of a round go to a client together. So the more messages wait, the less each costs.
+// A client receives a round's messages in one batch, so the cost per message falls under load.
 
 #include <array>
 #include <cstdint>
@@ -62,8 +62,8 @@ class Subscriptions {
   // True if a client has subscribed to keyspace events by name.
   bool has_event_names() const { return event_names_ > 0; }
 
-  // Queues the message. Returns how many subscriptions it matches. None: there is no room, and
-  // nobody gets it.
+  // Queues the message and returns the number of matching subscriptions. If the queue is full,
+  // drops the message and returns none.
   std::optional<std::size_t> publish(Kind kind, core::BytesView channel, core::BytesView text);
   // The same for a body that the node runs. The body may still fail or run again, so the message
   // is held until release(). drop() takes back all but the first `count` of those held.
@@ -74,9 +74,9 @@ class Subscriptions {
   void drop(std::size_t count);
   // `tell` gets each message, for the subscribers of the other members.
   void release(const std::function<void(node::Event)>& tell);
-  // Like publish(), for a keyspace event, which has no publisher to receive an error. If there is
-  // no room, its subscribers are disconnected, so that they know. `only_by_name`: leaves out
-  // patterns like "*".
+  // Like publish(), but for a keyspace event, which has no publisher to report an error to. If the
+  // queue is full, the subscribers are disconnected so that they notice the loss. `only_by_name`
+  // excludes patterns such as "*".
   void publish_event(core::BytesView channel, core::BytesView text, bool only_by_name);
   // Disconnects all clients that subscribe to events by name, because some events cannot be sent.
   void miss_events();
@@ -91,8 +91,8 @@ class Subscriptions {
   // Backpressure: publishers should wait.
   bool is_full() const { return waiting_bytes_ > limits::publications_queued_soft; }
 
-  // Hands out a part of the round: `push` gets an encoded message, `lose` a client that has missed
-  // one. Both may remove subscriptions.
+  // Callbacks for delivering a round: `push` receives an encoded message, and `lose` is called for
+  // a client that missed one. Both may remove subscriptions.
   struct Outlet {
     std::function<Protocol(node::ClientId)> protocol_of;
     std::function<void(node::ClientId, core::BytesView message)> push;

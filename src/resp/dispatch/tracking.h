@@ -1,11 +1,12 @@
 #pragma once
-// Client-side caching (CLIENT TRACKING): tells clients which keys may read differently now, whoever
-// has changed them. As in Redis, a key is known by its name alone, without its database.
+// Client-side caching (CLIENT TRACKING): notifies clients when a key may have changed, whichever
+// node wrote it. As in Redis, keys are tracked by name, regardless of database.
 //
 //   read ──▶ tracked ──a record changes, or the table is full──▶ pending ──end of a turn──▶ sent
 //
-// A needless invalidation costs a client one read, but a missing one leaves it stale. So each limit
-// ends in an invalidation: of a key that leaves the table, or of all keys of a slow client.
+// A spurious invalidation costs the client one read, but a missed one leaves its cache stale.
+// Hitting a limit therefore always invalidates: either the evicted key, or all keys of a slow
+// client.
 
 #include <cstddef>
 #include <cstdint>

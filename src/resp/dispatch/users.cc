@@ -44,7 +44,8 @@ std::string lowered_rule(core::BytesView text) {
 std::string apply_password_rule(User& user, char sign, core::BytesView text) {
   const auto hash = sign == '>' || sign == '<' ? hash_of_password(text) : std::string{text};
   if (hash.size() != 64 || hash.find_first_not_of("0123456789abcdef") != hash.npos)
-    return "a hash is 64 hexadecimal digits in lower case, and a comment needs a line of its own";
+    return "a password hash must be 64 lower-case hexadecimal digits, and a comment must be on its "
+           "own line";
   if (sign == '<' || sign == '!')
     return user.password_hashes.erase(hash) == 0 ? "the user has no such password to remove" : "";
   user.password_hashes.insert(hash);
@@ -54,18 +55,18 @@ std::string apply_password_rule(User& user, char sign, core::BytesView text) {
 
 std::string add_pattern(Patterns& patterns, core::BytesView pattern) {
   if (pattern.size() > limits::user_pattern_bytes_max)
-    return "a pattern has at most " + std::to_string(limits::user_pattern_bytes_max) + " bytes";
+    return "a pattern can be at most " + std::to_string(limits::user_pattern_bytes_max) + " bytes";
   patterns.add(pattern);
   if (patterns.list().size() <= limits::user_patterns_max) return {};
-  return "a user has at most " + std::to_string(limits::user_patterns_max) +
-         " patterns of one kind; use a common prefix";
+  return "a user can have at most " + std::to_string(limits::user_patterns_max) +
+         " patterns of each kind; use a common prefix";
 }
 
 std::string apply_key_rule(User& user, core::BytesView rule) {
   const auto tilde = rule.find('~');
   const auto letters = tilde == 0 ? "rw" : lowered_rule(rule.substr(1, tilde - 1));
   if (tilde == rule.npos || letters.empty() || letters.find_first_not_of("rw") != letters.npos)
-    return "write ~PATTERN, %R~PATTERN or %W~PATTERN";
+    return "expected ~PATTERN, %R~PATTERN or %W~PATTERN";
   for (const char letter : letters) {
     auto wrong = add_pattern(letter == 'r' ? user.readable : user.writable, rule.substr(tilde + 1));
     if (!wrong.empty()) return wrong;
@@ -89,7 +90,7 @@ std::string apply_command_rule(User& user, std::string_view rule) {
     user.commands[command->index] = allows;
     for (const auto& row : subcommands_of(*command)) user.commands[row.index] = allows;
   } else if (name.starts_with("select|")) {
-    return "name databases with +select and a rule such as db=0,2-5";
+    return "to allow specific databases, use +select with a rule such as db=0,2-5";
   } else if (!is_missing_command(name)) {
     return "there is no such command or subcommand; COMMAND DOCS lists them";
   }
@@ -98,7 +99,7 @@ std::string apply_command_rule(User& user, std::string_view rule) {
 }
 
 std::string apply_database_rule(User& user, core::BytesView list) {
-  const std::string advice = "name databases from 0 to 15, as in db=0,2-5";
+  const std::string advice = "expected database numbers from 0 to 15, as in db=0,2-5";
   user.databases.reset();
   for (const auto range : core::split(list, ',')) {
     const auto dash = range.find('-');
@@ -136,7 +137,7 @@ std::string apply_rule(User& user, core::BytesView rule) {
   } else if (word == "reset") {
     user = User{user.name};
   } else if (word != "sanitize-payload" && word != "skip-sanitize-payload") {
-    return "there is no such rule; a password begins with >, a pattern of keys with ~";
+    return "there is no such rule; passwords start with > and key patterns start with ~";
   }
   return {};
 }
@@ -153,10 +154,11 @@ std::vector<core::BytesView> words_of_line(core::BytesView line) {
 }
 
 std::expected<User, std::string> parse_user(std::span<const core::BytesView> words) {
-  if (words.size() < 2 || words[0] != "user") return std::unexpected{"write: user NAME RULE..."};
+  if (words.size() < 2 || words[0] != "user") return std::unexpected{"expected: user NAME RULE..."};
   const auto is_control = [](unsigned char byte) { return byte < ' '; };
   if (words[1].size() > limits::client_name_bytes_max || std::ranges::any_of(words[1], is_control))
-    return std::unexpected{"a name has at most 256 bytes, and no control characters"};
+    return std::unexpected{
+        "a user name can be at most 256 bytes long and cannot contain control characters"};
   User user{words[1]};
   for (std::size_t at = 2; at < words.size(); ++at) {
     const auto wrong = apply_rule(user, words[at]);
@@ -243,12 +245,13 @@ core::Result<Users> Users::parse(core::BytesView text, const std::optional<core:
     if (words.empty() || words[0].starts_with('#')) continue;
     auto user = parse_user(words);
     if (!user) return fail(user.error());
-    if (!named.insert(words[1]).second) return fail("an earlier line has this user; join the two");
+    if (!named.insert(words[1]).second)
+      return fail("an earlier line already defines this user; merge the two lines");
     if (password && words[1] == default_user) apply_password_rule(*user, '>', *password);
     users.by_name_[std::string{words[1]}] = std::make_shared<const User>(*std::move(user));
     if (users.by_name_.size() > limits::users_max)
-      return fail("a node has at most " + std::to_string(limits::users_max) +
-                  " users, with default");
+      return fail("a node can have at most " + std::to_string(limits::users_max) +
+                  " users, including the default user");
   }
   return users;
 }

@@ -1,6 +1,6 @@
 #pragma once
-// The users of clients, as an ACL file of Redis describes them. rights.h decides what a command
-// needs. Users belong to one node, and are not replicated.
+// Client users, as defined in a Redis-style ACL file. Users are local to a node and are not
+// replicated. See rights.h for the permissions that each command requires.
 
 #include <bitset>
 #include <functional>
@@ -37,7 +37,7 @@ class Patterns {
 };
 
 struct User {
-  // A user that is off, and may do nothing.
+  // Creates a disabled user with no permissions.
   explicit User(std::string_view called);
 
   std::string name;
@@ -69,12 +69,12 @@ using SharedUser = std::shared_ptr<const User>;
 
 class Users {
  public:
-  // Only the default user, with all rights.
+  // Contains only the default user, with full permissions.
   Users() : Users{std::nullopt} {}
   explicit Users(const std::optional<core::Bytes>& password);
-  // `password`: one more password of the default user. If `text` does not name that user, it has
-  // all rights with this password, and is off without one. An error names its line, and repeats
-  // nothing that may be a password.
+  // `password` is an additional password for the default user. If `text` does not define that user,
+  // it has full permissions when a password is given, and is disabled otherwise. Errors include the
+  // line number but never quote anything that could be a password.
   static core::Result<Users> parse(core::BytesView text,
                                    const std::optional<core::Bytes>& password = {});
 

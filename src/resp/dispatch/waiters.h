@@ -1,10 +1,10 @@
 #pragma once
-// The blocking commands that wait for a key, and the order in which they run again.
+// Tracks commands that are blocked on a key, and decides the order in which they are retried.
 //
 // Commands that compete for the same items share a queue: all pops of one type from a key, or all
-// readers of one consumer group. Each XREAD has a queue of its own. A change of the key wakes the
-// first command of each queue. If that one ends, it wakes the next; if it finds nothing, the others
-// would find nothing either.
+// readers in one consumer group. Each XREAD has its own queue. A change to the key wakes the first
+// command in each queue. If that command completes, it wakes the next. If it finds nothing, the
+// others stay asleep, because they would find nothing either.
 //
 //   running ──finds nothing──▶ asleep ──key changes, time is up──▶ due ──▶ running, or answered
 
@@ -39,7 +39,7 @@ struct Waiter {
 
 class Waiters {
  public:
-  // `waiter` must stay until remove(). Neither function has an effect if it is repeated.
+  // `waiter` must remain valid until remove(). Both functions are idempotent.
   void add(Waiter& waiter);
   void remove(Waiter& waiter);
   // Its run has found nothing.

@@ -108,7 +108,7 @@ class Administration {
   virtual void carry_out(const node::ReplyTo& reply_to, const AdminRequest& request) = 0;
   // Returns JSON.
   virtual std::string show(View view) = 0;
-  // Reads the file of users again, and gives them to RespServer::reload.
+  // Rereads the ACL file and passes the users to RespServer::reload.
   virtual core::Result<void> load_users() = 0;
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// Processor time, as the last resort against work that cannot be counted in steps.
+// Measures CPU time, as a fallback limit for work that cannot be counted in steps.
 
 #include <chrono>
 #include <ctime>
@@ -7,7 +7,7 @@
 
 namespace starling::resp {
 
-// That of the calling thread. This is a system call.
+// Returns the CPU time of the calling thread. Makes a system call.
 inline std::chrono::microseconds cpu_time() {
   timespec time{};
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);

@@ -1,6 +1,6 @@
 #pragma once
-// Patterns of Lua 5.1, for the string functions of scripts. The matcher of Lua cannot be stopped,
-// and some patterns take it hours. This one counts its steps.
+// Lua 5.1 pattern matching for the string functions in scripts. Lua's own matcher cannot be
+// interrupted and takes hours on some patterns, so this implementation enforces a step limit.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,7 +1,7 @@
 #pragma once
-// Runs the scripts of clients in Lua 5.1. A script sees its keys, its arguments and the functions
-// that Redis offers. It can leave nothing behind for the next script, and is stopped when it takes
-// too many steps or too much memory.
+// Runs client scripts in a Lua 5.1 sandbox. A script has access to its keys, its arguments and the
+// functions that Redis provides. No state carries over between scripts, and a script is stopped if
+// it exceeds its step or memory limit.
 
 #include <cstddef>
 #include <cstdint>
@@ -34,8 +34,8 @@ class ScriptEngine {
   ScriptEngine(std::uint64_t steps_max, std::size_t memory_max);
   ~ScriptEngine();
 
-  // Keeps a script. Returns its name, the SHA-1 of its text in hex; the error says what is wrong
-  // with the text. The scripts that were not used for the longest time are forgotten first.
+  // Caches a script and returns its name (the hex SHA-1 of its source), or an error if the source
+  // is invalid. The least recently used scripts are evicted first.
   std::expected<std::string, std::string> load(core::BytesView text);
   // Ignores the case of `name`.
   bool has(core::BytesView name) const;

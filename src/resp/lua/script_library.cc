@@ -581,9 +581,9 @@ int struct_call(lua_State* lua) {
 int struct_unpack(lua_State* lua) {
   const auto size = static_cast<lua_Integer>(view_of(lua, 2).size());
   const auto from = luaL_optinteger(lua, 3, 1);
-  luaL_argcheck(lua, from >= 1 && from <= size + 1, 3, "outside of the data");
+  luaL_argcheck(lua, from >= 1 && from <= size + 1, 3, "offset is outside the data");
   // An element that would begin behind the data is read from the memory there.
-  luaL_argcheck(lua, !view_of(lua, 1).contains('!'), 1, "data cannot be aligned");
+  luaL_argcheck(lua, !view_of(lua, 1).contains('!'), 1, "alignment is not supported");
   check_struct_format(lua);
   return with_results(lua);
 }
@@ -903,7 +903,7 @@ int redis_replicate_commands(lua_State* lua) {
 
 int redis_set_repl(lua_State* lua) {
   if (luaL_checkinteger(lua, 1) == 3) return 0;
-  return luaL_error(lua, "all writes are replicated: only redis.REPL_ALL is possible");
+  return luaL_error(lua, "only redis.REPL_ALL is supported, because all writes are replicated");
 }
 
 // Checks its arguments only: clients must not be able to fill the log of the node.
@@ -1291,7 +1291,7 @@ bool compile_script(lua_State* lua, core::BytesView source) {
   };
   // Compiled code could do anything to the process.
   if (source.starts_with(LUA_SIGNATURE[0])) {
-    lua_pushliteral(lua, "compiled code is refused");
+    lua_pushliteral(lua, "precompiled code is not allowed");
     return false;
   }
   work_of(lua).spend(lua, source.size());

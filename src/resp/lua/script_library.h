@@ -1,8 +1,8 @@
 #pragma once
-// The functions that scripts may call. Include it in sources only: it needs Lua.
+// The library available to scripts. This header depends on Lua, so include it only from .cc files.
 //
-// Some functions of Lua can run for hours or take any amount of memory within one instruction. Such
-// functions are replaced, or their work is counted first.
+// Some standard Lua functions can run for hours or allocate unbounded memory in a single
+// instruction. These are either replaced or charged for their work in advance.
 
 #include <cstddef>
 #include <cstdint>

@@ -35,7 +35,7 @@ std::unique_ptr<Operation> starling_evidence(Caller caller, Request& request, Re
       (!has_values && !core::equals_ignoring_case(words[4], "novalues")))
     return refuse(reply, texts::syntax);
   if (words[2].size() > core::limits::key_bytes_max)
-    return refuse(reply, "ERR the prefix is longer than any key");
+    return refuse(reply, "ERR the prefix exceeds the maximum key length");
   return ask_anchors(caller,
                      AnchorRequest{.kind = AnchorRequest::Kind::evidence,
                                    .database = request.database,
@@ -50,11 +50,12 @@ std::unique_ptr<Operation> starling_evidence(Caller caller, Request& request, Re
 Rows anchors_rows() {
   return {
       {"starling|anchors", 3, flag_admin | flags_steps, no_keys, "starling", "0.3.0",
-       "HOURS: the anchors that this node has verified. KEYS: the key of each member.",
+       "HOURS: lists the anchors that this node has verified. KEYS: lists each member's key.",
        starling_anchors},
       {"starling|evidence", -4, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.3.0",
-       "Proves what some keys held at an anchor: prefix, milliseconds or NEWEST, [NOVALUES].",
+       "Proves what the keys under a prefix held at an anchor: prefix, milliseconds or NEWEST, "
+       "[NOVALUES].",
        starling_evidence},
   };
 }

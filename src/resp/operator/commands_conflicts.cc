@@ -69,9 +69,9 @@ core::Bytes restore_lost(node::RecordAccess& records, const ports::Kept& lost) {
   switch (replica::rewrite(records.collection(base), lost.key, lost.record,
                            string ? &*string : nullptr)) {
     case replica::Rewritten::other_type:
-      return "the key has another type now; delete it first";
+      return "the key now has a different type; delete it first";
     case replica::Rewritten::no_number:
-      return "the increments cannot be added to the present value; write a number first";
+      return "the increments cannot be added to the current value; write a number first";
     case replica::Rewritten::done:
       break;
   }
@@ -171,7 +171,8 @@ class ConflictsOperation final : public AskingOperation {
   bool may_restore() {
     if (options_.value) return !core::is_element(lost_->key) || take_value_of_element();
     const auto& loser = lost_->record;
-    if (loser.is_bare) summary_.failure = "the lost value could not be read when it was lost";
+    if (loser.is_bare)
+      summary_.failure = "the lost value was unreadable when the conflict was recorded";
     if (!loser.head.tombstone && loser.head.is_expired(now().ms())) {
       summary_.failure = "the lost value has expired";
     }
@@ -195,7 +196,7 @@ class ConflictsOperation final : public AskingOperation {
     if (record) lost_->record = *record;
     if (record && is_loser_well_formed()) return true;
     summary_.failure =
-        "only a field or an item takes another value, and a member of a sorted set a score";
+        "a replacement value can be given only for a hash field, a list item or a sorted set score";
     return false;
   }
 
@@ -332,8 +333,8 @@ std::unique_ptr<Operation> starling_conflicts(Caller caller, Request& request, R
 Rows conflicts_rows() {
   return {
       {"starling|conflicts", -3, flag_admin | flags_steps, no_keys, "starling", "0.1.0",
-       "Writes lost to concurrent writes: LIST [PREFIX p] [SINCE ms] [COUNT n] [AFTER c], SHOW "
-       "key [ELEMENT e], RESTORE key [ELEMENT e] [VALUE v], TEST precedent.",
+       "Inspects and restores writes that lost a conflict: LIST [PREFIX p] [SINCE ms] [COUNT n] "
+       "[AFTER c], SHOW key [ELEMENT e], RESTORE key [ELEMENT e] [VALUE v], TEST rule.",
        starling_conflicts},
   };
 }

@@ -27,7 +27,7 @@ bool knows_the_data(const node::Status& status, core::Space database) {
 }
 
 std::string not_empty_text(core::Space database, std::uint64_t keys) {
-  return "ERR only an empty database can get a maximum TTL, or a shorter one, but DBSIZE of "
+  return "ERR a maximum TTL can be added or shortened only on an empty database, but DBSIZE of "
          "database " +
          std::to_string(database) + " is " + std::to_string(keys) + "; use another database";
 }
@@ -75,19 +75,20 @@ std::optional<MaxTtlChange> max_ttl_change(Caller caller, const Request& request
   if (words.size() > 3 && !allows_zero) {
     reply.error(texts::syntax);
   } else if (!lifts && (seconds == 0 || seconds > core::limits::max_ttl_seconds_max)) {
-    reply.error("ERR a maximum TTL is between 1 second and 3650 days, or NONE");
+    reply.error("ERR the maximum TTL must be between 1 second and 3650 days, or NONE");
   } else if (writes.empty()) {
     reply.ok();
   } else if (!lifts && schedule.size() >= limits::max_ttls_per_database_max) {
     reply.error("ERR " + name +
-                " has had too many maximum TTLs; lift its limit, or use another database");
+                " has had its maximum TTL changed too many times; remove the limit, or use another "
+                "database");
   } else if (shortens && database == 0 && !allows_zero) {
     reply.error(
         "ERR clients use database 0 by default, so all their values would expire; use another "
         "database, or pass --allow-db-0 (ALLOWDB0 after STARLING MAXTTL)");
   } else if (shortens && !knows_the_data(status, database)) {
-    reply.error("ERR this node is not equal with any member, so it cannot tell whether " + name +
-                " is empty; wait for that: starling check --within 30s");
+    reply.error("ERR this node is not in sync with any member, so it cannot tell whether " + name +
+                " is empty; to wait until it is in sync, run starling check --within 30s");
   }
   if (reply.size() > 0) return std::nullopt;
   return MaxTtlChange{std::move(writes), shortens};
@@ -97,7 +98,7 @@ std::optional<node::LocalCall> starling_max_ttl(Caller caller, Request& request,
   auto change = max_ttl_change(caller, request, reply);
   if (!change) return std::nullopt;
   if (caller.service.world.documents().is_governed) {
-    reply.error("ERR voters decide about maximum TTLs: send STARLING PROPOSETTL to a voter");
+    reply.error("ERR changing a maximum TTL requires a vote; send STARLING PROPOSETTL to a voter");
     return std::nullopt;
   }
   return make_max_ttl_call(request.database, std::move(change->writes), change->shortens, reply);
@@ -121,12 +122,12 @@ std::unique_ptr<Operation> starling_propose_ttl(Caller caller, Request& request,
 Rows max_ttl_rows() {
   return {{"starling|maxttl", -3, flag_admin | flag_operator | flag_no_multi, no_keys, "starling",
            "0.1.0",
-           "SECONDS or NONE, then ALLOWDB0 in database 0: sets the maximum TTL of the selected "
-           "database. A first or shorter limit needs an empty database. A longer one counts when "
-           "all members have confirmed it.",
+           "SECONDS or NONE, plus ALLOWDB0 in database 0: sets the maximum TTL of the selected "
+           "database. Adding or shortening a limit requires an empty database. A longer limit "
+           "takes effect once all members have confirmed it.",
            starling_max_ttl},
           {"starling|proposettl", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
-           "0.3.0", "As STARLING MAXTTL, but proposes the change to the voters.",
+           "0.3.0", "Like STARLING MAXTTL, but proposes the change to the voters.",
            starling_propose_ttl}};
 }
 

@@ -68,7 +68,7 @@ std::expected<policy::Precedent, std::string> precedent_of(const Request& reques
         return one.name == value || core::to_text(one.id) == value;
       });
       if (member == status.members.end()) {
-        return std::unexpected("there is no member " + value + ": see starling members");
+        return std::unexpected("there is no member " + value + "; see starling members");
       }
       precedent.rule.preferred.push_back(member->id);
     } else if (const auto ms = parse_unsigned(value);
@@ -78,12 +78,14 @@ std::expected<policy::Precedent, std::string> precedent_of(const Request& reques
       return std::unexpected("unknown option " + words[at]);
     }
   }
-  if (!has_prefix) return std::unexpected("PREFIX is missing; an empty one means all keys");
+  if (!has_prefix)
+    return std::unexpected("PREFIX is missing; use an empty prefix to match all keys");
   const bool is_too_long = precedent.prefix.size() > core::limits::key_bytes_max ||
                            precedent.after.size() > core::limits::key_bytes_max;
-  if (is_too_long) return std::unexpected("a key is at most 4 KiB long");
+  if (is_too_long) return std::unexpected("a key can be at most 4 KiB long");
   if ((*kind == core::ConflictRule::Kind::prefer) == precedent.rule.preferred.empty()) {
-    return std::unexpected("PREFER names members for the rule prefer, and for no other");
+    return std::unexpected(
+        "PREFER is required for the prefer rule, and is not allowed with other rules");
   }
   return precedent;
 }
@@ -175,7 +177,7 @@ std::unique_ptr<Operation> starling_token(Caller caller, Request& request, Reply
     command = {.act = TokenCommand::Act::add, .token = words[3]};
   } else if (is("revoke", 4)) {
     const auto id = core::from_hex(words[3]);
-    if (!id) return refuse(reply, "ERR name the token by its id, which has 16 hexadecimal digits");
+    if (!id) return refuse(reply, "ERR invalid token id: expected 16 hexadecimal digits");
     command = {.act = TokenCommand::Act::revoke, .id = *id};
   } else if (!is("list", 3)) {
     return refuse(reply, "ERR usage: STARLING TOKEN ADD token, or LIST, or REVOKE id");
@@ -196,10 +198,9 @@ std::unique_ptr<Operation> starling_join(Caller caller, Request& request, Reply&
   options.is_forced = takes("force");
   if (takes("voters")) {
     if (known == words.size() || !is_decision_hash(words[known], policy::safe_hash_digits))
-      return refuse(
-          reply,
-          "ERR --voters takes at least 32 digits of the hash that starling policy voters shows "
-          "on a member");
+      return refuse(reply,
+                    "ERR --voters requires at least 32 digits of the hash; to see it, run starling "
+                    "policy voters on a member");
     options.decision = words[known++];
   }
   auto invitation = identity::parse_invitation(words[2]);
@@ -276,8 +277,9 @@ std::unique_ptr<Operation> starling_report(Caller caller, Request& request, Repl
 std::unique_ptr<Operation> starling_meet(Caller caller, Request& request, Reply& reply) {
   const auto& address = request.arguments[2];
   if (address.size() > core::limits::address_bytes_max || !address.contains(':')) {
-    return refuse(reply,
-                  "ERR invalid address: give HOST:PORT, where the other node listens for peers");
+    return refuse(
+        reply,
+        "ERR invalid address: expected the HOST:PORT on which the other node listens for peers");
   }
   return std::make_unique<TextOperation>(caller, [address](World& world, node::ReplyTo reply_to) {
     world.submit(node::LocalMeet{std::move(reply_to), address});
@@ -289,7 +291,7 @@ std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Repl
   const auto folder = request.arguments.size() > 2 ? request.arguments[2] : core::Bytes{};
   if (request.arguments.size() > 3 || (!folder.empty() && !folder.starts_with('/'))) {
     return refuse(reply,
-                  "ERR a backup needs an absolute path of a directory that does not exist yet");
+                  "ERR a backup needs an absolute path to a directory that does not exist yet");
   }
   caller.session.needs_cancel = true;
   return std::make_unique<TextOperation>(caller, BackupRequest{folder});
@@ -298,57 +300,58 @@ std::unique_ptr<Operation> starling_backup(Caller caller, Request& request, Repl
 Rows membership_rows() {
   return {
       {"starling|specify", 4, flag_admin | flag_operator | flags_steps, no_keys, "starling",
-       "0.1.0", "TEST or APPLY a document with rules for the fleet, or REMOVE the one with an id.",
+       "0.1.0", "Manages the fleet's specifications: TEST document, APPLY document, or REMOVE id.",
        starling_specify},
       {"starling|report", -2, flag_readonly | flags_steps | flag_loading, no_keys, "starling",
        "0.1.0",
-       "Returns what this node has seen in the last MINUTES (default: a day), signed by it. FULL "
-       "adds anchors and decisions.",
+       "Returns a signed report of what this node observed in the last MINUTES (default: one day). "
+       "FULL adds anchors and decisions.",
        starling_report},
       {"starling|precedents", 2, flags_tells, no_keys, "starling", "0.1.0",
-       "Returns the conflict rules of the fleet with their history, and what is advised, as JSON.",
+       "Returns the fleet's conflict rules, their history and any suggested rules, as JSON.",
        starling_precedents},
       {"starling|precedent", -4, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0",
-       "DRAFT or ADD rule PREFIX p [PREFER member]... [AFTER key] [UNTIL ms], or REVOKE id.",
+       "Manages conflict rules: DRAFT or ADD rule PREFIX p [PREFER member]... [AFTER key] [UNTIL "
+       "ms], or REVOKE id.",
        starling_precedent},
       {"starling|clock", 4, flag_admin | flag_operator | flag_loading | flags_steps, no_keys,
        "starling", "0.4.0",
-       "FOLLOW MEMBER: adopts the time of a member whose clock is apart from this node's.",
+       "FOLLOW MEMBER: adopts the time of a member whose clock disagrees with this node's.",
        starling_clock},
       {"starling|forget", -3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.1.0",
-       "NODE [EXPEL]: removes a member from the cluster for good, with EXPEL also if it is alive.",
+       "NODE [EXPEL]: permanently removes a member from the cluster. EXPEL removes it even if it "
+       "is alive.",
        starling_forget},
       {"starling|leave", 3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.4.0",
-       "TIMEOUT in ms: begins to hand over this node's data and to leave the cluster. STATUS: "
+       "TIMEOUT in ms: starts handing over this node's data and leaving the cluster. STATUS: "
        "changes nothing. Both return the progress as JSON.",
        starling_leave},
       {"starling|invite", -2, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.1.0",
-       "[USES n] [SECONDS s]: returns an invitation with which hosts can join this cluster. LIST: "
-       "those of this node, as JSON. REVOKE id: ends one.",
+       "[USES n] [SECONDS s]: creates an invitation to join this cluster. LIST: returns this "
+       "node's invitations as JSON. REVOKE id: revokes an invitation.",
        starling_invite},
       {"starling|token", -3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.4.0",
-       "ADD token: lets hosts join with it. LIST: the join tokens of the cluster, as JSON. REVOKE "
-       "id: ends one on all members.",
+       "ADD token: allows hosts to join with this token. LIST: returns the cluster's join tokens "
+       "as JSON. REVOKE id: revokes a token on all members.",
        starling_token},
       {"starling|join", -3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.1.0",
-       "INVITATION [KEEPDATA] [FORCE] [VOTERS hash]: joins the cluster of the member that made the "
-       "invitation.",
+       "INVITATION [KEEPDATA] [FORCE] [VOTERS hash]: joins the cluster that issued the invitation.",
        starling_join},
       {"starling|rotatekey", 2, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
-       "starling", "0.1.0", "Changes the key with which this node proves its id to others.",
+       "starling", "0.1.0", "Replaces the key that this node uses to authenticate to its peers.",
        starling_rotatekey},
       {"starling|meet", 3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.1.0", "HOST:PORT: connects to the node at this address.", starling_meet},
       {"starling|backup", -2, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0",
-       "[DIRECTORY]: copies the store into a new directory, or into one that lasts as long as the "
-       "connection; returns its path.",
+       "[DIRECTORY]: copies the store into a new directory and returns its path. Without "
+       "DIRECTORY, the copy is removed when the connection closes.",
        starling_backup},
   };
 }

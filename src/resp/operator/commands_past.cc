@@ -130,9 +130,9 @@ std::string_view read_past_value(const Request& request, std::size_t at, PastOpt
   }
   if (is("by")) {
     const auto id = core::from_hex(value).value_or(0);
-    if (id == 0) return "ERR BY takes the id of a member, as STARLING MEMBERS shows it";
+    if (id == 0) return "ERR BY requires a member id, as shown by STARLING MEMBERS";
     if (options.by.size() == selected_members_max)
-      return "ERR too many members; without BY, all are selected";
+      return "ERR too many members; omit BY to select all of them";
     options.by.push_back({id});
     return {};
   }
@@ -168,9 +168,9 @@ std::string_view read_past_options(const Request& request, PastOptions& options)
     }
   }
   if (!wrong.empty()) return wrong;
-  if (options.until && options.until < options.since) return "ERR UNTIL lies before SINCE";
+  if (options.until && options.until < options.since) return "ERR UNTIL is earlier than SINCE";
   if (options.even_changed && options.even_changed < options.until)
-    return "ERR EVENCHANGED lies before UNTIL";
+    return "ERR EVENCHANGED is earlier than UNTIL";
   return {};
 }
 
@@ -209,11 +209,11 @@ std::unique_ptr<Operation> starling_undo(Caller caller, Request& request, Reply&
 Rows past_rows() {
   return {
       {"starling|past", -5, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
-       "Reads the history, in steps: CURSOR (AT ms | SINCE ms [UNTIL ms] [BY id] [SUMMARY]) [KEY k "
-       "| PREFIX p].",
+       "Reads the history one page at a time: CURSOR (AT ms | SINCE ms [UNTIL ms] [BY id] "
+       "[SUMMARY]) [KEY k | PREFIX p].",
        starling_past},
       {"starling|undo", -5, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
-       "Takes changes back, in steps: CURSOR SINCE ms UNTIL ms [BY id] (KEY k | PREFIX p) "
+       "Undoes changes one page at a time: CURSOR SINCE ms UNTIL ms [BY id] (KEY k | PREFIX p) "
        "[EVENCHANGED ms] [PARTIAL] [KEEPCREATED] [POPPED] [STALE] [DRYRUN] [LIST].",
        starling_undo},
   };

@@ -34,13 +34,14 @@ std::unique_ptr<Operation> add_point(Caller caller, const Arguments& words, Repl
   const auto seconds =
       words.size() == 5 ? parse_unsigned(words[4]).value_or(0) : policy::point_seconds_default;
   if (seconds == 0 || seconds > history::limits::age_seconds_max) {
-    return refuse(reply, "ERR a restore point lasts between 1 second and 30 days");
+    return refuse(reply,
+                  "ERR the lifetime of a restore point must be between 1 second and 30 days");
   }
   const auto status = caller.service.world.status();
   if (!status.history.is_on) {
-    return refuse(
-        reply,
-        "ERR the history of this node is off (history = \"0\"); add the point on another member");
+    return refuse(reply,
+                  "ERR history is off on this node (history = \"0\"); add the restore point on "
+                  "another member");
   }
   const core::Cut cut{core::cut_of(status.hlc).second + policy::point_ahead_seconds};
   const policy::RestorePoint point{words[3], cut, (cut.second + seconds) * 1000};
@@ -58,7 +59,7 @@ std::unique_ptr<Operation> starling_point(Caller caller, Request& request, Reply
   if (words.size() != 4 && !(is("add") && words.size() == 5)) return refuse(reply, texts::syntax);
   if (!policy::is_point_name(words[3])) {
     return refuse(reply,
-                  "ERR the name of a restore point begins with a letter, and has at most 64 "
+                  "ERR a restore point name must start with a letter and consist of at most 64 "
                   "letters, digits, dots, dashes and underscores");
   }
   if (is("add")) return add_point(caller, words, reply);
@@ -79,7 +80,7 @@ std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply
   }
   if (!is("prefix")) return refuse(reply, texts::syntax);
   if (words[3].empty() || words[3].size() > policy::erased_prefix_bytes_max) {
-    return refuse(reply, "ERR a prefix to erase has between 1 and 1024 bytes");
+    return refuse(reply, "ERR the prefix to erase must be between 1 and 1024 bytes long");
   }
   return change_history_rules(caller, policy::Action::erase_past,
                               core::range_of_prefix(words[3], request.database).begin);
@@ -90,11 +91,12 @@ std::unique_ptr<Operation> starling_erase(Caller caller, Request& request, Reply
 Rows points_rows() {
   return {
       {"starling|point", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
-       "Restore points: LIST, ADD name [seconds], REMOVE name. WHY name: the members that hold it.",
+       "Manages restore points: LIST, ADD name [seconds], REMOVE name. WHY name: shows which "
+       "members have received the point.",
        starling_point},
       {"starling|erase", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling", "0.3.0",
-       "Erases past values on all members, and returns an id: PREFIX p, or EVERYTHING. WHY id: the "
-       "members that hold the erasure.",
+       "Erases past values on all members and returns an id: PREFIX p, or EVERYTHING. WHY id: "
+       "shows which members have received the erasure.",
        starling_erase},
   };
 }

@@ -206,7 +206,8 @@ Rows rescue_rows() {
   return {
       {"starling|rescue", -3, flag_admin | flag_operator | flags_steps, no_keys, "starling",
        "0.1.0",
-       "Records set aside: LIST [ALL] [AFTER next] [COUNT n], APPLY or DISCARD (ALL | keys).",
+       "Manages the records on the rescue list: LIST [ALL] [AFTER next] [COUNT n], APPLY or "
+       "DISCARD (ALL | keys).",
        starling_rescue},
   };
 }

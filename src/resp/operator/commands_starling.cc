@@ -27,14 +27,14 @@ struct Topic {
 const std::vector<Topic>& topics() {
   static const std::vector<Topic> all = {
       {"counters",
-       {"Increments of all nodes add up, also after a cut: INCR, HINCRBY, ZINCRBY and their kin.",
-        "SET, DEL and other writes of the number replace the increments that their node has seen.",
-        "So GETSET hits 0 on one node collects each increment exactly once. The reply of an",
-        "increment is the sum that this node knows: it is no unique number among nodes."}},
+       {"Increments (INCR, HINCRBY, ZINCRBY, etc.) from all nodes add up, even after a partition.",
+        "SET, DEL and other overwrites replace only the increments that their node has seen, so",
+        "running GETSET hits 0 on one node collects each increment exactly once. An increment",
+        "returns the total known to this node, so the result is not unique across nodes."}},
       {"types",
-       {"The types are string, hash, set, sorted set, list and stream. Each element is merged by",
-        "itself: of two concurrent writes the one with the larger stamp is kept. Only a host with",
-        "[resp] allow_pops pops from lists. HyperLogLogs are not supported."}}};
+       {"The supported types are string, hash, set, sorted set, list and stream. Elements merge",
+        "individually: if two writes to an element are concurrent, the later one wins. Only a host",
+        "with [resp] allow_pops can pop from lists. HyperLogLogs are not supported."}}};
   return all;
 }
 
@@ -116,7 +116,7 @@ core::BytesView parse_compare(const Arguments& words, node::LocalCompare& call) 
       if (words[++at].size() > core::limits::key_bytes_max) return texts::key_too_large;
       query.filters.push_back({words[at], is("exclude")});
       if (!diff::is_within_limits(query)) {
-        return "ERR a comparison takes at most 64 prefixes and exclusions, with 8 KiB together";
+        return "ERR a comparison accepts at most 64 prefixes and exclusions, up to 8 KiB in total";
       }
     } else if (has_value && is("limit")) {
       limit = parse_unsigned(words[++at]);
@@ -264,40 +264,41 @@ std::unique_ptr<Operation> starling_adopt(Caller caller, Request& request, Reply
 Rows starling_rows() {
   return {
       {"starling", -2, flag_container | flag_unmonitored, no_keys, "starling", "0.1.0",
-       "Commands about this node and its peers."},
+       "Commands for inspecting and managing this node and its cluster."},
       {"starling|help", -2, flags_anytime, no_keys, "starling", "0.1.0",
        "Lists the subcommands, or explains a topic: counters, types.", starling_help},
       {"starling|status", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns the state of this node, as JSON.", starling_status},
       {"starling|metrics", 2, flags_tells, no_keys, "starling", "0.1.0",
-       "Returns every metric that this node measures, as JSON, with its unit and meaning.",
+       "Returns all of this node's metrics with their units and descriptions, as JSON.",
        starling_metrics},
       {"starling|monitor", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns what starling top shows: metrics, members that need attention, differences, as "
        "JSON.",
        starling_monitor},
       {"starling|history", 2, flags_tells, no_keys, "starling", "0.1.0",
-       "Returns some metrics of each minute of the last 24 hours, as JSON.", starling_history},
+       "Returns selected metrics for each minute of the last 24 hours, as JSON.", starling_history},
       {"starling|forecast", 2, flags_tells, no_keys, "starling", "0.3.0",
-       "Returns what this node expects in an hour, and the scores of its forecasts, as JSON.",
+       "Returns this node's one-hour forecasts and their past accuracy, as JSON.",
        starling_forecast},
       {"starling|tuning", 2, flags_tells, no_keys, "starling", "0.3.0",
-       "Returns the values that this node adjusts by itself, with their causes, as JSON.",
+       "Returns the values that this node tunes automatically and the reason for each, as JSON.",
        starling_tuning},
       {"starling|spec", 3, flags_tells, no_keys, "starling", "0.1.0",
-       "LIST: the rules of the fleet and which members keep them, as JSON. CHECKS: all checks.",
+       "LIST: returns the fleet's specifications and which members comply, as JSON. CHECKS: lists "
+       "the available checks.",
        starling_spec},
       {"starling|members", 2, flags_tells, no_keys, "starling", "0.1.0",
        "Returns the members, as JSON.", starling_members},
       {"starling|check", -2, flags_tells, no_keys, "starling", "0.1.0",
-       "[ANY]: whether all members hold equal data, as JSON. ANY: asks only neighbours.",
+       "[ANY]: returns whether all members are in sync, as JSON. ANY queries only neighbours.",
        starling_check},
       {"starling|ack", -3, flags_anytime, no_keys, "starling", "0.1.0",
-       "Sets when writes of this connection are answered: FAST, DURABLE (after a sync), 2 (after a "
-       "sync on two hosts) or 2 SITES.",
+       "Sets when this connection's writes are acknowledged: FAST, DURABLE (once synced to disk), "
+       "2 (once synced on two hosts) or 2 SITES.",
        starling_ack},
       {"starling|stream", 3, flags_anytime | flag_no_multi, no_keys, "starling", "0.1.0",
-       "ON: RESCUE sends one reply per entry, the last of type summary. OFF: one array.",
+       "ON: RESCUE sends one reply per entry, followed by a summary. OFF: it sends one array.",
        starling_stream},
       {"starling|diff", -3, flag_readonly | flags_steps | flag_loading, no_keys, "starling",
        "0.1.0",
@@ -308,10 +309,10 @@ Rows starling_rows() {
        "0.2.0", "Returns the next page of this connection's DIFF PAGED.", starling_diffnext},
       {"starling|adopt", 3, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.1.0",
-       "YES: declares the data of this node complete, when no complete member is left.",
+       "YES: declares this node's data complete. Use it when no member with complete data is left.",
        starling_adopt},
       {"starling|freeze", 2, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
-       "starling", "0.1.0", "Stops replication on this node (repair and rumours) until THAW.",
+       "starling", "0.1.0", "Pauses all replication on this node, including repair, until THAW.",
        starling_freeze},
       {"starling|thaw", 2, flag_admin | flag_operator | flags_steps | flag_loading, no_keys,
        "starling", "0.1.0", "Resumes replication after FREEZE.", starling_thaw},

@@ -104,7 +104,7 @@ std::unique_ptr<Operation> starling_verify(Caller caller, Request& request, Repl
 Rows verify_rows() {
   return {
       {"starling|verify", -3, flag_admin | flags_steps | flag_loading, no_keys, "starling", "0.1.0",
-       "Reads and checks the stored records, in steps: CURSOR [PREFIX p] [REPAIR].",
+       "Checks the stored records one batch at a time: CURSOR [PREFIX p] [REPAIR].",
        starling_verify},
   };
 }

@@ -22,8 +22,8 @@ using policy::VoteOrder;
 constexpr std::size_t proposal_words_max = 128;
 constexpr std::size_t proposal_word_bytes_max = 512;
 constexpr auto unsafe_hash =
-    "ERR give at least 32 hexadecimal digits of the decision's hash, because fewer can be forged: "
-    "see starling policy voters";
+    "ERR specify at least 32 hexadecimal digits of the decision's hash, because a shorter prefix "
+    "can be forged; see starling policy voters";
 
 std::unique_ptr<Operation> starling_voters(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
@@ -33,7 +33,7 @@ std::unique_ptr<Operation> starling_voters(Caller caller, Request& request, Repl
     return make_vote_operation(caller, {VoteOrder::Act::plan});
   if (!is_decision_hash(words[2], policy::short_hash_digits)) {
     return refuse(reply,
-                  "ERR give at least 8 hexadecimal digits of the decision's hash: see starling "
+                  "ERR specify at least 8 hexadecimal digits of the decision's hash; see starling "
                   "policy voters");
   }
   return make_vote_operation(caller, {VoteOrder::Act::show, words[2]});
@@ -57,7 +57,7 @@ core::BytesView add_to_proposal(VoteOrder& order, core::BytesView option,
   } else if (is("permit")) {
     if (value != "adopt" && value != "invite" && !value.starts_with("forget ") &&
         !value.starts_with("meet ")) {
-      return "ERR a permit is for adopt, invite, 'forget MEMBER' or 'meet ADDRESS'";
+      return "ERR a permit must be for adopt, invite, 'forget MEMBER' or 'meet ADDRESS'";
     }
     order.permit = value;
   } else if (is("on")) {
@@ -71,7 +71,8 @@ core::BytesView add_to_proposal(VoteOrder& order, core::BytesView option,
 std::unique_ptr<Operation> starling_propose(Caller caller, Request& request, Reply& reply) {
   const auto& words = request.arguments;
   VoteOrder order{.act = VoteOrder::Act::propose, .is_forced = words.size() % 2 == 1};
-  if (words.size() > proposal_words_max) return refuse(reply, "ERR a list has 3 to 15 voters");
+  if (words.size() > proposal_words_max)
+    return refuse(reply, "ERR a voter list must have 3 to 15 voters");
   if (order.is_forced && !core::equals_ignoring_case(words.back(), "anew"))
     return refuse(reply, texts::syntax);
   for (std::size_t at = 2; at + 1 < words.size(); at += 2) {
@@ -96,9 +97,9 @@ std::unique_ptr<Operation> starling_trust(Caller caller, Request& request, Reply
   if (words.size() > 3 && !is_forced) return refuse(reply, texts::syntax);
   const bool is_none = core::equals_ignoring_case(words[2], "none");
   if (is_none && !is_forced)
-    return refuse(
-        reply,
-        "ERR then any member could change the rules of this node: if that is meant, pass --force");
+    return refuse(reply,
+                  "ERR this would allow any member to change this node's rules; to do it anyway, "
+                  "pass --force");
   if (!is_none && !is_decision_hash(words[2], policy::safe_hash_digits))
     return refuse(reply, unsafe_hash);
   return make_vote_operation(caller, {VoteOrder::Act::trust, is_none ? "" : words[2], is_forced});
@@ -119,15 +120,16 @@ Rows votes_rows() {
   constexpr auto flags = flag_admin | flag_operator | flags_steps;
   return {
       {"starling|voters", -2, flags | flag_loading, no_keys, "starling", "0.3.0",
-       "Returns the decision in force and the open proposals, as JSON. PLAN: advised voters. HASH: "
-       "what that proposal changes.",
+       "Returns the current decision and the open proposals, as JSON. PLAN: suggests voters. HASH: "
+       "shows what that proposal changes.",
        starling_voters},
       {"starling|propose", -2, flags, no_keys, "starling", "0.3.0",
        "[VOTER member[=weight]]... [GUARD command]... [PERMIT command] [ON member] [ANEW]: "
-       "proposes a decision, and signs it by hand.",
+       "proposes a decision and records your approval.",
        starling_propose},
       {"starling|approve", -3, flags, no_keys, "starling", "0.3.0",
-       "HASH [FORCE]: signs a proposal by hand; with FORCE also in place of another one.",
+       "HASH [FORCE]: approves a proposal. FORCE approves it even if this voter has signed a "
+       "competing one.",
        starling_approve},
       {"starling|trust", -3, flags | flag_loading, no_keys, "starling", "0.3.0",
        "HASH or NONE, then [FORCE]: makes this node follow that decision and its successors.",

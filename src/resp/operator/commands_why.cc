@@ -75,9 +75,10 @@ std::unique_ptr<Operation> starling_why(Caller caller, Request& request, Reply& 
     const auto name =
         views::element_of_label(type, words[4], views::names_of(caller.service.world.status()));
     if (!name)
-      return refuse(reply,
-                    "ERR name a pushed item, an entry or a group as starling diff --values or "
-                    "starling history prints it; ids and indexes differ between hosts");
+      return refuse(
+          reply,
+          "ERR identify a pushed item, stream entry or group by the name that starling diff "
+          "--values or starling history prints, because ids and indexes differ between hosts");
     return std::make_unique<WhyOperation>(
         caller, types::element_key(request.key(2), types::kind_of(type), *name));
   }
@@ -103,11 +104,11 @@ Rows why_rows() {
        "Asks every member for its keys, tombstones, conflicts, disk, lag and uptime, as JSON.",
        starling_survey},
       {"starling|arriving", 3, flags_looks, after_subcommand, "starling", "0.2.0",
-       "Empty, unless a peer may be replacing the key: then its version, and milliseconds to wait "
-       "for the next one.",
+       "Returns an empty reply unless a peer might be replacing the key. In that case, returns its "
+       "version and how many milliseconds to wait for the next one.",
        starling_arriving},
       {"starling|backlog", 3, flags_looks, after_subcommand, "starling", "0.3.0",
-       "Counts the entries of a stream that are shown, wait, or are not yet on all members: key.",
+       "Counts a stream's entries that are visible, waiting, or not yet on all members: key.",
        starling_backlog},
   };
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Gives one order to the daemon, and replies with the text of the node::AdminResult that answers
-// it.
+// An operation that sends one request to the daemon and replies with the text of the resulting
+// node::AdminResult.
 
 #include <functional>
 

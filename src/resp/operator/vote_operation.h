@@ -1,5 +1,5 @@
 #pragma once
-// Gives an order about votes to the daemon, and replies with the text that answers it.
+// An operation that sends a voting request to the daemon and replies with the resulting text.
 
 #include "policy/decision.h"
 #include "resp/dispatch/operations.h"

@@ -1,5 +1,5 @@
 #pragma once
-// Asks all members what they hold for one record, and replies with their answers as JSON.
+// An operation that queries every member for one record and returns the responses as JSON.
 
 #include <utility>
 

@@ -1,5 +1,6 @@
 #pragma once
-// Patterns of KEYS, SCAN MATCH and CONFIG GET, as Redis reads them:
+// Redis-compatible glob patterns for KEYS, SCAN MATCH and CONFIG GET:
+//
 //   *  ?  [a-z]  [^a]  \x
 
 #include <cstddef>

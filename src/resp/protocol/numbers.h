@@ -1,5 +1,5 @@
 #pragma once
-// Numbers as Redis parses and writes them.
+// Redis-compatible number parsing and formatting.
 
 #include <cstdint>
 #include <expected>

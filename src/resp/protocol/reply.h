@@ -1,6 +1,7 @@
 #pragma once
-// Encodes replies in RESP2 or RESP3, as the client chose with HELLO. Types that RESP2 lacks are
-// encoded as Redis does it: a map as an array of twice its length, null as `$-1`.
+// Encodes replies in RESP2 or RESP3, whichever the client selected with HELLO. In RESP2, newer
+// types are downgraded as in Redis: a map becomes an array of twice its length, and null becomes
+// `$-1`.
 
 #include <cstddef>
 #include <cstdint>

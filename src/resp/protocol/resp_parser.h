@@ -1,12 +1,13 @@
 #pragma once
-// Splits the bytes of a client into commands: RESP arrays of bulk strings, and inline commands.
-// Input is consumed incrementally, so a large value is copied only once.
+// Parses client input into commands, sent either as RESP arrays of bulk strings or inline. Input is
+// consumed incrementally, so a large value is copied only once.
 //
 //   between ─'*'─▶ bulk header ⇄ payload ──last one──▶ a command
 //      └──any other first byte──▶ an inline command, or broken
 //
-// Error texts are exactly those of Redis, because clients match on them. The reader of hiredis does
-// not fit: it accepts other and nested types and any announced length, and has its own error texts.
+// Error messages are identical to those in Redis, because clients match on them. The hiredis reader
+// is unsuitable here: it accepts other types, nesting and any declared length, and its error
+// messages differ.
 
 #include <cstddef>
 #include <optional>

@@ -1,5 +1,6 @@
 #pragma once
-// Texts that several commands share. Clients match on them, so they must not change.
+// Messages shared by several commands. Clients match on error codes and on the messages that mimic
+// Redis, so those must not change.
 
 #include <string>
 #include <string_view>
@@ -15,7 +16,8 @@ inline constexpr std::string_view redis_version = "8.0.0";
 inline constexpr std::string_view no_client_to_redirect =
     "ERR The client ID you want redirect to does not exist";
 inline constexpr std::string_view too_many_prefixes =
-    "ERR too many prefixes to track, of this client or of all together; use fewer and shorter ones";
+    "ERR too many prefixes to track, for this client or across all clients; use fewer or shorter "
+    "prefixes";
 
 inline constexpr std::string_view syntax = "ERR syntax error";
 inline constexpr std::string_view wrong_type =
@@ -28,8 +30,8 @@ inline constexpr std::string_view numkeys_too_large =
     "ERR Number of keys can't be greater than number of args";
 inline constexpr std::string_view offset = "ERR offset is out of range";
 inline constexpr std::string_view not_operator =
-    "NOPERM this command is for operators: use the unix socket, as starling does, "
-    "or set [resp] password_file or acl_file and authenticate with a password";
+    "NOPERM this command is for operators; connect through the unix socket, as the starling CLI "
+    "does, or set [resp] password_file or acl_file and authenticate with a password";
 inline constexpr std::string_view noauth = "NOAUTH Authentication required.";
 inline constexpr std::string_view wrongpass =
     "WRONGPASS invalid username-password pair or user is disabled.";
@@ -40,89 +42,87 @@ inline constexpr std::string_view exec_abort =
 inline constexpr std::string_view not_in_transaction =
     "ERR Command not allowed inside a transaction";
 inline constexpr std::string_view pattern_too_long =
-    "ERR pattern is too long: it may have 1024 bytes";
+    "ERR pattern is too long: the limit is 1024 bytes";
 static_assert(limits::pattern_bytes_max == 1024);
 inline constexpr std::string_view no_database = "ERR DB index is out of range";
 inline constexpr std::string_view invalid_cursor = "ERR invalid cursor";
 inline constexpr std::string_view reply_too_large =
-    "ERR the reply exceeds the output limit of a connection, which follows from the setting "
-    "memory; ask for less at once";
+    "ERR the reply exceeds the output limit for a connection, which depends on the memory setting; "
+    "request less data at a time";
 inline constexpr std::string_view too_many_messages =
-    "ERR too many messages wait for their subscribers: this one was dropped, try again later";
+    "ERR too many messages are queued for subscribers, so this one was dropped; try again later";
 inline constexpr std::string_view too_many_clients = "ERR max number of clients reached";
 
 inline constexpr std::string_view invalid_client_name =
     "ERR Client names cannot contain spaces, newlines or special characters.";
 
 inline constexpr std::string_view key_too_large =
-    "ERR key exceeds maximum allowed size: it may have 4096 bytes";
+    "ERR key exceeds maximum allowed size: the limit is 4096 bytes";
 static_assert(core::limits::key_bytes_max == 4096);
 inline constexpr std::string_view element_too_large =
-    "ERR element exceeds maximum allowed size: a long name and its value must be below 16 MiB "
-    "together";
+    "ERR element exceeds maximum allowed size: a long name and its value must total less than 16 "
+    "MiB";
 static_assert(core::limits::value_bytes_max == 16 * 1024 * 1024);
 // `bytes_max`: the setting value_max.
 inline std::string value_too_large(std::size_t bytes_max) {
-  return "ERR string exceeds maximum allowed size (proto-max-bulk-len): the setting value_max is " +
+  return "ERR string exceeds maximum allowed size (proto-max-bulk-len): value_max is " +
          std::to_string(bytes_max) + " bytes";
 }
 inline std::string command_too_large(std::size_t bytes_max) {
-  return "ERR command exceeds maximum allowed size: its arguments may have " +
-         std::to_string(bytes_max) + " bytes together; send several commands";
+  return "ERR command exceeds maximum allowed size: its arguments are limited to " +
+         std::to_string(bytes_max) + " bytes in total; split it into several commands";
 }
 
 inline std::string too_many_arguments(std::size_t arguments_max) {
-  return "ERR command exceeds maximum allowed size: there is memory for " +
-         std::to_string(arguments_max) + " arguments like these; send several commands";
+  return "ERR command exceeds maximum allowed size: there is only enough memory for " +
+         std::to_string(arguments_max) + " arguments of this size; split it into several commands";
 }
 
 // `keys_max`: what would fit if no other client needed memory.
 inline std::string too_many_keys(std::size_t keys_max) {
-  return "OOM command needs too much memory: there is enough for " + std::to_string(keys_max) +
-         " keys like these, which follows from the setting memory; send several commands";
+  return "OOM command needs too much memory: the memory setting allows enough for " +
+         std::to_string(keys_max) + " keys of this size; split it into several commands";
 }
 
-// Refusals of commands on many elements: nothing of them takes effect.
+// Errors for commands that touch too many elements. The command has no effect.
 inline std::string elements_too_large(std::size_t bytes_max) {
   return "OOM the command needs more than " + std::to_string(bytes_max) +
-         " bytes for copies of elements, which follows from the setting memory; work in parts, "
+         " bytes to copy elements, the most that the memory setting allows; use smaller batches, "
          "with HSCAN, SSCAN or ZSCAN";
 }
 inline std::string changes_too_many(std::size_t elements) {
   return "ERR the command would change " + std::to_string(elements) +
-         " elements, but one call may change " + std::to_string(core::limits::call_records_max) +
-         " records; work in parts";
+         " elements, but a single call can change at most " +
+         std::to_string(core::limits::call_records_max) + " records; use smaller batches";
 }
 inline constexpr std::string_view looks_up_too_many =
-    "ERR the command would look up more than 262144 single elements; work in parts, with HSCAN, "
-    "SSCAN or ZSCAN";
+    "ERR the command would look up more than 262144 individual elements; use smaller batches, with "
+    "HSCAN, SSCAN or ZSCAN";
 static_assert(limits::call_lookups_max == 262144);
 
-// Refusals of whole transactions: nothing of them takes effect.
+// Errors that reject a whole transaction. None of its commands take effect.
 inline std::string transaction_too_large(std::size_t bytes_max, std::size_t commands_max) {
-  return "OOM the commands of one transaction may take " + std::to_string(bytes_max) +
-         " bytes of memory, which follows from the setting memory: enough for " +
-         std::to_string(commands_max) +
-         " like these; send several transactions, or the commands without MULTI, in redis-py with "
-         "pipeline(transaction=False)";
+  return "OOM the transaction is too large: the memory setting limits it to " +
+         std::to_string(bytes_max) + " bytes, enough for " + std::to_string(commands_max) +
+         " commands of this size; split it into several transactions, or send the commands without "
+         "MULTI (in redis-py, use pipeline(transaction=False))";
 }
 inline std::string exec_reply_too_large(std::size_t bytes_max) {
   return "EXECABORT Transaction discarded: its reply would exceed " + std::to_string(bytes_max) +
-         " bytes, which follows from the setting memory; ask for less at once";
+         " bytes, the most that the memory setting allows; request less data at a time";
 }
 inline constexpr std::string_view exec_composes_too_much =
-    "EXECABORT Transaction discarded: too many commands like INFO or COMMAND are in it, whose "
-    "texts take long; send them without MULTI";
+    "EXECABORT Transaction discarded: it contains too many commands like INFO or COMMAND, whose "
+    "replies are slow to generate; send them without MULTI";
 inline constexpr std::string_view exec_takes_too_long =
-    "EXECABORT Transaction discarded: it would hold up other clients for too long; send several "
-    "transactions, or raise the setting script_steps";
+    "EXECABORT Transaction discarded: it would hold up other clients for too long; split it into "
+    "several transactions, or raise script_steps";
 inline constexpr std::string_view earlier_commands_too_long =
-    "ERR the command was not run, because earlier ones of its transaction have taken too long; "
-    "send "
-    "several transactions, or raise the setting script_steps";
+    "ERR the command was not run because earlier commands in its transaction took too long; use "
+    "several transactions, or raise script_steps";
 inline std::string exec_writes_too_much(std::size_t bytes_max) {
   return "EXECABORT Transaction discarded: it would write more than " + std::to_string(bytes_max) +
-         " bytes, which follows from the setting memory; send several transactions";
+         " bytes, the most that the memory setting allows; split it into several transactions";
 }
 
 // `error`: that of the script or command that has reached a limit, encoded.
@@ -131,26 +131,26 @@ inline std::string exec_stopped(std::string_view error) {
   return "EXECABORT Transaction discarded: " + std::string{text.substr(0, text.find('\r'))};
 }
 inline std::string exec_scripts_too_long(std::uint64_t steps_max) {
-  return "EXECABORT Transaction discarded: its scripts take more than " +
+  return "EXECABORT Transaction discarded: its scripts took more than " +
          std::to_string(steps_max) +
-         " steps together; send several transactions, or raise the setting script_steps";
+         " steps in total; split it into several transactions, or raise script_steps";
 }
 
-// Refusals of whole scripts: nothing of them takes effect.
+// Errors that abort a script. None of its writes take effect.
 inline std::string script_steps(std::uint64_t steps_max) {
   return "ERR the script was stopped after " + std::to_string(steps_max) +
-         " steps and has written nothing; let it do less at once, or raise the setting "
-         "script_steps";
+         " steps, and nothing was written; do less work per call, or raise script_steps";
 }
 inline std::string script_memory(std::size_t bytes_max) {
-  return "OOM the script was stopped because it needs more than " + std::to_string(bytes_max) +
-         " bytes of memory, and has written nothing; let it do less at once";
+  return "OOM the script was stopped because it needed more than " + std::to_string(bytes_max) +
+         " bytes of memory, and nothing was written; do less work per call";
 }
 inline std::string script_writes_too_much(std::size_t bytes_max) {
-  return "OOM the script was stopped because it writes more than " + std::to_string(bytes_max) +
-         " bytes, and has written nothing; let it do less at once";
+  return "OOM the script was stopped because it tried to write more than " +
+         std::to_string(bytes_max) + " bytes, and nothing was written; do less work per call";
 }
-inline constexpr std::string_view script_too_long = "ERR the script is too long: it may have 1 MiB";
+inline constexpr std::string_view script_too_long =
+    "ERR the script is too long: the limit is 1 MiB";
 static_assert(limits::script_text_bytes_max == 1024 * 1024);
 
 inline std::string only_listening(std::string_view command) {

@@ -118,7 +118,7 @@ void acl_log(Caller caller, const Request& request, Reply& reply) {
 
 void acl_load(Caller caller, const Request&, Reply& reply) {
   const auto loaded = caller.service.administration.load_users();
-  loaded ? reply.ok() : reply.error("ERR the users have not changed: " + loaded.error().detail);
+  loaded ? reply.ok() : reply.error("ERR the users were not reloaded: " + loaded.error().detail);
 }
 
 void acl_genpass(Caller, const Request& request, Reply& reply) {
@@ -138,7 +138,8 @@ Rows acl_rows() {
   // A client without a password must not get hashes, from which it could guess that of an operator.
   constexpr Flags secret = admin | flag_operator;
   return {
-      {"acl", -2, flag_container, no_keys, "server", "6.0.0", "The users of the setting acl_file."},
+      {"acl", -2, flag_container, no_keys, "server", "6.0.0",
+       "Commands for the users defined in acl_file."},
       {"acl|whoami", 2, flag_loading, no_keys, "server", "6.0.0",
        "Returns the user of this connection.", acl_whoami},
       {"acl|users", 2, admin, no_keys, "server", "6.0.0", "Returns the names of all users.",
@@ -148,13 +149,13 @@ Rows acl_rows() {
       {"acl|getuser", 3, secret, no_keys, "server", "6.0.0", "Returns the rules of one user.",
        acl_getuser},
       {"acl|cat", -2, flag_loading, no_keys, "server", "6.0.0",
-       "Returns the categories, or the commands of one.", acl_cat},
+       "Lists the command categories, or the commands in one category.", acl_cat},
       {"acl|dryrun", -4, admin, no_keys, "server", "7.0.0",
-       "Says whether the rules of a user allow a command in this database.", acl_dryrun},
+       "Checks whether a user is allowed to run a command in the selected database.", acl_dryrun},
       {"acl|log", -2, admin, no_keys, "server", "6.0.0",
-       "Returns the latest denied commands and failed logins. RESET forgets them.", acl_log},
+       "Returns recently denied commands and failed logins. RESET clears the log.", acl_log},
       {"acl|load", 2, admin | flag_operator | flag_no_multi, no_keys, "server", "6.0.0",
-       "Reads the file of users again.", acl_load},
+       "Reloads the users from acl_file.", acl_load},
       {"acl|genpass", -2, flag_loading, no_keys, "server", "6.0.0", "Returns a random password.",
        acl_genpass},
       {"acl|help", 2, flag_loading, no_keys, "server", "6.0.0", "Lists the subcommands.",

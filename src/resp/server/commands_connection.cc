@@ -33,8 +33,8 @@ bool log_in(Caller caller, core::BytesView name, core::BytesView password, Reply
   // Otherwise the subscriptions of the first user would outlast its removal.
   if (name != session.user_name() && service.is_listening(session)) {
     reply.error(
-        "ERR a connection cannot change its user while it subscribes, tracks or monitors; send "
-        "RESET first");
+        "ERR a connection cannot change its user while it is subscribed, tracking keys or running "
+        "MONITOR; send RESET first");
     return false;
   }
   const bool is_operator = session.via == Via::unix_socket && name == default_user;
@@ -115,7 +115,7 @@ class AwaitOperation final : public AskingOperation {
       case node::Awaited::Outcome::timed_out:
         return fail(reply, "INCOMPLETE " + reason_of(*awaited));
       case node::Awaited::Outcome::too_many_waits:
-        return fail(reply, "ERR too many clients wait in STARLING AWAIT, try again");
+        return fail(reply, "ERR too many clients are waiting in STARLING AWAIT; try again");
       case node::Awaited::Outcome::complete:
         reply.ok();
     }
@@ -127,7 +127,7 @@ class AwaitOperation final : public AskingOperation {
     if (awaited.writer.empty()) return "this node has not checked all keys with this prefix yet";
     const auto key = core::decode_key(awaited.key);
     const bool may_name = key && (!session_.user || session_.user->readable.matches(*key));
-    return "this node may lack writes that " + awaited.writer + " made before it changed " +
+    return "this node might be missing writes that " + awaited.writer + " made before it changed " +
            (may_name ? "'" + *key + "'" : "a key with this prefix");
   }
 
@@ -261,20 +261,20 @@ Rows connection_rows() {
       {"echo", 2, flags_anytime | flag_in_scripts, no_keys, "connection", "1.0.0",
        "Returns its argument.", echo},
       {"hello", -1, flags_greets, no_keys, "connection", "6.0.0",
-       "Chooses RESP2 or RESP3. Options: AUTH, SETNAME.", hello},
+       "Selects RESP2 or RESP3. Options: AUTH, SETNAME.", hello},
       {"auth", -2, flags_greets, no_keys, "connection", "1.0.0",
-       "Authenticates with a password, or with a user and its password.", auth},
+       "Authenticates with a password, or with a user name and password.", auth},
       {"select", 2, flags_anytime | flag_in_scripts | flag_selects, no_keys, "connection", "1.0.0",
-       "Chooses one of the databases 0 to 15 for this connection.", select},
+       "Selects the database (0 to 15) for this connection.", select},
       {"quit", -1, flags_greets | flag_at_once | flag_listens, no_keys, "connection", "1.0.0",
        "Closes the connection.", quit},
       {"reset", 1, flags_greets | flag_at_once | flag_listens, no_keys, "connection", "6.2.0",
        "Resets the state of the connection.", reset},
       {"wait", 3, flags_steps | flag_in_scripts, no_keys, "generic", "3.0.0",
-       "Waits until N members hold the last write of this connection, at most TIMEOUT ms.", wait},
+       "Waits up to TIMEOUT ms for N members to store this connection's last write.", wait},
       {"starling|await", 4, flag_readonly | flags_steps, after_subcommand, "starling", "0.4.0",
-       "Waits until this node holds everything that the writers of these keys wrote before them: "
-       "prefix timeout-ms.",
+       "Waits until this node has all earlier writes from the nodes that wrote the keys under a "
+       "prefix: prefix timeout-ms.",
        starling_await},
   };
 }

@@ -84,7 +84,7 @@ void write_docs(const Command& command, Reply& reply) {
 // Each row takes some microseconds, and no client needs the same row twice.
 bool names_too_many(const Arguments& words, Reply& reply) {
   if (words.size() - 2 <= command_table().size()) return false;
-  reply.error("ERR more names than there are commands");
+  reply.error("ERR too many command names: the request lists more names than there are commands");
   return true;
 }
 
@@ -190,11 +190,11 @@ Rows introspection_rows() {
       {"command|list", -2, flags_tells, no_keys, "server", "7.0.0",
        "Returns the names of commands. Option: FILTERBY.", command_list},
       {"command|info", -2, flags_tells, no_keys, "server", "2.8.13",
-       "Returns arity, flags and keys of commands.", command_info},
+       "Returns the arity, flags and key positions of commands.", command_info},
       {"command|docs", -2, flags_tells, no_keys, "server", "7.0.0",
-       "Returns a description of commands.", command_docs},
+       "Returns the documentation for commands.", command_docs},
       {"command|getkeys", -3, flags_tells, no_keys, "server", "2.8.13",
-       "Returns the keys in a given command with its arguments.", command_getkeys},
+       "Returns which arguments of a given command are keys.", command_getkeys},
       {"command|help", 2, flags_anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
        container_help},
   };

@@ -64,7 +64,7 @@ void subscribe(Caller caller, const Request& request, Reply& reply) {
     const auto bytes_max =
         kind == Kind::pattern ? limits::pattern_bytes_max : core::limits::key_bytes_max;
     if (name.size() > bytes_max) {
-      reply.error("ERR the name is too long: it may have " + std::to_string(bytes_max) + " bytes");
+      reply.error("ERR the name is too long: the limit is " + std::to_string(bytes_max) + " bytes");
     } else if (!subscriptions.names_of(caller.session.id, kind).contains(name) &&
                !subscriptions.has_room(caller.session.id, kind)) {
       reply.error("ERR too many subscriptions");
@@ -96,8 +96,9 @@ void publish(DataCall& call) {
   const auto& channel = call.argument(1);
   const auto& text = call.argument(2);
   if (channel.size() + text.size() > core::limits::publication_bytes_max) {
-    return call.reply.error("ERR the message is too large: with its channel it may have " +
-                            std::to_string(core::limits::publication_bytes_max) + " bytes");
+    return call.reply.error(
+        "ERR the message is too large: the limit, including the channel name, is " +
+        std::to_string(core::limits::publication_bytes_max) + " bytes");
   }
   auto& subscriptions = call.service.subscriptions;
   const auto steps = subscriptions.match_steps();
@@ -121,7 +122,7 @@ void pubsub_channels(Caller caller, const Request& request, Reply& reply) {
   for (const auto& [name, audience] : listeners) {
     auto left = steps + 2 * name.size();
     const auto is_match = matches_glob_within(pattern, name, left);
-    if (!is_match) return reply.error("ERR the pattern takes too long to compare");
+    if (!is_match) return reply.error("ERR the pattern takes too long to match");
     const auto& user = caller.session.user;
     if (*is_match && (!user || user->channels.matches(name))) names.push_back(name);
   }
@@ -147,36 +148,37 @@ void pubsub_numpat(Caller caller, const Request&, Reply& reply) {
 
 Rows pubsub_rows() {
   return {
-      {"subscribe", -2, flags_listens, no_keys, "pubsub", "2.0.0",
-       "Listens to messages on channels.", subscribe},
+      {"subscribe", -2, flags_listens, no_keys, "pubsub", "2.0.0", "Subscribes to channels.",
+       subscribe},
       {"psubscribe", -2, flags_listens, no_keys, "pubsub", "2.0.0",
-       "Listens to messages on all channels that match a pattern.", subscribe},
+       "Subscribes to all channels that match a pattern.", subscribe},
       {"ssubscribe", -2, flags_listens, no_keys, "pubsub", "7.0.0",
-       "Listens to messages of SPUBLISH.", subscribe},
+       "Subscribes to shard channels, which receive messages from SPUBLISH.", subscribe},
       {"unsubscribe", -1, flags_listens, no_keys, "pubsub", "2.0.0",
-       "Stops listening to these channels, or to all.", unsubscribe},
+       "Unsubscribes from the given channels, or from all of them.", unsubscribe},
       {"punsubscribe", -1, flags_listens, no_keys, "pubsub", "2.0.0",
-       "Stops listening to these patterns, or to all.", unsubscribe},
+       "Unsubscribes from the given patterns, or from all of them.", unsubscribe},
       {"sunsubscribe", -1, flags_listens, no_keys, "pubsub", "7.0.0",
-       "Stops listening to these channels of SPUBLISH, or to all.", unsubscribe},
+       "Unsubscribes from the given shard channels, or from all of them.", unsubscribe},
       {"publish", 3, flags_publishes, no_keys, "pubsub", "2.0.0",
-       "Sends a message to the subscribers of all linked members; returns the number on this node.",
+       "Sends a message to subscribers on all connected members, and returns the number of "
+       "subscribers on this node.",
        publish<Kind::channel>},
       {"spublish", 3, flags_publishes, no_keys, "pubsub", "7.0.0",
-       "Like PUBLISH, for subscribers of SSUBSCRIBE.", publish<Kind::shard_channel>},
+       "Like PUBLISH, but for shard channels.", publish<Kind::shard_channel>},
       {"pubsub", -2, flag_container, no_keys, "pubsub", "2.8.0",
-       "What the clients of this node listen to."},
+       "Commands for inspecting the subscriptions on this node."},
       {"pubsub|channels", -2, flags_anytime, no_keys, "pubsub", "2.8.0",
-       "Returns the channels that have subscribers, and match a pattern.",
+       "Lists the channels that have subscribers, optionally filtered by a pattern.",
        pubsub_channels<Kind::channel>},
       {"pubsub|numsub", -2, flags_anytime, no_keys, "pubsub", "2.8.0",
-       "Returns the number of subscribers of each channel.", pubsub_numsub<Kind::channel>},
+       "Returns the number of subscribers to each channel.", pubsub_numsub<Kind::channel>},
       {"pubsub|numpat", 2, flags_anytime, no_keys, "pubsub", "2.8.0",
-       "Returns the number of patterns.", pubsub_numpat},
+       "Returns the number of subscribed patterns.", pubsub_numpat},
       {"pubsub|shardchannels", -2, flags_anytime, no_keys, "pubsub", "7.0.0",
-       "As CHANNELS, for SSUBSCRIBE.", pubsub_channels<Kind::shard_channel>},
+       "Like CHANNELS, but for shard channels.", pubsub_channels<Kind::shard_channel>},
       {"pubsub|shardnumsub", -2, flags_anytime, no_keys, "pubsub", "7.0.0",
-       "As NUMSUB, for SSUBSCRIBE.", pubsub_numsub<Kind::shard_channel>},
+       "Like NUMSUB, but for shard channels.", pubsub_numsub<Kind::shard_channel>},
       {"pubsub|help", 2, flags_anytime, no_keys, "pubsub", "6.2.0", "Lists the subcommands.",
        container_help},
   };

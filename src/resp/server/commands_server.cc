@@ -118,7 +118,8 @@ void always_empty_map(Caller, const Request&, Reply& reply) { reply.map(0); }
 
 Rows server_rows() {
   return {
-      {"function", -2, flag_container, no_keys, "scripting", "7.0.0", "There are no functions."},
+      {"function", -2, flag_container, no_keys, "scripting", "7.0.0",
+       "Functions are not supported."},
       {"function|list", -2, flags_anytime, no_keys, "scripting", "7.0.0", "Returns an empty list.",
        always_empty_list},
       {"function|flush", -2, flags_anytime, no_keys, "scripting", "7.0.0", "Has no effect.",
@@ -128,17 +129,17 @@ Rows server_rows() {
       {"info", -1, flags_tells, no_keys, "server", "1.0.0",
        "Returns information about the server, by section.", info},
       {"dbsize", 1, flags_reads, no_keys, "server", "1.0.0",
-       "Returns the number of keys of this database.", dbsize},
+       "Returns the number of keys in the selected database.", dbsize},
       {"time", 1, flags_anytime | flag_in_scripts, no_keys, "server", "2.6.0",
-       "Returns the time of this host.", time},
+       "Returns the current time on this host.", time},
       {"monitor", 1, flag_admin | flag_loading | flag_no_multi, no_keys, "server", "1.0.0",
-       "Shows the commands that the clients of this node send, until RESET.", monitor},
+       "Streams the commands that this node receives from clients, until RESET.", monitor},
       {"config", -2, flag_container, no_keys, "server", "2.0.0",
-       "The configuration, under the names of Redis."},
+       "Commands for accessing settings by their Redis names."},
       {"config|get", -3, flag_admin | flag_loading, no_keys, "server", "2.0.0",
        "Returns the settings that match a pattern.", config_get},
       {"config|set", -4, flag_admin | flag_loading, no_keys, "server", "2.0.0",
-       "Chooses notify-keyspace-events until the node restarts. Other settings are in "
+       "Sets notify-keyspace-events until the node restarts. Change other settings in "
        "starling.toml.",
        config_set},
       {"config|resetstat", 2, flag_admin | flag_loading, no_keys, "server", "2.0.0",
@@ -146,7 +147,7 @@ Rows server_rows() {
       {"config|help", 2, flags_anytime, no_keys, "server", "5.0.0", "Lists the subcommands.",
        container_help},
       {"slowlog", -2, flag_container, no_keys, "server", "2.2.12",
-       "Slow commands are not recorded; INFO commandstats has the time by command."},
+       "Slow commands are not recorded; see INFO commandstats for the time per command."},
       {"slowlog|get", -2, flag_admin | flag_loading, no_keys, "server", "2.2.12",
        "Returns an empty list.", always_empty_list},
       {"slowlog|len", 2, flag_admin | flag_loading, no_keys, "server", "2.2.12", "Returns 0.",
@@ -156,7 +157,8 @@ Rows server_rows() {
       {"slowlog|help", 2, flags_anytime, no_keys, "server", "6.2.0", "Lists the subcommands.",
        container_help},
       {"latency", -2, flag_container, no_keys, "server", "2.8.13",
-       "Latency events are not recorded; the metrics page has the longest turn of the loop."},
+       "Latency events are not recorded; see the metrics page for the longest event loop "
+       "iteration."},
       {"latency|latest", 2, flag_admin | flag_loading, no_keys, "server", "2.8.13",
        "Returns an empty list.", always_empty_list},
       {"latency|history", 3, flag_admin | flag_loading, no_keys, "server", "2.8.13",

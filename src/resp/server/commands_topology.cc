@@ -157,11 +157,11 @@ Rows topology_rows() {
   constexpr Flags cluster = flags_anytime | flag_cluster;
   return {
       {"role", 1, flags_anytime, no_keys, "server", "2.8.12",
-       "Returns master, without replicas: every node accepts writes.", role},
+       "Reports a master with no replicas, because every node accepts writes.", role},
       {"sentinel", -2, flag_container | flag_sentinel, no_keys, "sentinel", "2.8.4",
        "Describes this node as the only primary."},
       {"sentinel|get-master-addr-by-name", 3, sentinel, no_keys, "sentinel", "2.8.4",
-       "Returns the address that the client has dialled.", sentinel_address},
+       "Returns the address that the client connected to.", sentinel_address},
       {"sentinel|master", 3, sentinel, no_keys, "sentinel", "2.8.4", "Describes this node.",
        sentinel_master},
       {"sentinel|masters", 2, sentinel, no_keys, "sentinel", "2.8.4", "Lists only this node.",
@@ -177,7 +177,7 @@ Rows topology_rows() {
       {"cluster", -2, flag_container | flag_cluster, no_keys, "cluster", "3.0.0",
        "Describes this node as the owner of all slots."},
       {"cluster|info", 2, cluster, no_keys, "cluster", "3.0.0",
-       "Says that this node serves all slots. It says nothing about other members.", cluster_info},
+       "Reports that this node serves all slots. Other members are not included.", cluster_info},
       {"cluster|myid", 2, cluster, no_keys, "cluster", "3.0.0", "Returns the id of this node.",
        cluster_myid},
       {"cluster|keyslot", 3, cluster, no_keys, "cluster", "3.0.0", "Returns the slot of a key.",

@@ -174,13 +174,14 @@ void client_trackinginfo(Caller caller, const Request& request, Reply& reply) {
 Rows tracking_rows() {
   return {
       {"client|tracking", -3, flags_anytime | flag_no_multi, no_keys, "connection", "6.0.0",
-       "Turns invalidations for a cache in the client ON or OFF. They cover the writes of all "
+       "Turns invalidation messages for client-side caching ON or OFF. They cover writes from all "
        "hosts. Options: REDIRECT BCAST PREFIX OPTIN OPTOUT NOLOOP.",
        client_tracking},
       {"client|caching", 3, flags_anytime, no_keys, "connection", "6.0.0",
-       "Says whether the keys of the next command are tracked: YES or NO.", client_caching},
+       "Sets whether the keys read by the next command are tracked: YES or NO.", client_caching},
       {"client|getredir", 2, flags_anytime, no_keys, "connection", "6.0.0",
-       "Returns the id of the connection that gets the invalidations.", client_getredir},
+       "Returns the id of the connection that receives the invalidation messages.",
+       client_getredir},
       {"client|trackinginfo", 2, flags_anytime, no_keys, "connection", "6.2.0",
        "Returns the tracking options of this connection.", client_trackinginfo},
   };

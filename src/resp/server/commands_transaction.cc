@@ -276,9 +276,9 @@ Rows transaction_rows() {
       {"discard", 1, flags_frames, no_keys, "transactions", "2.0.0", "Discards the transaction.",
        discard},
       {"watch", -2, flag_fast | flag_at_once | flag_heads, only_keys, "transactions", "2.2.0",
-       "Lets EXEC fail if a key changes, also by a write on another node.", watch},
-      {"unwatch", 1, flags_anytime, no_keys, "transactions", "2.2.0",
-       "Ends the watching of all keys.", unwatch},
+       "Makes EXEC fail if a key changes, including through a write from another node.", watch},
+      {"unwatch", 1, flags_anytime, no_keys, "transactions", "2.2.0", "Stops watching all keys.",
+       unwatch},
   };
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// The text of INFO: sections of `name:value` lines, as monitoring tools and GUIs read them.
+// Builds the INFO reply: sections of `name:value` lines in the format that Redis tools expect.
 
 #include <string>
 

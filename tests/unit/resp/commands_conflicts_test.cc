@@ -56,7 +56,7 @@ TEST_CASE("SHOW adds the value, and RESTORE refuses a value that it lacks") {
   auto unread = lost("k", "");
   unread.record.is_bare = true;
   server.node.journal = {node::KeptListing{{unread}, {}}};
-  CHECK(has(server.ask("STARLING CONFLICTS RESTORE k"), "could not be read"));
+  CHECK(has(server.ask("STARLING CONFLICTS RESTORE k"), "was unreadable"));
   CHECK(server.node.value_of("k") == "won");
 }
 

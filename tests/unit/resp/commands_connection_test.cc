@@ -146,7 +146,8 @@ TEST_CASE("STARLING AWAIT waits for a prefix of its database, and a timeout is a
   CHECK_FALSE(server.node.awaits.at(0).deadline.has_value());
   server.node.awaited = {node::Awaited::Outcome::timed_out, "office", core::encode_key("cfg:v", 3)};
   CHECK(server.ask("STARLING AWAIT cfg: 5") ==
-        "-INCOMPLETE this node may lack writes that office made before it changed 'cfg:v'\r\n");
+        "-INCOMPLETE this node might be missing writes that office made before it changed "
+        "'cfg:v'\r\n");
   CHECK(server.ask("STARLING AWAIT cfg: -1").starts_with("-ERR"));
   CHECK(server.ask("EVAL redis.call('starling','await','cfg:',5) 0").contains("not allowed"));
   server.ask("MULTI");

@@ -89,9 +89,10 @@ TEST_CASE("a write of more keys than fit into the memory is refused, and writes 
   std::vector<std::string> words{"MSET"};
   for (int i = 0; i < 5'000; ++i) words.insert(words.end(), {"k" + std::to_string(i), "v"});
   const auto reply = server.ask_words(words);
-  CHECK(reply.starts_with("-OOM command needs too much memory: there is enough for 36"));
+  CHECK(reply.starts_with(
+      "-OOM command needs too much memory: the memory setting allows enough for 36"));
   CHECK(
-      reply.ends_with("keys like these, which follows from the setting memory; send several "
+      reply.ends_with("keys of this size; split it into several "
                       "commands\r\n"));
   CHECK(server.node.writes == 0);
 }

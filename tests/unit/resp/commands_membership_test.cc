@@ -24,7 +24,8 @@ TEST_CASE("FORGET, MEET and BACKUP pass on their argument and reply with the tex
 
 TEST_CASE("an address without a port and a relative directory are refused") {
   FakeServer server;
-  CHECK(server.ask("STARLING MEET host").starts_with("-ERR invalid address: give HOST:PORT"));
+  CHECK(
+      server.ask("STARLING MEET host").starts_with("-ERR invalid address: expected the HOST:PORT"));
   CHECK(server.ask("STARLING MEET " + std::string(300, 'h') + ":1")
             .starts_with("-ERR invalid address"));
   CHECK(server.ask("STARLING BACKUP monday").starts_with("-ERR a backup needs an absolute path"));

@@ -134,7 +134,7 @@ TEST_CASE("if too many messages wait, publishers wait, and listeners to events a
   };
   fill(resp::limits::publications_queued_max);
   server.client->receive(FakeServer::encode({"PUBLISH", "news", "x"}));
-  CHECK(server.client->take_output().starts_with("-ERR too many messages wait"));
+  CHECK(server.client->take_output().starts_with("-ERR too many messages are queued"));
   const auto delete_key = [&] {
     server.service.key_events.on_changed(
         {{{core::encode_key(std::string(1000, 'k')), How::deleted}}});

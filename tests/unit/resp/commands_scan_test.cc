@@ -147,7 +147,8 @@ TEST_CASE("commands after a scan wait for it") {
 
 TEST_CASE("FLUSHALL deletes every key, if it is allowed") {
   FakeServer closed;
-  CHECK(closed.ask("FLUSHALL") == "-ERR FLUSHALL is disabled, set resp.allow_flush\r\n");
+  CHECK(closed.ask("FLUSHALL") ==
+        "-ERR FLUSHALL is disabled; set resp.allow_flush to enable it\r\n");
   RespSettings settings;
   settings.allow_flush = true;
   FakeServer server{settings};

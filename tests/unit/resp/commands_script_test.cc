@@ -133,7 +133,7 @@ TEST_CASE("a script that exceeds a limit is stopped, whatever it tries, and has 
     CAPTURE(endless);
     const auto reply = eval(server, write + endless);
     CHECK(reply.contains("the script was stopped "));
-    CHECK(reply.contains("written nothing"));
+    CHECK(reply.contains("nothing was written"));
     CHECK(server.ask("GET a") == "$-1\r\n");
   }
   CHECK(eval(server, "return 1") == ":1\r\n");

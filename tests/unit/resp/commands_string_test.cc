@@ -143,8 +143,8 @@ TEST_CASE("a reply beyond the limit is replaced by an error") {
   server.node.put_user("big", std::string(6'000'000, 'x'));
   CHECK(server.ask("MGET big big big").size() > 18'000'000);
   CHECK(server.ask("MGET big big big big") ==
-        "-ERR the reply exceeds the output limit of a connection, which follows from the setting "
-        "memory; ask for less at once\r\n");
+        "-ERR the reply exceeds the output limit for a connection, which depends on the memory "
+        "setting; request less data at a time\r\n");
 }
 
 TEST_CASE("parts of a value can be read, overwritten and appended") {

@@ -68,11 +68,11 @@ TEST_CASE("the memory for a transaction is bounded, whatever takes it") {
     std::string reply;
     while ((reply = server.ask_words(words)) == queued) ++count;
     CHECK(reply ==
-          "-OOM the commands of one transaction may take 3145728 bytes of memory, which "
-          "follows from the setting memory: enough for " +
+          "-OOM the transaction is too large: the memory setting limits it to 3145728 "
+          "bytes, enough for " +
               std::to_string(count) +
-              " like these; send several transactions, or the commands without MULTI, in redis-py "
-              "with pipeline(transaction=False)\r\n");
+              " commands of this size; split it into several transactions, or send the commands "
+              "without MULTI (in redis-py, use pipeline(transaction=False))\r\n");
     // Without the transaction's memory: EXEC will fail anyway.
     CHECK(server.client->session().held_bytes < 64 * 1024);
     CHECK(server.ask_words(words) == queued);
@@ -113,7 +113,8 @@ TEST_CASE("a transaction that would compose texts for long changes nothing") {
     for (int i = 0; i < times; ++i) server.ask(command);
     return server.ask("EXEC");
   };
-  CHECK(run("COMMAND", 100).starts_with("-EXECABORT Transaction discarded: too many commands"));
+  CHECK(run("COMMAND", 100)
+            .starts_with("-EXECABORT Transaction discarded: it contains too many commands"));
   CHECK(server.ask("EXISTS a") == ":0\r\n");
   // What the client has sent itself takes no time.
   CHECK(run("ECHO " + std::string(10'000, 'x'), 100).starts_with("*101\r\n"));

@@ -179,7 +179,8 @@ TEST_CASE("inline commands run on TCP, up to the first line that is no command")
   CHECK(server.say("pi").empty());
   CHECK(server.say("ng\n") == "+PONG\r\n");
   CHECK(server.say("GET k\r\n") == "$-1\r\n");
-  CHECK(server.say("PINGS\r\nSET k v\r\n").ends_with("ends the connection\r\n"));
+  CHECK(server.say("PINGS\r\nSET k v\r\n")
+            .ends_with("closing the connection because of an invalid inline command\r\n"));
   CHECK(server.node.writes == 0);
   CHECK(server.client->is_finished());
 }
@@ -227,13 +228,14 @@ TEST_CASE("unknown commands, subcommands and wrong arities are refused with the 
 
 TEST_CASE("commands that could lose data or have no merge rule are refused with a reason") {
   FakeServer server;
-  CHECK(server.ask("BZPOPMIN k 1").contains("each job runs twice"));
+  CHECK(server.ask("BZPOPMIN k 1").contains("jobs would run twice"));
   CHECK(server.ask("PFADD k v") ==
-        "-ERR 'pfadd' is not supported: there is no such type here; see STARLING HELP types\r\n");
+        "-ERR 'pfadd' is not supported: Starling does not have this data type; see STARLING HELP "
+        "types\r\n");
   CHECK(server.ask("READONLY") == "-ERR This instance has cluster support disabled\r\n");
   CHECK(server.ask("STARLING HELP counters").starts_with("*4\r\n+"));
   CHECK(server.ask("FUNCTION FLUSH") == "+OK\r\n");
-  CHECK(server.ask("FCALL f 0").contains("functions are not kept"));
+  CHECK(server.ask("FCALL f 0").contains("functions cannot be stored"));
 }
 
 TEST_CASE("too large keys and values are refused, and the connection stays open") {
@@ -253,7 +255,7 @@ TEST_CASE("too large keys and values are refused, and the connection stays open"
 TEST_CASE("commands for which there is another way name it") {
   FakeServer server;
   CHECK(server.ask("BGSAVE").contains("use STARLING BACKUP DIRECTORY"));
-  CHECK(server.ask("REPLICAOF a 1").contains("use STARLING INVITE there and STARLING JOIN here"));
+  CHECK(server.ask("REPLICAOF a 1").contains("STARLING INVITE to a member, then STARLING JOIN"));
   CHECK(server.ask("SHUTDOWN").contains("systemctl stop starlingd"));
   CHECK(server.ask("FOO") == "-ERR unknown command 'FOO', with args beginning with: \r\n");
 }
@@ -266,7 +268,7 @@ TEST_CASE("a refusal of the node is an error with its reason") {
   };
   CHECK(refused(node::Refusal::loading) == "-LOADING starling is opening its store\r\n");
   CHECK(refused(node::Refusal::new_id) ==
-        "-LOADING starling is taking a new id, then restarting\r\n");
+        "-LOADING starling is switching to a new node id and will restart\r\n");
   CHECK(refused(node::Refusal::not_running) == "-ERR starling is stopping\r\n");
   server.node.refuses.reset();
   CHECK(server.ask("SET k v") == "+OK\r\n");
