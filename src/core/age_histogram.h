@@ -1,6 +1,6 @@
 #pragma once
-// Bytes by the cut to which they belong, in bounded memory. Each cut has a bucket of its own until
-// there are too many. Then old cuts share buckets, which span at most an eighth of their age.
+// A histogram of bytes per cut that uses bounded memory. Each cut has its own bucket until there
+// are too many. Old cuts then share buckets, each spanning at most an eighth of its age.
 
 #include <cstddef>
 #include <cstdint>

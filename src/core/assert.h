@@ -1,6 +1,6 @@
 #pragma once
-// Assertions detect bugs of this program. They are on in every build. Input from outside the
-// process must never reach one; return a Result for it instead.
+// Assertions catch bugs in this program, and are enabled in every build. Never assert on input from
+// outside the process; return a Result instead.
 
 namespace starling::core {
 

@@ -1,5 +1,5 @@
 #pragma once
-// A number for each key space, such as the number of its records.
+// One number per key space, such as a record count.
 
 #include <array>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
-// Byte strings. Keys and values are bytes without an encoding. Both types are the standard ones, so
-// literals, maps and views work as usual.
+// Byte strings. Keys and values are raw bytes with no character encoding. Both types are aliases of
+// standard types, so literals, maps and views work as usual.
 
 #include <cstddef>
 #include <string>

@@ -18,11 +18,11 @@ namespace starling::core {
 
 struct ConflictRule {
   enum class Kind : std::uint8_t {
-    latest,      // The newest write, also if it is a delete.
+    latest,      // The newest write, even if it is a delete.
     max,         // The largest integer, decimal or version.
     min,         // The smallest.
     together,    // "union": all lines, or all members of JSON arrays.
-    merge_json,  // The fields of all objects; of equal names the newest.
+    merge_json,  // The fields of all objects. For duplicate names, the newest wins.
     prefer,      // The write of the first of these nodes that has one, else the newest.
   };
   Kind kind = Kind::latest;

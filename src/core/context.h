@@ -3,12 +3,12 @@
 // distinguishes an overwrite from a conflict, in which neither write had seen the other.
 //
 // A context is a version vector (Parker et al., "Detection of mutual inconsistency in distributed
-// systems", 1983) without the entries that no node needs: that of the writer itself, and those of
-// writes that all members have held for a while. So a key with one writer has an empty one.
+// systems", 1983) that omits unnecessary entries: the writer's own, and those for writes that all
+// members have held for a while. A key with a single writer therefore has an empty context.
 //
-// Under a conflict rule (siblings.h) the context decides which writes stay, on all nodes alike.
-// Then it begins with the mark, an entry without origin: the writer had seen all that is stamped at
-// or below it.
+// Under a conflict rule (siblings.h), every node uses the context to decide which writes survive.
+// Such a context starts with the mark, an entry with no origin, which means that the writer had
+// seen every write stamped at or below it.
 
 #include <functional>
 #include <span>

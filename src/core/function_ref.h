@@ -1,5 +1,6 @@
 #pragma once
-// Refers to a function that outlives it, like std::function_ref of C++26. It never allocates.
+// A non-owning reference to a callable, like C++26's std::function_ref. It never allocates. The
+// callable must outlive the reference.
 
 #include <type_traits>
 #include <utility>

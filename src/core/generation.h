@@ -1,6 +1,6 @@
 #pragma once
-// A generation is a key from its creation to its expiry. Elements and shares name the generation
-// that their writer saw, and each generation has a TTL of its own: types/generations.h.
+// A generation is one lifetime of a key, from creation to expiry. Elements and shares record the
+// generation that their writer saw, and each generation has its own TTL (types/generations.h).
 //
 //   encoded   reading (8 bytes, big-endian)  flags  [origin (8)]  [deadline (8)]
 //
@@ -16,8 +16,8 @@
 namespace starling::core {
 
 struct Generation {
-  // A string or a field's value is a generation by itself, and this is its stamp. Any other
-  // generation has a reading without an origin, which several hosts may choose alike.
+  // A string or field value is its own generation, identified by its stamp. Other generations use a
+  // clock reading with no origin, so several hosts may pick the same id.
   Stamp id{};
   // In a database with a max_ttl: no TTL goes beyond this. Milliseconds since 1970; 0: no limit.
   std::uint64_t deadline_ms = 0;
@@ -29,7 +29,7 @@ inline constexpr std::size_t generation_bytes_min = 9;
 inline constexpr std::size_t generation_bytes_max = 25;
 
 void append_generation(Bytes& to, const Generation& generation);
-// Removes a generation from the front of `bytes`. None: append_generation() cannot have made them.
+// Decodes a generation and removes it from the front of `bytes`. Returns none if it is malformed.
 std::optional<Generation> take_generation(BytesView& bytes);
 
 }

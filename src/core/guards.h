@@ -1,7 +1,7 @@
 #pragma once
-// Test programs can switch off one rule of the protocol at a time, to show that a test notices
-// (tests/support/guards.h). The daemon has no such switch. A guard in src/ may only skip a rule. A
-// wrong algorithm belongs in tests/support/mutants.py, or in the model.
+// Guards let test programs disable one protocol rule at a time, to prove that some test then fails
+// (tests/support/guards.h). The daemon cannot disable them. A guard in src/ may only skip a rule;
+// deliberately wrong algorithms belong in tests/support/mutants.py or in the model.
 
 #include <cstdint>
 
@@ -42,7 +42,7 @@ enum class Guard : std::uint8_t {
   entry_horizon,         // It gives up its horizon,
   entry_completeness,    // and its completeness.
   current_refuses,       // A current node refuses a horizon that has moved without it.
-  host_check,            // A store that starts on another host enters anew.
+  host_check,            // A store that starts on another host enters again.
   stamps_ahead,          // Records stamped far ahead are set aside when the clock is corrected.
   forgotten_stay,        // A node that returns by invitation still knows the forgotten ids.
   newest_key,            // A node that knows a newer key of a member refuses the older ones.
@@ -98,7 +98,7 @@ enum class Guard : std::uint8_t {
   undo_ttl_of_shares,     // It gives the restored TTL to the shares that are left.
                           // ---- decisions by vote
   voters_named,           // Only the keys of a list count, not other members.
-  persons_first,          // A voter signs by itself only what persons have approved.
+  persons_first,          // A voter automatically signs only what people approved.
   one_vote_per_number,    // A voter signs rising numbers only.
   under_signed_lists,     // A decision must be made under each undecided list that its signer has
                           // signed.
@@ -122,7 +122,7 @@ enum class Guard : std::uint8_t {
 // Whether the rule is in force: always, unless a test program replaces this function.
 bool holds(Guard rule);
 
-// Whether `condition` meets the rule. If the rule is left out, everything does.
+// Returns `condition`, or true if the rule is disabled.
 inline bool meets(Guard rule, bool condition) { return condition || !holds(rule); }
 
 }

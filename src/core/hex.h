@@ -1,5 +1,5 @@
 #pragma once
-// Bytes as hexadecimal text. core/ids.h has the same for numbers.
+// Formats bytes as hexadecimal text. For numbers, see core/ids.h.
 
 #include <string>
 

@@ -21,7 +21,7 @@ class HybridClock {
   // All stamps will be above `resumed`.
   explicit HybridClock(Hlc resumed) : reading_{resumed} {}
 
-  // Lets time pass. Returns how many milliseconds the wall clock has pushed node time beyond that.
+  // Advances node time. Returns how many milliseconds the wall clock added beyond the elapsed time.
   std::uint64_t advance(Now now);
   // Moves node time forward to a peer's reading. `now` must not precede the moment at which the
   // peer took that reading; otherwise two nodes would keep pushing each other ahead.

@@ -1,9 +1,8 @@
 #pragma once
-// A map from node ids to values, as a sorted array. It takes no memory beside its entries, and a
-// lookup reads about three places, however many there are. An insertion moves the entries behind
-// it.
+// A map from node ids to values, stored as a sorted array. It has no per-entry memory overhead, and
+// a lookup takes about three probes regardless of size. An insertion shifts all later entries.
 //
-// Unlike with std::map, each insertion and removal makes all references and iterators invalid.
+// Unlike with std::map, any insertion or removal invalidates all references and iterators.
 
 #include <algorithm>
 #include <cstddef>

@@ -1,5 +1,6 @@
 #pragma once
-// Identifiers. One id serves as node id, origin of writes and roster id. Names are for people.
+// Node and cluster identifiers. The same id identifies a node, the origin of its writes and its
+// roster entry. Node names exist only for people's convenience.
 
 #include <compare>
 #include <cstdint>

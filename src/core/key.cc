@@ -274,27 +274,27 @@ BytesView base_of_derived(BytesView derived) {
 namespace {
 
 Result<BytesView> escaped_user_key(BytesView encoded) {
-  if (!is_in_a_space(encoded)) return fail(Errc::malformed, "the key is in no known key space");
+  if (!is_in_a_space(encoded)) return fail(Errc::malformed, "unknown key space");
   if (space_of(encoded) == siblings) {
     const bool is_whole = encoded.size() > 1 + origin_bytes;
     const auto record = is_whole ? record_of_sibling(encoded) : BytesView{};
     if (!is_in_a_space(record) || space_of(record) >= siblings) {
-      return fail(Errc::malformed, "a sibling without its record's key");
+      return fail(Errc::malformed, "sibling key does not contain a valid record key");
     }
     return escaped_user_key(record);
   }
   const bool has_element = is_element(encoded);
   auto rest = encoded.substr(has_element ? 1 : 0);
   if (has_element && (!is_in_a_space(rest) || space_of(rest) >= databases)) {
-    return fail(Errc::malformed, "an element that belongs to no database");
+    return fail(Errc::malformed, "element key does not belong to a database");
   }
   rest.remove_prefix(1);
   auto user_key = take_text(rest);
   const bool is_whole = user_key && rest.starts_with(kind_string) &&
                         (has_element ? names_element(rest.substr(1)) : rest.size() == 1);
-  if (!is_whole) return fail(Errc::malformed, "key without its terminator and kind");
+  if (!is_whole) return fail(Errc::malformed, "key has a missing or invalid terminator or kind");
   if (is_longer(*user_key, limits::key_bytes_max)) {
-    return fail(Errc::over_limit, "key longer than 4 KiB");
+    return fail(Errc::over_limit, "key is longer than 4 KiB");
   }
   return *user_key;
 }

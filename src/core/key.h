@@ -1,16 +1,15 @@
 #pragma once
-// The encoded key identifies a record in the pure layers, in the store and on the wire: one byte of
-// key space, the user's key (escaped so that order is preserved and its end is recognised), then
-// 's'. This record is the base record of the key. The elements of a key (types/README.md) follow
-// its base record:
+// An encoded key identifies a record in the pure layers, in the store and on the wire. It consists
+// of a key space byte, the user's key (escaped and terminated in a way that preserves order), and
+// 's'. That addresses the key's base record. Element keys (types/README.md) are built from it:
 //
 //   base record  'u' + database  user key, 0x00 as 0x00 0xFF  0x00 0x01  's'
 //   element      'u' + elements  base record  kind  sub-key, escaped likewise  0x00 0x01
 //   share        the key of its element  generation  8 bytes for its node  8 for its series
 //   TTL record   the key of an element of the kind `ttl`  generation
 //
-// A field has generations of its own. Its TTL records lie under its key, and its shares name its
-// generation before that of the key.
+// A field has its own generations. Its TTL records are stored under the field's key, and its share
+// keys contain the field's generation followed by the key's generation.
 //
 // Within a space, encoded keys sort like user keys, so ranges, scans and diffs are in user-key
 // order.
@@ -93,11 +92,11 @@ struct ElementKey {
   bool is_ttl;
   BytesView suffix;  // Of a share or TTL record.
 
-  // Of a share: the generation of the key.
+  // For a share, returns the key's generation.
   Generation generation() const;
-  // Of a share or TTL record: the generation by which it sorts. Under a field, that of the field.
+  // For a share or TTL record, returns the generation it sorts by (the field's, if under a field).
   Stamp first_generation() const;
-  // Of a share: the node that adds to it, and the number that tells that node's shares apart.
+  // For a share, these return the owning node, and the number that tells its shares apart.
   NodeId owner() const;
   std::uint64_t series() const;
 };
@@ -107,8 +106,8 @@ ElementKey split_element(BytesView encoded);
 ElementKey split_element(BytesView encoded, std::size_t base_bytes);
 Bytes unescape(BytesView escaped);
 
-// The user's key of an encoded key. Fails with `malformed` for bytes that encode_key cannot have
-// made, with `over_limit` if the user's key is too long.
+// Extracts the user's key. Fails with `malformed` if the encoding is invalid, or with `over_limit`
+// if the user's key is too long.
 Result<Bytes> decode_key(BytesView encoded);
 bool is_encoded_key(BytesView bytes);
 constexpr bool is_in_a_space(BytesView bytes) {

@@ -1,6 +1,6 @@
 #pragma once
-// The limits that several folders use, each with its reason. A limit that one folder uses stands in
-// the limits.h of that folder. Anything that can grow without a limit is a bug.
+// Limits shared by several directories, each with its rationale. A limit that only one directory
+// uses belongs in that directory's limits.h. Anything that can grow without a limit is a bug.
 
 #include <chrono>
 #include <cstddef>
@@ -27,8 +27,8 @@ inline constexpr std::size_t node_name_bytes_max = 64;
 inline constexpr std::size_t address_bytes_max = 256;  // Room for the longest DNS name, 253 bytes.
 
 // ---- elements ---------------------------------------------------------------------------------
-// Records and derived entries that one call may change, or wait for. Each takes some 700 bytes
-// until the store has it, and the call holds up all other clients for 3 µs each.
+// Maximum number of records and derived entries that one call may change or wait for. Each uses
+// about 700 bytes until it is stored, and blocks all other clients for 3 µs.
 inline constexpr std::size_t call_records_max = 32 * 1024;
 // Elements are cached in runs of about this length. A change moves half of a run in memory.
 inline constexpr std::size_t run_rows = 128;
@@ -49,10 +49,10 @@ inline constexpr std::size_t cuts_kept = 8;
 // The horizon moves in steps. Each step ends open sessions, and no roots are sent for a cut or two.
 // Tombstones live longer by up to one step, which does no harm.
 inline constexpr std::uint64_t horizon_step_seconds = 30;
-// Far from any overflow of an expiry.
+// Small enough that an expiry cannot overflow.
 inline constexpr std::uint64_t max_ttl_seconds_max = std::uint64_t{3650} * 24 * 3600;
-// A notice names the member that holds the horizon back. The first delay is longer than a reboot
-// takes.
+// Delay before the first log message about a member that holds the horizon back. It is longer than
+// a reboot takes.
 inline constexpr auto horizon_held_logged_after = 10min;
 // These constants belong to the digest version: changing one changes every tree in the cluster.
 inline constexpr std::uint64_t branch_fanout_mean = 32;
@@ -64,7 +64,7 @@ inline constexpr int tree_levels = 6;
 // Above this size walking the tree is cheaper than sending cells. The limit also bounds a peer's
 // answer.
 inline constexpr std::size_t sketch_cells_max = 128 * 1024;
-// The sketch of the pieces of the tree is made for each question, in a millisecond or two.
+// The sketch of the tree's pieces is rebuilt for each request, which takes a millisecond or two.
 inline constexpr std::size_t piece_cells_max = 4096;
 // 48 KiB. Other messages can pass between the parts of a long answer.
 inline constexpr std::size_t cells_per_message_max = 2048;
@@ -141,14 +141,14 @@ inline constexpr std::size_t publication_bytes_max = 1024 * 1024;  // One messag
 // Unacknowledged rumours on one link. An eighth of the link's queue, so rumours never fill it, and
 // more than a link of 100 Mbit/s carries in 80 ms.
 inline constexpr std::size_t rumour_window_bytes = 1024 * 1024;
-// One message of rumours, unless a single record is larger. Records count when their message is
-// complete: with larger ones, a contact of 5 s at 64 kbit/s often brings nothing if packets are
-// lost.
+// Size of a rumour message, unless a single record is larger. Records are only applied once their
+// whole message arrives. With larger messages, a lossy 64 kbit/s link that is up for 5 s often
+// delivers nothing.
 inline constexpr std::size_t rumour_message_bytes = 2 * 1024;
 // Operations that wait for a value to be read.
 inline constexpr std::size_t pending_operations_max = 4096;
-// The setting `sync`: power loss may take `fast` writes of this span. While peers may sync up to
-// `sync_delay_max` later, cuts settle that much later.
+// Default and maximum for the `sync` setting. A power failure can lose `fast` writes from this
+// interval. If peers delay their syncs (by up to `sync_delay_max`), cuts settle that much later.
 inline constexpr auto sync_delay_default = 10ms;
 inline constexpr auto sync_delay_max = 1s;
 // In a small cluster, heartbeats and rumours go to every peer.
@@ -163,8 +163,8 @@ inline constexpr std::size_t survey_versions_max = 16;
 // ---- clients ----------------------------------------------------------------------------------
 // A DEL of more keys runs in slices, so that other clients are served in between.
 inline constexpr std::size_t slice_keys = 1'000;
-// Memory that the node needs for each key of a call besides the bytes of the request: a call that
-// reads holds the records, one that writes also the changes of store and tree. Measured.
+// Measured memory overhead for each key in a call, on top of the request itself. A read holds the
+// records, and a write also holds the store and tree changes.
 inline constexpr std::size_t read_key_bytes = 500;
 // Requests with at most this many keys are not checked against the memory before they run.
 inline constexpr std::size_t few_keys = 8;

@@ -1,5 +1,5 @@
 #pragma once
-// Unsigned numbers in stored and sent formats: the lowest byte first.
+// Encodes unsigned integers for the storage and wire formats, least significant byte first.
 
 #include <algorithm>
 #include <array>

@@ -1,7 +1,7 @@
 #pragma once
-// Horizons pass records in purge order: by the HLC reading from which on a record may be purged,
-// then by key. A purge point is a position in that order, so a walk can stop anywhere and resume
-// there.
+// The horizon passes records in purge order: first by the HLC reading at which a record becomes
+// purgeable, then by key. A purge point is a position in that order, which lets a scan stop
+// anywhere and resume later.
 
 #include <compare>
 

@@ -43,7 +43,7 @@ Result<void> decode_context(BytesView bytes, RecordHeader& header) {
   const std::size_t count = has_count ? static_cast<std::uint8_t>(bytes[header.bytes]) : 0;
   ++header.bytes;
   const bool is_there = count > 0 && bytes.size() >= header.bytes + count * stamp_bytes;
-  if (!is_there) return fail(Errc::malformed, "a context of an impossible size");
+  if (!is_there) return fail(Errc::malformed, "record context has an invalid size");
   for (std::size_t i = 0; i < count; ++i, header.bytes += stamp_bytes) {
     header.context.push_back(stamp_at(bytes, header.bytes));
   }
@@ -57,23 +57,23 @@ Result<void> check_context(const Context& context) {
     const auto& before = context[i - 1];
     const bool is_next = before.origin < context[i].origin;
     const bool is_dot = !has_mark && before.origin == context[i].origin && before < context[i];
-    if (!is_next && !is_dot) return fail(Errc::malformed, "a context out of order");
+    if (!is_next && !is_dot) return fail(Errc::malformed, "record context is out of order");
     if (is_next) ++origins;
   }
   if (!has_mark && origins > limits::context_entries_max) {
-    return fail(Errc::malformed, "a context of an impossible size");
+    return fail(Errc::malformed, "record context has an invalid size");
   }
   return {};
 }
 
 Result<void> check_parts(const RecordHead& head, bool is_bare, const Context& context,
                          std::size_t value_bytes) {
-  if (!head.is_consistent()) return fail(Errc::malformed, "record contradicts its kind");
+  if (!head.is_consistent()) return fail(Errc::malformed, "record fields do not match its kind");
   if ((head.tombstone || is_bare) && value_bytes != 0) {
     return fail(Errc::malformed, "record without a value has bytes after its header");
   }
   if (head.tombstone && head.value_hash != 0) {
-    return fail(Errc::malformed, "a tombstone with a value hash");
+    return fail(Errc::malformed, "tombstone has a value hash");
   }
   if (context.empty()) return {};
   return check_context(context);
@@ -106,7 +106,7 @@ bool RecordHead::is_consistent() const {
 }
 
 Result<RecordHeader> decode_record_header(BytesView bytes) {
-  if (bytes.size() < fixed_bytes) return fail(Errc::malformed, "record shorter than its header");
+  if (bytes.size() < fixed_bytes) return fail(Errc::malformed, "record is shorter than its header");
   const auto version = static_cast<std::uint8_t>(bytes[0]);
   if (version != format_version) {
     return fail(Errc::format_unknown, "unknown record format " + std::to_string(version));
@@ -120,19 +120,19 @@ Result<RecordHeader> decode_record_header(BytesView bytes) {
   header.head.value_hash = number_at(bytes, 18);
   header.bytes = fixed_bytes;
   if ((flags & flag_expiry) != 0) {
-    if (bytes.size() < fixed_bytes + 8) return fail(Errc::malformed, "record without its expiry");
+    if (bytes.size() < fixed_bytes + 8) return fail(Errc::malformed, "record expiry is truncated");
     header.head.expiry_ms = number_at(bytes, fixed_bytes);
     header.bytes += 8;
-    if (header.head.expiry_ms == 0) return fail(Errc::malformed, "record with an expiry of zero");
+    if (header.head.expiry_ms == 0) return fail(Errc::malformed, "record has an expiry of zero");
   }
   if ((flags & flag_amended) != 0) {
     if (bytes.size() < header.bytes + stamp_bytes) {
-      return fail(Errc::malformed, "record without its amendment");
+      return fail(Errc::malformed, "record amendment is truncated");
     }
     header.head.amended = stamp_at(bytes, header.bytes);
     header.bytes += stamp_bytes;
     if (header.head.amended.hlc <= header.head.stamp.hlc) {
-      return fail(Errc::malformed, "an impossible amendment");
+      return fail(Errc::malformed, "record amendment is not later than the original write");
     }
   }
   if ((flags & flag_context) != 0) {

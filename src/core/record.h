@@ -1,12 +1,12 @@
 #pragma once
-// A record is a last-writer-wins register: a value or a tombstone, and the stamp of the write that
-// made it. The head is everything but the value bytes. Merges, digests and listings use the head
-// alone; its value hash stands for the value.
+// A record is a last-writer-wins register: a value or tombstone, plus the stamp of the write that
+// created it. The head is everything except the value bytes. Merges, digests and listings use only
+// the head, in which a hash represents the value.
 //
-// A command that changes only the TTL (EXPIRE, PERSIST, GETEX) amends this version: the
-// record keeps its stamp and gets a second one, `amended`. So it never takes back a write or delete
-// that its node had not seen. Other changes amend records, too. The stamps only say when a change
-// was made; `kind` says what it means.
+// A command that changes only the TTL (EXPIRE, PERSIST, GETEX) amends the current version: the
+// record keeps its stamp and gains a second one, `amended`. Such a command can therefore never
+// revert a write or delete that its node had not seen. Other changes can amend records too. The
+// stamps only say when a change happened; `kind` says what it means.
 
 #include <algorithm>
 #include <compare>
@@ -117,8 +117,8 @@ Bytes encode_record(const Record& record);
 std::size_t encoded_size(const Record& record);
 // Writes encoded_size(record) bytes at `out`, and returns their end.
 char* encode_record(const Record& record, char* out);
-// Fails with `malformed` for bytes that encode_record cannot have made, with `format_unknown` for
-// an unknown format version.
+// Fails with `malformed` if the encoding is invalid, or with `format_unknown` if the format version
+// is not recognised.
 Result<Record> decode_record(BytesView bytes);
 // The part before the value. Decoding it reads no byte of the value.
 struct RecordHeader {

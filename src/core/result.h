@@ -1,6 +1,6 @@
 #pragma once
-// The result of a call that can fail for reasons outside this program: a value, or an error that
-// says what happened.
+// The result of a call that can fail for external reasons. It holds either a value or an error that
+// describes what happened.
 
 #include <expected>
 #include <string>

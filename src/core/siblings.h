@@ -1,15 +1,14 @@
 #pragma once
-// A multi-value register: concurrent writes of one key stay until a later write has seen them all.
+// A multi-value register, which keeps concurrent writes until a later write has seen them all.
 //
-// Under a conflict rule (conflict_rules.h) nothing is lost when two writes meet that had not seen
-// each other. The newest one is the record of its key, as always. The others stay beside it as its
-// siblings, one for each node at most, until a write replaces them that had seen them. What the key
-// reads as follows from all of them. So no node answers a conflict with a write of its own, and
-// nodes that hold the same records read the same.
+// Under a conflict rule (conflict_rules.h), concurrent writes are not lost. As usual, the newest
+// becomes the key's record. The others are kept as its siblings, at most one per node, until a
+// write that has seen them replaces them. Reads combine all of these. Nodes therefore never write a
+// new value to resolve a conflict, and nodes with the same records return the same result.
 //
-// Siblings are ordinary records in a key space of their own (key.h). Each node makes them from the
-// same writes, and repair compares them like all other records. Rumours carry only a change of
-// their TTL. Riak calls them siblings, too.
+// Siblings (the term comes from Riak) are ordinary records in a separate key space (key.h). Every
+// node derives them from the same writes, and repair compares them like any other record. Rumours
+// carry only changes to their TTL.
 
 #include <span>
 #include <vector>

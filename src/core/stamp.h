@@ -1,7 +1,7 @@
 #pragma once
-// Stamps order the writes of the cluster. A stamp contains a hybrid logical clock reading (Kulkarni
-// et al., "Logical Physical Clocks", 2014): 48 bits of milliseconds and 16 logical bits in one
-// comparable number.
+// Stamps order all writes in the cluster. A stamp contains a hybrid logical clock reading (Kulkarni
+// et al., "Logical Physical Clocks", 2014), which packs 48 bits of milliseconds and a 16-bit
+// logical counter into one comparable number.
 
 #include <compare>
 #include <cstdint>

@@ -1,5 +1,5 @@
 #pragma once
-// Describes versions as changes, for people: one by one, or counted by second and member.
+// Turns versions into changes for display, either as a list or as counts per second and member.
 
 #include <span>
 #include <vector>

@@ -1,5 +1,5 @@
 #pragma once
-// The versions of a string or element, and what they read as at some moment.
+// Holds the versions of a string or element, and computes its value at a given time.
 
 #include <optional>
 #include <utility>
@@ -10,7 +10,7 @@
 namespace starling::history {
 
 struct Version : core::Record {
-  // Where it was found. Of two versions with the same stamps, the later kind counts.
+  // Where the version was found. If two have the same stamps, the later enumerator wins.
   enum class Source : std::uint8_t {
     floor,      // It stands for the delete of the whole key.
     successor,  // Only the head is known: it was purged, or replaced before the next kept cut.
@@ -44,7 +44,7 @@ struct Moment {
 struct Place {
   core::Bytes key;
   std::vector<Version> versions{};    // In merge order.
-  std::vector<core::Stamp> missed{};  // Writes that may never have come here.
+  std::vector<core::Stamp> missed{};  // Writes that this node may never have received.
 
   // The largest version that `counts`, or that is there at the moment. Null: there is none.
   const Version* last(core::FunctionRef<bool(const Version&)> counts) const;
@@ -91,18 +91,18 @@ struct KeyPart {
 
 struct ItemReading {
   std::optional<Value> value{};
-  // Of an element: the last end among the key's generations that it is in.
+  // For an element, the latest expiry among the key generations that it belongs to.
   std::uint64_t last_end_ms = 0;
   // If either is set, `value` may be wrong.
   bool is_unknown = false;
   bool has_expired_since = false;  // Its own TTL has ended it, and its value is purged.
 };
 
-// `string`: that item of the same key, which may be `item` itself.
+// `string` is the string item of the same key, and may be `item` itself.
 ItemReading read_item(const Item& string, const Item& item, const Moment& moment,
                       const Circumstances& node);
 
-// The version has a value, and is at the place of a share.
+// Requires that `place` holds a share and that `version` has a value.
 types::Share share_in(const Place& place, const Version& version);
 
 std::optional<Value> preview_of(const std::optional<Value>& value);

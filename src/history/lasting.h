@@ -1,7 +1,7 @@
 #pragma once
-// Reads the items that have no end: each string, element and share with a TTL is left out, before
-// numbers are summed and the type of a key is chosen. Unlike a whole cut, the result does not
-// depend on what a node has purged since.
+// Reads the items that never expire. Strings, elements and shares with a TTL are excluded before
+// counters are summed and the key's type is chosen. Unlike a full cut, the result therefore does
+// not depend on what the node has purged since.
 
 #include <optional>
 
@@ -19,12 +19,12 @@ struct LastingItem {
 
 struct LastingVisitor {
   core::FunctionRef<void(const LastingItem&)> take;  // In the order of positions.
-  // Gets the work since its last call: about 1 for a small record. False ends the reading.
+  // Receives the work done since the last call (about 1 per small record). Return false to stop.
   core::FunctionRef<bool(std::size_t work)> may_go_on;
 };
 
-// Blocks, in bounded memory. `range`: base records of one database. Without a cut it reads the
-// present records. Returns whether it has read all items, and the history has vouched for each.
+// Blocks, and uses bounded memory. `range` selects base records in one database. Without a cut, it
+// reads the current records. Returns true if it read all items and each had a complete history.
 core::Result<bool> read_lasting(const ports::Snapshot& store, const core::Range& range,
                                 std::optional<core::Cut> cut, const Circumstances& node,
                                 LastingVisitor visitor);

@@ -1,6 +1,6 @@
 #pragma once
-// Says what the history of this node lacks, and so which cuts are kept. It is persisted in the
-// batch of the records that it concerns.
+// Tracks what is missing from this node's history, and therefore which cuts can be read. The ledger
+// is persisted in the same batch as the records that it describes.
 
 #include <cstdint>
 #include <optional>
@@ -14,7 +14,7 @@ namespace starling::history {
 inline constexpr std::uint64_t hour_seconds = 3600;
 inline constexpr std::uint64_t day_seconds = 86'400;
 
-// The cuts from `first` on, and before `end`.
+// The half-open range of cuts [first, end).
 struct Cuts {
   core::Cut first;
   core::Cut end;
@@ -33,7 +33,7 @@ struct Period {
   std::uint64_t step_seconds;
 };
 
-// At these cuts this node may lack versions that the writer has replaced before they were sent.
+// Cuts at which versions may be missing because the writer overwrote them before they were sent.
 struct Gap {
   core::NodeId writer;  // Zero: any other member.
   Cuts cuts;
@@ -60,7 +60,7 @@ struct Ledger {
   std::vector<core::Cut> points{};  // The restore points of which this node has heard in time.
   // For each writer, the reading up to which its gaps are noted. Origin zero: all other writers.
   std::vector<core::Stamp> heard{};
-  // A bit for each database that was excluded once, and the first cut that all these have again.
+  // One bit per previously excluded database, and the first cut that is readable in all of them.
   std::uint64_t readmitted = 0;
   core::Cut readmitted_at{};
   core::Hlc purged{};  // Deletes up to here may have been purged without a row.
@@ -83,7 +83,7 @@ struct Ledger {
   const Gap* gap_at(core::Cut cut, const std::vector<core::NodeId>& writers = {}) const;
 
   core::Bytes encode() const;
-  // Bytes that encode() cannot have made give a ledger that has not begun.
+  // Malformed input yields a ledger that has not begun.
   static Ledger decode(core::BytesView bytes);
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only history/ uses, each with its reason.
+// Limits used only by history/, each with its rationale.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,7 +13,7 @@ inline constexpr std::uint64_t age_seconds_max = 30 * 86'400;
 // generation is named by the start of its second, which leaves the client at least one more.
 inline constexpr std::uint64_t first_ttl_within_ms = 2000;
 
-// With more keys that are written and deleted many times a second, some leave needless rows.
+// If more keys than this are written and deleted many times a second, some leave redundant rows.
 inline constexpr std::size_t recent_traces = 256;
 
 // ---- the step -----------------------------------------------------------------------------------
@@ -23,15 +23,15 @@ inline constexpr std::size_t recent_traces = 256;
 inline constexpr std::uint64_t busy_rows = 20'000;
 inline constexpr std::uint64_t busy_window_ms = 10'000;
 inline constexpr std::uint64_t young_ms = 60'000;
-// An undo of one member needs the records that it has taken over from others. They keep their rows
-// up to this multiple of the rate, and in any single burst.
+// Undoing one member's changes requires the other members' records that it overwrote. These keep
+// their rows up to this multiple of the rate, and during any single burst.
 inline constexpr std::uint64_t of_others_factor = 10;
 // The step returns to one second after this time without such a window.
 inline constexpr std::uint64_t quiet_ms = 60'000;
 
 // ---- the ledger, which is written as a whole ----------------------------------------------------
 
-// Beyond these numbers the oldest entries are merged, so the ledger claims less than is true.
+// Above these limits the oldest entries are merged, so the ledger understates what is available.
 inline constexpr std::size_t periods_max = 32;
 inline constexpr std::size_t gaps_max = 64;
 // Ledger::heard is saved this often, with other changes. It bounds the gaps of idle writers.

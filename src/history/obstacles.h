@@ -1,5 +1,5 @@
 #pragma once
-// Decides from the ledger whether a query can be answered exactly.
+// Uses the ledger to decide whether a query can be answered exactly.
 
 #include <optional>
 
@@ -7,7 +7,8 @@
 
 namespace starling::history {
 
-// None: it can. Lists and counts of changes show what is kept, so no time hinders them.
+// Returns none if it can. Queries that list or count changes just report what is retained, so they
+// accept any time range.
 std::optional<Obstacle> obstacle_to(const Query& query, const Circumstances& node,
                                     const Reach& reach);
 

@@ -1,5 +1,5 @@
 #pragma once
-// The questions that the history answers, page by page, and their answers.
+// History queries and their paginated results.
 
 #include <algorithm>
 #include <functional>
@@ -32,8 +32,8 @@ struct Query {
   enum class Kind : std::uint8_t {
     state,     // The keys as they were at `selection.since`.
     changes,   // The selected changes, one by one, as far as they are kept.
-    activity,  // Their numbers, from rows alone: the creation of a key is not counted.
-    undo,      // The writes that take them back. `selection.until` must have passed.
+    activity,  // Change counts. They come from rows alone, so key creations are omitted.
+    undo,      // The writes that revert them. `selection.until` must be in the past.
   };
 
   Kind kind;
@@ -57,7 +57,7 @@ struct Query {
   }
 };
 
-// Hides what has ended up to `at` under a prefix of encoded keys. An empty prefix means all keys.
+// Hides versions that ended by `at` under an encoded key prefix. An empty prefix matches all keys.
 struct Erasure {
   core::Bytes prefix;
   core::Hlc at;
@@ -151,7 +151,7 @@ struct Restore {
 
 // What has happened to a key, and so what an undo does.
 enum class Outcome : std::uint8_t {
-  unchanged,         // It holds the result already.
+  unchanged,         // The key is already in the target state.
   spared,            // Likewise, but for new elements: see Query::keeps_created.
   popped,            // Likewise, but for removed items: see Query::restores_popped.
   changed_since,     // It stays: changes that are not selected have replaced the selected ones.
@@ -173,7 +173,7 @@ struct KeyPlan {
   bool is_last = true;
   Outcome outcome = Outcome::unchanged;  // Of the whole key, in its last part.
   std::uint32_t popped_items = 0;        // They stay removed, whatever the outcome of the key.
-  // For people: a string now and after the undo, as in Change; by how much numbers fall in all.
+  // For display: the string before and after the undo (see Change), and the total counter decrease.
   std::optional<Value> present{};
   std::optional<Value> wanted{};
   types::Decimal surplus{};
@@ -209,7 +209,7 @@ struct Obstacle {
   std::optional<core::Cut> later{};
 };
 
-// Only the list for the kind of the query is filled, in key order. It may be empty before the end.
+// Only the list for the query's kind is filled, in key order. Any page may be empty.
 struct Page {
   std::vector<PastKey> keys{};
   std::vector<Change> changes{};
@@ -219,7 +219,7 @@ struct Page {
   std::uint64_t keys_read = 0;
   Reach reach{};
   std::optional<Obstacle> obstacle{};
-  bool is_refused = false;  // For the obstacle. Only a partial undo can go on beside one.
+  bool is_refused = false;  // Because of `obstacle`. Only a partial undo can continue.
 };
 
 // Blocks, for some milliseconds. Fails only if the store does.

@@ -1,6 +1,6 @@
 #pragma once
-// Decides which records leave a row when they leave their place, and in which family: README.md has
-// the table. It collects the rows for the open batch, and notes in the ledger what it leaves out.
+// Decides which replaced or removed records get a history row, and in which family (see the table
+// in README.md). Collects the rows for the open batch, and records omissions in the ledger.
 
 #include <array>
 #include <cstdint>
@@ -19,7 +19,7 @@ struct Options {
 
 class Recorder {
  public:
-  // A record that leaves.
+  // A record that is being replaced or removed.
   struct Leaving {
     core::BytesView key;
     const core::Record& record;
@@ -33,12 +33,12 @@ class Recorder {
 
   bool is_on() const { return options_.is_on; }
   const Ledger& ledger() const { return ledger_; }
-  // The distance of the kept cuts now.
+  // The current interval between kept cuts.
   std::uint64_t step_seconds() const { return step_seconds_; }
 
   // ---- circumstances ----------------------------------------------------------------------------
 
-  // Call it before each event. Without room on the disk, no rows are written.
+  // Call before each event. No rows are written while the node is low on disk space.
   void set_now(core::Hlc now, core::Hlc horizon, bool has_room);
   // `databases` has a bit for each one that must leave no rows.
   void exclude(std::uint64_t databases);
@@ -48,7 +48,8 @@ class Recorder {
   // For gaps, outages and Ledger::heard. A change causes no batch unless save_ledger() is called.
   Ledger& edit_ledger() { return ledger_; }
   void save_ledger() { is_changed_ |= is_on(); }
-  // This node gives up a record without a successor, so its rows no longer lead to the present.
+  // Restarts the history. Call when the node drops a record without a successor, because the
+  // existing rows then no longer lead to the current state.
   void begin_again();
 
   // ---- records ----------------------------------------------------------------------------------

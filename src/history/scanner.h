@@ -1,7 +1,6 @@
 #pragma once
-// Reads rows and present records of one snapshot in the order of their positions (ports/history.h),
-// and puts them together as items. Of a place with many versions it keeps those that the query
-// needs.
+// Reads history rows and current records from one snapshot in position order (ports/history.h), and
+// groups them into items. If a place has many versions, only those the query needs are kept.
 
 #include <array>
 #include <optional>
@@ -16,7 +15,7 @@ core::Hlc rows_hidden_up_to(const Query& query, const Circumstances& node);
 
 class Scanner {
  public:
-  // The references outlive this.
+  // The references must outlive this object.
   Scanner(const ports::Snapshot& store, const Query& query, const Circumstances& node)
       : store_{store}, query_{query}, node_{node} {}
 
@@ -24,7 +23,7 @@ class Scanner {
   void seek(const core::Range& positions);
   // The position of the next record or row; empty at the end of the range, and after an error.
   core::BytesView position();
-  // The base record that it belongs to; likewise.
+  // The base record for position(); empty in the same cases.
   core::BytesView base();
 
   // Adds the next item to `part`, which is of base().

@@ -1,6 +1,6 @@
 #pragma once
-// Finds the version that an undo gives back to one string or element, and the write that does so:
-// README.md, "Undo".
+// Determines which version of a string or element an undo should restore, and plans the write that
+// restores it. See "Undo" in README.md.
 
 #include <optional>
 
@@ -8,7 +8,7 @@
 
 namespace starling::history {
 
-// The same for all keys of an undo.
+// Parameters shared by all keys in an undo.
 struct UndoTerms {
   const Circumstances& node;
   const Query& query;
@@ -32,8 +32,8 @@ struct Expiries {
   core::Hlc oldest_gone = core::end_of(Ledger::never);  // The first write among these.
 
   void add(const Expiries& other);
-  // The one TTL that they all get. `later`: from later_ttl(). If that has ended the key or field,
-  // the result has passed.
+  // Returns the single expiry to apply to all of them. `later` comes from later_ttl(). If that TTL
+  // already expired the key or field, the result is in the past.
   std::uint64_t common(const Version* later, std::uint64_t now_ms) const;
 };
 
@@ -60,7 +60,7 @@ struct ItemPlan {
       false;  // The selection has removed the key, and a client has written it again.
 };
 
-// `string`: that item of the same key.
+// `string` is the string item of the same key.
 ItemPlan plan_item(const Item& string, const Item& item, const UndoTerms& terms);
 
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Plans the undo of one key, in three passes over its parts: what it was and is, which type and TTL
-// it gets, and the writes.
+// Plans the undo of one key in three passes over its parts. The first finds the key's past and
+// current state, the second chooses its resulting type and TTL, and the third plans the writes.
 
 #include "history/undo_item.h"
 
@@ -20,7 +20,7 @@ struct KeySurvey {
   std::uint8_t has_outlived_ttl = 0;
   std::uint8_t is_refilled = 0;
 
-  // A cursor comes from a client.
+  // Cursors come from clients, so they must be validated.
   bool is_valid() const {
     return std::max({then.type(), now.type(), wanted, standing}) <= types::Type::stream &&
            outcome <= Outcome::not_kept;

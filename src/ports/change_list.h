@@ -1,9 +1,9 @@
 #pragma once
-// The changes of one batch, in the order in which they were made. Each is described once. The store
-// writes from this list, and then the index, the rumours and the events of keys read it.
+// The ordered list of changes in one batch. Each change is described only once: the store writes
+// from this list, and the index, rumours and key events then read from it.
 //
-// Keys and records lie in a few blocks of memory, in their stored form. So a change needs no
-// allocation of its own, and a copy of the list copies no bytes.
+// Keys and records are held in their stored form in a few memory blocks. A change therefore needs
+// no allocation of its own, and copying the list does not copy the data.
 
 #include <cstddef>
 #include <cstdint>
@@ -62,12 +62,12 @@ class ChangeList {
   // None removes the entry.
   void add_derived(core::BytesView key, std::optional<core::BytesView> value);
 
-  // `at` is a place in all().
+  // `at` is an index into all().
   void set_derived(std::size_t at, std::optional<core::BytesView> value);
   void set_overwritten(std::size_t at);
   void withdraw(std::size_t at);
 
-  // Makes room for this many changes when the first one comes.
+  // Sets the capacity to reserve when the first change is added.
   void expect(std::size_t changes) { expected_ = changes; }
 
   std::span<const Change> all() const;

@@ -1,5 +1,5 @@
 #pragma once
-// The part of the store's interface that holds the local history (history/README.md).
+// The part of the store interface that deals with local history (history/README.md).
 
 #include <array>
 #include <bit>
@@ -12,14 +12,14 @@
 
 namespace starling::ports {
 
-// The coarsest kind of cut that needs a row. Each family is bounded by itself.
+// The coarsest kind of cut that needs a row. Each family has its own limits.
 enum class Family : std::uint8_t { seconds, hours, days };
 inline constexpr std::size_t families = 3;
 
 // For each family, the largest end among the rows that the store has dropped; zero: none.
 using Dropped = std::array<core::Hlc, families>;
 
-// A row does not copy a stored value of this size.
+// Values of at least this size are shared with the store instead of being copied into a row.
 inline constexpr std::size_t shared_value_bytes_min = 4 * 1024;
 
 enum class Ending : std::uint8_t {
@@ -32,7 +32,7 @@ enum class Ending : std::uint8_t {
   damaged,   // What the place held before `end` is unknown.
 };
 
-// A record that has left its place.
+// A record that was replaced or removed.
 struct Row {
   core::Bytes key;  // Encoded.
   // In a batch, a bare record with `value_bytes` above zero shares the value that the store has,
@@ -59,8 +59,8 @@ struct KeptValue {
 // Sorts before every core::Kind.
 inline constexpr char sibling_tag = 'S';
 
-// Where a record stands in the order of the history. All records of a key lie together there:
-// the base record, whose position is its key, then siblings, then elements.
+// Returns a record's position in history order, in which all records of a key are adjacent: first
+// the base record (whose position is its key), then siblings, then elements.
 inline core::Bytes position_of(core::BytesView key) {
   if (core::space_of(key) < core::siblings) return core::Bytes{key};
   core::Bytes position{key.substr(1)};

@@ -1,9 +1,9 @@
 #pragma once
-// The entries of the rescue list, and the places under which a store keeps them:
+// Rescue list entries, and the storage keys ("places") under which they are kept:
 //
 //   place   encoded key, 0x00 as 0x00 0xFF   0x00 0x01   ~stamp   ~made()   mark
 //
-// So no version overwrites another. Entries are in key order, with the newest version first.
+// This layout gives each version its own place. Entries sort by key, with the newest version first.
 
 #include <cstdint>
 

@@ -34,7 +34,7 @@ enum class Presence {
   corrupt,        // Bytes do not decode or do not match their value hash. Treat as missing.
 };
 
-// With `heads`, a value is read only where that costs nothing more.
+// With `heads`, the value is read only if that has no extra cost.
 enum class Want : std::uint8_t { heads, values };
 
 struct ReadResult {
@@ -43,7 +43,7 @@ struct ReadResult {
   // Length of a value that was not read because only the head was wanted; 0: the record is whole.
   std::size_t bytes_left_out = 0;
 
-  // Makes it absent, and keeps its memory.
+  // Resets the result to absent without freeing its buffers.
   void clear() {
     presence = Presence::absent;
     bytes_left_out = 0;
@@ -83,31 +83,31 @@ enum class Meta : std::uint8_t {
   horizon,          // 8 bytes.
   completeness,     // 8 bytes.
   frozen,           // 1 byte: 0 or 1.
-  heard,            // How far it holds the writes of each writer: replica/state/heard_writes.h.
+  heard,            // The bound of each writer: replica/state/heard_writes.h.
   acknowledged,     // 8 bytes: the largest acknowledgement given, under any id: stability.h.
   tree,             // The tree that the saved leaves belong to: replica/jobs/leaf_saver.h.
   live_records,     // core/by_space.h: records that are not deleted, database 0 left out.
   stamped_up_to,    // 8 bytes: the next start sets aside what is stamped above: store/set_aside.h.
-  places_met,       // Where this node has met each member last.
+  places_met,       // The address at which each member was last seen.
   role,             // 8 bytes: the membership::Role that tests have found.
-  dialled,          // The members that this node has dialled with success, one id per line.
+  dialled,          // The members that this node has connected to, one id per line.
   purge_progress,   // stability/progress.h; empty: none.
   absences,         // How long each member has been away: membership/absences.h.
   max_ttl,          // core/by_space.h: the limits, in seconds, that all stored records obey.
-  delivered,        // Own writes that all members had got: replica/state/deliveries.h.
+  delivered,        // Local writes that all members received: replica/state/deliveries.h.
   run_gaps,         // Times in which this store has issued no stamp: replica/write/runs.h.
   last_write,       // 8 bytes: no write of this store is stamped later. 0: unknown.
   handed_over,      // 8 bytes: the member that took over the data; 0 once there is newer data.
   left_as,          // 8 bytes: the id under which this store has left its cluster; 0: none.
   split_call,       // The call that runs in parts; empty: none. See node/calls/split_call.h.
-  split_progress,   // How far that call has come.
+  split_progress,   // The progress of that call.
   first_sync,       // 8 bytes: a node::FirstSync.
   forgotten_by,     // 8 bytes: the member that has said that this node was forgotten; 0: none.
   forgotten_in,     // 8 bytes: this node's roster hash then. Under any other, that is void.
   decision,         // The decision of the voters that this node follows, with its documents.
   ballot,           // What this node has signed as a voter.
   followed,  // The versions of specifications that this node follows: policy/member_report.h.
-  history,   // What the local history lacks: history/ledger.h.
+  history,   // What is missing from the local history: history/ledger.h.
 };
 
 // A saved leaf of the tree, as encoded by merkle/saved_leaf.h.
@@ -154,8 +154,8 @@ struct TableChange {
 // it.
 struct Batch {
   std::vector<Removal> removals;
-  // The removals take every stored record whose place in the purge order lies here. So the store
-  // can remove this part of its purge index at once.
+  // `removals` includes every stored record in this span of the purge order, so the store can drop
+  // that part of its purge index in one operation.
   std::optional<core::PurgeSpan> purged;
   ChangeList records;                        // With the derived entries. Applied in order.
   std::vector<core::Bytes> rescues_dropped;  // Places on the rescue list. Applied first.
@@ -276,9 +276,9 @@ class Snapshot {
   virtual core::Result<KeptListing> list_kept(KeptList which, const core::Range& range,
                                               ListOptions options) const = 0;
 
-  // Blocks. Lists forwards the rows in a range of positions that end after `ends_after`. It passes
-  // only a bounded number of other rows, so it may list none. With `heads`, values may be left out.
-  // Damage is no error: see Row and RowListing.
+  // Blocks. Lists, in ascending order, the rows in `positions` that end after `ends_after`. It
+  // skips only a bounded number of other rows, so the result may be empty. With `heads`, values may
+  // be omitted. Corruption is not reported as an error; see Row and RowListing.
   virtual core::Result<RowListing> list_rows(const core::Range& positions, core::Hlc ends_after,
                                              ListOptions options) const = 0;
 
@@ -301,8 +301,8 @@ class StoreView {
 
 class Store : public StoreView {
  public:
-  // Never blocks. An error is final: the process must end. One batch is written at a time, by
-  // whichever thread.
+  // Never blocks. Errors are fatal: the process must exit. Any thread may write, but only one batch
+  // at a time.
   virtual core::Result<WriteOutcome> write(const Batch& batch) = 0;
   // Blocks until the store accepts the batch.
   virtual core::Result<void> write_blocking(const Batch& batch) = 0;

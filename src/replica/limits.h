@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only replica/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by replica/, each with its rationale. Shared limits are in core/limits.h.
 
 #include <chrono>
 #include <cstddef>
@@ -21,12 +21,12 @@ inline constexpr std::uint64_t rollbacks_logged_max = 100;
 // ---- elements ---------------------------------------------------------------------------------
 // A replacement itself amends the shares among this many records. A sweep amends the rest.
 inline constexpr std::size_t cleared_at_once_max = 2 * 1024;
-// An element gets a mark (types/README.md) if so many dead shares lie before its live ones.
+// An element gets a mark (types/README.md) if this many dead shares precede its live ones.
 inline constexpr std::size_t dead_shares_max = 16;
 // A call that would write more entries of a name index drops that index.
 inline constexpr std::size_t names_at_once_max = 1024;
-// The work of one run of a call: some 100 ms, for which all other clients wait. A unit is about
-// 25 ns.
+// Work budget for one run of a call. One unit is about 25 ns, so a run can block other clients for
+// about 100 ms.
 inline constexpr std::uint64_t call_work_default = 4'000'000;
 inline constexpr std::uint64_t work_of_row = 2;      // An element that a walk passes.
 inline constexpr std::uint64_t work_of_lookup = 8;   // A record that is found by its key.
@@ -55,7 +55,7 @@ inline constexpr auto sweep_timeout = 500ms;
 // ---- streams ----------------------------------------------------------------------------------
 // An entry stops waiting for its predecessor if no record of its writer has come for this long.
 inline constexpr auto writer_silence = 1h;
-// The same for a writer that is no member any more. A repair may still be bringing its entries.
+// The same for a writer that is no longer a member. Repair may still be delivering its entries.
 inline constexpr auto former_writer_silence = 10s;
 // Some 3,000 streams with waiting entries. A search of the key metadata finds the others.
 inline constexpr std::size_t writer_waits_bytes_max = 1024 * 1024;
@@ -110,8 +110,8 @@ inline constexpr std::size_t heard_writers_max = 24 * 1024;
 inline constexpr std::size_t heard_spans_max = 32;
 // Clients in STARLING AWAIT. Each record of a peer is compared with all their prefixes.
 inline constexpr std::size_t prefix_waits_max = 256;
-// The pause between two saves of the bounds, for each writer. So they take 500 bytes a second at
-// most. A crash loses what was proven during the pause.
+// Interval between saves of the bounds, multiplied by the number of writers. This limits the writes
+// to 500 bytes per second. A crash loses any progress since the last save.
 inline constexpr std::uint64_t heard_save_pause_ms = 50;
 // Contexts of our own writes that were replaced by other nodes, kept in memory.
 inline constexpr std::size_t lost_contexts_bytes_max = 1024 * 1024;
@@ -127,16 +127,16 @@ inline constexpr auto sync_timeout = 1s;
 // Writes of one turn are in memory several times until the store has them. Above this size further
 // writes wait for the next turn.
 inline constexpr std::size_t turn_bytes_max = 2 * 1024 * 1024;
-// The same while the store is still taking the batch before. Some 600 small writes: larger batches
-// make every client wait longer, smaller ones cost throughput.
+// The same limit while the previous batch is still being written: about 600 small writes. Larger
+// batches increase latency for all clients, and smaller ones reduce throughput.
 inline constexpr std::size_t next_batch_bytes_max = 128 * 1024;
 // The store normally takes a batch within milliseconds. After this time something is wrong, for
 // instance a full disk, and writers pause.
 inline constexpr auto write_timeout = 20ms;
 // Changes of a written batch that the index takes over in one turn: two milliseconds.
 inline constexpr std::size_t index_changes_per_turn = 1'000;
-// Documents of maximum TTLs that a node reads: enough for three changes at once in the largest
-// cluster. Further changes end when the confirmations of these are purged.
+// Number of max_ttl documents that a node reads. This allows three concurrent changes in the
+// largest cluster. Any further changes complete once the confirmations for those are purged.
 inline constexpr std::size_t max_ttl_documents_max = 20'000;
 
 // Records of one batch from a peer that are merged in one turn: one or two milliseconds, for which
@@ -156,7 +156,7 @@ inline constexpr std::uint64_t many_tombstones = 512;
 // A stored head takes about this much. The purge of a tombstone frees more: its key and index
 // entry.
 inline constexpr std::uint64_t record_disk_bytes_least = 64;
-// Repairs may borrow one part in this many of the free space. The purge needs the rest.
+// Repairs may borrow the free space divided by this number. Purging needs the rest.
 inline constexpr std::uint64_t borrowed_share = 8;
 
 // ---- clients ----------------------------------------------------------------------------------

@@ -1,7 +1,7 @@
 #pragma once
-// The storage engine of one node. This class owns its parts, orders their work in a turn, and has
-// the life cycle. It knows no peer. Records change through `transaction` (this node's own writes)
-// and `merger` (records from peers), and are read through `storage`.
+// A node's storage engine. This class owns the engine's components, orders their work within a
+// turn, and manages the life cycle. It knows nothing about peers. Records are changed through
+// `transaction` (local writes) and `merger` (records from peers), and read through `storage`.
 //
 //   starting ──roster committed──▶ serving ──▶ stopping     an operator stops the node
 //      └─────────────────────────────┴───────▶ renewing     the process will restart
@@ -61,7 +61,7 @@ class Replica {
   void begin_stopping(Outbox::Continuation done);
 
   // ---- turns ------------------------------------------------------------------------------------
-  // Call it before each event, after Clock::set_now.
+  // Call before each event, after Clock::set_now.
   void begin_event();
   void on(Written answer);
   void on(Synced answer) { storage.outbox.on_synced(answer.sync, clock_.instant()); }

@@ -1,6 +1,6 @@
 #pragma once
-// The numbers that counters add: decimals with 17 places, in 128 bits. Sums of them are exact, and
-// equal on all processors. The range is ±1.7e21, which holds every integer of 64 bits.
+// The number type for counters: a 128-bit fixed-point decimal with 17 places. Sums are exact and
+// identical on all processors. The range is ±1.7e21, which includes every 64-bit integer.
 
 #include <cstdint>
 #include <optional>
@@ -17,8 +17,8 @@ class Decimal {
   constexpr Decimal() = default;
   static constexpr Decimal from_bits(Bits bits) { return Decimal{bits}; }
   static Decimal from_integer(std::int64_t number);
-  // Takes digits with an optional sign, point and exponent, and rounds to 17 places. None: the text
-  // is no such number, or is out of range.
+  // Parses digits with an optional sign, point and exponent, rounding to 17 places. Returns none if
+  // the text is not a valid number or is out of range.
   static std::optional<Decimal> parse(core::BytesView text);
 
   constexpr Bits bits() const { return bits_; }

@@ -1,5 +1,5 @@
 #pragma once
-// Keys and values of elements, and how an element and its shares combine into one value.
+// Defines how elements are encoded, and how an element and its shares combine into one value.
 //
 //   payload of a field            its value
 //              member of a set    nothing
@@ -8,8 +8,8 @@
 //              part of a stream   see stream.h
 //              share              see share.h
 //
-// The value of an element's record begins with its generation; that of a share is in its key. If
-// the name is too long for the key, its length (4 bytes) and the name follow. Then the payload.
+// An element's value starts with its generation (a share has that in its key instead). If the name
+// is too long for the key, its length (4 bytes) and the name come next. The payload comes last.
 
 #include <cstdint>
 #include <optional>
@@ -28,7 +28,7 @@ namespace starling::types {
 // types".
 enum class Type : std::uint8_t { none, string, hash, set, zset, list, stream };
 
-// As the command TYPE names it.
+// The name that the TYPE command returns.
 std::string_view name_of(Type type);
 Type type_of(core::Kind kind);
 // Requires a type other than `none`.
@@ -56,12 +56,12 @@ struct ElementValue {
   core::Generation generation;  // Of the key.
 };
 ElementValue split_value(const core::ElementKey& key, core::BytesView value);
-// The name of the field or member. Of a long name whose value was left out, only the first KiB.
+// Returns the field or member name. If the value was omitted, a long name is truncated to 1 KiB.
 core::Bytes name_of(const core::ElementKey& key, core::BytesView value);
 
 // Whether a record of this kind can exist at this encoded key.
 bool is_possible_at(core::BytesView key, core::ChangeKind kind);
-// Whether a node can have written this element, share or TTL record. It must not be bare.
+// Whether this is a valid element, share or TTL record. The record must not be bare.
 bool is_well_formed(const core::ElementKey& key, const core::Record& record);
 // None if the record's value is malformed or was left out.
 std::optional<Share> share_in(const core::ElementKey& key, const core::Record& record);
@@ -98,7 +98,7 @@ struct Row {
   }
 };
 
-// What a row costs a walk beside its value, in bytes.
+// The cost of scanning a row, in bytes, excluding its value.
 inline constexpr std::uint64_t row_weight = 256;
 // A call may walk over dead rows of this weight, however few live ones there are.
 inline constexpr std::uint64_t dead_weight_free = 256 * row_weight;
@@ -128,7 +128,7 @@ constexpr std::uint64_t own_expiry(std::uint64_t expiry_ms, const core::Generati
 
 // Adds up the record of an element and its shares. It refers to the bytes of the rows.
 struct Reading {
-  // Gets each part once. False: its generation of the key has ended.
+  // Called once per part. Returns false if the part's key generation has ended.
   using Admit = core::FunctionRef<bool(const Part&)>;
 
   bool is_counted = false;  // Some part was admitted, even if the TTL of its field is over.

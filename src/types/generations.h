@@ -1,12 +1,12 @@
 #pragma once
-// The rules for the TTLs of collections and counters (README.md, "Generations"). Each write names
-// a generation (core/generation.h). Each generation may have a TTL record. Expiry writes nothing.
+// TTL rules for collections and counters (README.md, "Generations"). Each write belongs to a
+// generation (core/generation.h), which may have a TTL record. Expiry itself writes nothing.
 //
 //   running ──its end comes──▶ ended: hidden ──the horizon passes──▶ removed
 //      ▲──────a later TTL arrives─────┘
 //
-// A TTL record has an empty value, and the end as its expiry. A tombstone there, or no record at
-// all, means no TTL.
+// A TTL record has an empty value, and its expiry is the end of the generation. If the record is
+// missing or is a tombstone, the generation has no TTL.
 
 #include <cstdint>
 #include <optional>
@@ -16,7 +16,7 @@
 
 namespace starling::types {
 
-// Of two expiries, where 0 means never.
+// These compare two expiry times, where 0 means never.
 constexpr bool ends_later(std::uint64_t a_ms, std::uint64_t b_ms) { return a_ms - 1 > b_ms - 1; }
 constexpr std::uint64_t later_end(std::uint64_t a_ms, std::uint64_t b_ms) {
   return ends_later(a_ms, b_ms) ? a_ms : b_ms;
@@ -48,7 +48,7 @@ struct Candidate {
   core::Generation generation;
   std::uint64_t end_ms;
 };
-// Keeps the one that ends last; of equal ones, that with the later deadline, then the oldest.
+// Keeps the candidate that ends last. Ties go to the later deadline, then to the older generation.
 void prefer(std::optional<Candidate>& chosen, const Candidate& other);
 
 // The id for a key or field that is created at `now`. Hosts that do so within one second mostly
@@ -61,15 +61,15 @@ core::RecordHead ttl_record(std::uint64_t end_ms, const core::Stamp& now);
 // TTL does: it has the stamp of the last change of `value`, and is amended now.
 core::RecordHead ttl_record_of(const core::RecordHead& value, const core::Stamp& now);
 
-// The record is stamped below our horizon, and we do not hold its version. Its rumour may be taken
-// all the same if it has no data that could come back, and was made after `complete`. Then it is
-// no late copy of something that we have purged, and its writer knew all that we have purged.
+// For a record stamped below our horizon whose version we do not hold. Its rumour can still be
+// accepted if it cannot resurrect data and was made after `complete`. In that case it is not a late
+// copy of a purged record, and its writer knew about everything that we have purged.
 bool is_fresh_amendment(const core::RecordHead& head, core::Hlc complete);
 
 // The expiry of a write that has lost to another type. It ends when it began, which tells peers
 // that its increments were lost, and have not merely expired.
 inline std::uint64_t end_if_withdrawn(const core::Stamp& write) { return write.hlc.ms(); }
-// Clients did not read such a write, and its key stays. So they get no event.
+// Withdrawals raise no key event, because the write was hidden and its key still exists.
 inline bool is_withdrawal(const core::RecordHead& head) {
   return head.expiry_ms == end_if_withdrawn(head.stamp) && head.expiry_ms < head.made().hlc.ms();
 }

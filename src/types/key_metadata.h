@@ -1,7 +1,7 @@
 #pragma once
-// Key metadata: a local summary of the elements of one key. The entry exists as long as the key has
-// an element, share or TTL record other than a tombstone, dead ones included. It changes in the
-// same batch as these records and the base record.
+// Key metadata is a local summary of a key's elements. The entry exists as long as the key has any
+// element, share or TTL record (live or dead) that is not a tombstone. It is updated in the same
+// batch as those records and the base record.
 
 #include <array>
 #include <cstdint>
@@ -16,7 +16,7 @@
 
 namespace starling::types {
 
-// A generation that has not ended, and what is counted of it.
+// A generation that has not ended, with its totals.
 struct LiveGeneration {
   core::Generation generation{};
   End ttl{};
@@ -182,25 +182,24 @@ struct KeyMetadata {
   void note_hidden(std::uint64_t end_ms, std::uint64_t now_ms);
   void note_writer(const core::Stamp& written);
   void note_removable(core::Hlc from);
-  // Forgets generations without records, and a name index that does not pay any more.
+  // Drops generations that have no records, and the name index if it is no longer worthwhile.
   void tidy();
   // All that is counted so far is dead.
   void count_nothing();
   void begin_count();
 
   core::Bytes encode() const;
-  // Anything that encode() cannot have made, such as no bytes at all, gives an entry that knows
-  // nothing: the key is counted again.
+  // Malformed or empty input yields a blank entry that forces a recount of the key.
   static KeyMetadata decode(core::BytesView bytes);
-  // The same, into an entry that is as new. It uses the memory of its empty lists.
+  // The same, but decodes into a freshly reset entry and reuses the capacity of its lists.
   static void decode(core::BytesView bytes, KeyMetadata& entry);
-  // For a key whose records have changed without this encoded entry. The result knows only what
-  // no count can find: which epoch must not be used again, and the ids of a stream.
+  // Use when a key's records changed but this encoded entry did not. The result keeps only what a
+  // recount cannot recover: the epoch that must not be reused, and a stream's ids.
   static KeyMetadata in_doubt(core::BytesView bytes);
   // is_key() of an encoded entry.
   static bool is_key(core::BytesView bytes) { return !bytes.empty() && (bytes[0] & 1) != 0; }
-  // The records that have ended with their generations, by an encoded entry. If those ended at
-  // different times, a horizon at `ended` removes about half of them.
+  // The records in ended generations, according to an encoded entry. If the generations ended at
+  // different times, a horizon at `ended` removes about half of the records.
   struct Hidden {
     core::Cut ended{};
     std::uint64_t weight = 0;

@@ -1,13 +1,13 @@
 #pragma once
-// The position of an item in a list. It is the item's name, never changes, and sorts like the list.
-// Positions are paths in a tree, as in Fugue (Weidner and Kleppmann, "The Art of the Fugue", 2023).
+// A list item's position serves as its name, never changes, and sorts in list order. Positions are
+// paths in a tree, as in Fugue (Weidner and Kleppmann, "The Art of the Fugue", 2023).
 //
 //   position   step … 'm'
 //   step       'l' ~reading writer: left of its parent and of all older children
 //              'r'  reading writer: right of them
 //
-// A push takes one step from the root. The last step has a new stamp, so no two writes make the
-// same position.
+// A push creates a path one step from the root. The last step always has a new stamp, so two writes
+// never produce the same position.
 
 #include <cstdint>
 #include <optional>
@@ -23,7 +23,7 @@ enum class ListEnd : std::uint8_t { left, right };
 // decides between two of equal length. None: it would exceed core::limits::short_name_bytes_max.
 std::optional<core::Bytes> position_between(core::BytesView left, core::BytesView right,
                                             const core::Stamp& now, ListEnd preferred);
-// The stamp of the write that has made the position. None: the bytes are no position.
+// Returns the stamp of the write that created the position, or none if the position is malformed.
 std::optional<core::Stamp> stamp_of_position(core::BytesView position);
 // A push with a later stamp than this one may fail to get beyond the position.
 bool is_ahead_of(core::BytesView position, const core::Stamp& stamp);

@@ -1,9 +1,9 @@
 #pragma once
-// A resettable PN-counter (a CRDT). A share is the amount that one node has added to a number, and
-// the part of it that a replacement has reset. After Younes et al., "Compact Resettable Counters
-// through Causal Stability", 2017; the horizon provides the stability.
+// A resettable PN-counter (a CRDT). A share holds the amount that one node added to a number, and
+// how much of that was reset by replacements. Based on Younes et al., "Compact Resettable Counters
+// through Causal Stability", 2017, with the horizon providing causal stability.
 //
-// The stamp of the record is that of the first increment. Every later change amends it.
+// The record keeps the stamp of its first increment. Every later change is an amendment.
 //
 // An encoded share begins with a summary. Reads and most increments decode only that part, however
 // many runs the share has.

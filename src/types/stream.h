@@ -1,5 +1,5 @@
 #pragma once
-// The elements of a stream, and the rule that orders its entries (README.md, "Streams").
+// Defines how a stream is stored as elements, and how entries are ordered (README.md, "Streams").
 //
 //            name                  payload
 //   entry    'e' writer reading    the reading of the writer's previous entry; the fields
@@ -19,7 +19,7 @@
 
 namespace starling::types {
 
-// Names an entry for the clients of one node.
+// The entry id that clients see. It is local to one node.
 struct StreamId {
   std::uint64_t ms = 0;
   std::uint64_t sequence = 0;
@@ -60,10 +60,10 @@ std::optional<core::BytesView> group_of_name(core::BytesView name);
 // ---- payloads; the views refer to their bytes ---------------------------------------------------
 // Bounds the memory of fields_of() at 2 MiB.
 inline constexpr std::size_t entry_fields_max = 64 * 1024;
-// `fields`: names and values in turn. `predecessor` zero: there is none.
+// `fields` alternates names and values. `predecessor` is zero if there is none.
 core::Bytes entry_payload(core::Hlc predecessor, std::span<const core::Bytes> fields);
 core::Hlc predecessor_of(core::BytesView payload);
-// Of a payload that is cut short, as many as it has; the last pair may then be incomplete.
+// If the payload is truncated, returns the fields that remain. The last pair may be incomplete.
 std::vector<core::BytesView> fields_of(core::BytesView payload);
 
 struct GroupOwner {

@@ -1,11 +1,11 @@
 #pragma once
-// A tally is what one node has added to one number: a base, plus one entry for each recent run of
-// that node. A run lasts from a start or a resume to the next one.
+// A tally holds one node's increments to one number: a base, plus an entry for each of the node's
+// recent runs. A run lasts from one start or resume to the next.
 //
 //   base (runs 1-6) │ run 7 │ run 8 │ run 9 │ run 10      fold() moves old runs into the base
 //
-// A node that was restored from a snapshot counts in a new run, so a join puts its new increments
-// beside the ones that it has forgotten.
+// A node restored from a snapshot starts a new run, so a join keeps both its new increments and
+// those that the snapshot was missing.
 
 #include <bit>
 #include <compare>
@@ -36,7 +36,7 @@ struct Amount {
   friend bool operator==(const Amount& a, const Amount& b) { return a.bits() == b.bits(); }
 };
 
-// Some increments, added up. Of two versions, the one with more increments is the larger.
+// A sum of increments. The version with more increments compares greater.
 struct Total {
   std::uint64_t count = 0;
   core::Hlc last{};  // The clock reading of the latest one.

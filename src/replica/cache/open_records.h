@@ -1,9 +1,10 @@
 #pragma once
-// The records that are in use: pinned, or with a change that the store or the index has not taken.
-// They are decoded, and are changed in place. The cache holds all others in a packed form.
+// Holds the records that are in use, meaning that they are pinned or have a change that has not yet
+// reached the store or the index. These records are decoded and are modified in place, whereas the
+// cache holds records in packed form.
 //
-// This is a hash table with chaining. Its entries keep their addresses, and a closed entry serves
-// the next record with its buffers.
+// This is a chained hash table. Entries have stable addresses, and a closed entry is reused for the
+// next record, along with its buffers.
 
 #include <cstddef>
 #include <cstdint>
@@ -21,7 +22,7 @@ class OpenRecords {
   enum class Caching : std::uint8_t {
     wanted,    // The cache gets the record when it is closed.
     cached,    // It has come from the cache, and has not changed.
-    needless,  // The filter of stored keys has denied it, and it is not worth an eviction.
+    needless,  // The key filter shows that it is absent, so it is not worth an eviction.
   };
   struct Use {
     std::uint64_t batch = 0;  // The newest batch that changes the record.
@@ -53,7 +54,7 @@ class OpenRecords {
 
   // Null: the record is not open.
   Entry* find(const HashedKey& key) const;
-  // Most calls concern the record of the call before, and need no hash. Null: ask find().
+  // Avoids hashing when a call uses the same record as the previous one. If null, call find().
   Entry* find_last(core::BytesView key) const {
     return last_ != nullptr && last_->key == key ? last_ : nullptr;
   }

@@ -1,13 +1,13 @@
 #pragma once
-// A cache of adjacent elements, or of adjacent entries of a score or expiry index. It consists of
-// runs. A run is a range of keys for which the cache has every record except tombstones. Each
-// change of a record passes through the cache, so a run stays exact for as long as it is kept.
+// Caches adjacent elements, or adjacent entries of a score or expiry index, in runs. A run is a key
+// range for which the cache holds every record except tombstones. All record changes pass through
+// the cache, so a cached run is always up to date.
 //
 //   keys ──[ run: rows ]──[ run: rows ]──────gap──────[ run: count only ]──
 //
-// When memory is short, a long run first drops its rows and keeps their count. So finding a rank
-// among a million members needs 3 MiB. Short neighbours are joined, so a walk costs what its rows
-// cost, however many were removed and however the runs were listed.
+// Under memory pressure, a long run first drops its rows but keeps their count, so finding a rank
+// among a million members needs only 3 MiB. Short adjacent runs are merged, so the cost of a scan
+// depends on its live rows, not on how many were removed or how the runs were loaded.
 
 #include <cstddef>
 #include <cstdint>
@@ -77,7 +77,7 @@ class RangeCache {
                    std::uint64_t rows_max);
   // The part of `range` from its begin, or back from its end, up to the next run.
   core::Range gap(core::Range range, core::Direction direction) const;
-  // Makes runs of the parts of the listing that are gaps.
+  // Creates runs for the parts of the listing that are not cached yet.
   Runs fill(const ports::Listing& listing, const Changes& changes);
   // `was_there`: the key had a record other than a tombstone. `after` null: it has none now.
   void on_change(core::BytesView key, bool was_there, const core::Record* after);

@@ -1,7 +1,7 @@
 #pragma once
-// A cache of recently used records. It is a set-associative table: the hash of a key names the one
-// set that may hold it. Each set is roughly ordered by last use, and the record at its end is
-// evicted first. The table never grows, so no call is slow because of a rehash.
+// A set-associative cache of recently used records. A key's hash selects the only set that may hold
+// it. Each set is roughly in LRU order, and its last record is evicted first. The table never
+// grows, so calls are never delayed by rehashing.
 
 #include <algorithm>
 #include <array>

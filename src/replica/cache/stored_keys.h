@@ -1,6 +1,6 @@
 #pragma once
-// A Bloom filter over the keys of all stored records, also corrupt ones and those that have left
-// the tree. It spares a new key the read from the store. It never denies a stored key.
+// A Bloom filter over the keys of all stored records, including corrupt ones and those no longer in
+// the tree. It avoids a store read for new keys, and has no false negatives.
 //
 //   filling ──listings have covered all keys──▶ complete ──too many keys for its memory──▶ off
 //      ▲────────most of its keys are gone──────────┴──────────few enough records───────────┘
@@ -23,21 +23,21 @@ namespace starling::replica {
 
 class StoredKeys {
  public:
-  // `key` outlives this, and makes all hashes. With no memory, the filter stays off.
+  // `key` is used for all hashes and must outlive this object. A zero size disables the filter.
   StoredKeys(const merkle::DigestKey& key, std::size_t bytes_max);
 
   bool may_have(std::uint64_t hash) const { return state_ != State::complete || has(hash); }
   // Call it before the store gets a key that it may not have.
   void add(std::uint64_t hash);
 
-  // Begins again if that would make a better filter for this many records. Requires that no batch
-  // is on its way to the store.
+  // Starts a rebuild if that would improve the filter for this many records. Requires that no batch
+  // is in flight.
   void review(std::uint64_t records);
   // The keys that are still to be listed; none if it is not filling.
   std::optional<core::Range> unlisted() const;
-  // Counts its beginnings. A listing from before the last one may lack keys.
+  // Increases with each rebuild. A listing from an earlier epoch may be missing keys.
   std::uint64_t epoch() const { return epoch_; }
-  // Any listing will do that leaves no record out. `epoch`: that at its request.
+  // Accepts any listing that omits no records. `epoch` is the epoch in which it was requested.
   void on_listed(const ports::Listing& listing, std::uint64_t epoch);
 
   std::size_t bytes() const { return words_ * sizeof(std::uint64_t); }

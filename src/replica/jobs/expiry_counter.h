@@ -1,7 +1,7 @@
 #pragma once
-// Finds the records that have expired, about once a second, so that they count as dead
-// (replica/state/dead_records.h). It has their keys swept, which does the same for their elements.
-// It needs no deadline, because a node has a turn in each second.
+// Finds expired records about once a second so that they are counted as dead
+// (replica/state/dead_records.h). It also schedules sweeps of their keys, which do the same for
+// elements. It needs no timer, because a node runs at least one turn per second.
 
 #include <cstdint>
 #include <optional>
@@ -21,8 +21,8 @@ class ExpiryCounter {
 
   // Starts a listing: see Storage::list.
   void end_turn();
-  // A start counts all expired records again. True until that is done, but for 10 s at most: sweeps
-  // can hold it up.
+  // True while expired records are being recounted after startup. This is capped at 10 s, because
+  // sweeps can delay the recount.
   bool is_recounting() const;
 
  private:

@@ -1,10 +1,10 @@
 #pragma once
-// Reports records as they expire, while an application listens. The store lists records in order of
-// expiry, so this class keeps only a position in that order.
+// Reports records as they expire, as long as an application is subscribed. The store lists records
+// in expiry order, so this class only needs to track a position in that order.
 //
-// A record can expire before its stamp, if a client names a deadline in the past. The store lists
-// such a record too late. It has expired by the time it is stored, so it is reported with its
-// batch.
+// If a client sets an expiry in the past, the record expires before its own stamp, and the store
+// would list it too late. Because such a record is already expired when it is stored, it is
+// reported together with its batch.
 
 #include <cstdint>
 #include <functional>

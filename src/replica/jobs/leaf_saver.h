@@ -1,9 +1,9 @@
 #pragma once
-// Saves leaves of the Merkle tree in the store, so that a restart need not count all records. At
-// every cut it saves a few leaves that have not changed lately; this adds little to what is written
-// anyway. The batch that changes a record also deletes the saved entry of its leaf
-// (merkle/saved_leaf.h). So a saved leaf is always correct, and after a crash only the other leaves
-// are counted, in the background (loader.h).
+// Persists Merkle tree leaves so that a restart does not have to recount all records. At each cut
+// it saves a few leaves that have not changed recently, which adds little write traffic. A batch
+// that changes a record also deletes that record's saved leaf (merkle/saved_leaf.h). Saved leaves
+// are therefore always correct, and after a crash only the others are recounted, in the background
+// (loader.h).
 
 #include <cstdint>
 #include <optional>

@@ -1,7 +1,7 @@
 #pragma once
-// Fills the index from the store in the background, and lists the records of leaves that the index
-// wants to split. Meanwhile the node serves applications and merges records from peers, but sends
-// no roots.
+// Loads the index from the store in the background, and lists the records in leaves that need to be
+// split. While loading, the node serves applications and merges records from peers, but does not
+// send Merkle roots.
 
 #include <cstdint>
 

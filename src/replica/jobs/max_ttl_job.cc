@@ -253,8 +253,9 @@ void MaxTtlJob::end_walk() {
   if (set_aside_ == 0) return;
   storage_.notice(core::Severity::warning, "life_max",
                   std::to_string(std::exchange(set_aside_, 0)) +
-                      " records were in a database that got a maximum TTL. They are older than "
-                      "that, or elements whose writers did not know of it. Copies are kept: "
+                      " records were copied to the rescue list because they predate their "
+                      "database's maximum TTL, or are elements written by a node that did not "
+                      "know about it yet; to see them, run: "
                       "starling conflicts rescue list");
 }
 

@@ -1,7 +1,7 @@
 #pragma once
-// Applies the maximum TTLs of databases (replica/state/max_ttl.h) in the background: reads their
-// documents, confirms that a limit retires, brings stored records within a new limit, and removes
-// records that have aged. See "A maximum TTL" in stability/README.md.
+// Enforces each database's maximum TTL (replica/state/max_ttl.h) in the background. The job reads
+// the documents that define limits, confirms retiring limits, applies a new limit to stored
+// records, and removes aged records. See "A maximum TTL" in stability/README.md.
 //
 //   document ─▶ limit in force ─▶ walk of the database ─▶ Meta::max_ttl: no start repeats it
 //
@@ -79,7 +79,7 @@ class MaxTtlJob {
   // so the walk may have removed them.
   std::map<core::Bytes, std::uint64_t> ended_;
   std::uint64_t set_aside_ = 0;  // Records that the present walk has set aside.
-  // Duties also follow from the roster, so they are checked at each cut. None: at once.
+  // Duties also depend on the roster, so they are checked at each cut. None means immediately.
   std::optional<core::Cut> duties_checked_at_;
 };
 

@@ -126,8 +126,8 @@ class MetadataCheck : public std::enable_shared_from_this<MetadataCheck> {
     }
     if (repairs_ && checked.wrong > 0) {
       storage_.notice(core::Severity::alarm, "scrub",
-                      "the directory had a wrong number of elements for " +
-                          std::to_string(checked.wrong) + " keys, which are counted again");
+                      "the stored element count was wrong for " + std::to_string(checked.wrong) +
+                          " keys; recounting them");
     }
     done_(std::move(checked));
   }

@@ -1,7 +1,6 @@
 #pragma once
-// For `starling node verify`: counts the elements of keys from their stored records, and compares
-// the result with the key metadata. It finds entries with a wrong count, and keys that lack their
-// entry.
+// Checks key metadata for `starling node verify` by counting each key's stored elements. It detects
+// metadata entries with a wrong count, and keys whose entry is missing.
 //
 //   list some entries ─▶ list and count their elements ─▶ list the entries again ─▶ report
 //

@@ -1,10 +1,10 @@
 #pragma once
-// Pending STARLING AWAIT calls. Each waits until no record of its keys is *early*: stamped above
-// the bound of its writer (state/heard_writes.h). Tombstones, elements and siblings count, and so
-// does every record that arrives during the wait.
+// Tracks pending STARLING AWAIT calls. Each call waits until none of its keys has an *early*
+// record, meaning one stamped above its writer's bound (state/heard_writes.h). This includes
+// tombstones, elements, siblings, and any record that arrives during the wait.
 //
-// While no writer has a gap, a wait ends in its first turn. Otherwise it lists the heads of its
-// keys once, so that a gap delays only the keys that were written behind it.
+// If no writer has a gap, the call completes in its first turn. Otherwise it lists the heads of its
+// keys once, so that a gap delays only the keys that were written after it.
 
 #include <cstdint>
 #include <functional>
@@ -33,7 +33,7 @@ class PrefixWaits {
     std::move_only_function<void(std::optional<Timeout>)> done;
   };
 
-  // The references outlive this.
+  // The references must outlive this object.
   PrefixWaits(Storage& storage, const Clock& clock, LocalWriter& writer)
       : storage_{storage}, clock_{clock}, writer_{writer} {}
 

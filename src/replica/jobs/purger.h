@@ -1,14 +1,13 @@
 #pragma once
-// Removes tombstones and expired records that the horizon has passed. First they leave the Merkle
-// tree, in several parts; no root is sent until the last part is done. Then they leave the store,
-// as far as this node is complete, a bounded number each second.
+// Removes tombstones and expired records that the horizon has passed. They are first removed from
+// the Merkle tree in several parts, during which no root is sent. They are then deleted from the
+// store at a limited rate, but only up to this node's completeness.
 //
 //   new horizon ─▶ preparing ─▶ passing part by part ─▶ stepped ─▶ purging pass by pass ─▶ idle
 //                  └────────── is_stepping ─────────┘
 //
-// The store lists the records (ListPurgeable). A record that has changed since the listing is
-// another version and stays. The horizon itself is decided elsewhere
-// (node/horizon/horizon_tracker.h).
+// The store lists the candidates (ListPurgeable). A record that changed after the listing is a
+// different version and is kept. The horizon itself is set by node/horizon/horizon_tracker.h.
 
 #include <cstdint>
 #include <optional>

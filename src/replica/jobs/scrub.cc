@@ -123,7 +123,7 @@ bool Scrub::is_wrong(const Job& job) const {
 void Scrub::mend(const Job& job) {
   ++storage_.counters.leaves_mended;
   storage_.notice(core::Severity::alarm, "scrub",
-                  "a leaf of the Merkle tree did not match its records and is counted again");
+                  "a Merkle tree leaf did not match its records; rebuilding the leaf");
   storage_.index.recount(job.leaf.begin);
 }
 

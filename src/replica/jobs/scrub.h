@@ -1,8 +1,8 @@
 #pragma once
-// Reads the whole store leaf by leaf and checks each value against its hash and each leaf of the
-// tree against its records. This runs slowly in the background, once per period, and at once for a
-// range that an operator names (`starling node verify`). A wrong leaf is counted again. An
-// unreadable record counts as missing from then on.
+// Reads the whole store leaf by leaf, checking each value against its hash and each Merkle leaf
+// against its records. The scrub runs slowly in the background once per period, and on demand for a
+// range that an operator specifies (`starling node verify`). An incorrect leaf is recounted, and an
+// unreadable record is treated as missing from then on.
 
 #include <cstdint>
 #include <functional>
@@ -35,9 +35,9 @@ class Scrub {
   Scrub(Storage& storage, Clock& clock) : storage_{storage}, clock_{clock} {}
 
   using OnVerified = std::move_only_function<void(Verified)>;
-  // Checks a bounded part of `range` at once, for an operator. `repairs`: wrong leaves are counted
-  // again. False, and nothing happens, if such a check is running. A range of the key metadata is
-  // checked as metadata_check.h says.
+  // Immediately checks a bounded part of `range` for an operator. If `repairs` is set, incorrect
+  // leaves are recounted. Returns false and does nothing if such a check is already running. For
+  // key metadata ranges, see metadata_check.h.
   bool verify(core::Range range, bool repairs, OnVerified done);
   // Ends the operator's check; its `done` does not run.
   void cancel();

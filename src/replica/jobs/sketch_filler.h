@@ -1,7 +1,7 @@
 #pragma once
-// Fills the sketch and the filter of stored keys in the background when the index is loaded. One
-// listing runs at a time, and each is short enough not to delay the event loop. Sessions do not use
-// the sketch until it is complete.
+// Builds the sketch and the stored-key filter in the background once the index has loaded. It runs
+// one listing at a time, each short enough not to delay the event loop. Sessions do not use the
+// sketch until it is complete.
 
 #include "replica/state/storage.h"
 

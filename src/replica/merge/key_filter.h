@@ -1,6 +1,5 @@
 #pragma once
-// A set of keys of a fixed size: a Bloom filter with one hash. It may claim keys that were not
-// added.
+// A fixed-size set of keys, implemented as a single-hash Bloom filter. It can have false positives.
 
 #include <array>
 #include <cstddef>

@@ -1,6 +1,6 @@
 #pragma once
-// Decides the merge of a peer's record with the stored record of its key (last writer wins). The
-// function is pure; Merger::merge_record carries the decision out.
+// Decides how to merge a peer's record with the stored record for the same key (last writer wins).
+// The function is pure; Merger::merge_record applies the decision.
 
 #include <cstdint>
 #include <functional>

@@ -197,8 +197,8 @@ void report_rollback(Storage& storage, const core::ElementKey& share) {
       share.owner() == storage.options.id ? "this node" : "node " + core::to_text(share.owner());
   storage.notice(core::Severity::warning, "counter",
                  "increments of key " + core::decode_key(share.base).value_or("") +
-                     " may be missing: " + owner +
-                     " has run on an old copy of its data, such as a snapshot");
+                     " may be missing because " + owner +
+                     " ran on an old copy of its data, such as a snapshot");
 }
 
 }
@@ -587,7 +587,8 @@ void Merger::merge_in(Work& work, const core::Bytes& key, core::Record&& record)
   }
   if (outcome != MergeOutcome::conflict) return;
   ++storage_.counters.same_stamp_conflicts;
-  storage_.notice(core::Severity::alarm, "conflict", "two different records under one stamp");
+  storage_.notice(core::Severity::alarm, "conflict",
+                  "found two different records with the same stamp");
 }
 
 void Merger::keep_as_sibling(const core::Bytes& key, core::Record record) {
@@ -728,7 +729,7 @@ void Merger::finish(Work work) {
     storage_.notice(
         core::Severity::alarm, "loss",
         std::to_string(work.gained) +
-            " records from below the horizon came from a peer: this node had lost them");
+            " records older than the horizon were lost on this node and restored from a peer");
   }
   storage_.outbox.after_written(
       [done = std::move(work.done), merged = work.merged]() mutable { done(merged); });

@@ -1,8 +1,8 @@
 #pragma once
-// Merges records from peers. The rules for deletes decide which records may be taken. They are
-// applied at the moment of the merge, since horizon and roster may change while records wait for
-// the disk. Of two concurrent writes, the loser goes into the conflict journal. Under a conflict
-// rule it also stays as a sibling: see core/siblings.h. Merging an element, or the base record of a
+// Merges records from peers. The delete rules determine which records are accepted. They are
+// checked at merge time, because the horizon and roster can change while records wait for the disk.
+// When two writes are concurrent, the loser goes into the conflict journal, and under a conflict
+// rule it is also kept as a sibling (core/siblings.h). Merging an element, or the base record of a
 // key with elements, also updates the key metadata.
 
 #include <cstddef>
@@ -27,7 +27,7 @@ namespace starling::replica {
 
 class Merger {
  public:
-  // The references outlive this.
+  // The references must outlive this object.
   Merger(Storage& storage, Clock& clock, LocalWriter& writer, Transaction& transaction,
          Sweeper& sweeper)
       : storage_{storage},
@@ -38,15 +38,15 @@ class Merger {
 
   struct Merged {
     std::uint64_t taken = 0;  // Won their merge.
-    // Corrupt, in the future, without room, not allowed by horizon or roster, or an amendment
-    // without value of a version that is not here.
+    // Records that were corrupt, stamped in the future, too large for the free space, or ruled out
+    // by the horizon or roster, and bare amendments to a version that this node does not have.
     std::uint64_t refused = 0;
     KeyFilter incomplete{};  // The keys of which an element was refused.
-    // The keys of records that the horizon has passed, and to which a record has lost. They are in
-    // no tree, so its sender may never ask for them.
+    // Keys where the incoming record lost to one that the horizon has passed. Such winners are not
+    // in any tree, so the sender might never request them.
     std::set<core::Bytes> passed_winners{};
     core::Hlc too_early{};       // Some refused records are acceptable from this time on.
-    bool is_locked_out = false;  // Some have met Storage::isolated_keys.
+    bool is_locked_out = false;  // Some records belong to Storage::isolated_keys.
     bool has_made_room = false;  // A full disk has taken a smaller value or an earlier expiry.
   };
   // Called when the store holds each record that was not refused, or a newer version of its key.

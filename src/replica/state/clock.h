@@ -1,5 +1,5 @@
 #pragma once
-// The owner of a node's time. Every part of the node asks this class; none reads a clock itself.
+// The single source of time for a node. All components use this class instead of reading a clock.
 //
 //   driver ──set_now──┬─▶ monotonic instant ────────────▶ timeouts
 //                     └─▶ wall clock ──┬─▶ node time ───▶ stamps, cuts, TTLs, the horizon
@@ -23,7 +23,7 @@ class Clock {
   explicit Clock(const Persisted& persisted);
 
   // ---- the present time -------------------------------------------------------------------------
-  // Call it before each event. The time stands still until the next call.
+  // Call before each event. The time stands still until the next call.
   void set_now(core::Now now);
   core::Now present() const { return now_; }
   core::Instant instant() const { return now_.instant; }

@@ -1,5 +1,5 @@
 #pragma once
-// Counters of the storage engine.
+// Statistics counters for the storage engine.
 
 #include <cstdint>
 

@@ -1,10 +1,10 @@
 #pragma once
-// Counts what the store keeps only for the tombstone window (stability/window.h): tombstones, reset
-// shares, expired records, and the elements of expired keys. The counts include all changes so far.
-// None is stored: a start derives them from the purge index and the key metadata.
+// Counts the data that is kept only for the tombstone window (stability/window.h): tombstones,
+// reset shares, expired records, and elements of expired keys. The counts reflect all changes so
+// far. They are not persisted, but are rebuilt at startup from the purge index and key metadata.
 //
-// Expiry changes no record. So a position moves through the purge index as time passes
-// (replica/jobs/expiry_counter.h), and the records up to there count as expired.
+// Expiry does not modify a record. Instead, a cursor advances through the purge index over time
+// (replica/jobs/expiry_counter.h), and the records up to that position are counted as expired.
 
 #include <cstddef>
 #include <cstdint>

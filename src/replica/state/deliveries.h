@@ -1,6 +1,7 @@
 #pragma once
-// Which writes of this store the other members had got. A node that was forgotten needs that when
-// it returns: its shares include increments that the cluster has counted, and may have replaced.
+// Tracks which of this store's writes the other members received. A forgotten node needs this when
+// it returns, because its shares include increments that the cluster has already counted and may
+// have replaced.
 
 #include <vector>
 
@@ -20,12 +21,12 @@ struct Deliveries {
     return write.origin == writer && from <= write.hlc && write.hlc <= to;
   }
   void set_witnesses(const stability::MembershipHistory& history);
-  // If all members had got the write, then so has one of `present`. That is not so if the writer
-  // has changed its cluster, or had forgotten the members of this one.
+  // Whether delivery to all members at the time implies that a member of `present` has the write.
+  // It does not if the writer moved to another cluster, or had forgotten this cluster's members.
   bool has_witness(const core::Stamp& write, const stability::MembershipHistory& present) const;
 
   core::Bytes encode() const;
-  // Bytes that are too few give no deliveries.
+  // Truncated input yields an empty result.
   static Deliveries decode(core::BytesView bytes);
 };
 

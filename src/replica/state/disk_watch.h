@@ -1,14 +1,14 @@
 #pragma once
-// Decides from the free disk space which data this node still accepts.
+// Uses the free disk space to decide which data this node still accepts.
 //
 //   roomy ◀──▶ tight ◀──▶ full
 //
-// Both bounds follow from what the store needs to flush, to compact and to delete, and are at most
-// a share of the disk. An operator may set them. A state is left only when a quarter more than its
-// bound is free again. Otherwise a disk near the bound would change state with every compaction.
+// Both thresholds are derived from the space that the store needs to flush, compact and delete, and
+// are capped at a fraction of the disk. Operators can override them. The node leaves a state only
+// when free space is 25% above its threshold, so that it does not flap with every compaction.
 //
-// Rumours of peers are accepted a little longer than writes of applications. So members that fill
-// up at the same time still get each other's last writes, and are equal. Only then can they purge.
+// Rumours from peers are accepted slightly longer than application writes. Members that fill up at
+// the same time thus still receive each other's last writes and stay in sync, as purging requires.
 
 #include <cstdint>
 
@@ -42,8 +42,8 @@ class DiskWatch {
   bool is_almost_full() const { return is_full() || free_ < reserve_ / 4 * 5; }
   // The disk has refused changes that the store still holds.
   bool is_out_of_room() const { return is_out_of_room_; }
-  // The process has started with less than a quarter of the reserve, and has not had half of it
-  // since. Earlier processes may have borrowed that room, and their debts are not stored.
+  // The process started with less than a quarter of the reserve free, and has not reached half of
+  // it since. Earlier processes may have borrowed that space, and borrowing is not persisted.
   bool is_overdrawn() const { return is_overdrawn_; }
   // Whether the disk can take `bytes` of values from peers, counted from the last measurement.
   // Half of the reserve is left for deletes.

@@ -1,14 +1,14 @@
 #pragma once
-// For each other writer, a *bound*: this node holds all of its writes up to there, or their
-// successors. Streams and STARLING AWAIT wait for bounds. The context of a SET or DEL of a
-// collection names them, so that only unseen elements go into the conflict journal.
+// Tracks a *bound* for every other writer: this node holds all of that writer's writes up to the
+// bound, or their successors. Streams and STARLING AWAIT wait on bounds. A SET or DEL of a
+// collection includes them in its context, so that only unseen elements are journaled as conflicts.
 //
 //   writes of one origin   ●●●●●●●●●●│ ○ ○ ● ○ ● ●
 //                               bound│ a gap: later writes are stored. Elements among them are dots
 //
-// A bound rises with an unbroken chain of rumours, with the frontier for the writer, or with the
-// bound of a peer that this node covers. It outlives a restart and the writer's membership; dots do
-// not. Lost knowledge causes waits and false conflicts, but never hides a missing write.
+// A bound advances through an unbroken chain of rumours, the writer's frontier, or the bound of a
+// peer that this node covers. Unlike dots, bounds survive a restart and the writer's removal.
+// Losing this state causes waits and false conflicts, but never hides a missing write.
 
 #include <cstddef>
 #include <cstdint>
@@ -33,8 +33,8 @@ class HeardWrites {
     core::Hlc successors{};  // Some were skipped for successors, which are stamped up to here.
   };
 
-  // `stability` outlives this. `saved`: the last result of take_unsaved(). `lease`: no write of
-  // this store is stamped later.
+  // `stability` must outlive this object. `saved`: the last result of take_unsaved(). `lease`: no
+  // write of this store is stamped later.
   HeardWrites(core::NodeId self, const stability::Stability& stability, core::BytesView saved,
               core::Hlc lease = {});
 

@@ -1,6 +1,6 @@
 #pragma once
-// Counts the writes of the keys that clients WATCH. The records alone cannot show every change: a
-// key that was created and then emptied, or has expired, looks as it did before.
+// Counts writes to the keys that clients WATCH. Comparing records is not enough, because a key that
+// was created and then emptied or expired looks unchanged.
 
 #include <cstdint>
 #include <functional>
@@ -26,8 +26,8 @@ class KeyWatches {
     return made;
   }
 
-  // `record` is any record of a key, such as an element. Tombstones count too: nothing else may
-  // arrive of an element that was written and removed.
+  // `record` is any record of a key, such as an element. Tombstones count too, because an element
+  // that was written and then removed may arrive only as a tombstone.
   void on_write(core::BytesView record) {
     if (counts_->empty()) return;
     const auto at = counts_->find(core::key_for_users(record));

@@ -1,7 +1,7 @@
 #pragma once
-// The maximum TTL of each database that has one (stability/ttl_schedule.h). The limits replicate as
-// documents. Writes and merges ask this class; replica/jobs/max_ttl_job.h applies a limit to the
-// records that are stored already.
+// Holds each database's maximum TTL, if it has one (stability/ttl_schedule.h). The limits are
+// replicated as documents. Writes and merges consult this class, and replica/jobs/max_ttl_job.h
+// applies a limit to existing records.
 
 #include <cstdint>
 #include <map>

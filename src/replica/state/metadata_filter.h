@@ -1,7 +1,7 @@
 #pragma once
-// A counting Bloom filter over the keys that have key metadata (types/key_metadata.h). It spares
-// plain strings the read of that metadata. It takes 1 MiB. With 100,000 entries it has 3 % false
-// positives, and each of them costs one read.
+// A counting Bloom filter over the keys that have key metadata (types/key_metadata.h), which avoids
+// a metadata read for plain strings. It uses 1 MiB. With 100,000 entries the false positive rate is
+// 3%, and each false positive costs one read.
 
 #include <cstdint>
 #include <optional>

@@ -1,6 +1,6 @@
 #pragma once
-// The input of the storage engine at its start: settings of the operator, and the state that the
-// store has kept from the previous run.
+// Startup input for the storage engine: the operator's settings, and the state persisted by the
+// previous run.
 
 #include <algorithm>
 #include <chrono>
@@ -53,11 +53,11 @@ struct Options {
   }
 };
 
-// A number of Meta::max_ttl has the seconds in this many low bits, and a hash of its history above.
+// Each Meta::max_ttl value holds the seconds in this many low bits, and a history hash in the rest.
 inline constexpr int max_ttl_seconds_bits = 32;
 
-// The dead elements that only this entry of the key metadata tells of. Under a max_ttl there are
-// none: each element expires itself, and is purged without the entry's knowledge.
+// Returns the dead elements that only this metadata entry accounts for. There are none under a
+// max_ttl, where each element expires individually and is purged without updating the entry.
 inline types::KeyMetadata::Hidden hidden_in(core::BytesView base, core::BytesView entry,
                                             const core::BySpace& max_ttls) {
   if (max_ttls[core::space_of(base)] << (64 - max_ttl_seconds_bits) != 0) return {};

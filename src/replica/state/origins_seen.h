@@ -1,7 +1,7 @@
 #pragma once
-// The newest stamp of each origin among all records that this node has held since its start,
-// including its store. An origin that does not know of a stamp it issued runs on an old copy of its
-// store.
+// Tracks the newest stamp from each origin among all records that this node has held since startup,
+// including those already stored. If an origin does not recognise one of its own stamps, it is
+// running on an old copy of its store.
 
 #include "core/id_map.h"
 #include "core/ids.h"

@@ -1,10 +1,10 @@
 #pragma once
-// Runs steps when the data they depend on is written or durable. A step is added together with the
-// condition under which it may run. The outbox also does group commit: one sync is in flight at a
-// time, and all writes made meanwhile share the next one. Batches that may be lost
-// (ports::Batch::may_be_lost) are synced only together with others.
+// Defers steps until the data they depend on is written or durable. The outbox also implements
+// group commit: only one sync is in flight at a time, and all writes made in the meantime share the
+// next one. Batches that are safe to lose (ports::Batch::may_be_lost) never trigger a sync by
+// themselves.
 //
-//   at once ────────────────────────────────────────────────▶ leaves now
+//   immediately ────────────────────────────────────────────▶ leaves now
 //   after written ── batch of this turn ── Written(n) ──────▶ runs
 //   after synced  ── batch of this turn ── Written ── Synced(m ≥ n) ▶ runs
 
@@ -54,7 +54,7 @@ class Outbox {
   void on_time(core::Instant now);
   std::optional<core::Instant> next_deadline() const;
 
-  // Bytes that power loss would lose.
+  // Bytes that would be lost in a power failure.
   std::size_t unsynced_bytes() const { return writing_bytes_ + unsynced_bytes_; }
   // Too much data is unsynced, or for too long: writers should pause.
   bool is_congested(core::Instant now) const;

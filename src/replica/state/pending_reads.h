@@ -1,8 +1,8 @@
 #pragma once
-// Operations that wait for records to be read from disk. An operation names its keys. It runs at
-// once if all of them can be read from memory and no other operation waits for any of them; else it
-// runs when the last key has been fetched. Operations on one key run in order of arrival, so that
-// no write comes between a fetch and its use.
+// Queues operations that are waiting for records to be read from disk. An operation runs
+// immediately if all of its keys are in memory and no other operation is waiting for any of them.
+// Otherwise it runs once its last key has been fetched. Operations on the same key run in arrival
+// order, so no write can come between a fetch and its use.
 
 #include <functional>
 #include <map>

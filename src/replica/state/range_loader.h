@@ -1,10 +1,10 @@
 #pragma once
-// Lists ranges of elements on a worker, and puts them into the RangeCache. The requesting operation
-// pins the listed runs until it ends, so it makes progress with each listing.
+// Loads element ranges into the RangeCache, using a worker thread. The requesting operation pins
+// the loaded runs until it finishes, so every listing lets it make progress.
 //
-// Any operation may pin a little memory. Only one at a time, the large operation, may pin more; the
-// others release their runs and wait in order. The listings of the large operation grow, so that it
-// need not run again too often.
+// Any operation may pin a small amount of memory. Only one at a time, the "large operation", may
+// pin more; the others release their runs and wait in order. The large operation gets progressively
+// longer listings, which limits how often it is retried.
 
 #include <cstddef>
 #include <deque>
@@ -39,11 +39,11 @@ class RangeLoader {
  public:
   using Continuation = std::move_only_function<void()>;
 
-  // The references outlive this.
+  // The references must outlive this object.
   RangeLoader(Storage& storage, Clock& clock) : storage_{storage}, clock_{clock} {}
 
-  // Runs `done` when a run of a transaction will find what an earlier run has lacked. `keys` are
-  // those of all runs so far. Notes the corrupt ones among them.
+  // Runs `done` once the data that a transaction missed is in memory. `keys` holds the keys from
+  // all attempts so far. Any corrupt records among them are noted.
   void when_supplied(std::vector<core::Bytes> keys, std::vector<RangeWanted> ranges,
                      std::shared_ptr<HeldRuns> held, PendingReads::Operation done);
   // Makes this the large operation. Returns false if another one is, or waits to become it.
@@ -66,8 +66,8 @@ class RangeLoader {
     std::size_t next = 0;  // The first range that is still to be listed.
   };
 
-  // Lists the beginning of each range, then runs `done`; at once if there is no range. `held` is
-  // shared by the operation and its listings. Ends early if `held` takes too much memory.
+  // Lists the start of each range and then runs `done` (immediately if there are no ranges). `held`
+  // is shared by the operation and its listings. Stops early if `held` uses too much memory.
   void load(std::vector<RangeWanted> ranges, std::shared_ptr<HeldRuns> held, Continuation done);
   void start(Load load);
   void on_group_listed(Load load);

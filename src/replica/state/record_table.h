@@ -1,7 +1,7 @@
 #pragma once
-// The records as the node sees them inside a turn: the store, overlaid with changes that are not in
-// it yet. Collects the changes of a turn into one batch. The index changes only when the store has
-// taken the batch.
+// The node's view of its records during a turn: the store, overlaid with changes that have not been
+// written yet. Collects each turn's changes into one batch. The index is updated only after the
+// store has accepted that batch.
 
 #include <cstdint>
 #include <functional>
@@ -51,7 +51,7 @@ class RecordTable {
   RecordTable(const ports::StoreView& store, merkle::Index& index, const Persisted& persisted = {},
               const Options& options = {});
 
-  // Gets every record that leaves its place here, and adds its rows to the batch.
+  // Receives every record that is replaced or removed, and adds history rows to the batch.
   history::Recorder& recorder() { return recorder_; }
   const history::Recorder& recorder() const { return recorder_; }
 
@@ -142,7 +142,7 @@ class RecordTable {
   RangeCache& ranges() { return ranges_; }
   // Puts the first records of this gap into the cache. None: they must be read from disk.
   RangeCache::Runs list_now(const core::Range& gap, core::Direction direction);
-  // Collects the changes that a listing of this range may lack, if that is requested now.
+  // Collects the changes that a listing of this range could miss if it were requested now.
   struct RangeWatch {
     core::Range range;
     RangeCache::Changes changes;
@@ -157,7 +157,7 @@ class RecordTable {
 
   // Returns the changes of the turn. The index takes them over in on_written(batch).
   ports::Batch take_batch(std::uint64_t batch);
-  // Takes at most `changes_max` changes into the index. False: call it again for the others.
+  // Applies at most `changes_max` changes to the index. Returns false if more remain.
   bool on_written(std::uint64_t batch, std::size_t changes_max = SIZE_MAX);
   // The changes of the last batch. Requires that on_written() has returned true.
   ports::ChangeList take_written() { return std::exchange(in_flight_, {}); }

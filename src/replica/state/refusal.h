@@ -16,15 +16,15 @@ enum class Refusal : std::uint8_t {
   record_ahead,       // The stored record is stamped in the future: the clock lease was lost.
   value_in_transit,   // A TTL would change for increments whose value has not arrived.
   corrupt,            // The stored bytes fail their check; a peer's copy will replace them.
-  disk_full,          // Too little of the disk is free.
-  rules,              // The node violates a specification that says so: see policy/.
+  disk_full,          // There is not enough free disk space.
+  rules,              // The node violates a specification that blocks writes: see policy/.
   too_large,          // The values that the call reads are larger than one call may hold.
   too_many_elements,  // The call reads or changes more elements than one call may.
-  too_many_runs,      // The call has run again and again, and still lacks records.
+  too_many_runs,      // The call still has cache misses after many retries.
   overloaded,         // Too many calls are waiting.
   not_running,        // The node is stopping.
-  alone,              // The write asks for a second host, and none can confirm it.
-  unconfirmed,        // Likewise, but that was found when the write had been made. It stays.
+  alone,              // The write needs a synchronous replica, and none is available.
+  unconfirmed,        // The same, but detected after the write was applied. The write is kept.
   leaving,            // The node is handing over its data, to leave the cluster.
   left,               // It has done so.
   forgotten,          // It has handed over at its last shutdown, and was forgotten afterwards.
@@ -46,8 +46,8 @@ struct Change {
   bool is_of_rules = false;  // It writes rules of the fleet (policy/).
 };
 
-// None: the change is accepted, now or after a moment (Replica::must_pause). Nothing else decides
-// this.
+// Returns none if the change is accepted, possibly after a short pause (Replica::must_pause). This
+// is the only place that makes this decision.
 constexpr std::optional<Refusal> refusal_of(const Change& change, const Hindrances& hindrances) {
   if (hindrances.lifecycle == Lifecycle::stopping) return Refusal::not_running;
   if (hindrances.lifecycle == Lifecycle::renewing) return Refusal::new_id;

@@ -1,7 +1,7 @@
 #pragma once
-// The requests of the storage engine to the disk, and their answers. A driver performs the requests
-// in order and never waits for an answer. A request that reads has a function that takes what was
-// read: the driver hands it back in a StoreRead.
+// The storage engine's disk requests and their responses. The driver issues requests in order and
+// never waits for a response. Each read request carries a callback for its result, which the driver
+// returns in a StoreRead.
 
 #include <cstdint>
 #include <functional>

@@ -1,7 +1,7 @@
 #pragma once
-// An in-memory filter that says where siblings of a key may be stored (core/siblings.h), so that
-// keys without siblings need no extra read. Its size does not depend on the number of siblings. It
-// has false positives, but never misses a sibling.
+// An in-memory filter that tracks where a key's siblings may be stored (core/siblings.h), so that
+// keys without siblings need no extra read. Its size is independent of the number of siblings. It
+// can have false positives, but no false negatives.
 
 #include <cstdint>
 #include <map>

@@ -164,8 +164,8 @@ void Storage::note_corrupt(const core::Bytes& key, const core::RecordHead& head)
   has_lost_ = true;
   const auto user_key = core::decode_key(key);
   notice(core::Severity::alarm, "corrupt",
-         "the stored bytes of key " + (user_key ? *user_key : key) +
-             " fail their check; the key counts as missing until a peer sends its copy");
+         "the stored record for key " + (user_key ? *user_key : key) +
+             " is corrupt; treating the key as missing until a peer sends its copy");
 }
 
 void Storage::request_recount(core::BytesView base, bool may_lack_entry) {

@@ -1,7 +1,7 @@
 #pragma once
-// The stored state of one node, and the ways to read it: the records, their Merkle index, the steps
-// that wait for the disk, and the state of that disk. Writers, the merger and the background jobs
-// all work on this one object. It knows none of them.
+// A node's stored state and the functions that read it. The state consists of the records, their
+// Merkle index, the steps waiting for the disk, and the disk's status. Writers, the merger and the
+// background jobs all share this object, but it does not depend on any of them.
 //
 //   list, read, when_readable ─▶ outbox ─▶ request to the driver ─▶ callback, in a later turn
 
@@ -37,7 +37,7 @@ class Storage {
   // Receives the base record's key when request_recount() has invalidated its metadata.
   using OnRecountNeeded = std::move_only_function<void(core::BytesView base)>;
 
-  // `store` and `clock` outlive this.
+  // `store` and `clock` must outlive this object.
   Storage(const Options& options, const Persisted& persisted, const ports::StoreView& store,
           const Clock& clock, Outbox::Emit emit, OnRecountNeeded on_recount_needed);
 
@@ -88,8 +88,8 @@ class Storage {
   }
 
   // ---- reading keys -----------------------------------------------------------------------------
-  // Runs `done` when every key can be read from `records`, at once if possible. The keys are pinned
-  // while `done` runs. `bytes` is the memory that the operation holds while it waits.
+  // Runs `done` once every key can be read from `records`, immediately if possible. The keys are
+  // pinned while `done` runs. `bytes` is the memory that the operation holds while it waits.
   void when_readable(std::vector<core::Bytes> keys, ports::Want want, std::size_t bytes,
                      PendingReads::Operation done);
   const PendingReads& pending_reads() const { return pending_reads_; }
@@ -122,8 +122,8 @@ class Storage {
   bool has_room_for(const core::RecordHead& change, std::size_t bytes) const;
   // The same for a value that replaces a larger one, which stays until the next compaction.
   bool has_room_to_replace(std::size_t bytes) const;
-  // Grants a repair room for a record of `bytes` that has_room_for() denies, against the space that
-  // tombstones and expired values will free. Their purge needs the records that this node lacks.
+  // Lets a repair store a record that has_room_for() rejects, by borrowing against the space that
+  // tombstones and expired values will free. They cannot be purged while records are missing here.
   bool borrow_room(std::size_t bytes);
   std::uint64_t bytes_to_purge() const;
   // `bytes` is the memory that client buffers use now. The caches shrink to make room for it.
@@ -145,7 +145,7 @@ class Storage {
   MaxTtl max_ttl;
   DiskWatch disk;
   Counters counters;
-  // Keys that are being copied in parts. They take no records of peers; repair brings those later.
+  // Keys being copied in parts. Peers' records for them are refused, and arrive later by repair.
   std::set<core::Bytes, std::less<>> isolated_keys;
 
  private:

@@ -1,9 +1,9 @@
 #pragma once
-// One key with its elements and shares, within a transaction. Applies the CRDT rules of `types/`,
-// and updates the key metadata and the indexes with each change.
+// Accesses one key, including its elements and shares, within a transaction. Applies the CRDT rules
+// from `types/`, and updates the key metadata and indexes on every change.
 //
-// If the transaction lacks records, any function may answer as if they did not exist. That is
-// harmless, because the run is dropped and repeated. Callers need not check, but must terminate.
+// After a cache miss, any function may behave as if the missing records did not exist. This is
+// harmless, because the run is discarded and retried. Callers need not check, but must terminate.
 
 #include <cstdint>
 #include <optional>
@@ -117,8 +117,8 @@ class Collection {
   void end_replacement(core::Hlc floor);
   // Differs after each change of an element, and after the key has expired.
   std::uint64_t version();
-  // Elements of a peer look the same whether they were added to the key or replace it. Only the
-  // base record that follows them tells (stability/replacement.h).
+  // A peer's elements look the same whether they extend the key or replace it. Only the base record
+  // that follows them shows which it was (stability/replacement.h).
   struct Arrival {
     core::Hlc floor;         // It changes if they were part of a replacement,
     core::Duration timeout;  // usually within this time.
@@ -170,7 +170,7 @@ class Collection {
   friend class KeyUndo;
   friend class List;
   friend class Stream;
-  // How many more lacking records a visit asks for. Each run asks for more than the one before.
+  // How many more uncached records a visit will request. Each retry requests more than the last.
   struct ReadAhead {
     std::size_t left = 4;
     std::size_t growth = 1;  // For each record that is in memory.
@@ -183,7 +183,7 @@ class Collection {
   void flush();
   // Gives its buffers to `spare`. The collection must not be used afterwards.
   void hand_over(Buffers& spare);
-  // By how much the changes so far raise the number of keys: -1, 0 or 1.
+  // The net change in the key count so far: -1, 0 or 1.
   int keys_added() const { return int{entry_.is_key()} - int{was_key_}; }
   void follow_base();
   core::Hlc horizon() const { return storage_.stability.horizon(); }

@@ -1,11 +1,12 @@
 #pragma once
-// One consumer group of a stream, within a transaction. Only its name and owner are replicated. Its
-// position, consumers and pending entries are derived entries under the stamp of its element:
+// Accesses a stream's consumer group within a transaction. Only the name and owner are replicated.
+// The position, consumers and pending entries are derived entries, keyed by the group's stamp:
 //
 //   'a'               position       'p' id            pending entry
 //   'c' name          consumer       'q' consumer id   the same, by consumer
 //
-// A group without them begins at the first entry. So their loss repeats entries, and skips none.
+// Without this state a group starts at the first entry, so losing it causes redelivery but never
+// skips an entry.
 
 #include <cstdint>
 #include <optional>
@@ -51,9 +52,9 @@ class ConsumerGroup {
     std::uint64_t delivered_ms = 0;
     std::uint64_t deliveries = 1;
   };
-  using OfConsumer = std::optional<core::BytesView>;  // None: of all.
+  using OfConsumer = std::optional<core::BytesView>;  // None selects all consumers.
 
-  // Stream makes them. `element` is live.
+  // Created by Stream. Requires that `element` is live.
   ConsumerGroup(Transaction& transaction, core::BytesView base, core::BytesView name,
                 const types::Reading& element);
 

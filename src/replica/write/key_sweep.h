@@ -1,7 +1,7 @@
 #pragma once
-// One step of the background work on a key, within a transaction: resetting its shares, counting
-// its elements, removing dead records, or withdrawing hidden writes. types::SweepState says what is
-// due, and the Sweeper decides when a step runs.
+// Performs one step of a key's background work within a transaction: resetting shares, counting
+// elements, removing dead records, or withdrawing hidden writes. types::SweepState records which
+// work is due, and the Sweeper schedules the steps.
 
 #include <cstdint>
 #include <optional>
@@ -32,7 +32,7 @@ struct SweepProgress {
 
 class KeySweep {
  public:
-  // Both arguments outlive this. Discard `progress` if the transaction does not commit.
+  // Both arguments must outlive this object. Discard `progress` if the transaction does not commit.
   KeySweep(Collection& collection, SweepProgress& progress);
 
   // Handles at most core::limits::run_rows elements. Returns true when the sweep is complete.

@@ -1,6 +1,6 @@
 #pragma once
-// Performs the undo of one key within a transaction, as history/ has planned it from a snapshot.
-// Unlike SET and HSET, these writes replace only the increments that the plan names.
+// Applies the undo of one key within a transaction, following a plan that history/ built from a
+// snapshot. Unlike SET and HSET, these writes replace only the increments listed in the plan.
 
 #include <cstdint>
 
@@ -17,7 +17,7 @@ class KeyUndo {
     outdated,       // Nothing is written: a TTL has ended. Plan again from `plan.cursor`.
   };
 
-  // All arguments outlive this. `selection`: Query::widened().
+  // All arguments must outlive this object. `selection`: Query::widened().
   KeyUndo(Collection& collection, const history::KeyPlan& plan,
           const history::Selection& selection);
 

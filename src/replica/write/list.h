@@ -1,6 +1,6 @@
 #pragma once
-// A key as a list, within a transaction. Its items are elements whose names are their positions
-// (types/list_position.h). An index of the live positions keeps calls from walking over tombstones.
+// Accesses a key as a list within a transaction. List items are elements named by their positions
+// (types/list_position.h). An index of live positions saves calls from scanning tombstones.
 
 #include <cstdint>
 #include <optional>
@@ -14,7 +14,7 @@ class List {
  public:
   using End = types::ListEnd;
 
-  // The key is a list or absent. `collection` outlives this.
+  // The key is a list or absent. `collection` must outlive this object.
   explicit List(Collection& collection) : collection_{collection} {}
 
   std::uint64_t size() const { return collection_.entry().of(types::Type::list).count; }

@@ -1,6 +1,6 @@
 #pragma once
-// Stores the writes of this node, and follows them until they are durable. Gives each write its
-// context (a version vector: core/context.h), which says what this node had seen.
+// Stores this node's writes and tracks them until they are durable. Attaches a context to each
+// write (a version vector; see core/context.h), which records what this node had seen.
 //
 //   store_own ─▶ open batch ──end_turn──▶ in flight ──on_written──▶ stored ──sync──▶ may_send
 
@@ -24,7 +24,7 @@ namespace starling::replica {
 
 class LocalWriter {
  public:
-  // `storage` and `clock` outlive this.
+  // `storage` and `clock` must outlive this object.
   LocalWriter(Storage& storage, Clock& clock, const Persisted& persisted);
 
   // ---- writing ----------------------------------------------------------------------------------
@@ -38,13 +38,13 @@ class LocalWriter {
   std::uint64_t amount_of(Refusal why) const;
   // Returns a new stamp of this node; none if `floor` is in the future.
   std::optional<core::Stamp> issue_above(core::Hlc floor);
-  // Stores a record whose newest stamp this node has just issued. `is_write`: the record is no
-  // amendment, and replaces all siblings, which must be pinned.
+  // Stores a record whose newest stamp this node just issued. If `is_write` is set, the record is
+  // not an amendment and replaces all siblings, which must be pinned.
   void store_own(RecordTable::Pin pin, core::Record&& record, bool is_write);
   // Returns this node's encoded share after an increment in the current run, at the reading `at`.
   // An empty `share` begins a new one.
   core::Bytes increment(core::BytesView share, core::Kind kind, types::Amount amount, core::Hlc at);
-  // Call it before each event, so that no command runs in the run of a snapshot.
+  // Call before each event, so that a node resumed from a snapshot starts a new run first.
   void begin_event() {
     if (runs_.is_interrupted_at(clock_.present())) runs_.begin(clock_.hlc());
   }
@@ -76,17 +76,17 @@ class LocalWriter {
   bool was_handed_over_at_start() const { return was_handed_over_at_start_; }
   // All other members hold the writes of this process up to here.
   void on_delivered(core::Hlc up_to) { delivered_ = std::max(delivered_, up_to); }
-  // The process ends. Keeps that knowledge for the next ones.
+  // Persists the delivery state at shutdown.
   void save_delivered();
-  // All members have got this node's write of that reading.
+  // Whether all members received the local write with this clock reading.
   bool is_delivered(core::Hlc write) const;
   const Deliveries& former_deliveries() const { return former_deliveries_; }
 
   // ---- the way to the disk ----------------------------------------------------------------------
   // A call has written several records, which take `bytes` as rumours. `first`: its first reading.
   void note_call(core::Hlc first, std::size_t bytes) { calls_.emplace_back(first, bytes); }
-  // These bytes, if the record that was made at `made` is the first of such a call; otherwise 0.
-  // Ask for each stored record, in order.
+  // Returns the size given to note_call() if `made` identifies that call's first record, and 0
+  // otherwise. Call it for each stored record, in order.
   std::size_t take_call_bytes(core::Hlc made);
   // Makes the open batch extend the clock lease to this reading, unless it reaches that far.
   void request_lease(core::Hlc up_to);

@@ -1,6 +1,6 @@
 #pragma once
-// Writes a record again that an operator has taken from the conflict journal or the rescue list.
-// It becomes a new write of this node, as if a client had sent the command of its type.
+// Reapplies a record that an operator selected from the conflict journal or the rescue list. It
+// becomes a new local write, as if a client had sent the corresponding command.
 
 #include <cstdint>
 

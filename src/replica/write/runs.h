@@ -1,11 +1,11 @@
 #pragma once
-// The runs of this node. A run begins when the process starts, and when it resumes after a suspend
-// or from a snapshot of its memory. At each of these moments the store may be an old copy.
+// Tracks this node's runs. A run begins when the process starts, or when it resumes from a suspend
+// or a memory snapshot. In each case, the store may be an old copy.
 //
 //   ──[ stamps of run 1 ]── gap ──[ stamps of run 2 ]── gap ──[ stamps of this run ]── unused ──▶
 //
-// Counters keep runs apart (types/tally.h). The gaps reveal a rollback: if a peer holds a stamp of
-// this node from a gap, then another copy of the store has issued it.
+// Counters track each run separately (types/tally.h). The gaps are used to detect rollbacks: if a
+// peer holds one of this node's stamps from within a gap, another copy of the store issued it.
 
 #include <cstdint>
 #include <optional>
@@ -24,7 +24,7 @@ class Runs {
   // `saved` comes from take_unsaved(); it is ignored if it belongs to another node id.
   Runs(core::NodeId id, std::uint64_t seed, core::Hlc lease, core::BytesView saved);
 
-  // Call it before each event. Returns whether this is the first one, or the first after a resume.
+  // Call before each event. Returns whether this is the first one, or the first after a resume.
   // A long stall or a step of the wall clock also counts as a resume, which is harmless.
   bool is_interrupted_at(core::Now now);
   // Begins a run. Requires that all later stamps lie at or above `reading`.

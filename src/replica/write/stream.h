@@ -1,6 +1,7 @@
 #pragma once
-// A key as a stream, within a transaction. Entries and groups are elements (types/stream.h). Ids
-// belong to this node: an entry gets one when it is shown, so a reader with a cursor skips none.
+// Accesses a key as a stream within a transaction. Entries and groups are elements
+// (types/stream.h). Entry ids are local to this node and are assigned when an entry becomes visible
+// ("shown"), so a reader with a cursor never skips an entry.
 //
 //   stored ──follows the last one shown of its writer──▶ shown, with a new id
 //      └──▶ waiting ──a sweep finds that it follows now, or WriterWaits ends the wait──▲
@@ -36,12 +37,12 @@ class Stream {
     core::Hlc oldest{};
   };
 
-  // The key is a stream or absent. `collection` outlives this.
+  // The key is a stream or absent. `collection` must outlive this object.
   explicit Stream(Collection& collection);
 
   bool exists() const { return collection_.entry().of(types::Type::stream).count > 0; }
   const types::StreamState& state() const { return state_; }
-  // Clients may choose ids: this node has no other member.
+  // Whether clients may choose ids, which requires that this node is the only member.
   bool takes_ids() const { return collection_.storage_.stability.member_count() <= 1; }
 
   // ---- entries that are shown -------------------------------------------------------------------
@@ -72,21 +73,21 @@ class Stream {
   // ---- groups, of all nodes ---------------------------------------------------------------------
   std::vector<ConsumerGroup> groups();
   std::optional<ConsumerGroup> group(core::BytesView name);
-  // The new group is free. None: records are lacking.
+  // Creates a free group. Returns none after a cache miss.
   std::optional<ConsumerGroup> create_group(core::BytesView name);
-  // Makes this node, whose name is `host`, the owner of a free group. The owner has an element of
-  // its own, which a concurrent create_group() cannot overwrite. None: records are lacking.
+  // Makes this node, named `host`, the owner of a free group. Ownership is stored in a separate
+  // element that a concurrent create_group() cannot overwrite. Returns none after a cache miss.
   std::optional<ConsumerGroup> claim(ConsumerGroup group, core::BytesView host);
   bool destroy_group(core::BytesView name);
-  // True for a free group. A node also owns the groups of another id with its name, if that id is
-  // no member any more or has used this store.
+  // True if the group is free or this node owns it. A node also owns the groups of another id with
+  // the same name, if that id is no longer a member or previously used this store.
   bool may_use(const ConsumerGroup& group, core::BytesView host) const;
 
  private:
   friend class Collection;
   friend class KeySweep;
 
-  // An element has changed; a count has found one.
+  // Called when an element changes, and when a recount finds one, respectively.
   void on_changed(const core::ElementKey& key, bool was_live, const types::Reading& after);
   void on_counted(const core::ElementKey& key, const types::Reading& reading);
   // Parts of a sweep. The second returns false if it has found nothing.

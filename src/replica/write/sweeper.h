@@ -1,6 +1,6 @@
 #pragma once
-// Works on keys with elements in the background (KeySweep), a bounded part in each turn.
-// The key metadata says what each key needs, so the work goes on after a crash. Keys take turns.
+// Schedules background work (KeySweep) on keys with elements, round-robin and a bounded amount per
+// turn. The key metadata records what each key needs, so the work resumes after a crash.
 
 #include <cstdint>
 #include <deque>
@@ -28,7 +28,8 @@ class Sweeper {
  public:
   using Continuation = std::move_only_function<void()>;
 
-  // The references outlive this. `has_work`: the previous process has left sweeps unfinished.
+  // The references must outlive this object. `has_work`: the previous process has left sweeps
+  // unfinished.
   Sweeper(Storage& storage, Clock& clock, LocalWriter& writer, RangeLoader& range_loader,
           Transaction& transaction, bool has_work)
       : storage_{storage},

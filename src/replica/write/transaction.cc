@@ -50,7 +50,7 @@ std::uint64_t work_to_find(core::BytesView key) {
 [[gnu::cold]] void log_miscount(Storage& storage, core::BytesView base) {
   storage.notice(core::Severity::alarm, "miscount",
                  "the stored element count of key " + core::decode_key(base).value_or("") +
-                     " was too low, so the key is counted again; to check the other keys, run: "
+                     " was too low, so the key will be recounted; to check the other keys, run: "
                      "starling node verify");
 }
 

@@ -1,7 +1,7 @@
 #pragma once
-// One run of an operation on records: a call of a client, the merge of an element, a step of a
-// sweep. It reads the records as they are now, overlaid with its own changes, and notes what is not
-// in memory. Its changes take effect together, or not at all.
+// One attempt ("run") at an operation on records, such as a client call, an element merge or a
+// sweep step. It reads the current records overlaid with its own changes, and tracks cache misses.
+// Its changes are applied atomically.
 //
 //   begin ─▶ read, write, collection … ─▶ finish ──true──▶ commit
 //                                            └────false──▶ drop, Sweeper::when_available, begin
@@ -38,7 +38,7 @@ struct Lacks {
   std::set<core::Bytes, std::less<>> keys;  // To be read.
   std::vector<RangeWanted> ranges;          // To be listed.
   std::optional<core::Bytes> count;         // The base record of a key that must be counted first.
-  std::optional<Refusal> refusal;           // No later run would count either.
+  std::optional<Refusal> refusal;           // Set if retrying cannot help.
   std::size_t ranges_bytes = 0;             // The memory of `ranges`.
   core::Bytes first_key{};                  // The run has certainly needed this one of `keys`.
 
@@ -57,19 +57,19 @@ class Transaction {
   enum class Known : std::uint8_t { nothing, absent, present };
   using Visit = core::FunctionRef<bool(const types::Row&)>;
 
-  // The references outlive this.
+  // The references must outlive this object.
   Transaction(Storage& storage, Clock& clock, LocalWriter& writer, Sweeper& sweeper);
   ~Transaction();
 
   void begin(Role role);
-  // Ends the changes. False: the run lacks something, see drop().
+  // Finishes making changes. Returns false if the run cannot commit; see drop().
   bool finish() {
     if (!collections_.empty()) flush_collections();
     return !has_lacks_;
   }
   // Requires that finish() was true. Returns the newest stamp; zero: no record was written.
   core::Hlc commit() { return last_ == nullptr && collections_.empty() ? close() : apply(); }
-  // Nothing takes effect. Adds what the run has lacked to `lacks`.
+  // Discards all changes, and adds the run's cache misses to `lacks`.
   void drop(Lacks* lacks = nullptr);
 
   bool lacks_records() const { return has_lacks_; }
@@ -83,8 +83,8 @@ class Transaction {
   // The keys whose delete a sweep completes. The call is answered after that.
   const std::vector<core::Bytes>& being_cleared() const { return being_cleared_; }
   std::uint64_t rows_used() const { return rows_used_; }
-  // Counts work: see limits::call_work_default. False: the run has exceeded its budget, or another
-  // limit of its size. It is refused then, and finds no further record.
+  // Charges work to the run (see limits::call_work_default). Returns false if the run exceeded its
+  // budget or another size limit. It is then refused, and further reads find nothing.
   bool spend(std::uint64_t work) {
     work_ += work;
     if (work_ > storage_.options.call_work_max) refuse_as_too_large();
@@ -93,7 +93,7 @@ class Transaction {
   std::uint64_t work() const { return work_; }
   // Why no run of this operation can succeed.
   std::optional<Refusal> refusal() const { return lacks_.refusal; }
-  // By how much the changes raise the number of keys; counts modulo 2^64.
+  // The net change in the key count, modulo 2^64.
   std::uint64_t keys_added(core::Space database);
 
   // ---- reading ----------------------------------------------------------------------------------
@@ -112,14 +112,14 @@ class Transaction {
   std::uint64_t count(const core::Range& range);
   // The key of the first row in this direction; empty: there is none.
   core::Bytes first_key(const core::Range& range, core::Direction direction);
-  // The value of a derived entry. None: it is absent, corrupt or lacking.
+  // Returns the value of a derived entry, or none if it is absent, corrupt or not in memory.
   std::optional<core::Bytes> derived(core::BytesView key);
   // Valid until the run ends.
   Collection& collection(core::BytesView base);
   bool has_collection(core::BytesView base) const {
     return !collections_.empty() && collections_.contains(base);
   }
-  // Marks the key as lacking. This run will be dropped, and the next one waits for the key.
+  // Records a cache miss. This run will be dropped, and the next one waits for the key.
   void lack(core::BytesView key);
   // The same for a listing of keys, which the caller makes.
   void lack_listing() { has_lacks_ = true; }
@@ -129,8 +129,8 @@ class Transaction {
   // ---- changing ---------------------------------------------------------------------------------
   // A new stamp of this node.
   core::Stamp stamp_above(core::Hlc floor);
-  // Stamps the record above `floor` and above what it replaces, siblings included. Its context may
-  // name further writes that it replaces. Returns it; null: records are lacking.
+  // Stamps the record above `floor` and above what it replaces, including siblings. Its context may
+  // list other writes that it replaces. Returns the record, or null after a cache miss.
   const core::Record* write(core::BytesView key, core::Record&& record, core::Hlc floor = {});
   // Changes the TTL of the record, which is there. Returns as write() does.
   const core::Record* amend(core::BytesView key, std::uint64_t expiry_ms, core::Hlc floor = {});
@@ -142,8 +142,8 @@ class Transaction {
   core::Bytes take_spare_buffer() { return std::move(spare_value_); }
   // Changes the expiry that write() was given in this run. False: there was no write.
   bool set_written_expiry(core::BytesView key, std::uint64_t expiry_ms);
-  // Notes a delete of a key that is absent. It writes a tombstone only if elements follow in this
-  // run. Otherwise the collections that two nodes store at once would be mixed.
+  // Notes a delete of an absent key. A tombstone is written only if this run goes on to add
+  // elements. Without it, collections that two nodes store concurrently would be mixed.
   void defer_delete(core::BytesView base);
   // Whether that tombstone is still to be written.
   bool has_deferred_delete(core::BytesView base);

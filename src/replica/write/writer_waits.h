@@ -1,6 +1,6 @@
 #pragma once
-// The keys whose sweeps wait for the writes of other nodes, and when such a wait is over. It is
-// kept in memory. After a restart the sweeper finds these keys again.
+// Tracks the keys whose sweeps are waiting for other nodes' writes, and decides when each wait is
+// over. This state is not persisted; after a restart, the sweeper finds these keys again.
 
 #include <cstddef>
 #include <cstdint>
@@ -23,7 +23,7 @@ class WriterWaits {
     release,     // Of the entries of a stream. A long silence of the writer ends the wait, too.
     withdrawal,  // Of writes that another type hides. See has_timed_out().
   };
-  // What a withdrawal may await in the place of a writer.
+  // Special ids that a withdrawal can wait for instead of a writer.
   static constexpr core::NodeId all_members{};
   static constexpr core::NodeId timeout_only{~std::uint64_t{0}};
   struct Due {
@@ -31,7 +31,7 @@ class WriterWaits {
     bool has_unlisted = false;  // Further keys wait, which did not fit.
   };
 
-  // The references outlive this.
+  // The references must outlive this object.
   WriterWaits(core::NodeId self, const stability::Stability& stability, const HeardWrites& heard,
               const Clock& clock, Purpose purpose = Purpose::release)
       : self_{self}, stability_{stability}, heard_{heard}, clock_{clock}, purpose_{purpose} {}

@@ -151,7 +151,7 @@ TEST_CASE("a list accepts only the contexts and amendments that the store can re
   context.push_back({at(2), writer});
   CHECK(decoded(encoded({record})).error().code == Errc::over_limit);
   context = {{at(0), {2}}, {at(0), {1}}};
-  CHECK(refusal_of(encoded({record})) == "a context out of order");
+  CHECK(refusal_of(encoded({record})) == "record context is out of order");
   context.clear();
   record.record.head.amend(core::ChangeKind::ttl_change, {at(1), writer});
   CHECK(refusal_of(encoded({record})) == "amendment is not newer than its write");
