@@ -1,9 +1,9 @@
 #pragma once
-// Decides whether a saturated link should work off its backlog of rumours without repairs.
+// Decides whether to postpone repairs so that a saturated link can drain its rumour backlog.
 //
-// A repair sends the records of a backlog a second time. With one repair after another, a link that
-// is more than half busy would never catch up. So repairs wait while the backlog shrinks. If it
-// does not, the link is too slow, and only repairs can bring proofs.
+// A repair duplicates the records in the backlog, so with back-to-back repairs a link at over 50%
+// utilisation would never catch up. Repairs therefore wait as long as the backlog is shrinking. If
+// it is not, the link is too slow, and only a repair can prove that the nodes are in sync.
 
 #include <cstdint>
 #include <optional>
@@ -21,9 +21,9 @@ class BacklogDrain {
 
   // Call it at least once a second.
   void observe(Backlog backlog, core::Instant now);
-  // A repair is still using the link, so the trend says nothing yet.
+  // Reports that a repair is still using the link, which makes the current trend meaningless.
   void on_repair_traffic() { was_disturbed_ = true; }
-  // Draining is of no use for now.
+  // Stops draining and allows repairs until the next attempt.
   void give_up(core::Instant now);
   // Whether new repairs should wait.
   bool is_on() const { return sample_.has_value(); }

@@ -1,8 +1,9 @@
 #pragma once
-// Saves packets on a metered link: rumours leave in batches, and acknowledgements are delayed.
+// Reduces the packet count on a metered link by batching rumours and delaying acknowledgements.
 //
-// A batch leaves one second after the previous one, so a write after a pause does not wait. It also
-// leaves soon after the cut of its oldest write has ended, so the delays of hops do not add up:
+// A batch is due one second after the previous one, so the first write after a pause is sent
+// immediately. It is also due shortly after the end of the cut that contains its oldest write,
+// which keeps delays from accumulating over several hops:
 //
 //   ── writes of a cut ──┤ writers send ── hubs forward ───────────── the cut settles
 //                        0    0.05 s          0.4 s                        1.5 s
@@ -18,24 +19,24 @@
 
 namespace starling::gossip {
 
-// The rumours that wait for one link.
+// The rumours queued for one link.
 struct Batch {
   core::Instant previous_at{};  // When the previous batch left.
   std::optional<core::Hlc> oldest_own{};
   std::optional<core::Hlc> oldest_forwarded{};
 };
 
-// When the batch must leave. `reading` is the node's time at `now`.
+// Returns when the batch must be sent. `reading` is the node time at `now`.
 core::Instant deadline_of(const Batch& batch, core::Hlc reading, core::Instant now);
 
-// The acknowledgement of a peer's own rumours, until it is sent.
+// Holds the pending acknowledgement of rumours that a peer wrote itself.
 class DelayedAck {
  public:
   // Call it for each message as it arrives. `is_urgent`: its sender needs the acknowledgement.
   void on_rumours(const Rumours& message, bool is_urgent);
-  // Combines the acknowledgement with the one that waits.
+  // Merges `ack` into the pending acknowledgement.
   void add(const RumourAck& ack, core::Instant now);
-  // An acknowledgement waits, and must not wait any longer.
+  // Whether an acknowledgement is pending and must be sent now.
   bool is_due(core::Instant now) const { return ack_ && now >= due_at_; }
   std::optional<RumourAck> take();
 

@@ -1,11 +1,10 @@
 #pragma once
-// Shows whether rumours that a network partition delayed are still arriving or leaving. Until they
-// have arrived, roots differ, and a repair session would only move records that are already on
-// their way.
+// Tracks whether rumours delayed by a network partition are still being sent or received. Roots
+// differ until they have all arrived, but a repair would only duplicate records already in transit.
 //
-// Signs of such rumours are: a link came up, a record or an acknowledgement came late, a reachable
-// peer is not linked yet. Catching up ends when no sign came for limits::catch_up_quiet, and after
-// limits::catch_up_max at the latest. From then on a root that differs is a reason for a session.
+// Each of these is a sign of delayed rumours: a link comes up, a record or acknowledgement arrives
+// late, or a reachable peer has no link yet. Catch-up ends after limits::catch_up_quiet without a
+// sign, or after limits::catch_up_max in total. After that, a root mismatch triggers a repair.
 
 #include <optional>
 

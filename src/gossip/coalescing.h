@@ -1,12 +1,12 @@
 #pragma once
-// Lets a link that has fallen behind skip overwritten versions (conflation). It sends its backlog
-// in runs. A run has a fixed end, and leaves out each version that has a successor up to that end:
+// Coalescing lets a lagging link skip overwritten versions. The link sends its backlog in runs.
+// Each run has a fixed end and omits every version that has a successor within the run:
 //
 //   log    k1 j1 k2 q1 j2 k3 │ k4 j3 k5 …          sent    q1 j2 k3 │ j3 k5 …
 //                            └ end of a run
 //
-// So each key is sent once in each run, and a busy key starves no other one. The order of the log
-// stays. Runs end with a cut, so the receiver has the sender's root at that cut.
+// Each key is sent once per run, so a hot key cannot starve the others, and log order is preserved.
+// A run ends at a cut, so the receiver's root at that cut matches the sender's.
 
 #include <cstddef>
 #include <cstdint>
@@ -20,28 +20,28 @@
 
 namespace starling::gossip {
 
-// Consecutive writes of one node in a log, which one message can carry.
+// Consecutive logged writes from one node that fit in a single message.
 struct LoggedRumours {
   core::Hlc follows{};  // As in Rumours.
-  core::Hlc oldest{};   // Both cover all these writes, also those that were removed.
+  core::Hlc oldest{};   // `oldest` and `newest` include writes that were removed.
   core::Hlc newest{};
   SharedRecords records{};
   core::Hlc coalesced_until{};  // See Coalesced::until.
-  // Empty, or for each record: a run that ends at this reading or later may skip it. Zero: none
-  // may.
+  // Either empty or one entry per record. A run that ends at or after this reading may skip the
+  // record. Zero means that it is never skipped.
   std::vector<core::Hlc> successors{};
 
-  // Frees the records that every run skips. `run_ends`, sorted: the ends of the runs in progress,
-  // and a reading before which no later run ends.
+  // Frees the records that every run would skip. `run_ends` is sorted and contains the end of each
+  // run in progress, plus a lower bound on the end of any future run.
   void remove_overwritten(std::span<const core::Hlc> run_ends);
-  // Stands for the writes of `earlier`, too, which has no records left.
+  // Extends this message to cover the writes of `earlier`, which has no records left.
   void absorb(const LoggedRumours& earlier);
 };
 
-// Sets LoggedRumours::successors. Records must not change while the search lives.
+// Fills in LoggedRumours::successors. Records must not change during this object's lifetime.
 class SuccessorSearch {
  public:
-  // Call it for the messages of one writer, the newest first. No successor lies beyond a gap.
+  // Call for each of a writer's messages, newest first. The search does not cross gaps.
   void visit(LoggedRumours& message);
 
  private:
@@ -58,7 +58,7 @@ class SuccessorSearch {
   core::Hlc follows_;
 };
 
-// Makes one message from consecutive ones of a log.
+// Combines consecutive logged messages into one.
 class RumourPacker {
  public:
   explicit RumourPacker(core::Hlc run_end) : run_end_{run_end} {}
@@ -67,7 +67,7 @@ class RumourPacker {
   // run. The first one is always added. It must outlive the packer.
   bool add(const LoggedRumours& next);
   bool is_empty() const { return kept_.empty(); }
-  // Has `records`, `follows` and `coalesced`, without Coalesced::skipped.
+  // The result has `records`, `follows` and `coalesced` set, except for Coalesced::skipped.
   Rumours message() const;
 
  private:
@@ -79,7 +79,7 @@ class RumourPacker {
   bool is_first_alone_ = true;  // Nothing was added to it, and nothing skipped.
 };
 
-// Decides when a full log looks for overwritten versions, so that each write pays little for that.
+// Decides when to scan a full log for overwritten versions, keeping the cost per write low.
 class CompactionSchedule {
  public:
   void on_added(std::size_t bytes) { credit_ -= static_cast<std::int64_t>(bytes); }

@@ -1,11 +1,11 @@
 #pragma once
-// The messages of other nodes that this one forwards, until they are sent. A link carries at most
-// one window of them that its peer has not acknowledged, so a slow link holds up no other. It skips
-// overwritten versions (gossip/coalescing.h). Messages that no longer fit are left to repair.
+// Queues the messages that this node forwards for other nodes. Each link carries at most one window
+// of unacknowledged messages, so a slow link does not block the others. A slow link also skips
+// overwritten versions (gossip/coalescing.h). Messages that overflow the log are left to repair.
 //
-// They are apart from this node's own writes (gossip/rumours.h) because they need not wait for a
-// sync, and because no client waits for them. They are not sent again on a new link: by then the
-// peer has another parent.
+// This log is separate from the log of local writes (gossip/rumours.h) because forwarded messages
+// do not need a sync and no client waits for them. They are not resent on a new link, because by
+// then the peer has a different parent.
 
 #include <cstdint>
 #include <deque>
@@ -25,7 +25,7 @@ namespace starling::gossip {
 
 class ForwardLog {
  public:
-  // `message` has records. Returns the number of records that were dropped to make room.
+  // `message` must not be empty. Returns the number of records dropped to free space.
   std::size_t add(const Rumours& message, std::vector<core::NodeId> receivers);
   // The next message for this peer, or none. `run_end`: as in RumourLog::take.
   std::optional<Rumours> take(core::NodeId peer, core::Instant now,
@@ -36,7 +36,7 @@ class ForwardLog {
   void on_ack(core::NodeId peer, std::uint64_t through, core::Instant now);
   // The peer holds the writes of all members up to this reading, so a run need not send them.
   void on_complete(core::NodeId peer, core::Hlc bound);
-  // The link carries data.
+  // Reports that data is flowing on the link.
   void on_link_moved(core::NodeId peer, core::Instant now);
   void on_link_ended(core::NodeId peer);
   // Gives up on the link if it has been silent since `bound`: its frames may have been dropped.
@@ -44,16 +44,16 @@ class ForwardLog {
 
   // The peer must acknowledge messages before it gets the next one.
   bool is_window_full(core::NodeId peer) const;
-  // A record stamped at or below `bound` is on its way to the peer, or next in line.
+  // Whether a record stamped at or below `bound` is in transit to the peer or next in line.
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
   // The number of the newest message.
   std::uint64_t newest() const { return numbers_; }
-  // A message up to this number, or a successor of its records, waits to be sent to the peer.
+  // Whether a message up to `number`, or a successor of its records, is still queued for the peer.
   bool has_unsent(core::NodeId peer, std::uint64_t number) const;
-  // No record that waits for the peer is older. None: nothing waits.
+  // A lower bound on the stamps queued for the peer, or none if nothing is queued.
   std::optional<core::Hlc> oldest_unsent(core::NodeId peer) const;
   std::size_t unsent_messages(core::NodeId peer) const;
-  // If all links had a queue as long as this one, they would take a good part of the log.
+  // Whether queues of this length on every link would fill a large part of the log.
   bool has_long_queue(core::NodeId peer) const;
   // The size of all records that were ever added.
   std::uint64_t added_bytes() const { return added_bytes_; }
@@ -73,14 +73,14 @@ class ForwardLog {
   };
   struct Run {
     core::Hlc end{};
-    std::uint64_t first = 0;  // The least number that it had.
+    std::uint64_t first = 0;  // The run's lowest message number.
     std::uint64_t seen = 0;   // The newest number when it began.
     core::Hlc oldest{};
     std::set<std::pair<core::NodeId, std::uint64_t>> left{};  // Origins and numbers.
   };
   struct Link {
     Run run;
-    std::set<std::uint64_t> queue;  // The numbers of the messages that wait beside the run.
+    std::set<std::uint64_t> queue;  // Numbers of the queued messages outside the run.
     core::Hlc oldest_queued;        // No message in the queue is older.
     // A compaction has removed records from this number on. Their successors are in the queue
     // until a run reaches the reading.

@@ -1,8 +1,8 @@
 #pragma once
-// Decides which peers are sent our root, and compares the roots that peers send. A root is sent at
-// every cut, to all peers in a small cluster, else to two neighbours in turn. While the root stays
-// the same as the one that a peer has confirmed, that peer receives it only at every 8th cut. After
-// a difference it receives the root once more, so that both sides know at once that they are equal.
+// Decides which peers receive our root, and compares their roots with ours. At every cut, the root
+// goes to all peers in a small cluster, or to two neighbours in rotation in a large one. Once a
+// peer has confirmed a root, it receives that root only every 8th cut. When a mismatch is resolved,
+// the root is sent once more so that both sides immediately know they are in sync.
 
 #include <optional>
 #include <span>
@@ -20,10 +20,10 @@ namespace starling::gossip {
 // The result of comparing a received heartbeat with our own root.
 enum class RootVerdict {
   equal,      // The same root at the same cut.
-  differs,    // Another root at a cut that this node keeps.
+  differs,    // A different root at a cut that this node keeps.
   early,      // This node has not reached the cut; the heartbeat is kept, see take_due().
   stale,      // This node no longer keeps the cut, or a newer comparison exists.
-  unrelated,  // Another roster, horizon or digest version: the roots cannot be compared.
+  unrelated,  // Not comparable: the roster, horizon or digest version differs.
 };
 
 class Heartbeats {
@@ -44,35 +44,35 @@ class Heartbeats {
 
   // A session has found both roots equal at `cut`.
   void on_equal(core::NodeId peer, core::Cut cut, const merkle::Summary& root);
-  // A repair has moved all that differed by the cut `ended`. If `cut` is set, each node holds what
-  // the other held then, although their roots may differ.
+  // Reports that a repair transferred all differences by the cut `ended`. If `cut` is set, each
+  // node holds everything the other held at that cut, although their roots may differ.
   void on_covered(core::NodeId peer, std::optional<core::Cut> cut, core::Cut ended);
-  // Late rumours have changed our roots. Returns, for each peer, the newest heartbeat that had
-  // differed and whose root `is_ours` now, and counts it as equal.
+  // Call after late rumours change our roots. For each peer, returns the newest mismatched
+  // heartbeat that now satisfies `is_ours`, and records it as a match.
   std::vector<std::pair<core::NodeId, Heartbeat>> take_matched(
       core::FunctionRef<bool(const Heartbeat&)> is_ours);
   // Rumours may have queued up while there was no link.
   void on_link_up(core::NodeId peer);
-  // A repair with this peer waits only for the rumours up to this cut. Under steady writes there
-  // are always later ones.
+  // A repair with this peer waits only for rumours up to the returned cut, because under a steady
+  // write load newer ones are always pending.
   core::Cut awaited_for(core::NodeId peer, core::Cut newest) const;
-  // Whether two peers that differ from this node have lately had equal roots. None if they have
-  // sent too few roots of the same cuts.
+  // Whether two peers that differ from this node recently matched each other. Returns none if they
+  // sent too few roots for the same cuts.
   std::optional<bool> are_alike(core::NodeId one, core::NodeId other) const;
   void forget(core::NodeId peer) { peers_.erase(peer); }
 
   struct Peer {
     std::optional<core::Cut> equal_at;  // Each node holds all that the other held then.
-    // At the newest cut that could be compared, unless the peer only lags: see `lags_until`.
+    // The roots differ at the newest comparable cut, and not just because of lag (`lags_until`).
     bool differs = false;
-    core::Cut differs_since{};  // The first of the cuts at which it has differed without a break.
-    // Equality was last proven late, or without equal roots. Up to this cut, other roots are
-    // expected.
+    core::Cut differs_since{};  // The first cut of the current series of mismatches.
+    // Mismatches are expected up to this cut, because the last proof of equality came late or did
+    // not rely on matching roots.
     core::Cut lags_until{};
     core::Cut covered_at{};  // The end of the last such repair. The next one begins there.
     std::optional<core::Cut>
         awaited;  // See awaited_for(). None: no root has differed since a proof.
-    std::vector<Heartbeat> unmatched;  // The last ones that have differed.
+    std::vector<Heartbeat> unmatched;  // The most recent mismatched heartbeats.
     bool is_frozen = false;
     merkle::Summary confirmed;  // The last root of this peer that was equal to ours.
     bool has_confirmed = false;

@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only gossip/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by gossip/, with the reason for each. See core/limits.h for shared limits.
 
 #include <algorithm>
 #include <chrono>
@@ -17,34 +17,33 @@ inline constexpr std::size_t rumour_log_records_max = 32 * 1024;
 // If a returning peer has missed this many times more records than the log still holds, the rest
 // is left to its repair, too. That makes the repair at most a quarter larger.
 inline constexpr std::uint64_t missed_per_logged_max = 4;
-// A change of TTL takes a value of up to this size along, so that a peer which has not heard
-// of that value yet can take both. A larger value is not sent again.
+// A TTL change includes the value if it is no larger than this, so that a peer that has not yet
+// received the value can accept both. Larger values are not resent.
 inline constexpr std::size_t value_resent_max = 128;
-// Memory that a message takes beside its records, while it waits to be forwarded.
+// Memory used by a message queued for forwarding, excluding its records.
 inline constexpr std::size_t rumour_overhead_bytes = 256;
 // Unacknowledged messages of one peer. Far more than the peer's window can hold.
 inline constexpr std::size_t rumour_receipts_max = 32 * 1024;
-// The send window of a link. The least one takes half a second at 64 kbit/s.
+// A link's send window. The minimum takes half a second to send at 64 kbit/s.
 inline constexpr std::size_t send_window_least = 4 * 1024;
 inline constexpr std::size_t send_window_start = 16 * 1024;
-// Rumours may add this much to the round trip of a link, and half of that round trip. Repairs and
-// questions of operators wait in the same queue.
+// Rumours may lengthen a link's round trip by this much plus half of the round-trip time. Repairs
+// and operator queries wait in the same queue.
 inline constexpr auto queue_delay = 250ms;
-// Beyond this round trip the window is the least one. It is well below the time for which a cut is
-// kept.
+// Above this round-trip time, the minimum window is used. Cuts are kept for much longer than this.
 inline constexpr auto round_trip_max = 4s;
-// A full link is drained this often, to measure its round trip without a queue of its own.
+// A full link is drained at this interval to measure its round-trip time without our own queueing.
 inline constexpr auto round_trip_measured_every = 10s;
 // A link has fallen behind if its window is full for this long. Shorter bursts keep every version.
 inline constexpr auto behind_after = 500ms;
-// It tries every version again after the first time, which doubles with each failure.
+// How long a link coalesces before it tries sending every version again. Doubles on each failure.
 inline constexpr auto coalescing_min = 2s;
 inline constexpr auto coalescing_max = 64s;
 // A saturated link works in rounds of this many cuts, which adds as much lag. A pause for a repair
 // skips one round, and the manual promises at most 10 s.
 inline constexpr std::uint64_t round_cuts = 5;
-// If the link's proofs need repairs, these wait this long for the rumours of a round. The repair
-// can then end within two rounds.
+// If the link relies on repairs for its proofs, each repair waits this long for the round's
+// rumours. It can then finish within two rounds.
 inline constexpr std::uint64_t round_rumour_cuts = 3;
 // A link that is left to repairs tries rumours again after this time. It must outlast the next
 // repair, which rumours would slow down even more.
@@ -52,18 +51,18 @@ constexpr std::chrono::seconds left_to_repair_for(std::uint64_t last_repair_cuts
   constexpr std::uint64_t safety_factor = 4;
   return std::clamp(std::chrono::seconds{safety_factor * last_repair_cuts}, 60s, 300s);
 }
-// That time starts again after a longer repair than this: the link is full even without rumours.
+// A repair longer than this restarts that timer, because the link is full even without rumours.
 inline constexpr std::uint64_t slow_repair_cuts = 15;
-// Such a link carries one heartbeat in this many cuts, and no other roots.
+// A saturated link carries one heartbeat per this many cuts, and no other roots.
 inline constexpr std::uint64_t round_heartbeat_cuts = 2;
 // For this long after a timely echo, small bursts with pauses between them need no further echo.
 inline constexpr auto echo_trusted_for = 60s;
 // An echo is sent again after this time: a full queue may have dropped it.
 inline constexpr auto echo_timeout = 5s;
-// After a network outage delayed rumours arrive, and until then roots differ. Repair waits until no
-// such rumour was seen for this long.
+// After a network outage, roots differ until the delayed rumours arrive. Repair waits until no
+// delayed rumour has been seen for this long.
 inline constexpr auto catch_up_quiet = 2s;
-// But it waits no longer than this: if rumours still arrive then, they will not be enough.
+// The upper limit on that wait. If rumours are still arriving by then, a repair is needed anyway.
 inline constexpr auto catch_up_max = 5s;
 // When roots begin to differ, a repair waits for the rumours of this many further cuts. A link that
 // lags a little has then ended a run, and roots are equal at its end.
@@ -74,15 +73,16 @@ inline constexpr std::uint64_t proof_counts_cuts = 45;
 
 // On a metered link, rumours wait at most this long. A packet costs more than a small write.
 inline constexpr auto batch_interval = 1s;
-// Own writes leave at most this long after the end of their cut. Its last write is synced by then.
+// Local writes are sent within this time of the end of their cut. They are all synced by then.
 inline constexpr std::uint64_t own_after_cut_ms = 50;
-// A hub has the batches of the writers by then, and over a second remains until the cut settles.
+// By this time a hub has received the writers' batches, and the cut settles over a second later.
 inline constexpr std::uint64_t forwarded_after_cut_ms = 400;
 // A larger batch would hardly compress better.
 inline constexpr std::size_t batch_bytes_max = 32 * 1024;
 // An acknowledgement waits for the next heartbeat, which is normally due sooner than this.
 inline constexpr auto ack_delay_max = 22s;
-// It does not wait once it covers this much. That bounds the sender's memory for each link.
+// An acknowledgement that covers this much is sent immediately, to bound the sender's memory use
+// per link.
 inline constexpr std::size_t delayed_ack_bytes_max = 64 * 1024;
 
 // A root that has not changed is sent once in this many cuts. Each time costs an idle node one
@@ -91,7 +91,7 @@ inline constexpr std::uint64_t idle_heartbeat_cuts = 8;
 // A metered link compares roots once in this many cuts, also under writes. NAT routers may forget a
 // connection after 30 s, and a proof of equality counts for a minute.
 inline constexpr std::uint64_t quiet_heartbeat_cuts = 20;
-// The end that usually answers waits this much longer: for the other's sync, and for a lost packet.
+// The follower waits this much longer, to allow for the leader's sync and for a lost packet.
 inline constexpr std::uint64_t quiet_follower_cuts = 3;
 // After this many heartbeats without an answer, a shorter interval would only fill the link's
 // queue.

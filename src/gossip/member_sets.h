@@ -1,12 +1,11 @@
 #pragma once
-// Sets of members, and with them a short form of a list with one cut for each member. Members are
-// numbered in the order of a roster, which the message with the set names.
+// Member sets, and a compact encoding that uses them to represent one cut per member. Members are
+// numbered in roster order, and the message that contains a set identifies the roster.
 //
 //   cuts:    a 61   b 95   c 92   d 64          step 30
 //   levels:  90: all but a, d     61: all       read as: a 61, b 90, c 90, d 61
 //
-// The short form may understate a member's cut but never overstates it, so it is always safe to
-// use.
+// The encoding may understate a member's cut but never overstates it, so it is always safe to use.
 
 #include <cstddef>
 #include <cstdint>
@@ -36,7 +35,7 @@ struct Level {
   MemberSet missing{};
   friend bool operator==(const Level&, const Level&) = default;
 };
-// Nine are enough to lose nothing in a small cluster.
+// Nine levels are enough to represent a small cluster exactly.
 inline constexpr std::size_t levels_max = 9;
 
 // The newest multiples of `step_seconds` that members have reached, and the least cut of all.

@@ -1,5 +1,5 @@
 #pragma once
-// Heartbeats and rumours. The specification is schema/gossip.capnp.
+// Heartbeat and rumour messages, as specified in schema/gossip.capnp.
 
 #include <cstddef>
 #include <cstdint>
@@ -27,21 +27,20 @@ struct Heartbeat {
   core::Hlc acknowledgement{};  // The sender holds all that any member held below this.
   std::uint16_t digest_version = 0;
   bool frozen = false;          // The sender takes part in no repair.
-  bool catching_up = false;     // Its root may differ because rumours are still on their way.
+  bool catching_up = false;     // The root may differ because rumours are in transit.
   std::uint32_t keys_hash = 0;  // Covers the keys of all members, as the sender knows them.
   bool unready = false;         // The sender has yet to catch up, or was forgotten.
   friend bool operator==(const Heartbeat&, const Heartbeat&) = default;
 };
 
-// A heartbeat over a link, with what its sender knows about the other members. It is sent where
-// ordinary heartbeats do not reach every member. The sets are of the roster that the heartbeat
-// names.
+// A heartbeat sent over a link, together with what the sender knows about the other members. Used
+// when ordinary heartbeats do not reach every member. The sets refer to the heartbeat's roster.
 struct FullHeartbeat {
   Heartbeat heartbeat;
   std::vector<Level> frontier{};          // The sender's frontier when it computed the root.
   std::vector<Level> acknowledgements{};  // Each member's, as far as the sender knows.
   bool wants_answer = false;              // The receiver answers with its own FullHeartbeat.
-  // Some member needs the frontiers and acknowledgements of all until this cut.
+  // Until this cut, some member needs every member's frontier and acknowledgement.
   core::Cut needed_until{};
   friend bool operator==(const FullHeartbeat&, const FullHeartbeat&) = default;
 };
@@ -60,12 +59,12 @@ struct HeartbeatRequest {
 };
 
 inline constexpr std::size_t bounds_asked_max = 128;
-// Room for all members of the largest roster, and many former ones.
+// Enough for every member of the largest roster, plus many former members.
 inline constexpr std::size_t bounds_given_max = 8 * 1024;
 
-// The sender has later records of these writers, but holds all their writes only up to these
-// stamps. The receiver answers once, as soon as it has a higher bound for any of them.
-// An empty request asks for all bounds, and is answered even if there are none.
+// The sender has newer records from these writers, but its copy of their writes is complete only up
+// to these stamps. The receiver replies once, as soon as it has a higher bound for any of them. An
+// empty request asks for all bounds, and gets a reply even if there are none.
 struct BoundsRequest {
   std::vector<core::Stamp> bounds{};  // At most bounds_asked_max.
   friend bool operator==(const BoundsRequest&, const BoundsRequest&) = default;
@@ -90,7 +89,7 @@ class SharedRecords {
 
   const std::vector<ports::KeyedRecord>& operator*() const { return *held_; }
   const std::vector<ports::KeyedRecord>* operator->() const { return held_.get(); }
-  // Equal for all that share one list.
+  // Identical for all objects that share the same list.
   const void* identity() const { return held_.get(); }
   // Call these two only while no other SharedRecords holds the same list.
   void append(ports::KeyedRecord record) { held_->push_back(std::move(record)); }
@@ -107,15 +106,15 @@ class SharedRecords {
   std::shared_ptr<std::vector<ports::KeyedRecord>> held_;
 };
 
-// How a message has come to its sender (gossip/trees.h).
+// How the sender obtained a message (gossip/trees.h).
 enum class Route : std::uint8_t {
-  own,     // The sender has made it.
+  own,     // The sender created it.
   tree,    // Along the tree of its origin.
   detour,  // Over some link that is about to leave that tree.
   repair,  // The sender had missed these records, so its neighbours may have, too.
 };
 
-// The number of the newest publication that a node has got from this origin.
+// The number of the newest publication that a node has received from this origin.
 struct LastPublication {
   core::NodeId origin;
   std::uint64_t number = 0;
@@ -134,27 +133,26 @@ struct TreeUpdate {
 // Says that a message of rumours, or one before it, leaves out versions (gossip/coalescing.h).
 struct Coalesced {
   core::Hlc newest{};  // The message stands for all writes after Rumours::follows up to here.
-  // Versions were left out for successors that were made up to this reading. The receiver holds
-  // this period only when it has the messages up to there.
+  // Versions were skipped in favour of successors written up to this reading. The receiver's copy
+  // of this period is complete only once it has all messages up to that point.
   core::Hlc until{};
-  std::uint64_t skipped = 0;  // The sequences that the message uses beside those of its records.
+  std::uint64_t skipped = 0;  // Sequence numbers consumed in addition to one per record.
   friend bool operator==(const Coalesced&, const Coalesced&) = default;
 };
 
-// Records that the sender has just accepted, pushed over a link at once. Sequences number the
-// records that the sender has accepted since its start, from 1, without versions that were
-// superseded before they could be sent. A gap between two messages of a link means that rumours
-// were dropped; a repair session will move those records. Messages that the sender forwards have
-// numbers of their own instead, and gaps between these mean nothing.
+// Records that the sender has just accepted, pushed over a link immediately. Sequence numbers start
+// at 1 when the sender starts, and do not count versions that were superseded before they could be
+// sent. A gap between two messages on a link means that rumours were dropped and must be repaired.
+// Forwarded messages are numbered separately, and gaps between them have no meaning.
 struct Rumours {
   std::uint64_t first_sequence = 1;
   SharedRecords records;
   // A client waits until these and all earlier rumours of the link are durable at the receiver.
   bool is_awaited = false;
   Route route = Route::own;
-  core::NodeId origin{};  // The node that has made the message; zero unless it is in a tree.
-  // The message has all that its maker wrote after this reading, up to its newest record, or newer
-  // versions. Without meaning for Route::repair.
+  core::NodeId origin{};  // The node that created the message; zero unless it is in a tree.
+  // The message contains everything its origin wrote after this reading, up to its newest record,
+  // or newer versions. Not meaningful for Route::repair.
   core::Hlc follows{};
   std::optional<Coalesced> coalesced{};
   // An earlier message was sent on this link. Set only until the link's first acknowledgement.
@@ -167,9 +165,9 @@ struct Rumours {
   friend bool operator==(const Rumours&, const Rumours&) = default;
 };
 
-// All rumours of this link up to `through` survive power loss at the sender of this message, or
-// newer records of the same keys do. The exception is `refused` rumours since the last
-// acknowledgement, which a repair session will move.
+// Confirms that all rumours on this link up to `through`, or newer records for the same keys, are
+// durable on the acknowledging node. `refused` counts the exceptions since the last
+// acknowledgement, which are left to repair.
 struct RumourAck {
   std::uint64_t through = 0;
   std::uint64_t refused = 0;
@@ -178,16 +176,16 @@ struct RumourAck {
   friend bool operator==(const RumourAck&, const RumourAck&) = default;
 };
 
-// Travels behind rumours, and is sent back at once. So its sender learns what the link carries,
-// however late the receiver syncs (gossip/send_window.h).
+// Sent after rumours and echoed back immediately, so that the sender can measure the link's
+// throughput no matter how late the receiver syncs (gossip/send_window.h).
 struct RumourEcho {
   std::uint64_t number = 0;
   bool is_answer = false;
   friend bool operator==(const RumourEcho&, const RumourEcho&) = default;
 };
 
-// A repair has moved all that differed, and the sender has refused nothing and holds it durably.
-// The initiator says so first, and the responder answers in kind. See stability/coverage.h.
+// Confirms that a repair transferred all differences, and that the sender accepted and synced them
+// all. The initiator sends it first, then the responder. See stability/coverage.h.
 struct Covered {
   std::uint64_t session = 0;
   core::Cut cut{};                // The first cut of the repair.

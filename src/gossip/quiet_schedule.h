@@ -1,6 +1,6 @@
 #pragma once
-// Decides at which cuts a metered link carries a heartbeat. Each heartbeat asks for an answer, so
-// either end can shorten the interval without telling the other.
+// Schedules heartbeats on a metered link. Every heartbeat requests a reply, so either end can
+// shorten the interval without coordinating with the other.
 //
 //   cut         20                    40          43
 //   leader      ──▶ heartbeat         (none)      ──▶ answer
@@ -30,7 +30,7 @@ class QuietSchedule {
     const auto next = (sent_.cut.second / interval + 1) * interval;
     return ours.cut.second >= next + (follows ? limits::quiet_follower_cuts : 0);
   }
-  // Whether this was the last heartbeat sent. Two equal ones that cross need no answers.
+  // Whether this was the last heartbeat sent. Identical heartbeats that cross need no reply.
   bool has_sent(const Heartbeat& ours) const {
     return ours.cut == sent_.cut && ours.root == sent_.root && ours.horizon == sent_.horizon &&
            !has_news(ours);

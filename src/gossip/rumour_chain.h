@@ -1,6 +1,6 @@
 #pragma once
-// The messages of one writer that have arrived without a gap, over any links. Each message names
-// the newest reading of the one before it (Rumours::follows).
+// Tracks the unbroken sequence of messages received from one writer, over any link. Gaps are
+// detectable because each message carries the newest reading of its predecessor (Rumours::follows).
 
 #include <algorithm>
 
@@ -14,7 +14,7 @@ class RumourChain {
     if (follows > end_) begin_ = std::max(begin_, follows);
     end_ = std::max(end_, newest);
   }
-  // This node has not taken all of the message that ends at `newest`.
+  // Reports that this node refused some or all of the message that ends at `newest`.
   void on_refused(core::Hlc newest) { begin_ = std::max(begin_, newest); }
   // Whether nothing is missing between this reading and the newest message.
   bool reaches_back_to(core::Hlc reading) const { return begin_ <= reading; }

@@ -15,10 +15,11 @@ void RumourIntake::on_link_up(core::NodeId peer) {
 core::Result<RumourIntake::Arrival> RumourIntake::on_rumours(core::NodeId peer,
                                                              const Rumours& rumours) {
   const auto found = links_.find(peer);
-  if (found == links_.end()) return core::fail(core::Errc::unexpected, "rumours without a link");
+  if (found == links_.end())
+    return core::fail(core::Errc::unexpected, "received rumours without a link");
   auto& link = found->second;
   if (link.waiting.size() >= limits::rumour_receipts_max) {
-    return core::fail(core::Errc::over_limit, "more rumours than a window can hold");
+    return core::fail(core::Errc::over_limit, "the peer sent too many unacknowledged rumours");
   }
   // The first message of a link may start at any sequence. If it was dropped, nobody knows here
   // how many records it had.

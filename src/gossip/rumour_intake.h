@@ -1,7 +1,6 @@
 #pragma once
-// Acknowledges the rumours of peers. A message is acknowledged when its records are durable here.
-// Acknowledgements go out in the order in which the messages came, even if the records become
-// durable in another order.
+// Acknowledges rumours from peers once their records are durable on this node. Messages are
+// acknowledged in order of arrival, even if their records become durable in a different order.
 //
 //   on_rumours ──▶ receipt ──(merged, synced)──▶ on_kept ──▶ all earlier ones kept? ──▶ ack
 
@@ -34,7 +33,7 @@ class RumourIntake {
   core::Result<Arrival> on_rumours(core::NodeId peer, const Rumours& rumours);
   // Whether a client of the peer waits for this message.
   bool is_awaited(const Receipt& receipt) const;
-  // All records of the message survive power loss here, except for the `refused` ones.
+  // Reports that the message's records are durable on this node, except for `refused` of them.
   void on_kept(const Receipt& receipt, std::uint64_t refused);
   // The acknowledgements to send now, at most one for each peer.
   std::map<core::NodeId, RumourAck> take_acks() { return std::exchange(acks_, {}); }

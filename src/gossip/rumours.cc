@@ -353,7 +353,7 @@ core::Result<void> RumourLog::on_ack(core::NodeId id, const RumourAck& ack) {
   if (found == peers_.end()) return {};  // The peer was removed from the roster meanwhile.
   auto& peer = found->second;
   if (ack.through >= peer.told) {
-    return core::fail(core::Errc::unexpected, "an acknowledgement of rumours that were never sent");
+    return core::fail(core::Errc::unexpected, "the peer acknowledged rumours that were never sent");
   }
   peer.has_acknowledged = true;
   std::uint64_t records = 0;

@@ -1,22 +1,21 @@
 #pragma once
-// The log of this node's own writes, from which they are pushed to the peers. One log serves all
-// links; for each peer it remembers what was sent and what was acknowledged. Records that a peer
-// has not acknowledged stay in the log and are sent first after a reconnect. Records that no longer
-// fit are dropped and left to repair sessions.
+// The log from which this node pushes its own writes to peers. A single log serves all links and
+// tracks what each peer has been sent and has acknowledged. Unacknowledged records stay in the log
+// and are sent first after a reconnect. Records that overflow the log are left to repair.
 //
 //   front of the log ── acknowledged ── in flight (at most a window) ── next ── end of the log
 //
-// A message is open until a sync begins that covers its records. Until then a newer version of a
-// record takes the place and the sequence of the older one, so a key that is written all the time
-// is sent once for each sync. Both versions belong to one message, so whatever is known about the
-// message (sent, acknowledged, refused, dropped) holds for both.
+// A message stays open until a sync that covers its records begins. While it is open, a newer
+// version of a record takes over the older version's position and sequence number, so a hot key is
+// sent once per sync. Both versions belong to the same message and share its status (sent,
+// acknowledged, refused or dropped).
 //
 // A peer that has fallen behind skips overwritten versions, and a full log frees them before it
 // drops anything: see gossip/coalescing.h.
 //
-// A peer *holds* a stamp when every write of this process stamped at or below it survives power
-// loss at the peer, or a newer record of the same key does. Acknowledgements prove that as long as
-// no record was dropped or refused. After such a gap only a comparison proves it.
+// A peer *holds* a stamp when every write that this process stamped at or below it, or a newer
+// record for the same key, is durable on the peer. Acknowledgements prove this as long as no record
+// was dropped or refused. After such a gap, only a comparison can prove it.
 
 #include <cstdint>
 #include <deque>
@@ -37,7 +36,7 @@
 
 namespace starling::gossip {
 
-// In records, monotone since start.
+// Record counts, cumulative since startup.
 struct RumourCounts {
   std::uint64_t sent = 0;  // Counted once for each peer.
   std::uint64_t resent = 0;
@@ -49,7 +48,7 @@ struct RumourCounts {
 
 // The approximate size of the message in memory, in bytes. It is smaller on the wire.
 std::size_t size_of(const Rumours& message);
-// The newest clock reading of the writes for which the message stands; zero if there is none.
+// The newest clock reading among the writes that the message covers, or zero if there are none.
 core::Hlc newest_of(const Rumours& message);
 // Whether the successors of all versions that were left out are in this message or before it.
 bool has_all_successors(const Rumours& message);
@@ -59,12 +58,12 @@ class RumourLog {
   // The members that must hold our writes: all others, or in a large cluster the neighbours.
   // Rumours go only to them.
   void set_peers(std::span<const core::NodeId> peers);
-  // A record written by this node that is in the store. Stamps must increase. `call_bytes`: it is
-  // the first record of a call of this size. A call that fits into one message stays in one.
+  // Adds a local write that is already in the store. Stamps must increase. For the first record of
+  // a call, `call_bytes` is the size of the call. A call that fits in one message is never split.
   void add(ports::KeyedRecord record, std::size_t call_bytes = 0);
   // The same. Copies the record only if there are peers.
   void add_write(const ports::Change& write, std::size_t call_bytes);
-  // An amendment of a large value is sent bare, unless this returns true for it.
+  // An amendment to a large value is sent without the value, unless this returns true.
   using NeedsValue = std::function<bool(const ports::KeyedRecord&)>;
   void resend_values_if(NeedsValue needs_value) { needs_value_ = std::move(needs_value); }
   // A sync has begun that covers all records added so far. Later ones go into another message, so
@@ -75,15 +74,15 @@ class RumourLog {
 
   void on_link_up(core::NodeId peer);
   void on_link_down(core::NodeId peer);
-  // The link may return: what was sent still arrives, and nothing is sent meanwhile.
+  // Stops sending until the link resumes. Messages already sent will still be delivered if it does.
   void on_link_paused(core::NodeId peer) { linked_.erase(peer); }
   void on_link_resumed(core::NodeId peer, core::Instant now);
   // The link carries data, so the peer is not silent.
   void on_link_moved(core::NodeId peer, core::Instant now);
-  // The next message for a linked peer, or none when everything is sent or the window is full. It
-  // holds only records stamped below `bound`; this node may still lose records above it.
-  // `run_end`: the link has fallen behind. Its next run ends at this reading, which is at or after
-  // the last cut and not in the future. Later writes wait.
+  // Returns the next message for a linked peer, or none if everything was sent or the window is
+  // full. It contains only records stamped below `bound`, because this node could still lose later
+  // ones. Set `run_end` if the link is lagging: its next run ends at that reading, and later writes
+  // wait. `run_end` must be at or after the last cut, and not in the future.
   std::optional<Rumours> take(core::NodeId peer, core::Hlc bound, core::Instant now,
                               std::optional<core::Hlc> run_end = std::nullopt);
   // Sends the backlog up to this reading as one run, unless a run is in progress.
@@ -104,28 +103,29 @@ class RumourLog {
   std::size_t held_by(core::Hlc stamp) const;
   // Every peer holds the records up to here; zero if there is no peer.
   core::Hlc held_by_all() const;
-  // One of the peers that count holds the records up to here; zero if there is none.
+  // The highest stamp held by any peer for which `counts` is true, or zero if there is no such
+  // peer.
   core::Hlc held_by_one(core::FunctionRef<bool(core::NodeId)> counts) const;
-  // The peer has not acknowledged some record stamped at or below `bound`.
+  // Whether the peer has yet to acknowledge a record stamped at or below `bound`.
   bool is_behind(core::NodeId peer, core::Hlc bound) const;
-  // Such a record, or its successor, still waits to be sent to the peer.
+  // Whether such a record, or its successor, has yet to be sent to the peer.
   bool has_unsent(core::NodeId peer, core::Hlc bound) const;
   std::optional<core::Hlc> oldest_unsent(core::NodeId peer) const;
   std::uint64_t unsent_records(core::NodeId peer) const;
-  // The log has dropped such a record while the peer was linked, and no equal root has followed.
+  // Whether such a record was dropped while the peer was linked, with no root match since.
   bool has_overflowed(core::NodeId peer, core::Hlc bound) const;
   // The records that the peer has not acknowledged, and will get from the log.
   std::uint64_t backlog_of(core::NodeId peer) const;
-  // The backlog of some linked peer takes half of the log.
+  // Whether the backlog of any linked peer fills half of the log.
   bool is_half_full() const;
-  // The peer may lack records that the log will not send again.
+  // Whether the peer may be missing records that the log will not resend.
   bool has_gap(core::NodeId peer) const;
   // The newest of these records; zero: there is no gap.
   core::Hlc gap_end(core::NodeId peer) const;
   // The oldest write that some peer is not known to hold; none when there is no such write.
   std::optional<core::Hlc> oldest_not_held() const;
-  // The peer is linked, its oldest unacknowledged message was sent before `bound`, and its link has
-  // not moved since.
+  // Whether the peer is linked, its oldest unacknowledged message was sent before `bound`, and the
+  // link has carried no data since.
   bool is_silent_since(core::NodeId peer, core::Instant bound) const;
 
   std::size_t bytes() const { return bytes_; }

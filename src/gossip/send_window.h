@@ -1,8 +1,8 @@
 #pragma once
-// Congestion control for the rumours of one link. A version that is on its way can no longer be
-// skipped, so the window holds little more than the link carries in one round trip. The rest waits
-// in the logs. As in BBR (Cardwell et al., 2016), the window is the delivery rate times a round
-// trip that is measured on the drained link. RumourEcho gives the samples.
+// Congestion control for rumours on one link. A version can no longer be skipped once it is in
+// transit, so the window is only slightly larger than what the link delivers in one round trip. The
+// rest waits in the logs. As in BBR (Cardwell et al., 2016), the window is the delivery rate times
+// the round-trip time of the drained link. RumourEcho provides the samples.
 //
 //   every version ──the window stays full──▶ coalescing (gossip/coalescing.h)
 //        ▲                                      │
@@ -26,13 +26,14 @@ class SendWindow {
   bool has_room(core::Instant now) const;
   // Each of the next three returns an echo if one must be sent now.
   std::optional<RumourEcho> on_sent(std::size_t bytes, core::Instant now);
-  // The sender has nothing more to send, or no room. `is_blocked`: by a window of the logs.
+  // Call when there is nothing left to send or the window is full. `is_blocked` means that the
+  // window of one of the logs stopped the sender.
   std::optional<RumourEcho> on_burst_ended(bool is_blocked, core::Instant now);
   // Call it about once a second.
   std::optional<RumourEcho> poll(core::Instant now);
-  // An answer that nobody has asked for is ignored.
+  // Unsolicited replies are ignored.
   void on_answer(const RumourEcho& echo, core::Instant now);
-  // The link was down. That time says nothing about its rate.
+  // Call when the link resumes, so that the outage does not affect the measured rate.
   void on_resumed(core::Instant now);
 
   // A burst of this size does not make the link look full.

@@ -1,17 +1,17 @@
 #pragma once
-// Plumtree: decides to which neighbours a message is forwarded. The messages of each origin travel
-// along a tree of their own, so each node gets one copy. The first message goes over all links. A
-// node takes the neighbour that delivered it first as its parent, and prunes the others. After
-// Leitão, Pereira, Rodrigues: "Epidemic broadcast trees" (2007), without announcements of single
-// messages: heartbeats show which are missing.
+// Plumtree: decides which neighbours a message is forwarded to. Each origin has its own broadcast
+// tree, so every node receives one copy. The first message is flooded over all links. Each node
+// chooses the neighbour that delivered it first as its parent and prunes the others. Based on
+// Leitão, Pereira, Rodrigues, "Epidemic broadcast trees" (2007), except that individual messages
+// are not announced, because heartbeats reveal what is missing.
 //
 //   no parent ──a new message──▶ parent ──the same from another neighbour──▶ TreeUpdate::prune
 //       ▲                          │
 //       └────TreeUpdate::graft─────┘ the parent is lost or has no parent itself,
 //                                    or a repair was needed
 //
-// Invariant: parents form no cycle. A node takes a parent only with a message that has come from
-// its origin through parents alone; all other messages are marked as detours.
+// Invariant: parents never form a cycle. A node chooses a parent only on receiving a message that
+// travelled from its origin entirely through parents. All other messages are marked as detours.
 
 #include <cstdint>
 #include <map>
@@ -41,16 +41,16 @@ class Trees {
   };
   // The caller has checked that the origin is a member, and not this node.
   Verdict on_message(const Arrival& arrival);
-  // Records of this origin have not come along its tree.
+  // Reports that records from this origin failed to arrive along its tree.
   void on_missed(core::NodeId origin);
 
   void on_link_up(core::NodeId peer);
   // The link to this origin works, so no other neighbour need forward its messages.
   void on_direct(core::NodeId origin);
-  // The peer does not answer now. Its link may resume, and then its grafts and prunes still apply.
+  // Reports that the peer is not responding. Its grafts and prunes still apply if the link resumes.
   void on_peer_silent(core::NodeId peer);
-  // A link that is about to be closed still carries messages, but makes no parent. So the trees
-  // move off it in time, and lose no message with it.
+  // A closing link still carries messages, but its peer is not chosen as a parent. This moves the
+  // trees off the link before it closes, so no messages are lost.
   void set_closing(core::NodeId peer, bool is_closing);
   void on_link_ended(core::NodeId peer);
   // Tree updates for this peer may have been lost.
@@ -59,7 +59,7 @@ class Trees {
   void on_frozen();
   void on_update(core::NodeId peer, const TreeUpdate& update);
 
-  // The peer has said that it gets the messages of this origin in another way.
+  // Whether the peer reported that it receives this origin's messages by another route.
   bool has_pruned(core::NodeId peer, core::NodeId origin) const;
 
   std::size_t size() const { return trees_.size(); }

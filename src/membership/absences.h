@@ -1,6 +1,6 @@
 #pragma once
-// How long each member has been away, as one node has observed it. Only the time during which that
-// node runs is counted. So a wrong date has no effect, and a node that was off blames nobody.
+// Tracks how long each member has been absent, as observed by this node. Time counts only while
+// this node is running, so neither a wrong date nor its own downtime makes a member appear absent.
 
 #include <map>
 #include <span>
@@ -13,20 +13,21 @@ namespace starling::membership {
 
 class Absences {
  public:
-  // From save(). Malformed bytes are ignored, which only delays removals.
+  // `stored` is the output of save(). Malformed input is ignored, which only delays removals.
   explicit Absences(core::BytesView stored = {});
 
   // Drops the entries of all but `members`, which are in order of ids.
   void keep_only(std::span<const core::NodeId> members);
   void on_seen(core::NodeId id);
-  // There is a link to the member. `can_dial_us`: it has dialled this node, for the link or a test.
+  // Reports a link to the member. `can_dial_us` means that the member connected to this node,
+  // either for the link or as a test.
   void on_linked(core::NodeId id, bool can_dial_us);
   void on_missed(core::NodeId id, core::Duration elapsed);
 
   core::Duration away_for(core::NodeId id) const;
   // False for a member that this node has never seen: a new host does not prolong an absence.
   bool was_seen_within(core::NodeId id, core::Duration time) const;
-  // Whether the member has had links to this node, but has never dialled it.
+  // Whether the member has had links to this node but has never initiated a connection to it.
   bool is_one_way(core::NodeId id) const;
 
   enum class Stored {

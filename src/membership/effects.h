@@ -1,5 +1,5 @@
 #pragma once
-// The effects of Membership: its requests and reports to the node.
+// The requests and notifications that Membership returns to the node.
 
 #include <cstdint>
 #include <optional>
@@ -15,11 +15,11 @@ struct Send {
   core::NodeId peer;
   Address to;  // Empty: not known. Then only a link can reach the peer.
   Part part;
-  // Over the link to the peer, if there is one: a datagram was not answered, or the question came
-  // over the link.
+  // Send over the peer's link, if there is one. Set when a datagram got no reply, or when the
+  // request arrived over the link.
   bool by_link = false;
 };
-// A member is new (`before` is none), or has another state, name, site, role, condition or address.
+// A member is new (`before` is none), or its state, name, site, role, condition or address changed.
 struct Changed {
   core::NodeId id;
   std::optional<MemberState> before;

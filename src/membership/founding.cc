@@ -96,10 +96,12 @@ Founding::Step Founding::follow(std::span<const SeedAnswer> answers) const {
     return Wait{"the founders (" + list_of_names(report.founders) + ") must join first"};
   }
   if (std::ranges::contains(answers, SeedAnswer::Kind::refused, &SeedAnswer::kind))
-    return Wait{"a seed refuses this node" + seed_error(answers)};
+    return Wait{"a seed refused this node" + seed_error(answers)};
   if (state_ == State::following)
-    return Wait{"the cluster exists, but its members no longer answer" + seed_error(answers)};
-  return Wait{"no seed answers as a member, and this node is not a founder" + seed_error(answers)};
+    return Wait{"the cluster exists, but its members are no longer responding" +
+                seed_error(answers)};
+  return Wait{"no seed responded as a member, and this node is not a founder" +
+              seed_error(answers)};
 }
 
 std::variant<Founding::Runs, Founding::Wait> Founding::roll_call(
@@ -111,18 +113,18 @@ std::variant<Founding::Runs, Founding::Wait> Founding::roll_call(
       return Wait{"it cannot tell whether the cluster exists" + seed_error(answers)};
     const bool is_founder = founders_.contains(report.name);
     if (report.founders != founders_ && (is_founder || !report.founders.empty()))
-      return Wait{report.name + " names other founders: " + list_of_names(report.founders)};
+      return Wait{report.name + " lists different founders: " + list_of_names(report.founders)};
     if (!is_founder) continue;
     if (report.stage != SeedReport::Stage::waiting)
-      return Wait{"the founder " + report.name + " holds data, or is joining a cluster"};
+      return Wait{"the founder " + report.name + " already has data or is joining a cluster"};
     // One process may answer at several addresses.
     if (report.name == name_ || runs.emplace(report.name, report.run).first->second != report.run)
-      return Wait{"two nodes have the name of the founder " + report.name};
+      return Wait{"two nodes are using the founder name " + report.name};
   }
   auto missing = founders_;
   std::erase_if(missing, [&](const auto& name) { return name == name_ || runs.contains(name); });
   if (missing.empty()) return runs;
-  return Wait{"these founders have not answered: " + list_of_names(missing) + seed_error(answers)};
+  return Wait{"these founders have not responded: " + list_of_names(missing) + seed_error(answers)};
 }
 
 }

@@ -1,13 +1,13 @@
 #pragma once
-// Decides what a node with a token and no cluster does after each round of questions to its seeds:
-// join a member, found the cluster, or wait. Only the founder with the least name ever founds.
+// Decides whether a node that has a token but no cluster should join a member, found the cluster or
+// wait, after each round of seed queries. Only the founder whose name sorts first may found it.
 //
 //   searching ──all founders wait──▶ confirming ──the same processes still wait──▶ founded
 //       │  ▲─────────anything else────────┘ │
 //       └──────────a member answers─────────┴──▶ following
 //
-// The answers of one round are from different moments. Two equal rounds prove that all founders
-// were empty at the same moment, between the rounds. See "Founding" in README.md.
+// The replies in one round are not simultaneous, but two identical rounds prove that all founders
+// were empty at the same moment between the rounds. See "Founding" in README.md.
 
 #include <cstdint>
 #include <map>
@@ -22,17 +22,18 @@
 
 namespace starling::membership {
 
-// Each founder must be up at the founding, so nobody needs more. The names fit into one report.
+// All founders must be up to found a cluster, so more would be impractical. This many names fit in
+// one report.
 inline constexpr std::size_t founders_max = 16;
 
-// What a node tells a host that has proved a token.
+// The status that a node reports to a host that has proved it holds a token.
 struct SeedReport {
-  // The numbers are sent.
+  // The numeric values are part of the wire format.
   enum class Stage : std::uint8_t {
     waiting,  // It is empty, and has no cluster.
     busy,     // It has no cluster, but holds data or is about to join.
     unready,  // A member that cannot admit a host now.
-    forming,  // A member of a cluster that still lacks founders. Only these may join.
+    forming,  // A member of a cluster that is still missing founders. Only they may join.
     open,
   };
 
@@ -52,8 +53,8 @@ struct SeedReport {
   friend bool operator==(const SeedReport&, const SeedReport&) = default;
 };
 
-// `ids`: the members and forgotten ids in its roster. That number never falls, so a cluster that
-// was open once stays open.
+// `ids` is the number of members and forgotten ids in the roster. It never decreases, so once a
+// cluster is open, it stays open.
 SeedReport::Stage stage_of_member(bool is_ready, std::size_t ids, std::size_t founders);
 
 struct SeedAnswer {
@@ -99,7 +100,7 @@ class Founding {
   using Runs = std::map<std::string, std::uint64_t>;  // By the founder's name.
 
   Step follow(std::span<const SeedAnswer> answers) const;
-  // The processes of the other founders, if nothing speaks against founding.
+  // Returns the processes of the other founders, or the reason why founding must wait.
   std::variant<Runs, Wait> roll_call(std::span<const SeedAnswer> answers) const;
 
   std::string name_;

@@ -1,13 +1,13 @@
 #pragma once
-// Key rotation: the keys that a member has had, in order. A member that changes its key signs the
-// next key with the present one. Only the first key and the changes are kept, not the signatures: a
-// member passes on the changes that it has verified itself.
+// Key rotation: a member's key history. To rotate its key, a member signs the new key with the
+// current one. The history contains the first key and the changes, but no signatures, because each
+// member passes on changes that it has verified itself.
 //
 //   first key ──change, first seen at 8:15──▶ second key ──change, first seen at 9:30──▶ third key
 //
-// Somebody who has stolen an old key can sign another successor of it. Then there are two branches.
-// The branch that another member has seen first counts, everywhere. So a thief gets nowhere once
-// any member knows the key that followed the stolen one.
+// An attacker who steals an old key can sign a different successor, which forks the history. Every
+// node chooses the branch that was seen first by another member, so a stolen key is useless once
+// any member knows the key that replaced it.
 
 #include <span>
 

@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only membership/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by membership/, with the reason for each. See core/limits.h for shared limits.
 
 #include <cstddef>
 
@@ -8,7 +8,7 @@ namespace starling::membership::limits {
 // Ids that were forgotten. They are never dropped: each one keeps a lost or stolen host out. Enough
 // for five years if nine hosts lose their disks every day; 32 bytes each.
 inline constexpr std::size_t roster_forgotten_max = 16 * 1024;
-// For this many recently forgotten nodes, a roster also says who has forgotten them.
+// For this many recently forgotten nodes, the roster also records which member removed them.
 inline constexpr std::size_t roster_removals_max = 256;
 
 // Join tokens, including revoked ones, which must stay known. Enough for a daily rotation over

@@ -37,17 +37,19 @@ bool overrules(const MemberUpdate& update, const Member& member) {
 }
 
 core::Result<void> check(const MemberUpdate& update) {
-  if (!update.id) return core::fail(core::Errc::malformed, "a claim without a member id");
-  if (update.state > MemberState::left) return core::fail(core::Errc::malformed, "unknown state");
-  if (update.address.empty()) return core::fail(core::Errc::malformed, "a member without address");
+  if (!update.id) return core::fail(core::Errc::malformed, "member update has no id");
+  if (update.state > MemberState::left)
+    return core::fail(core::Errc::malformed, "unknown member state");
+  if (update.address.empty())
+    return core::fail(core::Errc::malformed, "member update has no address");
   if (update.address.size() > core::limits::address_bytes_max ||
       update.name.size() > core::limits::node_name_bytes_max ||
       std::max(update.site.size(), update.release.size()) > core::limits::site_bytes_max) {
-    return core::fail(core::Errc::over_limit, "a text in a claim is too long");
+    return core::fail(core::Errc::over_limit, "a field in the member update is too long");
   }
   // A larger number would keep all members from comparing their data.
   if (std::chrono::milliseconds{update.sync_later_ms} > core::limits::sync_delay_max) {
-    return core::fail(core::Errc::over_limit, "a member that syncs too late");
+    return core::fail(core::Errc::over_limit, "the member's sync delay is too long");
   }
   return {};
 }

@@ -1,6 +1,6 @@
 #pragma once
-// This node's view of the other members: one row per member, without this node. The table
-// only decides which of two claims about one member is valid.
+// This node's view of the other members, with one row for each. The only decision the table makes
+// is which of two claims about a member takes precedence.
 //
 //   alive ◀──▶ suspect ──▶ dead        a newer incarnation leads from any state back to alive;
 //     └───────────┴──────▶ left        within one incarnation a state moves only to the right
@@ -38,7 +38,7 @@ struct Member {
     return {id,        state, incarnation, address, name, accuser, sync_later_ms,
             condition, site,  release,     role};
   }
-  // Dead or left: it receives nothing but a rare probe.
+  // Whether the member is dead or has left. It then receives only an occasional probe.
   bool is_gone() const { return state == MemberState::dead || state == MemberState::left; }
 
   core::NodeId accuser;  // The node that claimed the state suspect or dead.
@@ -61,7 +61,7 @@ const char* name_of(Role role);
 bool is_newer(std::uint64_t a, std::uint64_t b);
 // Whether `update` replaces what the row says.
 bool overrules(const MemberUpdate& update, const Member& member);
-// Fails when no correct node can have sent `update`. Limits names and addresses.
+// Fails if no correct node could have sent `update`, for example if a name or address is too long.
 core::Result<void> check(const MemberUpdate& update);
 
 // Two claims that carry the same information about a member have the same hash.

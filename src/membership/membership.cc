@@ -40,9 +40,9 @@ bool is_probed(const Member& member) {
 }
 
 core::Result<void> check_part(const Part& part, core::NodeId sender) {
-  if (!sender) return core::fail(core::Errc::malformed, "a datagram without a sender id");
+  if (!sender) return core::fail(core::Errc::malformed, "datagram has no sender id");
   if (part.updates.size() > core::limits::part_updates_max) {
-    return core::fail(core::Errc::over_limit, "too many claims in one datagram");
+    return core::fail(core::Errc::over_limit, "too many member updates in one datagram");
   }
   for (const auto& update : part.updates) {
     if (auto fine = check(update); !fine) return fine;
@@ -153,7 +153,7 @@ core::Result<void> Membership::on_part(const Address& from, core::NodeId sender,
                                        core::Instant now, Effects& effects) {
   if (state_ != State::running) return core::fail(core::Errc::refused, "membership is not running");
   if (auto fine = check_part(part, sender); !fine) return fine;
-  if (sender == self_.id) return core::fail(core::Errc::refused, "our own id");
+  if (sender == self_.id) return core::fail(core::Errc::refused, "the sender has this node's id");
 
   // A forgotten node learns over a link that it was forgotten.
   if (forgotten_.contains(sender)) return {};

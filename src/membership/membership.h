@@ -1,8 +1,8 @@
 #pragma once
-// The failure detector: SWIM with Lifeguard, among neighbours. Each period one of them is probed by
-// datagram, and over its link if it does not answer. The caller passes claims on over all links. A
-// member is declared dead only after it had a chance to object. Not here: which nodes are taken
-// into the roster (node/ decides), and whose records count (roster.h).
+// The failure detector: SWIM with Lifeguard, run among neighbours. In each period, one neighbour is
+// probed by datagram, and then over its link if it does not respond. The caller forwards claims
+// over all links. A member is declared dead only after it has had a chance to refute the suspicion.
+// See node/ for admission to the roster, and roster.h for whose records count.
 //
 //   resting ──start──▶ running ──leave──▶ left
 
@@ -44,8 +44,8 @@ class Membership {
   Membership(MembershipOptions options, Identity self, core::Prng prng);
 
   void start(core::Instant now, Effects& effects);
-  // `sender` sent `part` from the address `from`, or over its link if that is empty. An answer goes
-  // the way that its question came. An error changes nothing.
+  // Handles `part`, which `sender` sent from the address `from`, or over its link if `from` is
+  // empty. Replies use the same path as the request. On error, nothing changes.
   core::Result<void> on_part(const Address& from, core::NodeId sender, const Part& part,
                              core::Instant now, Effects& effects);
   // Any other packet from a member also shows that it is alive.
@@ -63,9 +63,9 @@ class Membership {
   // Removes the member for good: its row is deleted, and what it sends or others say about it is
   // ignored from now on. The number of forgotten ids is bounded by the roster.
   void forget(core::NodeId id);
-  // Others reach this node at another address from now on.
+  // Changes the address at which other members reach this node.
   void move(const Address& address, Effects& effects);
-  // Announces to other members that this node leaves. Afterwards it answers nothing.
+  // Announces that this node is leaving. It stops responding afterwards.
   void leave();
 
   // Probes only `neighbours` from now on. Those that are gone or not reachable are pinged, but a
@@ -96,8 +96,8 @@ class Membership {
   std::uint16_t sync_later_ms() const {
     return std::max(self_.sync_later_ms, table_.sync_later_ms());
   }
-  // 0 is healthy. Up to 7: our own probes fail so often that this node may be at fault; it then
-  // waits longer before it suspects others.
+  // Ranges from 0 (healthy) to 7. A high value means that so many probes fail that this node may be
+  // at fault, so it waits longer before suspecting others.
   std::int64_t poor_health() const { return poor_health_; }
 
  private:

@@ -1,6 +1,6 @@
 #pragma once
-// The messages between members: the membership part of a datagram, and introductions over a link.
-// The specification is schema/membership.capnp.
+// Membership messages, as specified in schema/membership.capnp: the membership part of a datagram,
+// and the introductions exchanged over a link.
 //
 // SWIM: Das, Gupta, Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group
 // Membership Protocol" (2002); Lifeguard: Dadgar, Phillips, Currey (2018).
@@ -20,9 +20,8 @@
 
 namespace starling::membership {
 
-// Where a node can be reached, "host:port". The folders without I/O do not interpret the text. A
-// node that knows no address of its host sends its port alone, ":7381": others see from where it
-// links.
+// A node's address, as "host:port". The pure layers treat it as opaque. A node that does not know
+// its host's address sends only the port (":7381"), and peers use the source address of its link.
 using Address = std::string;
 inline bool has_host(const Address& address) {
   return !address.empty() && !address.starts_with(':');
@@ -48,9 +47,9 @@ inline constexpr Condition uncompared = 128;
 
 // The place of a member in a hub-and-spoke network: see node/overlay/dial_tests.h.
 enum class Role : std::uint8_t {
-  unknown,  // Also all members of a network in which each can dial each.
-  hub,      // Spokes can dial it.
-  spoke,    // It can dial a member that cannot dial it, as from behind a router.
+  unknown,  // Also used when all members can connect to each other.
+  hub,      // Spokes can connect to it.
+  spoke,    // It can connect to a member that cannot connect back, as from behind NAT.
 };
 
 // One claim about one member. Within one incarnation left > dead > suspect > alive. A newer
@@ -65,8 +64,8 @@ struct MemberUpdate {
   // The node that found the member suspect or dead itself, not one that passes the claim on; zero
   // for alive and left. Without it, one accusation received twice would look like two witnesses.
   core::NodeId accuser;
-  // By how many milliseconds the member's writes reach others later than usual, because it syncs
-  // them later. At most core::limits::sync_delay_max.
+  // The extra delay, in milliseconds, before the member's writes reach others because it syncs
+  // later than usual. At most core::limits::sync_delay_max.
   std::uint16_t sync_later_ms = 0;
   Condition condition = 0;
   std::string site{};     // The member's `site` setting; may be empty.
@@ -144,10 +143,12 @@ struct Removal {
   friend bool operator==(const Removal&, const Removal&) = default;
 };
 
-// An operator's `forget --expel`. A roster has it only if it has heard of this very command, not if
-// the same id was expelled a second time.
+// One run of `forget --expel`. A roster contains it only after learning of that particular command.
+// Expelling the same id again is a different expulsion.
 struct Expulsion {
-  core::NodeId id;  // Zero, like `by`: any host, after the backup from which this cluster began.
+  // If `id` and `by` are zero, any host may have been expelled since the backup from which this
+  // cluster was restored.
+  core::NodeId id;
   core::NodeId by;
   std::uint64_t mark = 0;  // Random.
   friend auto operator<=>(const Expulsion&, const Expulsion&) = default;

@@ -1,5 +1,5 @@
 #pragma once
-// How quickly failures are detected, and how carefully.
+// Timing parameters that trade failure detection speed against false positives.
 
 #include <chrono>
 #include <cstddef>
@@ -31,8 +31,8 @@ inline constexpr std::int64_t suspicion_stretch =
     6;  // Without witnesses it lasts this many times longer.
 inline constexpr std::size_t witnesses_wanted = 2;  // With these the shortest time suffices.
 inline constexpr std::int64_t health_multiplier_max = 8;
-// Over links, an objection reaches all members within a second or two, however many they are. So a
-// member of a large cluster is suspected no longer than in a group of this size.
+// Over links, a refutation reaches all members within a second or two, regardless of cluster size.
+// The suspicion timeout therefore stops growing at this group size.
 inline constexpr std::size_t suspicion_group_over_links = 100;
 
 }

@@ -1,7 +1,6 @@
 #pragma once
-// Lists of all members are compared in parts, so that two nodes send each other only the parts that
-// differ. The id of a member decides its part. The hash of a part is the sum of its entries'
-// hashes.
+// Member lists are divided into parts by member id, so that two nodes need to exchange only the
+// parts that differ. The hash of a part is the sum of the hashes of its entries.
 
 #include <cstddef>
 #include <cstdint>

@@ -55,7 +55,7 @@ core::Result<void> may_rejoin(stability::RemovalReason reason, Holdings holdings
   if (reason == expelled) return core::fail(core::Errc::refused, "it was expelled");
   if (reason == absent || holdings.is_empty || holdings.handed_over_to) return {};
   return core::fail(core::Errc::refused,
-                    "an operator has removed it, and it holds data that it has not handed over");
+                    "an operator removed it, and it holds data that it has not handed over");
 }
 
 bool may_link_to_inviter(const Rejoin& rejoin) {
@@ -65,13 +65,13 @@ bool may_link_to_inviter(const Rejoin& rejoin) {
 
 core::Result<void> may_rejoin(const Rejoin& rejoin) {
   if (!is_inviter_trusted(rejoin))
-    return core::fail(core::Errc::refused, "it has removed the member that would admit it");
+    return core::fail(core::Errc::refused, "it previously removed the member that would admit it");
   const auto reason = inherited_removal(rejoin.theirs, rejoin.self, rejoin.ours);
   if (!reason) return core::fail(core::Errc::refused, "the member does not list it as removed");
   if (*reason == stability::RemovalReason::forgotten && is_receiver_outside(rejoin)) {
     return core::fail(
         core::Errc::refused,
-        "an operator has removed it, and the host that took over its data is not a member either");
+        "an operator removed it, and the host that took over its data is not a member either");
   }
   return may_rejoin(*reason, rejoin.holdings);
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Decides whether a node that its cluster has removed may rejoin with a token, without an operator.
-// The errors are clauses for operators.
+// Decides whether a node that was removed from its cluster may rejoin automatically with a token.
+// Error details are clauses that the caller embeds in a message to the operator.
 
 #include "core/result.h"
 #include "membership/roster.h"
@@ -22,8 +22,8 @@ struct Rejoin {
   core::BytesView inviter_key;  // The hash of that member's key.
 };
 core::Result<void> may_rejoin(const Rejoin& rejoin);
-// For a node that the inviter still counts: whether it may accept the inviter without a voucher.
-// It must not if the inviter is a copy or an invitee of a host that an operator has removed.
+// Whether a node that the inviter still lists as a member may accept the inviter without a voucher.
+// It may not if the inviter is a copy of, or was invited by, a host that an operator removed.
 bool may_link_to_inviter(const Rejoin& rejoin);
 
 }

@@ -1,7 +1,7 @@
 #pragma once
-// Chooses the neighbours of a node in a large cluster. Each ring orders all members by another hash
-// of their ids. In each ring a node takes the next and the previous member that it can use. Nodes
-// that know the same roster and the same deaths choose each other, without any message.
+// Chooses a node's neighbours in a large cluster. Each ring orders the members by a different hash
+// of their ids, and a node picks the nearest usable member on either side in each ring. Nodes that
+// agree on the roster and on which members are dead choose each other without exchanging messages.
 //
 //   ring 0:  … ── c ── (this node) ── x, dead ── f ── …        chooses c and f
 //   ring 1:  … ── k ── (this node) ── b ── …                   chooses k and b
@@ -29,8 +29,8 @@ class Rings {
     core::NodeId id;
     bool follows_gone = false;  // The member before it in the ring is gone.
   };
-  // At most two for each ring; a member may be chosen in several. `fit` is asked only about the
-  // members up to the chosen ones.
+  // Returns at most two members per ring. The same member may be chosen in several rings. `fit` is
+  // not called for members beyond the chosen ones.
   std::vector<Choice> choose(const std::function<Fit(core::NodeId, bool is_last_ring)>& fit) const;
   // The same in one ring. Rings are numbered from 0; one that does not exist gives no choice.
   std::vector<Choice> choose_in(std::size_t ring,

@@ -1,12 +1,12 @@
 #pragma once
-// The rule of `forget_after`. In a roll call, a member asks who durably holds exactly its roster,
-// standings included. If those members are a quorum, it may promote candidates, mark overdue
-// members as expired, and remove those that are marked already.
+// The quorum rule behind `forget_after`. In a roll call, a member asks which members durably hold
+// exactly the same roster, including standings. If they form a quorum, the caller may promote
+// candidates, mark overdue members as expired, and remove members that are already marked.
 //
-// Any two quorums share a member, so the later one knows the whole roster of the earlier one. It
-// therefore removes all members that the earlier one has removed, and two sides of a partition
-// never forget each other. No clock takes part in this argument: time only says who is overdue.
-// README.md has the reasons, and tests/model/forget_after_test.cc the model.
+// Any two quorums overlap, so the later one knows the earlier one's entire roster and removes every
+// member that it removed. As a result, the two sides of a partition never forget each other. This
+// argument does not depend on clocks, which only determine who is overdue. See README.md for the
+// reasoning and tests/model/forget_after_test.cc for the model.
 
 #include <cstdint>
 #include <map>
@@ -32,7 +32,7 @@ struct RollEntry {
 };
 using Roll = std::span<const RollEntry>;
 
-// Whether all missing members have handed over, or the voters that are present outnumber those
+// Whether all missing members have handed over, or the voters present outnumber the missing members
 // that have not.
 bool has_quorum(Roll roll);
 
@@ -46,8 +46,9 @@ struct RosterChanges {
 // forgotten ids has `room` for this many more.
 RosterChanges changes_after(Roll roll, core::NodeId caller, std::size_t room);
 
-// Whether `self`, which has handed over at shutdown, should give up its vote. That is safe, but it
-// needs a quorum to get the vote back. So it keeps a vote that is needed against missing members.
+// Whether `self` should give up its vote after handing over at shutdown. That is always safe, but
+// regaining the vote takes a quorum, so it keeps a vote that is needed to outnumber missing
+// members.
 bool can_spare_vote(Roll roll, core::NodeId self);
 
 }

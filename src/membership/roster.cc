@@ -97,8 +97,8 @@ core::Result<void> check_size(const stability::MembershipHistory& membership_his
   if (members > core::limits::roster_members_max) {
     return core::fail(
         core::Errc::over_limit,
-        "a cluster has room for " + std::to_string(core::limits::roster_members_max) +
-            " members: to make room, type starling cluster forget NODE for hosts that are gone");
+        "a cluster can have at most " + std::to_string(core::limits::roster_members_max) +
+            " members; run starling cluster forget NODE to remove hosts that no longer exist");
   }
   if (intervals.size() - members > forgotten_held_max) {
     return core::fail(core::Errc::over_limit, "too many forgotten nodes");
@@ -112,13 +112,13 @@ core::Result<void> check_entry(const RosterEntry& entry) {
     return core::fail(core::Errc::over_limit, "name or address too long");
   }
   if (!entry.key.empty() && entry.key.size() != core::limits::key_hash_bytes) {
-    return core::fail(core::Errc::malformed, "a key hash of another length");
+    return core::fail(core::Errc::malformed, "key hash has the wrong length");
   }
   if (entry.standing.tenure > VoterStanding::Tenure::expired) {
-    return core::fail(core::Errc::malformed, "an unknown tenure");
+    return core::fail(core::Errc::malformed, "unknown tenure");
   }
   if (entry.key_changes.size() > core::limits::key_changes_max) {
-    return core::fail(core::Errc::over_limit, "too many changes of a key");
+    return core::fail(core::Errc::over_limit, "too many key rotations");
   }
   return {};
 }
@@ -250,12 +250,12 @@ core::Result<Roster> Roster::from(RosterContents contents) {
       std::ranges::any_of(contents.forgotten, &stability::MembershipInterval::is_member);
   if (!are_members || is_any_member || !are_in_order(members) ||
       !are_in_order(contents.forgotten)) {
-    return core::fail(core::Errc::malformed, "roster out of order");
+    return core::fail(core::Errc::malformed, "roster entries are out of order");
   }
   membership_history.add(members);
   membership_history.add(contents.forgotten);
   if (membership_history.intervals().size() != members.size() + contents.forgotten.size()) {
-    return core::fail(core::Errc::malformed, "a member that was forgotten");
+    return core::fail(core::Errc::malformed, "a node is listed as both a member and forgotten");
   }
   if (auto fine = check_size(membership_history); !fine) return std::unexpected{fine.error()};
   contacts.reserve(members.size());
@@ -339,7 +339,7 @@ core::Result<Roster> Roster::rebuild(const RosterContents& contents, PartSet sen
   add(whole.expulsions, contents.expulsions, std::identity{});
   auto roster = from(std::move(whole));
   if (roster && roster->parts() != theirs) {
-    return core::fail(core::Errc::malformed, "a roster that does not match its hashes");
+    return core::fail(core::Errc::malformed, "roster does not match its hashes");
   }
   return roster;
 }
@@ -496,7 +496,7 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
   for (auto to_come = reader.number(2); to_come > 0 && !reader.is_short(); --to_come) {
     contents.forgotten.push_back(read_forgotten(reader));
     if (contents.forgotten.back().reason > stability::RemovalReason::expelled) {
-      return core::fail(core::Errc::malformed, "an unknown reason for a removal");
+      return core::fail(core::Errc::malformed, "unknown removal reason");
     }
   }
   for (auto& entry : contents.entries) {
@@ -517,7 +517,7 @@ core::Result<Roster> Roster::decode(core::BytesView bytes) {
                                    reader.number(number_bytes)});
   }
   if (!reader.is_at_end() || reader.is_short()) {
-    return core::fail(core::Errc::malformed, "cut short, or followed by extra bytes");
+    return core::fail(core::Errc::malformed, "roster is truncated or has trailing bytes");
   }
   return from(std::move(contents));
 }

@@ -1,9 +1,9 @@
 #pragma once
-// The members whose records count (stability/membership_history.h), with their names and addresses.
-// Every heartbeat and session carries the hash of the roster: roots of different rosters cannot be
-// compared.
+// The roster lists the members whose records count (stability/membership_history.h), with their
+// names and addresses. Every heartbeat and session carries the roster's hash, because roots
+// computed under different rosters are not comparable.
 //
-// A node holds its roster several times. So copies share their memory until one of them changes.
+// A node keeps several copies of its roster, so the contents are shared and copied on write.
 
 #include <cstdint>
 #include <map>
@@ -51,8 +51,8 @@ class Roster {
   // returns. Ids that are members in `there` are left out. No id is marked as expelled, because
   // that mark needs the list of members.
   static Roster of_forgotten(const Roster& roster, const Roster& there = {});
-  // A list of the members and forgotten ids of both. To unite two clusters:
-  // stability/history_merge.h.
+  // Returns the members and forgotten ids of both rosters. To merge two clusters, use
+  // stability/history_merge.h instead.
   Roster with(const Roster& other) const;
 
   const stability::MembershipHistory& membership_history() const { return shared_->history; }
@@ -79,27 +79,27 @@ class Roster {
   core::Result<Roster> rebuild(const RosterContents& contents, PartSet sent,
                                const PartHashes& theirs) const;
 
-  // Replaces the membership history. Contacts of members that are new here are taken from `theirs`,
-  // and newer keys of all others. Fails and changes nothing when the history has more entries than
-  // a roster can store. Also merges the tokens. Those of a roster that lacks an expulsion are
-  // revoked, unless the other roster has all expulsions and still holds them valid.
+  // Replaces the membership history, taking the contacts of new members and any newer keys from
+  // `theirs`. Fails without changing anything if the history is too large for a roster. Also merges
+  // the tokens. If one roster is missing an expulsion, its tokens are revoked, unless the other
+  // roster has every expulsion and still lists them as valid.
   core::Result<void> follow(stability::MembershipHistory membership_history,
                             const Roster& theirs = {});
-  // Takes over the present name and address of a member; empty ones are ignored, and so is a key if
-  // one is known. Returns true when something is new.
+  // Updates a member's name and address, ignoring empty values. The key is set only if none is
+  // known. Returns true if anything changed.
   bool set_contact(const Contact& present);
-  // Replaces what this roster says about the keys of a member. Returns true when that is new.
+  // Replaces a member's keys. Returns true if they changed.
   bool set_keys(const Contact& member);
-  // Merges this into the standing of a member. Returns true when that is new.
+  // Merges `standing` into the member's standing. Returns true if it changed.
   bool raise_standing(core::NodeId id, VoterStanding standing);
-  // Notes who has forgotten a node, unless that is known.
+  // Records which member forgot a node, unless that is already known.
   void add_removal(const Removal& removal) { to_change().add_removals({{removal.id, removal.by}}); }
   const std::set<Expulsion>& expulsions() const { return shared_->expulsions; }
-  // Rises with each expulsion, even when expulsions() has no room for it.
+  // Increases with every expulsion, even when expulsions() is full.
   std::size_t expulsion_count() const;
   void add_expulsion(const Expulsion& expulsion) { to_change().add_expulsions({expulsion}); }
-  // A backup lacks later revocations and expulsions. So this revokes all tokens, and records the
-  // expulsion of an unknown host.
+  // Revokes all tokens and records the expulsion of an unknown host. This is needed because a
+  // backup is missing any later revocations and expulsions.
   void distrust_tokens();
   // Zero if it is not known.
   core::NodeId forgotten_by(core::NodeId id) const;

@@ -1,6 +1,6 @@
 #pragma once
-// How a member counts in the roll calls of `forget_after` (roll_call.h). Part of the roster. Both
-// fields only grow, so two standings merge by their maximum.
+// A member's voting status in `forget_after` roll calls (roll_call.h), stored in the roster. Both
+// fields only increase, so two standings are merged by taking the maximum of each.
 //
 //   candidate ──a roll call with a quorum──▶ voter ──it hands over at shutdown──▶ handed_over
 //       ▲                                                                              │

@@ -1,7 +1,7 @@
 #pragma once
-// How long a member is suspected before it is declared dead: long while there is one accuser, and
-// shorter with every witness that reached the same conclusion on its own evidence. Only arithmetic,
-// no timers. The formulae are those of Lifeguard as hashicorp/memberlist uses them, in integers.
+// Computes how long a member stays suspect before it is declared dead. The timeout starts long and
+// shrinks with each witness that independently confirms the suspicion. This file contains no
+// timers, only integer versions of the Lifeguard formulae used by hashicorp/memberlist.
 //
 //   longest ──first witness──▶ … ──last witness──▶ shortest
 //   duration = longest − (longest − shortest) · log(witnesses + 1) / log(wanted + 1)
@@ -34,7 +34,7 @@ class Suspicion {
   // `witness` suspects the same member. Returns true when the witness is new and the claim is worth
   // passing on. The accuser never counts: its own accusation may come back to us.
   bool confirm(core::NodeId witness);
-  // The suspect was heard from: the time starts again.
+  // Restarts the timeout after the suspect was heard from.
   void restart(core::Instant now) { since_ = now; }
 
   core::Instant since() const { return since_; }

@@ -32,7 +32,7 @@ core::Result<TokenTable> TokenTable::from(std::span<const TokenEntry> entries) {
   TokenTable table;
   for (const auto& token : entries) {
     if (!is_well_formed(token) || !table.entries_.emplace(token.id, token).second)
-      return core::fail(core::Errc::malformed, "a malformed or repeated token");
+      return core::fail(core::Errc::malformed, "malformed or duplicate token");
   }
   return table;
 }
@@ -65,13 +65,13 @@ core::Result<void> TokenTable::add(const TokenEntry& token) {
   STARLING_ASSERT(is_well_formed(token));
   if (is(token.id, TokenState::revoked)) {
     return core::fail(core::Errc::refused, "the token " + core::to_hex(token.id) +
-                                               " is revoked permanently: make a new one with "
+                                               " is revoked permanently; create a new one with "
                                                "starling cluster token create");
   }
   if (!entries_.contains(token.id) && entries_.size() >= limits::tokens_max) {
-    return core::fail(core::Errc::over_limit,
-                      "this cluster has had " + std::to_string(limits::tokens_max) +
-                          " tokens, which is the limit: use starling invite instead");
+    return core::fail(core::Errc::over_limit, "this cluster has reached its lifetime limit of " +
+                                                  std::to_string(limits::tokens_max) +
+                                                  " tokens; use starling invite instead");
   }
   auto& ours = entries_.try_emplace(token.id, token).first->second;
   if (ours.answer_key.empty()) ours.answer_key = token.answer_key;
@@ -81,7 +81,8 @@ core::Result<void> TokenTable::add(const TokenEntry& token) {
 core::Result<void> TokenTable::revoke(std::uint64_t id) {
   const auto found = entries_.find(id);
   if (found == entries_.end())
-    return core::fail(core::Errc::refused, "this node knows no token " + core::to_hex(id));
+    return core::fail(core::Errc::refused,
+                      "this node has no record of the token " + core::to_hex(id));
   found->second.state = TokenState::revoked;
   return {};
 }

@@ -1,9 +1,10 @@
 #pragma once
-// The join tokens of a cluster, as part of its roster (identity/join_token.h has the proofs).
+// A cluster's join tokens, which are stored in its roster. See identity/join_token.h for the
+// proofs.
 //
 //   unknown ──add──▶ valid ──revoke, or any expulsion──▶ revoked
 //
-// Tables merge by union, and `revoked` wins. So all members agree, in any order of merges.
+// Tables are merged by union and `revoked` wins, so all members converge in any merge order.
 
 #include <cstdint>
 #include <map>
@@ -17,7 +18,7 @@ namespace starling::membership {
 
 enum class TokenState : std::uint8_t { valid, revoked };
 
-// Enough to check a host's proof of a token and to answer it, but not to make such a proof.
+// Contains enough to verify and respond to a host's proof of a token, but not to create one.
 struct TokenEntry {
   std::uint64_t id = 0;
   core::Bytes key{};         // The hash of the token's public key.
@@ -41,7 +42,7 @@ class TokenTable {
   std::vector<std::uint64_t> valid() const;
   TokenTable revoked() const;
 
-  // Both may be repeated. An error is a sentence for people.
+  // Both are idempotent. Their errors are suitable for showing to users.
   core::Result<void> add(const TokenEntry& token);
   core::Result<void> revoke(std::uint64_t id);
   // Revokes all tokens but those that are valid in `spared`.

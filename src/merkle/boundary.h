@@ -1,7 +1,7 @@
 #pragma once
-// Where the tree is divided. The boundaries are keys, so the shape of the tree depends on the set
-// of keys alone. A key begins a leaf if its keyed hash is below 2^64 / 48, and a branch of level l
-// if it is below 2^64 / (48 * 32^l). Counting trailing zeros would only allow means that are powers
+// Chooses the keys at which the tree is divided, so that its shape depends only on the set of keys.
+// A key starts a leaf if its keyed hash is below 2^64 / 48, and a level-l branch if the hash is
+// below 2^64 / (48 * 32^l). Counting trailing zeros instead would restrict the mean size to powers
 // of two.
 
 #include <cstdint>

@@ -1,13 +1,13 @@
 #pragma once
-// The changes of the last cuts, in order of arrival, and linked leaf by leaf:
+// A log of the changes in recent cuts, kept in order of arrival and chained by leaf:
 //
 //   oldest ─▶ [k1] [m4] [k2] [m7] [k1] ◀─ latest          dropped from the left
 //              ◀─────────┴─────────┘                      leaf k: from its latest change back
 //
-// Adding a change needs no search: the tree visits its leaf anyway.
+// Adding a change requires no search, because the tree update visits the leaf anyway.
 //
-// Under load this is most of the index's memory, so the changes lie encoded in large blocks. Most
-// take about 100 bytes, a third of what objects on the heap would.
+// Under load, this log accounts for most of the index's memory, so changes are packed into large
+// blocks. A typical change takes about 100 bytes, a third of what separate heap objects would.
 
 #include <algorithm>
 #include <cstddef>
@@ -32,8 +32,8 @@ struct Change {
 
 class ChangeLog {
  public:
-  // Where a change begins in an endless row of bytes: a later change has a larger place. A chain is
-  // identified by the place of its latest change.
+  // The byte offset of a change in the log. Offsets only increase. A chain is identified by the
+  // place of its latest change.
   using Place = std::uint64_t;
   static constexpr Place nowhere = 0;
 
@@ -42,13 +42,13 @@ class ChangeLog {
   std::size_t size() const { return size_; }
   std::size_t bytes() const { return next_ - first_; }
 
-  // Adds `change` at next(). It becomes the latest one of the chain that `chain` identified so far.
+  // Appends `change` at next(), making it the latest change in `chain`.
   void push(const Change& change, Place chain);
   core::Cut oldest_cut() const { return entry(first_).cut; }
   void drop_oldest();
   // None if the change was dropped. The key is valid until then.
   std::optional<Change> find(Place place) const;
-  // Returns false and changes nothing if `added` needs more room than the head that it replaces.
+  // Returns false and changes nothing if `added` does not fit in the space of the head it replaces.
   bool replace_added(Place place, const core::RecordHead& added);
   // Leaves only the key and the cut.
   void clear(Place place);
@@ -81,7 +81,7 @@ class ChangeLog {
     core::Cut cut;
     std::uint16_t key_bytes;
     std::uint8_t removed_bytes;
-    std::uint8_t added_bytes;  // Room for the head, which may be shorter.
+    std::uint8_t added_bytes;  // Space reserved for the head, which may be shorter.
 
     std::size_t bytes() const { return sizeof *this + key_bytes + removed_bytes + added_bytes; }
   };

@@ -1,7 +1,7 @@
 #pragma once
-// The parts of the key space that the tree has not counted yet: everything in a new process without
-// saved leaves, leaves that changed after they were saved, and leaves that a check found wrong.
-// They are listed part by part, in key order, while records keep changing:
+// Tracks the key ranges that are not yet counted in the tree: everything after a start without
+// saved leaves, leaves that changed since they were saved, and leaves that failed a check. These
+// ranges are listed incrementally, in key order, while records continue to change:
 //
 //   left   [c ……………………… m)      [s … t)        the tree holds nothing there
 //           ──counted──▶│──being listed──▶
@@ -36,8 +36,8 @@ class Counting {
   // The range to list next, from a snapshot that contains exactly the changes reported so far. The
   // listing may end early. None while a request is open, and when nothing is left.
   std::optional<core::Range> take_request();
-  // The answer: all newest records from the begin of the request to `covered_end`. Records at or
-  // before `passed` are not counted.
+  // Delivers the newest records from the start of the requested range to `covered_end`. Records at
+  // or before `passed` are not counted.
   void on_listed(core::BytesView covered_end, std::span<const KeyHead> records,
                  const core::PurgePoint& passed);
 

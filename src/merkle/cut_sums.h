@@ -1,15 +1,15 @@
 #pragma once
-// The difference between the tree, which holds the newest version of every key, and the kept cuts:
+// Tracks how each kept cut differs from the tree, which holds the newest version of every key:
 //
 //   set at cut c  =  newest records  −  Σ (added − removed) of all changes above c
 //
 //   cuts      oldest      k+1        k+2  …   newest   (unsettled)
 //   changes    dropped│    Σ     │    Σ     │    Σ    │    Σ
 //
-// For one key this sum telescopes to its newest version minus the version that cut c shows. A key
-// without changes above c shows its newest version in c. A version that arrives late is added in
-// its own cut, and removed again in the cut in which a newer version replaces it. An amended record
-// is in the cuts from its amendment on.
+// For a single key, the sum telescopes to its newest version minus the version visible at cut c. If
+// the key has no changes above c, these are the same. A late version is added in its own cut and
+// removed in the cut where a newer version replaces it. An amended record is visible starting from
+// the cut of its amendment.
 
 #include <cstddef>
 #include <map>
@@ -51,7 +51,7 @@ class CutSums {
   void advance(core::Cut newest);
   // Frees a bounded number of changes that no kept cut needs. Returns false when none is left.
   bool drop_old_changes();
-  // Stops answering cuts before `cut`, because part of their contents is unknown.
+  // Makes cuts before `cut` unavailable, because their contents are partly unknown.
   void keep_from(core::Cut cut);
   core::Cut newest_cut() const { return newest_; }
   core::Cut oldest_cut() const { return oldest_; }
@@ -61,7 +61,7 @@ class CutSums {
   // All changes above `cut` are at this place or later.
   ChangeLog::Place first_above(core::Cut cut) const;
   Summary summary_of(const Change& change) const;
-  // The change only waits to be dropped. Its versions may have been removed since.
+  // Whether the change is just waiting to be dropped. Its versions may already have been removed.
   bool is_stale(const Change& change) const { return change.cut <= oldest_; }
 
   // The memory limit is exceeded, and nothing can be freed before the next cut.

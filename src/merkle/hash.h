@@ -1,7 +1,7 @@
 #pragma once
-// All hash functions of the project; only hash.cc includes xxHash. Digest version 2 is a keyed
-// XXH3-128 over the logical record. It detects faults, not forgery: clients do not choose stamps,
-// but a hostile member could build colliding sets.
+// The project's non-cryptographic hash functions. Only hash.cc includes xxHash. A digest is a keyed
+// XXH3-128 of the logical record. It detects faults but not forgery: clients cannot choose stamps,
+// but a hostile member could construct colliding sets.
 
 #include <array>
 #include <compare>

@@ -1,21 +1,21 @@
 #pragma once
-// The Merkle index of one replica: a content-defined tree over the newest records, and the changes
-// of the last cuts. Together they give the set as of any kept cut.
+// A replica's Merkle index: a content-defined tree over the newest records, plus the changes in
+// recent cuts. Together they describe the set of records as of any kept cut.
 //
 //   root(c) = tree of the newest records − what is newer than cut c + what that replaced
 //
-// Two busy nodes compare their sets at the same instant of the past, so they can be found equal
-// while writes continue. A version that arrives late (by repair) immediately enters all cuts at or
-// above its stamp. When a cut passes, nothing is recomputed; only old changes are freed.
+// Two busy nodes compare their sets as of the same past instant, so they can match while writes
+// continue. A version that arrives late (by repair) immediately appears in every cut at or above
+// its stamp. Advancing to the next cut only frees old changes; nothing is recomputed.
 //
-// Tombstones and expired records that a horizon has passed are in no tree and no cut, even if the
-// store still holds them:
+// Tombstones and expired records that the horizon has passed are excluded from the tree and from
+// all cuts, even if they are still in the store:
 //
 //   purge order  ──passed──▶│ passed() ──removed in parts──▶│ horizon
 //
-// A new boundary key splits a leaf. The index must know the records of that leaf, so it requests
-// them (take_split_requests) and continues without the boundary until the answer arrives. Roots and
-// summaries are exact all the time; only the tree is coarser meanwhile.
+// A new boundary key splits a leaf. The index needs the leaf's records to do that, so it requests
+// them (take_split_requests) and carries on without the boundary until they arrive. In the meantime
+// the tree is coarser, but roots and summaries remain exact.
 //
 // The index also keeps a sketch of the same set (kept_sketch.h), which can be queried for every
 // kept cut.
@@ -67,12 +67,12 @@ class Index {
   // the store may be stamped above `largest`. Ranges that the list does not cover are counted
   // again. Returns false, changing nothing, if a leaf begins at a key that is no boundary here.
   bool restore(const std::vector<SavedLeaf>& leaves, core::Hlc largest);
-  // Counts the leaf that holds `key` again. The sketch has no leaves: all of it is filled again.
+  // Recounts the leaf that holds `key`. The sketch has no leaves, so it is rebuilt entirely.
   void recount(core::BytesView key);
   // The range to list next, from a snapshot that contains exactly what the index holds. One request
   // at a time.
   std::optional<core::Range> take_count_request();
-  // The answer: all records from the begin of the request to `covered_end`.
+  // Delivers all records from the start of the requested range to `covered_end`.
   void on_counted(core::BytesView covered_end, std::span<const KeyHead> records);
   bool is_counted() const;
   // For callers that have all records at hand: load each in key order, then finish.
@@ -82,8 +82,8 @@ class Index {
   // ---- saved leaves (saved_leaf.h) --------------------------------------------------------------
   // Call before a record of this key is written or removed.
   void on_touch(core::BytesView key);
-  // Begins of saved leaves that have changed. Delete their entries in the batch that changes the
-  // records, or earlier.
+  // Returns the start keys of saved leaves that have changed. Delete their entries no later than in
+  // the batch that changes the records.
   std::vector<core::Bytes> take_outdated();
   struct Unsaved {
     std::vector<SavedLeaf> leaves;
@@ -153,12 +153,12 @@ class Index {
   std::size_t leaves() const;
   // The leaf that holds `key`, with the summary of its newest records.
   std::pair<core::Range, Summary> leaf_at(core::BytesView key) const;
-  // The first boundary after `begin` before which lie at least `records` of our records,
-  // tombstones included; keys_end if there is none.
+  // The first boundary that is at least `records` records after `begin`, counting tombstones, or
+  // keys_end if there is none.
   core::Bytes boundary_behind(core::BytesView begin, std::uint64_t records) const;
   // The number of records in the leaves before that of `key`, tombstones included.
   std::uint64_t records_before(core::BytesView key) const;
-  // A number for a place in the key order, equal on all nodes: a part of its hash, never 0.
+  // A non-zero cursor for `key`. It is derived from the key's hash, so it is the same on all nodes.
   std::uint64_t cursor_of(core::BytesView key) const;
   // The boundary key with this number. Walks all leaves.
   std::optional<core::Bytes> boundary_at(std::uint64_t cursor) const;
@@ -193,13 +193,13 @@ class Index {
   // The range to list next to fill the sketch, once the tree is filled. The listing may end early;
   // it must come from a snapshot that contains exactly what the index holds. One request at a time.
   std::optional<core::Range> take_sketch_request();
-  // The answer: all records from the begin of the request to `covered_end`.
+  // Delivers all records from the start of the requested range to `covered_end`.
   void on_sketch_listed(core::BytesView covered_end, std::span<const KeyHead> records);
 
   // ---- leaf splits ------------------------------------------------------------------------------
   // Ranges to list. Each is returned once, a few at a time.
   std::vector<SplitRequest> take_split_requests();
-  // The answer: all records of the range, from a snapshot taken when the request was taken.
+  // Delivers all records in the range, from a snapshot created when the request was taken.
   void on_split_listed(std::uint64_t id, std::span<const KeyHead> records);
   bool has_splits_pending() const;
 

@@ -1,6 +1,6 @@
 #pragma once
-// The state shared by the parts of Index: the tree, the changes of the last cuts, and records that
-// are not in the tree yet.
+// The private state of Index: the tree, the changes in recent cuts, and records that are not yet in
+// the tree.
 
 #include <functional>
 #include <optional>

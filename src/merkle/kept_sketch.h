@@ -1,7 +1,7 @@
 #pragma once
-// The sketch of the newest records. It is updated with every change, so no records are scanned when
-// a peer requests it. At start it is empty and is filled in key order by listings. Meanwhile the
-// position of a key decides how its changes are handled:
+// The sketch of the newest records. It is updated on every change, so serving it to a peer requires
+// no scan. It starts out empty and is filled from listings in key order. Until it is complete, how
+// a change is handled depends on where its key falls:
 //
 //   users' keys  ──filled──▶│filled_to ──being listed──▶ … ──not yet──▶│ end
 //     changes:     applied         remembered               ignored
@@ -36,7 +36,7 @@ class KeptSketch {
   // The range to list next, from a snapshot that contains exactly the changes reported so far. The
   // listing may end early. None while a request is open, and when nothing is left.
   std::optional<core::Range> take_request();
-  // The answer: all newest records from the begin of the request to `covered_end`.
+  // Delivers the newest records from the start of the requested range to `covered_end`.
   void on_listed(core::BytesView covered_end, std::span<const KeyHead> records);
 
   // Whether the sketch contains every newest record.

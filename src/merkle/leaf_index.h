@@ -7,10 +7,9 @@
 //   height 1  [u ................)[m .............)[q ....... v)    cut at boundaries of level >= 1
 //   height 0  [u ..)[c ...)[f ...)[m ....)[p .....)[q ..)[t . v)    leaves: cut at level >= 0
 //
-// The hash of the keys alone balances the tree, so its shape depends only on which boundary keys
-// exist.
+// The tree is balanced by key hashes alone, so its shape depends only on which boundary keys exist.
 //
-// Each leaf also refers to its changes during the last cuts (change_log.h).
+// Each leaf also points to its changes in recent cuts (change_log.h).
 
 #include <cstddef>
 #include <cstdint>
@@ -65,9 +64,9 @@ class LeafIndex {
 
   // ---- saved leaves (saved_leaf.h) --------------------------------------------------------------
   void set_saved(core::BytesView leaf_begin);
-  // Reports a change in the leaf that holds `key`: what the store has saved of it becomes outdated.
+  // Reports a change in the leaf that holds `key`, which invalidates the leaf's saved entry.
   void on_touch(core::BytesView key);
-  // Begins of leaves whose saved entries are outdated.
+  // Returns the start keys of leaves whose saved entries are outdated.
   std::vector<core::Bytes> take_outdated();
 
   const Summary& total() const { return total_; }

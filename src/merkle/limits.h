@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only merkle/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by merkle/, with the reason for each. See core/limits.h for shared limits.
 
 #include <cstddef>
 #include <cstdint>

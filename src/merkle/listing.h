@@ -1,5 +1,5 @@
 #pragma once
-// The listings that the index requests from the store, and the form of the answer.
+// Request and result types for the listings that the index needs from the store.
 
 #include <cstdint>
 

@@ -1,5 +1,5 @@
 #pragma once
-// Numbers modulo the Mersenne prime 2^61 - 1. They can be divided, and reduction is a shift.
+// Arithmetic modulo the Mersenne prime 2^61 - 1, which supports division and reduces with a shift.
 
 #include <compare>
 #include <cstdint>

@@ -1,7 +1,7 @@
 #pragma once
-// The stored form of a leaf. An entry is deleted as soon as its leaf changes. It contains the
-// hash of the boundary that ends its leaf. If the next entry begins elsewhere, something has
-// changed in between, and that range is counted again.
+// The on-disk form of a leaf. An entry is deleted as soon as its leaf changes. Each entry contains
+// the hash of the boundary that ends its leaf, so if the next entry starts anywhere else, the range
+// in between has changed and is recounted.
 //
 //   [u ……)[c ……)[f ……)[m ……)        u, c and m are saved; f has changed, its entry is gone
 //    true   ?    ?     true          c ends at f, the next entry is m: c and f are counted again
@@ -24,7 +24,7 @@ struct SavedLeaf {
 
 // All fields except `begin`.
 core::Bytes encode_saved(const SavedLeaf& leaf);
-// None for bytes that encode_saved cannot have made.
+// Returns none if `bytes` is not valid output of encode_saved.
 std::optional<SavedLeaf> decode_saved(core::BytesView begin, core::BytesView bytes);
 
 }

@@ -7,10 +7,10 @@
 //   x   the reading of its record's made()          S1 = sum of k x    of one key, which then
 //       (none: 0)                                     S2 = sum of k² x   is S1 / S0
 //
-// In a difference, x is how far the peer's clock reading is ahead of ours. A record that both sides
-// hold in different versions is one difference, like a record that one side lacks. The sign of x
-// tells which side has changed the key last. That side wins, unless it has only amended an older
-// version. An overwrite adds the change of the clock reading to the cells of its key.
+// In a difference, x is how far the peer's clock reading is ahead of ours. A record counts as one
+// difference whether the sides hold different versions or one side is missing it. The sign of x
+// shows which side changed the key last. That side wins, unless it only amended an older version.
+// An overwrite adds the difference between the two clock readings to the key's cells.
 //
 // Two versions of a key with the same clock reading look equal in a sketch; only the roots show
 // that they differ. The hashes are keyed with the cluster's secret, but sums give no protection

@@ -1,7 +1,7 @@
 #pragma once
-// Boundaries that the tree does not have yet. A new boundary key splits its leaf. Only the records
-// of the leaf tell how its summary divides, so they are listed. Changes between the snapshot of the
-// listing and its answer are added up here:
+// Tracks pending leaf splits. A new boundary key splits its leaf, but dividing the leaf's summary
+// requires a listing of its records. This class accumulates the changes made between the listing's
+// snapshot and the arrival of its result:
 //
 //   leaf      [L ............................ N)
 //   listed            [B1 ...)[B2 ...)[B3 ... N)     from the first boundary to the leaf's end
@@ -10,8 +10,8 @@
 // Each leaf has at most one listing in progress, called a flight. Later boundaries wait for the
 // next.
 //
-// A small leaf that was filled during the last cuts needs no listing: its changes contain all
-// records.
+// A small leaf that was filled during recent cuts needs no listing, because all its records are
+// still in the change log.
 
 #include <cstddef>
 #include <cstdint>

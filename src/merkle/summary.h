@@ -2,9 +2,9 @@
 // The summary of a set of records. Summaries form a commutative group, so the summary of a range is
 // the sum of those of its parts. During a descent, peers exchange fingerprints of summaries.
 //
-// The two halves of a digest are summed separately, each modulo 2^64. So a salted linear
-// fingerprint of both halves is additive: a receiver can add up the children between two common
-// boundaries. Summaries that collide under one salt do not collide under the next.
+// The two halves of a digest are summed separately, each modulo 2^64. This makes a salted linear
+// fingerprint of both halves additive, so a receiver can add up the children between two shared
+// boundaries. Summaries that collide under one salt are very unlikely to collide under the next.
 
 #include <compare>
 #include <cstdint>

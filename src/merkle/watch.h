@@ -1,6 +1,6 @@
 #pragma once
-// Remembers which keys change while a listing is running, with their newest versions. These keys
-// count as they are now, all others as listed.
+// Records the newest version of every key that changes while a listing is in progress. These
+// versions take precedence over the listed ones.
 
 #include <functional>
 #include <map>
@@ -28,7 +28,7 @@ class Watch {
     if (!changes_ || is_too_much(*changes_)) return;
     changes_->insert_or_assign(core::Bytes{key}, now);
   }
-  // None if more keys changed than can be remembered: the listing is then useless.
+  // Returns the changes, or none if there were too many to track, which invalidates the listing.
   std::optional<Changes> end() {
     STARLING_ASSERT(changes_);
     auto changes = std::exchange(changes_, std::nullopt);

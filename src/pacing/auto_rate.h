@@ -1,8 +1,8 @@
 #pragma once
-// An adaptive rate limit for background work. The rate rises while no client is served. It falls
-// when the turns of the event loop become long, because clients wait for them.
-// Doubles and halves like the congestion window of TCP (slow start, then additive increase and
-// multiplicative decrease; Jacobson 1988).
+// An adaptive rate limit for background work. The rate rises while there are no clients, and falls
+// when event loop turns grow long enough to delay them. It doubles and halves much like TCP's
+// congestion window (slow start, then additive increase and multiplicative decrease; Jacobson
+// 1988).
 //
 //   no clients ─────────▶ double     clients, longest turn    up to 2 ms:  a quarter more
 //                                                              up to 4 ms:  stay (hysteresis)
@@ -18,7 +18,7 @@ namespace starling::pacing {
 
 class AutoRate {
  public:
-  // The rate never falls below `least`, so that the work ends some day. All in units per second.
+  // Rates are in units per second. The minimum, `least`, ensures that the work eventually finishes.
   AutoRate(std::uint64_t least, std::uint64_t start, std::uint64_t most)
       : least_{least}, most_{most}, per_second_{start} {}
 

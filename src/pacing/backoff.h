@@ -1,6 +1,6 @@
 #pragma once
-// The wait before another attempt: exponential with full jitter, so that many nodes that lost the
-// same peer do not reconnect at the same moment.
+// Exponential backoff with full jitter, so that nodes that lose the same peer do not all reconnect
+// at the same moment.
 //
 //   after failure n: uniform in [least, min(most, least * 2^n)]
 
@@ -18,7 +18,7 @@ class Backoff {
  public:
   Backoff(BackoffOptions options, core::Prng prng);
 
-  // The wait after another failure.
+  // Records a failure and returns the delay before the next attempt.
   core::Duration next();
   // Call after a success: the next failure counts as the first one.
   void reset() { ceiling_ = options_.least; }

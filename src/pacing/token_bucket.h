@@ -2,8 +2,8 @@
 // A token bucket. Tokens arrive at `per_second` up to `burst`, and every action costs tokens.
 // Integer arithmetic keeps the rate exact, whatever the pattern of calls.
 //
-// A cost above the burst is granted by a full bucket and leaves a debt. So one large record passes,
-// and the mean rate still holds.
+// A full bucket grants a request larger than `burst` by going into debt. This lets a single large
+// record through while preserving the average rate.
 
 #include <cstdint>
 
@@ -21,7 +21,7 @@ class TokenBucket {
   // The bucket is full at `now`.
   TokenBucket(BucketOptions options, core::Instant now);
 
-  // From `now` on, tokens arrive at another rate.
+  // Changes the refill rate as of `now`.
   void set_rate(std::uint64_t per_second, core::Instant now) {
     fill(now);
     options_.per_second = per_second;

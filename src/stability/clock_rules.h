@@ -1,13 +1,13 @@
 #pragma once
-// What a node does when a member's node time differs from its own.
+// Rules for handling a difference between this node's time and a member's.
 //
 //   the member is            this node
 //   within 10 minutes        follows if it is behind, and is confirmed
 //   further ahead            follows only on evidence, or if it joins: see follows()
 //   further behind           goes back only on evidence: see must_go_back()
 //
-// Otherwise the two stay apart. Both accept writes, and the one that is behind declines the records
-// of the other. They share no cut, so no horizon moves.
+// Otherwise the two clocks stay apart. Both nodes accept writes, but the one that is behind refuses
+// the other's records. Because they have no cut in common, the horizon does not advance.
 
 #include <algorithm>
 
@@ -53,8 +53,8 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
   const bool is_in_range = theirs.reading.ms() - ours.reading.ms() <= limits::clock_catch_up_ms_max;
   // This node was off or paused. It would have that time if it had kept running.
   if (theirs.has_kept_time && is_in_range) return true;
-  // NTP outweighs a confirmation, which two hosts with the same wrong date give each other. It does
-  // not refute the lead that remains after the correction: the whole cluster may have that lead.
+  // NTP outweighs a confirmation, because two hosts with the same wrong date confirm each other. It
+  // does not disprove a lead that remains after a correction, which the whole cluster may share.
   const bool is_refuted =
       ours.is_wall_synchronised && theirs.wall > ours.wall && !are_near(theirs.wall, ours.wall);
   // When all hosts boot in the morning, nobody is confirmed, and only NTP tells who is right.
@@ -68,8 +68,8 @@ inline bool follows(const OwnClock& ours, const HeardClock& theirs) {
   return ours.is_joiner || is_in_range;
 }
 
-// Whether this node was ahead alone, and must set aside what it has stamped in the future. Members
-// may hold its records up to `confirmed_at`, so it never goes back below that.
+// Whether only this node was ahead, in which case it must set aside its future-stamped records. It
+// never goes back below `confirmed_at`, because members may hold its records up to that point.
 inline bool must_go_back(const OwnClock& ours, core::Hlc theirs) {
   return theirs < ours.reading && !are_near(ours.reading, theirs) && ours.is_wall_credible() &&
          are_near(ours.wall, theirs) &&

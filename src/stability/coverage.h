@@ -1,7 +1,8 @@
 #pragma once
-// Proves without equal roots that two nodes *cover* each other at a cut: each holds durably every
-// record that the other held then, or a successor. Under steady writes roots may never be equal,
-// because a repair moves only the newest version of a key. See "Coverage" in README.md.
+// Proves that two nodes *cover* each other at a cut without requiring equal roots: each durably
+// holds every record the other held at that cut, or a successor. Under a steady write load the
+// roots may never match, because a repair transfers only the newest version of each key. See
+// "Coverage" in README.md.
 
 #include <optional>
 #include <utility>
@@ -15,9 +16,9 @@ namespace starling::stability {
 // A repair that has compared all keys under one horizon and roster, and has moved the newest
 // version of each that differed. Neither side has refused a record, and both have synced.
 struct FinishedRepair {
-  core::Cut cut;                    // Its first one. It may have compared some keys at later cuts.
+  core::Cut cut;                    // The first cut. Some keys may be compared at later ones.
   core::Cut ended;                  // Contains all that either side held at its end.
-  std::vector<core::Cut> frontier;  // Stability::frontier_at(cut) of the peer, at its begin.
+  std::vector<core::Cut> frontier;  // The peer's Stability::frontier_at(cut) at the start.
   // Since that cut, a side has removed an element or a sibling, or a merge made a sibling.
   // These deletes and siblings are in the cut `ended`, but may be on one side only.
   bool is_partial = false;

@@ -1,14 +1,14 @@
 #pragma once
-// Decides how two nodes that exchange their positions combine their membership histories. Each node
-// decides by itself. Both apply the same rule and arrive at the same history, however often they
-// meet and however late messages are.
+// Merges the membership histories of two nodes that have exchanged their positions. Each node
+// applies the same rule independently and reaches the same result, no matter how often they meet or
+// how long messages are delayed.
 //
-// The histories unite under the larger horizon. If one side did not know a member, the records of
-// that member count only above the horizon that this side may have reached; older ones may exist on
-// the other side only. Such a member is behind until it holds everything that the others hold.
+// The merged history uses the higher horizon. If one side did not know a member, that member's
+// records count only above the horizon that side may have reached, because older ones may exist
+// only on the other side. The member is then behind until it holds everything the others hold.
 //
-// Two nodes stay separate if one is current, the union would raise its `since`, and the other's
-// horizon is above its present `since`. It would have to set aside data that nobody has deleted.
+// The nodes stay separate if one is current, merging would raise its `since`, and the other's
+// horizon is above its existing `since`. Otherwise it would set aside data that nobody deleted.
 
 #include <cstdint>
 

@@ -1,5 +1,5 @@
 #pragma once
-// The limits that only stability/ uses, each with its reason. Shared limits: core/limits.h.
+// Limits used only by stability/, with the reason for each. See core/limits.h for shared limits.
 
 #include <cstddef>
 #include <cstdint>
@@ -10,8 +10,9 @@ namespace starling::stability::limits {
 // the delay of a message. The margin is not configurable, because all
 // members must purge at the same cut.
 inline constexpr std::uint64_t max_ttl_margin_seconds = 1;
-// Such records leave in steps of about max_ttl. Like a step of the horizon, each one ends open
-// sessions and stops roots for two cuts. So steps must leave time for a repair, and be short.
+// These records are purged in steps of about max_ttl. Like a horizon step, each one ends open
+// sessions and suspends roots for two cuts, so steps must be short but still leave time for a
+// repair.
 inline constexpr std::uint64_t max_ttl_step_seconds_min = 8;
 inline constexpr std::uint64_t max_ttl_step_seconds_max = 64;
 
@@ -19,8 +20,8 @@ inline constexpr std::uint64_t max_ttl_step_seconds_max = 64;
 // step needs then cost a node the same at every cluster size.
 inline constexpr std::size_t members_per_horizon_step = 300;
 
-// A node that has just started follows a confirmed member this far: a host without a real-time
-// clock is behind by the time for which it was off.
+// How far a newly started node may jump forward to follow a confirmed member. A host without a
+// real-time clock is behind by however long it was switched off.
 inline constexpr std::uint64_t clock_catch_up_ms_max = 7 * 86'400'000;
 
 }

@@ -1,7 +1,7 @@
 #pragma once
-// The members of a cluster and the range of stamps for which the records of each count. Any node
-// can admit or forget members at any time. Histories that have diverged are combined when two nodes
-// meet (history_merge.h). A forgotten id never becomes a member again.
+// The members of a cluster, each with the range of stamps in which its records count. Any node can
+// admit or forget members at any time, and divergent histories are merged when two nodes meet
+// (history_merge.h). A forgotten id never becomes a member again.
 
 #include <cstdint>
 #include <optional>
@@ -36,15 +36,14 @@ class MembershipHistory {
 
   // If the id is known already, the intersection of both intervals counts.
   void add(const MembershipInterval& interval);
-  // The same for many intervals at once, in order of ids. Takes time in proportion to both lists.
+  // Adds many intervals, sorted by id. Runs in time linear in the size of both lists.
   void add(std::span<const MembershipInterval> intervals);
   // Forgets a member permanently. Records that it wrote after `known_to_all` may exist nowhere
   // else.
   void forget(core::NodeId id, core::Hlc known_to_all,
               RemovalReason reason = RemovalReason::forgotten);
 
-  // Covers all fields; 0 for the empty history. Kept up to date, because it is asked for all the
-  // time.
+  // Covers all fields, and is 0 for an empty history. Cached because it is read frequently.
   std::uint64_t hash() const { return sum_; }
 
   friend bool operator==(const MembershipHistory&, const MembershipHistory&) = default;
@@ -54,14 +53,14 @@ class MembershipHistory {
   std::uint64_t sum_ = 0;                      // The sum of the hashes of all intervals.
 };
 
-// Whether the completeness of `self` becomes void under the next membership history. This is so if
-// its interval begins later there.
+// Whether `next` invalidates the completeness of `self`, which happens if its interval starts
+// later.
 bool starts_from_nothing(core::NodeId self, const MembershipHistory& former,
                          const MembershipHistory& next);
 
-// Returns the reading above which the records of newcomers have counted so far, or count now. A
-// newcomer is an id that `next` adds, or whose interval begins later in `next`. Returns none if
-// nothing that members have told can be trusted any more: one has lost data, or was expelled.
+// Returns the reading above which newcomers' records counted before, or count now. A newcomer is an
+// id that `next` adds, or whose interval starts later in `next`. Returns none if a member lost data
+// or was expelled, because earlier reports from members can then no longer be trusted.
 std::optional<core::Hlc> joined_since(const MembershipHistory& former,
                                       const MembershipHistory& next);
 

@@ -1,7 +1,7 @@
 #pragma once
-// The range of stamps in which a node was a member. No horizon passes a record of this range before
-// every member holds it. So if a current member lacks the record, the record was deleted. Records
-// that the node wrote outside the range may exist nowhere else.
+// The range of stamps during which a node was a member. The horizon passes a record in this range
+// only once every member holds it, so if a current member is missing the record, it must have been
+// deleted. Records that the node wrote outside the range may not exist anywhere else.
 //
 //   ──────── since │ its records count │ until ────────▶
 //            0: from the start               still: a member today, else forgotten

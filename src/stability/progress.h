@@ -1,9 +1,9 @@
 #pragma once
-// A node's progress towards the next purge, as saved for its next start. A purge takes several
-// rounds through all members, which lasts days if they are never up at the same time.
+// A node's progress towards the next purge, saved across restarts. A purge needs several rounds
+// involving every member, which can take days if they are never all up at the same time.
 //
-// Frontiers and acknowledgements describe durable data, so they stay true after a restart, and an
-// old copy is merely less useful. There is one exception: see Stability::on_stored.
+// Frontiers and acknowledgements describe durable data, so they remain valid after a restart, and a
+// stale copy is safe to use. See Stability::on_stored for the one exception.
 
 #include <cstdint>
 #include <optional>
@@ -26,8 +26,8 @@ struct Progress {
   // Nothing above `spread` is purged before all members have acknowledged `spreads_until`.
   core::Cut spread{};
   core::Cut spreads_until{};
-  std::uint64_t roster_hash = 0;  // The rest is void under any other roster.
-  core::Cut rests_on{};           // The frontiers rest on records up to this cut.
+  std::uint64_t roster_hash = 0;  // The fields below are valid only for this roster.
+  core::Cut rests_on{};           // The frontiers depend on records up to this cut.
   Settling::Round settling{};
   std::vector<Member> members{};  // In roster order. The node's own entry is zero.
 

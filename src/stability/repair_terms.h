@@ -1,6 +1,6 @@
 #pragma once
-// The terms of one repair, as seen by one of its two sides: the horizon, and which side is current.
-// The rules that follow from them are in stability/rules.h.
+// The terms of a repair from one side's point of view: the horizon, and which sides are current.
+// See stability/rules.h for the rules that follow from them.
 
 #include "core/record.h"
 #include "core/stamp.h"
@@ -22,9 +22,10 @@ struct RepairTerms {
   }
   // The part of may_take() that can be checked before the record has arrived.
   bool may_ask_for(core::Hlc stamped) const { return may_move(horizon, stamped, is_peer_current); }
-  // We offer the records that we may not give, and the peer decides which of them leave our tree.
+  // Whether we offer the records that we may not send, so that the peer can decide which of them to
+  // remove from our tree.
   bool may_drop() const { return !are_we_current && is_peer_current; }
-  // A peer that is behind offers this record, and we decide.
+  // Whether we decide what happens to this record when a peer that is behind offers it.
   bool may_decide_on(const core::RecordHead& head) const { return head.stamp.hlc <= horizon; }
 
   friend bool operator==(const RepairTerms&, const RepairTerms&) = default;

@@ -1,6 +1,6 @@
 #pragma once
-// Which records a node may accept, send and keep. Pure rules over one record. A member that holds
-// everything at or below the horizon is current, any other member is behind.
+// Pure functions that decide whether a node may accept, send or keep a record. A member is current
+// if it holds everything at or below the horizon, and behind otherwise.
 //
 //   from    → to        at or below the horizon            above it
 //   current → current   moves; a gain raises an alarm      moves
@@ -9,9 +9,9 @@
 //                       lacks goes on the rescue list
 //   behind  → behind    does not move                      moves
 //
-// The stamp of a record decides, not that of its amendment: an amended record is as old as its
-// value. But where that very value is held, its new TTL is always taken. And where the bytes
-// of a record are unreadable, that very version or a newer one is taken from any member.
+// The rules use the record's stamp rather than the amendment's, so an amended record is as old as
+// its value. There are two exceptions. A node that holds that exact value always accepts its new
+// TTL, and a node whose copy is unreadable accepts the same or a newer version from any member.
 
 #include <algorithm>
 #include <cstdint>
@@ -47,10 +47,10 @@ inline bool is_unsent(const core::Stamp& made, bool is_covered, const core::Stam
   return !is_covered || (made.origin == former.origin && made.hlc > former.hlc);
 }
 
-// Whether a new horizon proves that a copy of this store is in use. No horizon passes a member
-// before that member has acknowledged it, except for what lay below when it joined, at `since`. So
-// another process has acknowledged in our name. `acknowledged`: the largest acknowledgement that
-// this store has ever given.
+// Whether a new horizon proves that a copy of this store is in use. Above a member's `since`, the
+// horizon advances only as far as that member has acknowledged, so a higher horizon means that
+// another process acknowledged under our id. `acknowledged` is the highest acknowledgement that
+// this store has ever sent.
 inline bool shows_copy(core::Hlc horizon, core::Hlc acknowledged, core::Hlc since) {
   return core::holds(core::Guard::own_acknowledgement) && horizon > std::max(acknowledged, since);
 }

@@ -1,9 +1,9 @@
 #pragma once
-// Holds the horizon back until it is settled. When all members hold everything up to some reading,
-// each of them may still have written something a moment earlier without knowing of it: it may have
-// prolonged a TTL that has ended, or added to a counter that was reset. These writes must
-// meet the records that they concern. So the horizon moves to that reading only when all members
-// also hold everything up to the moment at which this node learned of it.
+// Holds the horizon back until concurrent writes have settled. Even when all members hold
+// everything up to some reading, one of them may have written just before it received those
+// records, for example by extending an expired TTL or incrementing a counter that was reset. Such
+// writes must still be merged with the records they affect. The horizon therefore advances to that
+// reading only once all members also hold everything up to the moment this node learned of it.
 //
 //   all hold ≤ 30, known at 33 ──▶ pending;   all hold ≤ 60, known at 63 ──▶ the horizon may be 30
 

@@ -1,7 +1,7 @@
 #pragma once
-// Causal stability: tracks which records every member of the roster is known to hold. After
+// Causal stability: tracks which records every member of the roster is known to hold. Based on
 // Golding's time-stamped anti-entropy ("Weak-consistency group communication and membership",
-// 1992). An acknowledgement summarises an acknowledgement vector in one number for each member.
+// 1992), with each member's acknowledgement vector summarised as a single number.
 //
 //   frontier F[o]    this node holds everything that o held as of its cut F[o], or newer versions
 //   acknowledgement  the least F over the roster; sent to all members with the hash of the roster
@@ -10,8 +10,8 @@
 //                    acknowledgement of the roster; tombstones below it may be purged by
 //                    nodes that are complete up to there
 //
-// Only data that survives power loss counts. Callers report cuts and equal roots once the data is
-// synced, and send no completeness and no horizon that is not durable.
+// Only durable data counts. Callers must sync before reporting cuts or equal roots, and must
+// persist completeness and the horizon before sending them.
 
 #include <algorithm>
 #include <cstddef>
@@ -44,10 +44,10 @@ class Stability {
   // stay valid up to that of each removed member, and up to each `since` that is raised. If our own
   // interval now begins later, this node has become a joiner, and completeness is reset.
   void set_membership_history(MembershipHistory membership_history);
-  // Our root at this cut survives power loss.
+  // Reports that our root at this cut is durable.
   void on_own_cut(core::Cut cut);
-  // Later own cuts count as this one, so the horizon stays below a stamp that this node has issued
-  // and will write later. None: they count again.
+  // Caps our own cut, to keep the horizon below a stamp that this node has issued but not yet
+  // written. Pass none to remove the cap.
   void limit_own_cut(std::optional<core::Cut> cut) { own_cut_max_ = cut; }
   // Under this roster and horizon, a member's root at `cut` equals ours. `frontier` is what the
   // member's frontier_at(cut) was at that moment; empty if it sent none.
@@ -58,10 +58,11 @@ class Stability {
   void on_covered(core::NodeId member, const FinishedRepair& repair) {
     raise_frontiers(member, repair.cut, repair.frontier, repair.ended);
   }
-  // This node has stored a record that was made with this stamp. If that lies before its writer
-  // joined, the frontiers that outlived the join tell nothing about the record: they fall below it.
-  // While a join is open, so they do for any record below the horizon, also one that is set aside.
-  // Returns true if the saved Progress must be replaced by least_progress(), in the record's batch.
+  // Reports that this node stored a record created with this stamp. If the record predates its
+  // writer's join, frontiers from before the join say nothing about it, so they are lowered below
+  // it. While a join is open, the same applies to any record below the horizon, even one that is
+  // set aside. Returns true if the record's batch must replace the saved Progress with
+  // least_progress().
   bool on_stored(const core::Stamp& made) {
     return made.hlc <= latest_since_ && lower_frontiers_if_late(made);
   }
@@ -73,20 +74,20 @@ class Stability {
   void on_acknowledgements(std::span<const core::Cut> cuts);
   // The largest acknowledgement that this store gave before this start.
   void recall_acknowledged(core::Hlc acknowledged) { acknowledged_ = acknowledged; }
-  // Takes over the frontiers and acknowledgements that an earlier process saved in this store.
-  // Returns false if they belong to another roster. The wait for late records continues anyway.
+  // Restores the frontiers and acknowledgements that an earlier process saved. Returns false if
+  // they belong to a different roster. The wait for late records resumes in either case.
   bool resume(const Progress& saved);
   // The horizon is durable and in force. It never goes back.
   void set_horizon(core::Hlc horizon);
   // Resets completeness and the frontiers of other members. A node that has lost data must also
   // record this in its membership interval, because other members may have relied on its copy.
   void start_from_nothing();
-  // While a roster is uncommitted, this node acknowledges nothing: the `since` of each newcomer
-  // rests on what it has acknowledged so far.
+  // This node acknowledges nothing while a roster is uncommitted, because each newcomer's `since`
+  // depends on what this node has acknowledged so far.
   void wait_for_others(bool is_waiting_for_others);
   // Acknowledgements above `told` were never sent: lowers completeness to `told`.
   void forget_above(core::Hlc told) { completeness_ = std::min(completeness_, told); }
-  // Horizons of other steps are valid, too: members take over any later one.
+  // Members may use different steps, because they adopt any later horizon.
   void set_step(std::uint64_t seconds) { step_seconds_ = seconds; }
   // Declares that this node holds everything up to `up_to`, whatever was acknowledged.
   void declare_complete(core::Hlc up_to) { completeness_ = std::max(completeness_, up_to); }
@@ -97,7 +98,8 @@ class Stability {
   // The largest acknowledgement that this store has ever given to another member, under any id.
   // Other members hold everything that it had written up to there.
   core::Hlc acknowledged() const { return acknowledged_; }
-  // After damage or `adopt`, a node is declared complete although it may lack writes.
+  // Excludes completeness that was merely declared, after corruption or `adopt`, when writes may be
+  // missing.
   core::Hlc proven_completeness() const { return std::min(completeness_, acknowledged_); }
   core::Hlc horizon() const { return horizon_; }
   bool is_waiting_for_others() const { return is_waiting_for_others_; }
@@ -110,8 +112,9 @@ class Stability {
   // Whether this node holds everything at or below the horizon that any member holds. If not, it is
   // behind.
   bool is_current() const { return completeness_ >= must_be_complete_to(); }
-  // Whether it is current, or has covered some member since it fell behind. Unlike is_current(),
-  // that needs no member that is off. It proves too little for a purge, and is not stored.
+  // Whether this node is current, or has covered any member since it fell behind. Unlike
+  // is_current(), this does not depend on offline members. It is too weak to allow a purge, and is
+  // not persisted.
   bool has_caught_up() const {
     return std::max(completeness_, covered_one_) >= must_be_complete_to();
   }
@@ -120,8 +123,8 @@ class Stability {
   // Whether this node has yet to become complete beyond the last join. A member that had not heard
   // of that join may have moved the horizon past records of the joiner.
   bool is_join_open() const { return completeness_ <= latest_since_; }
-  // Whether a current node may lack this record from below the horizon, without having lost it: a
-  // joiner has brought the record, or this node has joined through a member that lacked it.
+  // Whether a current node could be missing this record below the horizon without having lost it:
+  // either a joiner brought the record, or this node joined through a member that did not have it.
   bool may_arrive_late(const core::Stamp& made) const {
     if (membership_history_.covers(made.origin, made.hlc))
       return is_join_open() && made.hlc <= since();
@@ -152,23 +155,24 @@ class Stability {
   core::Hlc next_horizon() const;
   const MembershipHistory& membership_history() const { return membership_history_; }
   std::uint64_t roster_hash() const { return roster_hash_; }
-  // Changes whenever the collection of acknowledgements begins anew. Joins and removals keep it.
+  // Changes whenever acknowledgements must be collected from scratch. Unaffected by joins and
+  // removals.
   std::uint64_t collection() const { return collection_; }
   // Changes whenever roots that were equal before must not be reported to on_equal() any more.
   std::uint64_t revision() const { return revision_; }
   // In roster order, our own entry included.
   std::vector<core::Cut> frontier() const;
-  // The frontier that a node may take over if it covers this one at `cut`. It leaves out what rests
-  // on successors from later cuts. Empty if the cut is too old to tell.
+  // The frontier that another node may adopt if it covers this one at `cut`. Excludes progress that
+  // depends on successors from later cuts. Empty if the cut is too old to tell.
   std::vector<core::Cut> frontier_at(core::Cut cut) const;
   // None for a node that is no member.
   std::optional<core::Cut> frontier_of(core::NodeId id) const;
-  // By its frontier and its acknowledgement, the member and this node cover each other at this cut.
-  // Zero if only an earlier process has seen the proof.
+  // The cut at which this node and the member cover each other, judging by the member's frontier
+  // and acknowledgement. Zero if the proof predates this process.
   core::Cut covered_with(core::NodeId id) const;
   // What resume() needs. The caller adds `settling`.
   Progress progress() const;
-  // The part of it that no restart may lose.
+  // The part of progress() that must survive every restart.
   Progress least_progress() const;
   // The known acknowledgement of each member, in roster order. Our own entry is limited to
   // `at_most`. The list may be sent once it is durable.

@@ -1,7 +1,7 @@
 #pragma once
-// The rules of a database in which no value outlives its write by more than `max_ttl`. There a
-// tombstone may be purged by its age alone: every value that it has deleted has expired by then,
-// also on a host that is away. Pure rules over one record; replica/jobs/max_ttl_job.h applies them.
+// Rules for a database in which every value expires within `max_ttl` of being written. Tombstones
+// there can be purged by age alone, because every value they deleted has expired by then, even on
+// offline hosts. These are pure functions of one record, applied by replica/jobs/max_ttl_job.h.
 //
 //   write ──at most max_ttl──▶ expiry or delete ──max_ttl + margin──▶ aged: purged and refused
 
@@ -45,8 +45,8 @@ struct TtlLimit {
     return core::end_of({cut.second - std::min(cut.second, age)});
   }
 
-  // The cut at which records have aged last. Steps are powers of two, so that databases with
-  // different limits take theirs together.
+  // The cut of the most recent ageing step. Steps are powers of two so that they coincide across
+  // databases with different limits.
   constexpr core::Cut step_below(core::Cut cut) const {
     const auto step = std::bit_floor(
         std::clamp(seconds, limits::max_ttl_step_seconds_min, limits::max_ttl_step_seconds_max));

@@ -1,11 +1,11 @@
 #pragma once
-// All maximum TTLs that one database has had, as far as a node holds their documents. Each limit
-// binds every value that was written before its end, and the shortest one counts. To raise a limit,
-// a member declares the longer one and retires the shorter one. See "A maximum TTL" in README.md.
+// The history of a database's maximum TTLs, built from the documents that this node holds. A limit
+// applies to every value written before the limit ended, and the shortest one wins. To raise a
+// limit, a member declares a longer one and retires the old one. See "A maximum TTL" in README.md.
 //
 //   firm ──its document is marked──▶ retiring ──every member has confirmed──▶ ended
 //
-// Records age only by a firm limit. So when a limit ends, no member purges by it any more.
+// Only a firm limit ages records, so by the time a limit ends, no member is using it to purge.
 
 #include <compare>
 #include <cstdint>
@@ -25,14 +25,14 @@ struct TtlDocument {
   enum class Kind : std::uint8_t { limit, confirmation, end };
 
   std::uint64_t seconds = 0;
-  std::uint64_t number = 0;  // Tells a limit from earlier ones of the same length.
+  std::uint64_t number = 0;  // Distinguishes a limit from earlier ones of the same length.
   Kind kind = Kind::limit;
   std::uint64_t detail = 0;  // The member that confirms, or the reading at which the limit ends.
 
   friend auto operator<=>(const TtlDocument&, const TtlDocument&) = default;
 };
 
-// The state of a document's record. Only that of a limit is marked.
+// The state of a document's record. Only limit documents are marked.
 enum class TtlMark : std::uint8_t { plain, retiring, deleted };
 
 struct TtlWrite {
@@ -62,9 +62,9 @@ class TtlSchedule {
 
   // The writes that make this the firm limit; 0: none.
   std::vector<TtlWrite> change_to(std::uint64_t seconds) const;
-  // The writes that the member `self` owes. `now` is above all stamps that it holds.
+  // The writes that member `self` still has to perform. `now` is above every stamp that it holds.
   std::vector<TtlWrite> duties_of(core::NodeId self, Members members, core::Hlc now) const;
-  // The members for which retiring limits wait.
+  // The members that have yet to confirm a retiring limit or write its end.
   std::vector<core::NodeId> awaited(Members members) const;
 
  private:

@@ -1,6 +1,7 @@
 #pragma once
-// The tombstone window: how far the horizon stays behind what all members hold. Above the horizon
-// every record merges, so a store that returns within the window heals like a partition.
+// The tombstone window is how far the horizon trails the point that all members have acknowledged.
+// Every record above the horizon is merged, so a store that returns within the window recovers just
+// as it would from a partition.
 //
 //   ── purged ──│──────── window: dead records stay ────────│── not yet everywhere ──│
 //            horizon                              lowest acknowledgement            now
@@ -14,7 +15,7 @@ namespace starling::stability {
 
 struct Window {
   std::uint64_t keep_ms = std::uint64_t{30} * 86'400'000;
-  // If the dead records in the window take more, it shrinks until a quarter of this is free.
+  // If its dead records exceed this size, the window shrinks until a quarter of the budget is free.
   std::uint64_t bytes_max = 16 * 1024 * 1024;
 };
 

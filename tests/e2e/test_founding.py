@@ -91,7 +91,7 @@ def life_of_a_cluster(cluster):
     with checks.case("a waiting node refuses clients, stays alive, and says what it waits for"):
         c.start(peers__token="", peers__seeds=[], peers__founders=[]).wait_ready().stop()  # As a package may have started it.
         c.write_config()
-        for node, reason in (a, "these founders have not answered: edge-b"), (c, "this node is not a founder"):
+        for node, reason in (a, "these founders have not responded: edge-b"), (c, "this node is not a founder"):
             wait_for_line(node.start(), reason)
             for command in "status", "health", "doctor":
                 said = node.cli(command)

@@ -234,13 +234,13 @@ TEST_CASE("founding: a refusal is not reported as silence") {
   Founding founding{"d", founders};
   founding.on_round(Answers{from("a", Stage::unready)});
   const auto step = founding.on_round(Answers{{"a:1", Kind::refused, {}, "revoked"}});
-  CHECK(std::get<Founding::Wait>(step).reason == "a seed refuses this node (seed a:1: revoked)");
+  CHECK(std::get<Founding::Wait>(step).reason == "a seed refused this node (seed a:1: revoked)");
 }
 
 TEST_CASE("founding: only the first founder founds, and only with all others") {
   CHECK(outcome("a", {from("b"), from("c")}) == "found");
-  CHECK(outcome("a", {from("b")}) == "these founders have not answered: c");
-  CHECK(outcome("a", {from("b"), from("c", Stage::busy)}).contains("c holds data"));
+  CHECK(outcome("a", {from("b")}) == "these founders have not responded: c");
+  CHECK(outcome("a", {from("b"), from("c", Stage::busy)}).contains("c already has data"));
   CHECK(outcome("b", {from("a"), from("c")}).contains("a has yet to found"));
   CHECK(outcome("d", {from("a"), from("b"), from("c")}).contains("not a founder"));
 }
@@ -259,7 +259,7 @@ TEST_CASE("founding: any seed that could be a member or a rival prevents it") {
   CHECK(with(from("b", Stage::waiting, 2)).contains("two nodes"));
   auto rival = from("d");
   rival.report.founders = {"d"};
-  CHECK(with(rival) == "d names other founders: d");
+  CHECK(with(rival) == "d lists different founders: d");
 }
 
 TEST_CASE("founding: a restart between two rounds needs a third, and a member rules it out") {

@@ -127,7 +127,7 @@ TEST_CASE("forgotten ids have room of their own; at each limit the error says wh
     CHECK(roster == before);
     return refused ? "" : refused.error().detail;
   };
-  CHECK(refusal_with({.id = {999'999}}).contains("room for 5120 members: to make room, type"));
+  CHECK(refusal_with({.id = {999'999}}).contains("at most 5120 members; run"));
   CHECK(refusal_with({.id = {2}, .until = {1}}) == "too many forgotten nodes");
 
   const auto kept = Roster::of_forgotten(roster, Roster::from({{{{.id = {5}}}}}).value());
